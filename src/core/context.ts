@@ -19,7 +19,7 @@ import type { PeerMessage } from "./protocol/messages.ts";
 import type { CoreSettings, TopicSettings } from "./protocol/settings.ts";
 import {
   newCounters,
-  newDropped,
+  newNoRuns,
   newSettled,
   newTopicCounters,
   sumCounters,
@@ -27,8 +27,8 @@ import {
   type NodeCounters,
   type TopicCounters,
   type DoubtsSettled,
-  type DropReason,
-  type TasksDropped,
+  type NoRunReason,
+  type NoRuns,
 } from "./counters.ts";
 import { RecentMap } from "./collections/recent-map.ts";
 import { Histogram, VERDICT_BOUNDS_MS } from "./histogram.ts";
@@ -61,11 +61,11 @@ export class Context {
   readonly counters: NodeCounters = newCounters();
   /** By topic number. A topic that another node adds later has no handler here, and no entry. */
   readonly topicCounters: readonly TopicCounters[];
-  /** By topic number: how many of the dropped records had ended before, and were only delivered again by Kafka. */
+  /** By topic number: how many of the records without a run had ended before, and were only delivered again by Kafka. */
   readonly redelivered: number[];
   /** How this node's doubts (tasks that may have run before) have ended. */
   readonly settled: DoubtsSettled = newSettled();
-  readonly tasksDropped: TasksDropped = newDropped();
+  readonly noRuns: NoRuns = newNoRuns();
   /** How long this node has waited for the leader's answers to its requests to run tasks. */
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
   /** The `aloneGraceMs` that nodes have promised in their member records. It is needed after a record has gone. */
@@ -170,15 +170,15 @@ export class Context {
    * Counts a record that is committed without a run. Consecutive ones with the same reason share one effect. `first`:
    * for a duplicate, the record of the same task that was executed.
    */
-  countDropped(partitionId: PartitionId, offset: number, reason: DropReason, first: FirstRun | null = null): void {
-    this.tasksDropped[reason]++;
+  countNoRun(partitionId: PartitionId, offset: number, reason: NoRunReason, first: FirstRun | null = null): void {
+    this.noRuns[reason]++;
     if (reason === "redelivered") this.redelivered[topicIndexOf(partitionId)]!++;
     if (reason === "redelivered" || reason === "filtered" || reason === "cancelled") return; // not worth a log line
     const last = this.effects.at(-1);
-    if (last?.type === "dropped" && last.partitionId === partitionId && last.reason === reason) {
+    if (last?.type === "no-run" && last.partitionId === partitionId && last.reason === reason) {
       last.offsets.push(offset);
       last.firsts.push(first);
-    } else this.effects.push({ type: "dropped", partitionId, reason, offsets: [offset], firsts: [first] });
+    } else this.effects.push({ type: "no-run", partitionId, reason, offsets: [offset], firsts: [first] });
   }
 
   /** A crash can leave thousands of such tasks, so those of one partition and step share an effect. */

@@ -6,7 +6,7 @@ const TOPIC_COUNTERS = {
   executed: 0,
   failedAttempts: 0,
   unknownEnds: 0, // attempts that ended with an unknown outcome
-  dropped: 0, // records that were committed without a run; `TASKS_DROPPED` has the reasons
+  dropped: 0, // the public name for all records that were committed without a run; `NO_RUNS` has the reasons
   dead: 0,
   parked: 0,
   later: 0, // how often a task was moved to `<topic>.later`
@@ -54,7 +54,7 @@ export function sumCounters(node: NodeCounters, topics: readonly TopicCounters[]
 }
 
 /** How many tasks were committed without running them again, by reason. */
-const TASKS_DROPPED = {
+const NO_RUNS = {
   redelivered: 0, // Kafka delivered a finished record again
   duplicate: 0, // another record with the same task id was executed
   checked: 0, // the user's check found that the task was done
@@ -63,13 +63,13 @@ const TASKS_DROPPED = {
   filtered: 0, // the definition's `filter` returned false
   cancelled: 0, // a cancel marker covers it
 };
-export type TasksDropped = typeof TASKS_DROPPED;
+export type NoRuns = typeof NO_RUNS;
 
-export function newDropped(): TasksDropped {
-  return { ...TASKS_DROPPED };
+export function newNoRuns(): NoRuns {
+  return { ...NO_RUNS };
 }
 
-export type DropReason = keyof TasksDropped;
+export type NoRunReason = keyof NoRuns;
 
 /** How the doubts of this node ended. A doubt is a task that may have run before. */
 const DOUBTS_SETTLED = {

@@ -1,5 +1,5 @@
 /** The state of a node's core as JSON: the field `core` of `GET /status`. `read-core-status.ts` fills it in. */
-import type { CoreCounters, DoubtsSettled, TasksDropped } from "../core/counters.ts";
+import type { CoreCounters, DoubtsSettled, NoRuns } from "../core/counters.ts";
 import type { HistogramCounts } from "../core/histogram.ts";
 import type { Role } from "../core/protocol/effects.ts";
 import type { Incarnation, PartitionId } from "../core/protocol/identity.ts";
@@ -97,7 +97,7 @@ export interface CoreStatus {
   readonly leaderStatus: LeaderStatus | null;
   readonly counters: Readonly<CoreCounters>;
   readonly doubtsSettled: Readonly<DoubtsSettled>;
-  readonly tasksDropped: Readonly<TasksDropped>;
+  readonly tasksDropped: Readonly<NoRuns>;
 }
 
 export interface TopicWait {

@@ -22,7 +22,14 @@ export interface TaskQuery {
   readonly record: { readonly partitionId: PartitionId; readonly offset: number } | null;
 }
 
-export type OwnState = Exclude<keyof typeof LocalTaskState, "absent">;
+/** JSON says "dropped" for the core's state "alreadyDone". */
+export type PublicName<Name extends string> = Name extends "alreadyDone" ? "dropped" : Name;
+
+export function publicName<Name extends string>(name: Name): PublicName<Name> {
+  return (name === "alreadyDone" ? "dropped" : name) as PublicName<Name>;
+}
+
+export type OwnState = PublicName<Exclude<keyof typeof LocalTaskState, "absent">>;
 
 export interface DoubtView {
   readonly ageMs: number;
@@ -64,7 +71,7 @@ export interface OwnView {
 
 /** The task's entry in this node's replica of the grant table. */
 export interface EntryView {
-  readonly phase: keyof typeof GrantPhase | FinalState;
+  readonly phase: PublicName<keyof typeof GrantPhase | FinalState>;
   readonly holder: Incarnation;
   readonly epoch: number;
   /** the grant number */
@@ -80,7 +87,7 @@ export interface LeaderView {
   /** of the node that has the grant; "" if none has */
   readonly holderStanding: "connected" | "silent" | "dead" | "";
   readonly goneInMs: number | null; // how long until a silent or dead holder counts as stopped (R12)
-  readonly attestation: Attestation | "";
+  readonly attestation: PublicName<Attestation> | "";
   readonly settlesInMs: number | null; // how long an earlier run, whose outcome is unknown, can still have an effect
   readonly suspect: boolean; // after a restart of the whole cell: no node knows whether the task has run (R15d)
   /** members that have not acknowledged the newest change, so verdicts wait for them */

@@ -10,17 +10,18 @@ import { LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { Doubt } from "../core/member/partition/doubt.ts";
 import type { NodeCore } from "../core/node.ts";
 import type { PartitionTable } from "../core/replica/partition-table.ts";
-import type {
-  DoubtView,
-  EntryView,
-  IdInTopic,
-  OwnState,
-  OwnView,
-  PartitionView,
-  RecordView,
-  TaskQuery,
-  TaskView,
-  Wait,
+import {
+  type DoubtView,
+  type EntryView,
+  type IdInTopic,
+  type OwnState,
+  type OwnView,
+  type PartitionView,
+  publicName,
+  type RecordView,
+  type TaskQuery,
+  type TaskView,
+  type Wait,
 } from "../http-api/task-view.ts";
 import { leaderView } from "./leader-view.ts";
 import { describeWait, describeRevokedWait } from "./task-waits.ts";
@@ -177,7 +178,7 @@ function own(
 ): OwnView {
   const ageMs = more.doubt?.ageMs ?? null;
   return {
-    state: constantName(LocalTaskState, state) as OwnState,
+    state: publicName(constantName(LocalTaskState, state)!) as OwnState,
     owned,
     attempts,
     stamp: grantNumber,
@@ -209,7 +210,7 @@ function entryView(table: PartitionTable | undefined, offset: number): EntryView
   const entry = table?.read(offset) ?? null;
   if (entry === null) return null;
   const { holder, epoch, grantNumber, dirty, unknownRuns, attempts } = entry;
-  const phase = table!.isDelayed(offset) ? "delayed" : constantName(GrantPhase, entry.phase)!;
+  const phase = table!.isDelayed(offset) ? "delayed" : publicName(constantName(GrantPhase, entry.phase)!);
   return { phase, holder, epoch, stamp: grantNumber, dirty, unknownRuns, attempts };
 }
 

@@ -3,7 +3,7 @@
  * is alive, and how long the task must still wait. Used for `GET /task` and for the blockers of partitions.
  */
 import type { PartitionId } from "../core/protocol/identity.ts";
-import type { LeaderView } from "../http-api/task-view.ts";
+import { type LeaderView, publicName } from "../http-api/task-view.ts";
 import { isFinalPhase } from "../core/replica/partition-table.ts";
 import { quarantineMs } from "../core/protocol/settings.ts";
 import { quarantineEnd } from "../core/leader/quarantine/quarantine.ts";
@@ -40,7 +40,7 @@ export function leaderView(
     holderStanding: holder === "" ? "" : !silent ? "connected" : provenAt === Infinity ? "silent" : "dead",
     goneInMs: silent ? Math.max(0, goneAt - now) : suspect ? Math.max(0, suspectMs) : null,
     // The holder's last statement about the task, such as "running".
-    attestation: holder === "" ? "" : leader.holders.lastAttestation(partitionId, offset),
+    attestation: holder === "" ? "" : publicName(leader.holders.lastAttestation(partitionId, offset)),
     settlesInMs: unknownSince === undefined ? null : Math.max(0, unknownSince + settleMs - now),
     suspect,
     // The members that have not acknowledged the newest change of the grant table. Verdicts wait for them.

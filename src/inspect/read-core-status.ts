@@ -80,7 +80,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     leaderStatus: node.leader === null ? null : leaderStatus(node.leader),
     counters: ctx.totals,
     doubtsSettled: ctx.settled,
-    tasksDropped: ctx.tasksDropped,
+    tasksDropped: ctx.noRuns,
   };
 }
 

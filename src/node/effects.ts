@@ -17,7 +17,7 @@ export interface Shell extends Pick<
   /** Gets the effects that only report something: for the log, for an alarm, or as a reason to restart. */
   readonly onReport: (
     effect: EffectOf<
-      "role" | "alarm" | "log" | "dropped" | "reran-after-unknown" | "topic-fails" | "stalled" | "hang-blocks"
+      "role" | "alarm" | "log" | "no-run" | "reran-after-unknown" | "topic-fails" | "stalled" | "hang-blocks"
     >,
   ) => void;
   readonly onStopped: (effect: EffectOf<"stopped">) => void;
@@ -104,7 +104,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
     case "role":
     case "alarm":
     case "log":
-    case "dropped":
+    case "no-run":
     case "reran-after-unknown":
     case "topic-fails":
     case "stalled":

@@ -15,7 +15,7 @@ import type { CoreStatus } from "../http-api/core-status.ts";
 import { describeError, formatStack, toError, VouchError } from "../util/errors.ts";
 import { currentAttempt } from "../execution/handler-context.ts";
 import { flushSpans } from "../execution/tracing/sdk.ts";
-import { dropText, runAfterUnknownText } from "../text/drop-text.ts";
+import { noRunText, runAfterUnknownText } from "../text/no-run-text.ts";
 import type { LogFields, RuntimeLog } from "../util/log.ts";
 import { LoopLag } from "./loop-lag.ts";
 import type { HistoryPage, HistoryQuery } from "../http-api/history.ts";
@@ -429,11 +429,11 @@ export class RunningNode implements AsyncDisposable {
     else if (effect.type === "log") {
       const taskId = effect.task && this.#ownIdAt(effect.task);
       log(effect.level, effect.message, taskId === undefined ? {} : { taskId });
-    } else if (effect.type === "dropped" || effect.type === "reran-after-unknown") {
+    } else if (effect.type === "no-run" || effect.type === "reran-after-unknown") {
       const idAt = (offset: number): unknown => this.#ownIdAt({ partitionId: effect.partitionId, offset });
       const { topics } = this.#names;
       const { level, message, fields } =
-        effect.type === "dropped" ? dropText(effect, topics, idAt) : runAfterUnknownText(effect, topics, idAt);
+        effect.type === "no-run" ? noRunText(effect, topics, idAt) : runAfterUnknownText(effect, topics, idAt);
       log(level, message, fields);
     } else if (effect.type === "hang-blocks") {
       const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;

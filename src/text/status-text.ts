@@ -12,8 +12,8 @@ import {
   topicIndexOf,
 } from "../core/protocol/identity.ts";
 import { suspicionText } from "../core/context.ts";
-import type { DropReason } from "../core/counters.ts";
-import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
+import type { NoRunReason } from "../core/counters.ts";
+import { NO_RUN_REASONS, tasksNotRun } from "./no-run-text.ts";
 import { TERMINAL_COLUMNS, countText, rangesText, table, wrap } from "./layout.ts";
 import {
   missingTopics,
@@ -304,12 +304,12 @@ function waitingNotes(answered: readonly NodeStatus[]): string[] {
 
 /** Redeliveries of finished tasks are normal, so they are left out. */
 function dropNotes(answered: readonly NodeStatus[]): string[] {
-  const reasons = Object.keys(DROP_REASONS) as DropReason[];
+  const reasons = Object.keys(NO_RUN_REASONS) as NoRunReason[];
   return reasons.flatMap((reason) => {
     // Nodes of older releases lack some reasons.
     const count = answered.reduce((sum, { core }) => sum + (core.tasksDropped[reason] || 0), 0);
     if (count === 0 || reason === "redelivered") return [];
-    return [`since the nodes started: ${droppedTasks(count, reason)}`];
+    return [`since the nodes started: ${tasksNotRun(count, reason)}`];
   });
 }
 

@@ -266,7 +266,7 @@ const attestation = field.oneOf<Attestation>({
   pending: 0,
   running: 1,
   executed: 2,
-  dropped: 3,
+  alreadyDone: 3,
   dead: 4,
   parked: 5,
   unknown: 6,

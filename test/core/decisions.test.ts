@@ -350,7 +350,7 @@ test("J2: the acknowledgement of an announcement does not let the rerun be commi
 });
 
 test.each([
-  ["granted", "executed", LocalTaskState.dropped],
+  ["granted", "executed", LocalTaskState.alreadyDone],
   ["granted", "unknown", LocalTaskState.executing],
   ["adopted", "not-executed", LocalTaskState.executing],
   ["adopted", "unknown", LocalTaskState.writing],

@@ -104,7 +104,7 @@ test("J2: the leader reports how another node finished a task, so that the row h
     leader.moveTo("n/1", 2);
     return leader.doubt("n/1", doubtsOf(2, [0], { ...IN_TWO, ...PAY_7 }))[0];
   };
-  expect([GrantPhase.executed, GrantPhase.dropped].map(verdictAfter)).toEqual(["executed", "executed"]);
+  expect([GrantPhase.executed, GrantPhase.alreadyDone].map(verdictAfter)).toEqual(["executed", "executed"]);
   expect([GrantPhase.parked, GrantPhase.unclear].map(verdictAfter)).toEqual(["unclear", "unclear"]);
   expect(verdictAfter(GrantPhase.dead)).toBe("failed");
 });

@@ -123,9 +123,9 @@ test("R6: step 4: a record is dropped when another with the same full id was exe
   expect(leader.doubt("m/1", doubtsOf(3, [1], PAY_7))).toEqual(["wait"]);
   leader.answer("m/1", "executed", { taskId: "pay-7" });
   expect(leader.doubt("m/1", doubtsOf(4, [1], PAY_7))).toEqual(["duplicate"]);
-  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.dropped, [1])] });
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.alreadyDone, [1])] });
   const [hashHi, hashLo] = hashesOf([1], PAY_7.ids);
-  expect(leader.entry(1)).toMatchObject({ phase: GrantPhase.dropped, holder: "m/1", hashHi, hashLo });
+  expect(leader.entry(1)).toMatchObject({ phase: GrantPhase.alreadyDone, holder: "m/1", hashHi, hashLo });
 });
 
 test("R6: step 4: a record with an equal hash and another id is not dropped", () => {

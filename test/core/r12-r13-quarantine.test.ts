@@ -99,7 +99,7 @@ test("R12: once a task was given away, a late report of its former holder counts
     leader.report("m/1", { finished: [outcomeBatchOf(phase, [0])] });
     return leader;
   };
-  for (const phase of [GrantPhase.dead, GrantPhase.parked, GrantPhase.dropped]) {
+  for (const phase of [GrantPhase.dead, GrantPhase.parked, GrantPhase.alreadyDone]) {
     const leader = told(phase, true);
     expect(leader.entry(0)).toMatchObject({ holder: "n/1", phase: GrantPhase.granted, dirty: true });
     leader.report("n/1", { finished: [outcomeBatchOf(GrantPhase.executed, [0])] });

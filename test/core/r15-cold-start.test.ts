@@ -398,7 +398,7 @@ test("R15: a task with an id waits until every suspect has its hash, and longer 
   for (const offset of [4, 6]) ask(leader, offset);
   expect(ask(leader, 12, "pay-7")).toBe("wait");
   ask(leader, 7, "pay-8");
-  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.dropped, [5], { hashes: hashesOf([5]) })] });
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.alreadyDone, [5], { hashes: hashesOf([5]) })] });
   expect(ask(leader, 12, "pay-7")).toBe("granted");
   expect(ask(leader, 13, "pay-8")).toBe("wait");
   leader.pass(QUARANTINE_MS + SETTLE_MS);
@@ -441,7 +441,7 @@ test("R15: a task with an id waits for suspects that an earlier leader found", (
 test("R15: a final task without a hash gets one when its record is asked for; tasks with an id wait until then", () => {
   const leader = unclean();
   for (const offset of [4, 6, 7]) ask(leader, offset);
-  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.dropped, [9])] });
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.alreadyDone, [9])] });
   expect(ask(leader, 10, "pay-7")).toBe("wait");
   expect(ask(leader, 5)).toBe("committed");
   expect(ask(leader, 9, "pay-8")).toBe("executed");

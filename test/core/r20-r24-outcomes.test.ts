@@ -122,7 +122,7 @@ test("R20: a check that does not know is asked again with growing pauses, up to 
 
 test("R20: a task that may have run starts only if its check says that it did not", () => {
   for (const [answer, state] of [
-    ["executed", LocalTaskState.dropped],
+    ["executed", LocalTaskState.alreadyDone],
     ["not-executed", LocalTaskState.executing],
   ] as const) {
     const member = doubted("execute", ClaimVerdict.adopted);
@@ -685,7 +685,7 @@ test("R23b: when the last attempt threw, the task is dead only if the check says
   const done = threwOnce(1);
   done.tick();
   done.answerCheck("executed");
-  expect(done.stateOf(0)).toBe(LocalTaskState.dropped);
+  expect(done.stateOf(0)).toBe(LocalTaskState.alreadyDone);
 });
 
 test("a record whose check finds no usable id or time is dead at once", () => {
@@ -806,7 +806,7 @@ test("J5: another record with the same task id is dropped if the first was done,
     if (leader.question("m/1").length > 0) leader.answer("m/1", "executed", { taskId: "pay-7" });
     return leader.doubt("m/1", doubtsOf(3, [1], PAY_7))[0];
   };
-  expect([GrantPhase.executed, GrantPhase.dropped].map(other)).toEqual(["duplicate", "duplicate"]);
+  expect([GrantPhase.executed, GrantPhase.alreadyDone].map(other)).toEqual(["duplicate", "duplicate"]);
   expect([GrantPhase.parked, GrantPhase.unclear].map(other)).toEqual(["adopted", "adopted"]);
   expect(other(GrantPhase.dead)).toBe("granted");
 });

@@ -93,7 +93,7 @@ function expectSame(partition: PartitionTable, model: Model, around: number): vo
   }
 }
 
-const DONE: readonly GrantPhase[] = [GrantPhase.executed, GrantPhase.dropped, GrantPhase.recorded];
+const DONE: readonly GrantPhase[] = [GrantPhase.executed, GrantPhase.alreadyDone, GrantPhase.recorded];
 
 type Change = "write" | "advance" | "restart";
 

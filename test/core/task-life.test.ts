@@ -22,7 +22,7 @@ test("a final task keeps its state", () => {
   const partition = windowWithOneTask();
   for (const state of [LocalTaskState.asked, LocalTaskState.granted, LocalTaskState.executing, LocalTaskState.executed])
     partition.set(10, state);
-  for (const state of [LocalTaskState.held, LocalTaskState.granted, LocalTaskState.dropped])
+  for (const state of [LocalTaskState.held, LocalTaskState.granted, LocalTaskState.alreadyDone])
     expect(() => partition.set(10, state)).toThrow("cannot");
   expect(partition.stateOf(10)).toBe(LocalTaskState.executed);
 });

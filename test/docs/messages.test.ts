@@ -32,7 +32,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     ": it did not accept this node's proof: do the --cell-secret-file of both nodes have a secret in common?",
     ", which are enough for a cell: leaving the leadership to them",
   ],
-  "test/core/drops.test.ts": [" done already: "],
+  "test/core/ends-without-run.test.ts": [" done already: "],
   "test/execution/watchdog.test.ts": ["killing process "],
   "test/node/kill-timer.test.ts": [
     "no kill timer ends it if it freezes, because ",

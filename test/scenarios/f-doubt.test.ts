@@ -71,7 +71,7 @@ test("F4: the old owner says that it executed the task, and dies: the next owner
   const cell = otherWaitsForOwner();
   cell.commitOutcome = () => "lost";
   cell.end(onlyRun(cell), "success");
-  untilState(cell, "other", "dropped");
+  untilState(cell, "other", "alreadyDone");
   expect(cell.committed[0]).toBe(0);
   cell.crash("owner");
   cell.commitOutcome = () => "committed";
@@ -139,7 +139,7 @@ test("F6: a node dies when its check said `executed`, and before the commit: its
   const cell = otherDoubts(true);
   cell.commitOutcome = (node) => (node === "other" && cell.checks.length > 0 ? "lost" : "committed");
   loses(cell, "outcomes", { from: "other" });
-  untilState(cell, "other", "dropped");
+  untilState(cell, "other", "alreadyDone");
   expect(cell.committed[0]).toBe(0);
   expect(entryAt(cell, "leader")).toBe("granted to other dirty");
   losesNothing(cell);

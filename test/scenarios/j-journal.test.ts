@@ -115,7 +115,7 @@ test("J5: a node dies before the row of a duplicate: the next owner's row does n
   finishes(cell);
   cell.journalDown = true;
   cell.produce(0, ID);
-  cell.until("it is dropped", () => entryAt(cell, "leader", 1) === "dropped");
+  cell.until("it counts as done", () => entryAt(cell, "leader", 1) === "alreadyDone");
   crashProven(cell, "owner");
   cell.journalDown = false;
   cell.move(0, "other");
@@ -130,7 +130,7 @@ test("J5: the answer about a duplicate is lost with its leader: the row does not
   cell.dropMessage = (_from, _to, message) =>
     message.kind === "verdicts" && message.batches.some(({ results }) => results.includes(ClaimVerdict.duplicate));
   cell.produce(0, ID);
-  cell.until("it is dropped", () => entryAt(cell, "other", 1) === "dropped");
+  cell.until("it counts as done", () => entryAt(cell, "other", 1) === "alreadyDone");
   crashProven(cell, "leader");
   cell.dropMessage = () => false;
   ended(cell, { runs: 1, checks: 0 });
@@ -147,7 +147,7 @@ test("J5: a node dies before the commit of a task that its check had found: that
   cell.commitOutcome = () => (cell.checks.length > 0 ? "lost" : "committed");
   cell.start("owner");
   cell.move(0, "other");
-  cell.until("it has a row", () => cell.journal.end === 1 && entryAt(cell, "leader").startsWith("dropped"));
+  cell.until("it has a row", () => cell.journal.end === 1 && entryAt(cell, "leader").startsWith("alreadyDone"));
   crashProven(cell, "other");
   cell.move(0, "leader");
   cell.commitOutcome = () => "committed";
@@ -164,14 +164,14 @@ function isCheckedWithoutRow(cell: Cell, offset: number, payload: number): void 
   crashProven(cell, "owner", { effect: true });
   cell.journalDown = true;
   cell.move(0, "other");
-  cell.until("it is checked", () => entryAt(cell, "leader", offset) === "dropped");
+  cell.until("it is checked", () => entryAt(cell, "leader", offset) === "alreadyDone");
 }
 
 test("J5: a record that ran is no duplicate of its duplicate, if the rows of both were lost with their node", () => {
   const cell = stage({ partitions: 2, spares: ["first", "second"] });
   isCheckedWithoutRow(cell, 0, 1);
   cell.produce(1, ID, 1);
-  cell.until("it is dropped", () => entryAt(cell, "leader", 0, 1) === "dropped");
+  cell.until("it counts as done", () => entryAt(cell, "leader", 0, 1) === "alreadyDone");
   crashProven(cell, "other");
   cell.journalDown = false;
   cell.move(1, "first");

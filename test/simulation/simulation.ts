@@ -508,7 +508,7 @@ export class Simulation implements World {
         partition: effect.partitionId < 0 ? -1 : partitionOf(effect.partitionId),
       });
     } else if (losesState(effect)) this.history.add({ type: "state-lost", ...who });
-    else if (effect.type === "dropped") {
+    else if (effect.type === "no-run") {
       const partition = partitionOf(effect.partitionId);
       for (const offset of effect.offsets) {
         const taskId = this.taskIdOf(partition, offset);

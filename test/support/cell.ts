@@ -18,7 +18,7 @@ import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { LIMITS, type CoreSettings, type OnUnknown, type TopicSettings } from "../../src/core/protocol/settings.ts";
 import { checkInvariants } from "./invariants.ts";
 import { MemoryJournal } from "./journal.ts";
-import { dropText } from "../../src/text/drop-text.ts";
+import { noRunText } from "../../src/text/no-run-text.ts";
 
 export interface CellOptions {
   /** By default, the invariants of a core are checked after each of its steps. That would distort a measurement. */
@@ -691,8 +691,8 @@ export class Cell {
       case "log":
         node.logs.push(`${this.now} ${effect.message}`);
         return;
-      case "dropped": {
-        const { message, fields } = dropText(effect, ["tasks"]);
+      case "no-run": {
+        const { message, fields } = noRunText(effect, ["tasks"]);
         node.logs.push(`${this.now} ${message} ${JSON.stringify(fields)}`);
         return;
       }

@@ -51,13 +51,13 @@ test.each([
     expect(reported.map(({ phase }) => phase)).toEqual([GrantPhase.recorded]);
     member.commitAll();
     expect(member.core.member.state.partitions.get(0)!.committable).toBe(1);
-    expect([...member.all("execute"), ...member.all("check"), ...member.all("dropped")]).toEqual([]);
+    expect([...member.all("execute"), ...member.all("check"), ...member.all("no-run")]).toEqual([]);
   },
 );
 
 test("J15: a filtered record that was a task and may have run stays in doubt", () => {
   const member = asked(true, ClaimVerdict.adopted);
-  expect([member.core.member.state.doubtCount, member.core.ctx.tasksDropped.filtered]).toEqual([1, 0]);
+  expect([member.core.member.state.doubtCount, member.core.ctx.noRuns.filtered]).toEqual([1, 0]);
 });
 
 test("J15: only a record that never was a task loses its id; the others get a refusal", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { LATER_FROM, toPartitionId } from "../../src/core/protocol/identity.ts";
-import { dropText } from "../../src/text/drop-text.ts";
+import { noRunText } from "../../src/text/no-run-text.ts";
 import { lostText } from "../../src/text/task-text.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { nodeTaskAnswer, type TaskReport } from "../../src/http-api/task-answer.ts";
@@ -94,7 +94,7 @@ test("texts give the real position of a record in `.later`", () => {
   const firsts = [{ ...first, atMs: 0, payloadHi: 0, payloadLo: 0 }];
   const partitionId = toPartitionId(0, LATER_FROM + 2);
   expect(
-    dropText({ type: "dropped", partitionId, reason: "duplicate", offsets: [9], firsts }, ["payments"]).fields,
+    noRunText({ type: "no-run", partitionId, reason: "duplicate", offsets: [9], firsts }, ["payments"]).fields,
   ).toEqual({
     tasks: "payments.later:2:9",
     reason: "duplicate",

@@ -204,7 +204,7 @@ const ATTESTATIONS: readonly Attestation[] = [
   "pending",
   "running",
   "executed",
-  "dropped",
+  "alreadyDone",
   "dead",
   "delayed",
   "parked",

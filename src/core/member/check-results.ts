@@ -1,7 +1,7 @@
 /**
  * Acts on the result of the user's check, which is asked about a task that may have run before (R20).
  *
- *     executed        the task is dropped, because its effect has happened
+ *     executed        the task is already done, because its effect has happened
  *     not-executed    its handler starts at once, in the check's slot; without an attempt left, the task is dead
  *     invalid         its record cannot be used, and moves to `<topic>.dead`
  *     unknown, none   the check is repeated after a pause, and in the end `onUnknown` decides ("none": no answer)
@@ -43,7 +43,7 @@ export function takeCheckResult(state: MemberState, result: EventOf<"check-resul
   if (answer === "executed") {
     countEffectOfFailedBatch(state, partition, offset);
     state.settleDoubt(partition, offset, "checkedExecuted");
-    state.drop(partition, offset, "checked");
+    state.endWithoutRun(partition, offset, "checked");
     return;
   }
   if (answer === "invalid") {

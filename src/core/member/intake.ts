@@ -247,7 +247,7 @@ function takeRecords(state: MemberState, partition: PartitionState, batch: Deliv
     const task = revoked?.get(offset);
     if (offset < partition.watermark && hasLeaderInfo) state.settleCommitted(partition, offset, "committed");
     else if (partition.assignment.wasFinal(offset) && task?.state !== LocalTaskState.executed) {
-      // Tasks that this node executed stay "executed", so that their duplicates are dropped.
+      // Tasks that this node executed stay "executed", so that their duplicates do not run.
       settleByBitmap(state, partition, offset);
       byBitmap.push(offset);
     }
@@ -325,7 +325,7 @@ function resendCompletedOffsets(state: MemberState, partition: PartitionState): 
   const finals: number[] = [];
   const end = Math.min(partition.fetchPosition, lastCommit.position + bitsEnd(lastCommit.finals));
   for (let offset = Math.max(partition.base, lastCommit.position); offset < end; offset++) {
-    if (partition.assignment.wasFinal(offset) && partition.stateOf(offset) === LocalTaskState.dropped)
+    if (partition.assignment.wasFinal(offset) && partition.stateOf(offset) === LocalTaskState.alreadyDone)
       finals.push(offset);
   }
   state.unreported.reportFinals(partition, finals);
@@ -334,15 +334,20 @@ function resendCompletedOffsets(state: MemberState, partition: PartitionState): 
 
 /**
  * The commit is gone or older than the watermark, so the grant table says which tasks may have run. The first commit of
- * this owner must reserve these tasks (rule C2). Delivered records below `dropEnd` are dropped instead.
+ * this owner must reserve these tasks (rule C2). Delivered records below `committedEnd` end without a run instead.
  */
-function restoreFromTable(state: MemberState, partition: PartitionState, dropEnd: number, info?: PartitionInfo): void {
+function restoreFromTable(
+  state: MemberState,
+  partition: PartitionState,
+  committedEnd: number,
+  info?: PartitionInfo,
+): void {
   const table = state.table.partition(partition.partitionId);
-  // Offsets below the watermark are done. Delivered ones are dropped or reserved; the next commit marks the rest final.
+  // Offsets below the watermark are done. Delivered ones are ended or reserved; the next commit marks the rest final.
   for (let offset = partition.committable; offset < Math.min(table.watermark, partition.fetchPosition); offset++) {
     const here = partition.stateOf(offset);
     const isUnfinished = here === LocalTaskState.held || here === LocalTaskState.doubtful;
-    if (isUnfinished && offset < dropEnd) state.settleCommitted(partition, offset, "committed");
+    if (isUnfinished && offset < committedEnd) state.settleCommitted(partition, offset, "committed");
     else if (here !== LocalTaskState.absent) partition.restoreHistory(offset, { mayHaveRun: true });
   }
   const unread = new RangeBuilder(RESERVED_RANGES_MAX);
@@ -434,7 +439,7 @@ function mayHaveRunElsewhere(
   if (!isFinal(task.state) || task.state === LocalTaskState.executed) return false;
   const table = state.table.partition(partition.partitionId);
   const { incarnation } = state.ctx;
-  if (task.state === LocalTaskState.dropped || task.state === LocalTaskState.recorded)
+  if (task.state === LocalTaskState.alreadyDone || task.state === LocalTaskState.recorded)
     return table.isHeldByAnother(offset, incarnation);
   return table.from < 0 || table.holderOf(offset) !== incarnation;
 }
@@ -442,7 +447,7 @@ function mayHaveRunElsewhere(
 /** The outcome of the row that is written again for a task that ended here before a rebalance, by the task's state. */
 const OUTCOME_AFTER_REJOIN: Partial<Record<number, JournalOutcome>> = {
   [LocalTaskState.executed]: JournalOutcome.executedElsewhere,
-  [LocalTaskState.dropped]: JournalOutcome.executedElsewhere,
+  [LocalTaskState.alreadyDone]: JournalOutcome.executedElsewhere,
   [LocalTaskState.dead]: JournalOutcome.failedElsewhere,
   [LocalTaskState.delayed]: JournalOutcome.postponed,
   [LocalTaskState.parked]: JournalOutcome.unclearElsewhere,
@@ -468,7 +473,7 @@ export function takePartitionInfo(state: MemberState, info: PartitionInfo): void
   }
   if (stopIfLogDiverged(state, partition)) return;
   const { knownLog, lostEnd } = state.table.partition(info.partitionId);
-  // If earlier owners have read further than this log reaches, it may hold other records now (R7). Then drop none, and
+  // If earlier owners have read further than this log reaches, it may hold other records now (R7). Then end none, and
   // let the task log verify it.
   const isShort = knownLog.readTo > Math.max(partition.log.end, partition.fetchPosition);
   const isColdStart = lostEnd >= info.watermark && !isShort;

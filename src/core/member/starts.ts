@@ -228,7 +228,7 @@ export function decideByPolicy(state: MemberState, partition: PartitionState, do
   state.settleDoubt(partition, offset, "byPolicy");
   if (doubt.isRerunWithoutDoubt) return true;
   if (runs) markRunAfterUnknown(state, partition, offset);
-  else if (onUnknown === "drop" && !doubt.hasReturnedError) state.drop(partition, offset, "dropped");
+  else if (onUnknown === "drop" && !doubt.hasReturnedError) state.endWithoutRun(partition, offset, "dropped");
   else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.parked });
   return runs;
 }

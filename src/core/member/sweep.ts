@@ -49,7 +49,7 @@ const WORK_BY_EFFECT: Partial<Record<CoreEffect["type"], string>> = {
   execute: "a start",
   check: "a check",
   "side-topic-write": "a write",
-  dropped: "a drop",
+  "no-run": "an end without a run",
   resume: "a fetch",
   // A key with room fetches its waiting tasks back from `<topic>.later`.
   pull: "a fetch",

@@ -2,7 +2,7 @@
  * Applies the leader's verdicts: its answers to this node's claims, and to its questions about tasks in doubt (R6).
  *
  * A claim for the offsets 10 to 12 may come back as "granted, doubtful, committed". Then 10 waits for its start, and 12
- * is dropped, because a former owner has committed it. 11 may have run before, so the node asks about it again with its
+ * does not run, because a former owner has committed it. 11 may have run before, so the node asks about it again with its
  * full task id, until one of these verdicts comes:
  *
  *     granted                                it has not run after all
@@ -152,7 +152,7 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
     (givesTask(verdict) || verdict === ClaimVerdict.executed);
   if (isForeign || isSkippedByFilter(partition, offset, verdict)) {
     if (doubt !== undefined) state.settleDoubt(partition, offset, "regranted");
-    if (isForeign) state.drop(partition, offset, "passedBy");
+    if (isForeign) state.endWithoutRun(partition, offset, "passedBy");
     else state.skipFiltered(partition, offset);
     return;
   }
@@ -180,7 +180,7 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
     case ClaimVerdict.unclear:
     case ClaimVerdict.duplicate:
       state.settleDoubt(partition, offset, doubt?.waited ? "waitedForHolder" : "attestedExecuted");
-      state.drop(partition, offset, FINISHED[verdict], answer.first);
+      state.endWithoutRun(partition, offset, FINISHED[verdict], answer.first);
       return;
     case ClaimVerdict.poison:
       moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.poison });

@@ -11,7 +11,7 @@ import type { Incarnation, PartitionId, RecordPosition } from "./identity.ts";
 import type { SideTopicKind } from "./outcomes.ts";
 import type { FirstRun, JournalRows, RowsEnd } from "./rows.ts";
 import type { PeerMessage } from "./messages.ts";
-import type { DropReason } from "../counters.ts";
+import type { NoRunReason } from "../counters.ts";
 import type { Operator } from "./operator.ts";
 
 /** Where a node stands in its cell, for logs and `status`. */
@@ -210,9 +210,9 @@ export type CoreEffect =
   // Notices for the log, the alarms and `status`.
   /** These records have ended without a run. */
   | {
-      readonly type: "dropped";
+      readonly type: "no-run";
       readonly partitionId: PartitionId;
-      readonly reason: DropReason;
+      readonly reason: NoRunReason;
       readonly offsets: number[];
       readonly firsts: (FirstRun | null)[]; // the executed record for a duplicate; else null
     }

@@ -31,7 +31,7 @@ export const GrantPhase = {
   executing: 1,
   // All phases from here on are final.
   executed: 2, // the handler succeeded
-  dropped: 3, // the task was done before, so this record does not run
+  alreadyDone: 3, // the task was done before, so this record does not run
   dead: 4, // the task never had an effect: it has moved to `.dead`, or to `.later`
   parked: 5, // the task has moved to `.parked`, and waits for an operator
   unclear: 6, // the task was given up, and it is not known whether it had an effect

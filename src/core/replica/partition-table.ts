@@ -73,7 +73,7 @@ export function isFinalPhase(phase: number): boolean {
 
 /** The task has had its effect, by this record or by another one. */
 export function isDonePhase(phase: number): boolean {
-  return phase === GrantPhase.executed || phase === GrantPhase.dropped;
+  return phase === GrantPhase.executed || phase === GrantPhase.alreadyDone;
 }
 
 /** Whether the record is finished, but its task is not known to be done. */

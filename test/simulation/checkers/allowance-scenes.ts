@@ -152,7 +152,7 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
     const [a] = bench.cell();
     elects(bench, a);
     revokesOwnCheck(bench, a);
-    const drop: CoreEffect = { type: "dropped", partitionId: 0, reason: "checked", offsets: [0], firsts: [null] };
+    const drop: CoreEffect = { type: "no-run", partitionId: 0, reason: "checked", offsets: [0], firsts: [null] };
     bench.step(a, { type: "check-result", ...CHECK, answer: "executed" }, isBad ? [drop] : []);
   },
   "I9: a member that is not admitted starts a task, and then says that it is suspended": (bench, isBad) => {
@@ -166,7 +166,7 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
   "I31: a node reports that tasks are dropped to which nothing has happened": (bench, isBad) => {
     const a = bench.node("a");
     bench.produce(...Array.from({ length: 10 }, () => "x"));
-    bench.partition(a, 10, LocalTaskState.dropped);
+    bench.partition(a, 10, LocalTaskState.alreadyDone);
     if (!isBad) bench.executed(bench.node("b"), 0);
     bench.tick(a, names(10));
   },

@@ -347,7 +347,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   "I17: a node forgets a task that it executed, and the table does not know of the run yet": (bench, isBad) => {
     const [a] = bench.cell();
     bench.produce("");
-    bench.partition(a, 1, isBad ? LocalTaskState.dropped : LocalTaskState.executed);
+    bench.partition(a, 1, isBad ? LocalTaskState.alreadyDone : LocalTaskState.executed);
     bench.executed(a, 0);
     bench.afterEvent();
   },

@@ -81,7 +81,7 @@ export function fewAreReserved(world: World): Observer {
         // A record that the leader reports as finished is dropped without an effect, and stays reserved until it has
         // its row.
         const isDropped =
-          partitionState?.stateOf(offset) === LocalTaskState.dropped &&
+          partitionState?.stateOf(offset) === LocalTaskState.alreadyDone &&
           mayBeFinished.has(world.taskIdOf(partition, offset));
         if (!covers(carried, offset) && !isDropped) count++;
       }
@@ -128,7 +128,7 @@ export function fewAreReserved(world: World): Observer {
         if (effect.type === "commit") judge(node, effect);
         else if (effect.type === "check" || effect.type === "side-topic-write")
           touched.add(keyOf(partitionOf(effect.partitionId), effect.offset));
-        else if (effect.type === "execute" || effect.type === "dropped") {
+        else if (effect.type === "execute" || effect.type === "no-run") {
           for (const offset of effect.offsets) touched.add(keyOf(partitionOf(effect.partitionId), offset));
           if (effect.type === "execute") paceOf(node, effect.partitionId).running += effect.offsets.length;
         }

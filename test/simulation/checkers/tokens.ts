@@ -267,7 +267,7 @@ function followsAnswer(effect: CoreEffect, { partitionId, offset, grantNumber }:
   if (!("partitionId" in effect) || effect.partitionId !== partitionId) return false;
   if (effect.type === "execute") return effect.grantNumbers[effect.offsets.indexOf(offset)] === grantNumber;
   if (effect.type === "side-topic-write") return effect.offset === offset && effect.kind !== "later";
-  return effect.type === "dropped" && effect.offsets.includes(offset) && ["checked", "unknown"].includes(effect.reason);
+  return effect.type === "no-run" && effect.offsets.includes(offset) && ["checked", "unknown"].includes(effect.reason);
 }
 
 /**

@@ -279,7 +279,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "no row is written for a task that another node finished",
     find: "    this.finish(partition, offset, JournalOutcome[outcome]);\n",
     replace:
-      '    if (outcome.endsWith("Elsewhere")) return this.dropCommitted(partition, offset);\n    this.finish(partition, offset, JournalOutcome[outcome]);\n',
+      '    if (outcome.endsWith("Elsewhere")) return this.endCommitted(partition, offset);\n    this.finish(partition, offset, JournalOutcome[outcome]);\n',
   },
   {
     id: "j2-reported-first",

@@ -6,8 +6,8 @@
  * full id in the journal record itself (`row-reader.ts`). While that record is being fetched, the result is "wait".
  *
  * Example: a node asks about "pay-7". The index has its hash at the journal offsets 120 (class unknown) and 480 (class
- * executed). Record 480 is cached, and its row has the id "pay-7": the result is `{ executed }`, and the task is
- * dropped. Had that row another id, the leader would fetch record 120. If "pay-7" is there, the result is "unknown".
+ * executed). Record 480 is cached, and its row has the id "pay-7": the result is `{ executed }`, and the task does
+ * not run. Had that row another id, the leader would fetch record 120. If "pay-7" is there, the result is "unknown".
  *
  * Invariant: what cannot be read is not absent (J10). The result is "wait" until the index has caught up with the
  * journal, and "unknown" if a record is lost. It is "nothing" only if no row in the dedup window shows a possible

@@ -7,7 +7,7 @@
  *
  * Example: a record was requeued when the journal ended at 1,000. A week later it is due, and the window begins at
  * 90,000. `findForgotten` returns null, so the node waits, and `advance` emits "search-rows" from 1,000 on. The search
- * finds an executed row at 1,004. When the node asks again, the record is dropped as a duplicate.
+ * finds an executed row at 1,004. When the node asks again, the record ends as a duplicate.
  *
  * Invariant: for a watched task, `rows` has every row from `searchedFrom` to the end of what the leader has read. The
  * search supplies the old rows, and `read` adds the new ones. If the retention has deleted a part of the gap, the

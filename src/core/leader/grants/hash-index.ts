@@ -1,6 +1,6 @@
 /**
  * The leader's index over the grant table by the hash of the task id. It finds the other uncommitted records of a topic
- * that may be the same task. An equal hash proves nothing: full ids are compared before any task is dropped.
+ * that may be the same task. An equal hash proves nothing: full ids are compared before any task counts as done.
  *
  * It is a hash table with chains, packed into one `Int32Array`. A link is one element of a chain, and points to an
  * entry by partition and offset. Links are never deleted: a lookup skips a link if its entry is gone. When the links

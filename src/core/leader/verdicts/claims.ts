@@ -13,7 +13,7 @@
  *     11   no entry, but a filter has its id    doubtful
  *     12   no entry, and an unknown id          granted
  *
- * Invariant: a hash or a filter never drops a task here; a false hit only costs a second question. And no verdict is
+ * Invariant: a hash or a filter never ends a task here; a false hit only costs a second question. And no verdict is
  * sent from here: it is queued until the whole in-sync set has the new entries (`sync/release.ts`).
  *
  * `leader.ts` calls `settleClaims` for each claim in a report. Every task passes through here, so the work is done in

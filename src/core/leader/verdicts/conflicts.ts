@@ -1,5 +1,5 @@
 /**
- * Detects conflicts: two records with the same task id and different payloads (J9). Dropping the second as a duplicate
+ * Detects conflicts: two records with the same task id and different payloads (J9). Taking the second for a duplicate
  * could lose a real task that got a wrong id, so it is parked for an operator, unless `onConflict` is "drop".
  * `settle.ts` calls this. Payloads are compared by their hashes, and a hash of zeros means that the payload is not
  * known.

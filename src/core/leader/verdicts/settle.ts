@@ -14,7 +14,7 @@
  * Example: n1 runs offset 7 and dies. n2 gets the partition, and asks about 7. The verdict is `wait` (step 3) until
  * n1's quarantine is over. Then the entry becomes free and dirty (it may have run), and the verdict is `adopted`.
  *
- * Invariant: the records of one task are given out one at a time, and a record is dropped only on exact evidence, never
+ * Invariant: the records of one task are given out one at a time, and a record counts as done only on exact evidence, never
  * for an equal hash. Nothing here blocks: after `wait`, the node asks again, and the steps start over.
  *
  * A redriven or requeued record also waits for the record with which its task began (`original-record.ts`).
@@ -135,30 +135,31 @@ function decide(question: Question): Answer {
     return ClaimVerdict.park;
   }
   const conflict = prior === "unknown" ? findConflictInDoubt(question) : null;
-  if (conflict !== null) return conflict === "wait" ? ClaimVerdict.wait : dropOrPark(question, toFirstRun(conflict));
+  if (conflict !== null)
+    return conflict === "wait" ? ClaimVerdict.wait : endDuplicateOrPark(question, toFirstRun(conflict));
   if (typeof prior !== "object") return give(question, prior === "unknown");
   const first = withPayloadOfClosed(question, prior.executed);
-  return first === "wait" ? ClaimVerdict.wait : dropOrPark(question, first);
+  return first === "wait" ? ClaimVerdict.wait : endDuplicateOrPark(question, first);
 }
 
 function answerFinished(question: Question, own: Entry): Answer {
   const { asker, id } = question;
   const finished = VERDICT_BY_FINAL_PHASE[own.phase]!;
-  if (own.phase !== GrantPhase.dropped || id === null) return finished;
-  // It was dropped as a duplicate, or because it had run. The table does not store which.
-  const inJournal = findPriorOfDropped(question, id);
+  if (own.phase !== GrantPhase.alreadyDone || id === null) return finished;
+  // It was a duplicate, or it had run. The table does not store which.
+  const inJournal = findPriorOfAlreadyDone(question, id);
   if (inJournal === "wait") return ClaimVerdict.wait;
-  // If the asker got the verdict to drop it and that message was lost, the executed record may have no row yet.
+  // If the asker got the verdict "duplicate" and that message was lost, the executed record may have no row yet.
   const prior =
     typeof inJournal !== "object" && own.holder === asker.incarnation ? findPriorExecution(question) : inJournal;
   return typeof prior === "object" ? answerDuplicate(question, prior.executed) : finished;
 }
 
 /**
- * Looks for the executed record of which a dropped one was a duplicate. A row without details does not count: it may be
+ * Looks for the executed record of which this one was a duplicate. A row without details does not count: it may be
  * that of a duplicate of this record. Nor does any row count after an operator's decision, which may overrule it (J8).
  */
-function findPriorOfDropped(
+function findPriorOfAlreadyDone(
   { leader, asker, partitionId, hash, decided, decision }: Question,
   id: string,
 ): PriorExecution {
@@ -176,7 +177,7 @@ function findPriorOfDropped(
  */
 const VERDICT_BY_FINAL_PHASE: Partial<Record<GrantPhase, ClaimVerdict>> = {
   [GrantPhase.executed]: ClaimVerdict.executed,
-  [GrantPhase.dropped]: ClaimVerdict.executed,
+  [GrantPhase.alreadyDone]: ClaimVerdict.executed,
   [GrantPhase.dead]: ClaimVerdict.failed,
   [GrantPhase.parked]: ClaimVerdict.unclear,
   [GrantPhase.unclear]: ClaimVerdict.unclear,
@@ -305,9 +306,9 @@ function isCancel({ decision }: Question): boolean {
 }
 
 /** Another record of this task came first. If both payloads are known and differ, an operator must decide (J9). */
-function dropOrPark(question: Question, first: FirstRun): Answer {
+function endDuplicateOrPark(question: Question, first: FirstRun): Answer {
   if (!isConflict(question, first)) {
-    ensureEntry(question, question.asker.incarnation, GrantPhase.dropped, 0);
+    ensureEntry(question, question.asker.incarnation, GrantPhase.alreadyDone, 0);
     return answerDuplicate(question, first);
   }
   ensureEntry(question, "", GrantPhase.granted, FREE_FLAG);

@@ -46,7 +46,7 @@ function takeOutcome(
     return;
   }
   state.settleDoubt(partition, offset, "attestedExecuted");
-  if (phase === GrantPhase.recorded) state.dropCommitted(partition, offset);
-  else if (isDonePhase(phase)) state.drop(partition, offset, "executedElsewhere");
-  else state.drop(partition, offset, phase === GrantPhase.dead ? "failedElsewhere" : "unclearElsewhere");
+  if (phase === GrantPhase.recorded) state.endCommitted(partition, offset);
+  else if (isDonePhase(phase)) state.endWithoutRun(partition, offset, "executedElsewhere");
+  else state.endWithoutRun(partition, offset, phase === GrantPhase.dead ? "failedElsewhere" : "unclearElsewhere");
 }

@@ -329,9 +329,9 @@ export class PartitionState extends Tracked {
    */
   endInKey(offset: number): void {
     const state = this.states[offset & this.#mask];
-    // `filtered` has the records that the definition's `filter` refuses. A "dropped" task was done before, or skipped.
+    // `filtered` has the records that the definition's `filter` refuses.
     const isSkipped = state === LocalTaskState.recorded && this.requeued.filtered.has(offset);
-    this.keys?.end(offset, state !== LocalTaskState.executed && state !== LocalTaskState.dropped && !isSkipped);
+    this.keys?.end(offset, state !== LocalTaskState.executed && state !== LocalTaskState.alreadyDone && !isSkipped);
   }
 
   /** Leaves the lanes to the caller. Each task passes here four times, so this must stay small enough to be inlined. */

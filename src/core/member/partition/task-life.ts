@@ -25,7 +25,7 @@ export const LocalTaskState = {
   writing: 7, // the record is on its way to a side topic: `.dead`, `.parked` or `.later`
   // All states from here on are final.
   executed: 8,
-  dropped: 9, // ends without a run here: it was done before, or is skipped
+  alreadyDone: 9, // ends without a run here: it was done before, or is meant for another consumer group
   dead: 10, // it had no effect here; its record is in the dead-letter topic
   parked: 11, // its record is in `<topic>.parked`, where it waits for an operator
   unclear: 12, // dropped or dead, and nobody knows whether it ran
@@ -49,15 +49,15 @@ const NEXT: { readonly [from in Name]: readonly Name[] } = {
     "writing",
     ...STATE_NAMES.slice(LocalTaskState.executed, LocalTaskState.hanging),
   ],
-  asked: ["granted", "held", "doubtful", "writing", "dropped", "recorded"],
+  asked: ["granted", "held", "doubtful", "writing", "alreadyDone", "recorded"],
   granted: ["executing", "held", "writing", "recorded"],
   // "held": the node lost the right to start the task before the handler was called (R9).
   executing: ["executed", "granted", "held", "doubtful", "writing"],
-  adopted: ["granted", "executing", "recorded", "doubtful", "dropped", "unclear", "writing"],
-  doubtful: ["granted", "adopted", "doubtful", "dropped", "dead", "unclear", "recorded", "delayed", "writing"],
+  adopted: ["granted", "executing", "recorded", "doubtful", "alreadyDone", "unclear", "writing"],
+  doubtful: ["granted", "adopted", "doubtful", "alreadyDone", "dead", "unclear", "recorded", "delayed", "writing"],
   writing: ["dead", "parked", "unclear", "delayed", "hanging"],
   executed: [],
-  dropped: [],
+  alreadyDone: [],
   dead: ["recorded"],
   parked: [],
   unclear: [],
@@ -114,7 +114,7 @@ export function waitsForStart(state: number): boolean {
  */
 const OUTCOMES_BY_STATE: { readonly [state in Name]?: readonly (keyof typeof JournalOutcome)[] } = {
   executed: ["executed"],
-  dropped: ["checked", "duplicate", "executedElsewhere", "passedBy"],
+  alreadyDone: ["checked", "duplicate", "executedElsewhere", "passedBy"],
   dead: ["dead", "failedElsewhere", "invalid", "failedForGood"],
   parked: ["parked", "conflict", "poison"],
   unclear: ["dropped", "deadUnclear", "unclearElsewhere", "postponedUnclear", "hangEnded"],

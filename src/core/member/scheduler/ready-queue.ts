@@ -98,7 +98,7 @@ export class ReadyQueue {
       for (const queue of this.sideLanes) queue.setWaiting(partition, isWorking ? lanes.sizeOf(queue.lane) : 0);
       this.#state.slots.setHasChecks(this.topic, checks.waiting > 0);
     }
-    // If duplicates have dropped out of the queue, the tasks that move up are not claimed yet.
+    // If duplicates have left the queue, the tasks that move up are not claimed yet.
     const lacksClaims =
       untried.has(partition) && partition.firstUntried >= Math.max(partition.claims.reach, partition.nextHeld());
     untried.setClaimed(lacksClaims ? 0 : untried.claimed);

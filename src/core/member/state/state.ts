@@ -17,7 +17,7 @@
  * The state `recorded` is final, and needs no further outcome. `touch` makes the next pass visit a partition.
  */
 import type { Context } from "../../context.ts";
-import type { DoubtsSettled, DropReason } from "../../counters.ts";
+import type { DoubtsSettled, NoRunReason } from "../../counters.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { JournalOutcome, endedElsewhere, isDeadOrParked, sideTopicForOutcome } from "../../protocol/outcomes.ts";
 import type { FirstRun } from "../../protocol/rows.ts";
@@ -44,7 +44,7 @@ import type { PartitionState } from "../partition/partition-state.ts";
 import type { SharedState } from "../shared-state.ts";
 
 /** For each outcome of a task that ends without a run here: the reason that logs and metrics show. */
-const DROP_REASONS = {
+const NO_RUN_REASONS = {
   checked: "checked",
   duplicate: "duplicate",
   dropped: "unknown",
@@ -52,7 +52,7 @@ const DROP_REASONS = {
   executedElsewhere: "redelivered",
   failedElsewhere: "redelivered",
   unclearElsewhere: "redelivered",
-} as const satisfies Partial<Record<keyof typeof JournalOutcome, DropReason>>;
+} as const satisfies Partial<Record<keyof typeof JournalOutcome, NoRunReason>>;
 
 export class MemberState implements SharedState {
   readonly ctx: Context;
@@ -318,28 +318,33 @@ export class MemberState implements SharedState {
   }
 
   /** Ends a task without running it. `first`: for a duplicate, the record with the same task id that came first. */
-  drop(partition: PartitionState, offset: number, outcome: keyof typeof DROP_REASONS, first?: FirstRun | null): void {
+  endWithoutRun(
+    partition: PartitionState,
+    offset: number,
+    outcome: keyof typeof NO_RUN_REASONS,
+    first?: FirstRun | null,
+  ): void {
     if (outcome === "failedElsewhere" && this.table.partitions.get(partition.partitionId)?.isDelayed(offset) === true) {
       // Another node moved the task to `<topic>.later`. There is no outcome "postponed elsewhere", because nodes of an
       // older release would read a new outcome as unknown.
       partition.finish(offset, LocalTaskState.delayed);
       this.rows.ended(partition.partitionId, offset, JournalOutcome.postponed, 0, true);
-      return this.#dropped(partition, offset, "redelivered");
+      return this.#reportNoRun(partition, offset, "redelivered");
     }
     if (first) this.rows.cameFirst(partition.partitionId, offset, first);
     this.finish(partition, offset, JournalOutcome[outcome]);
-    this.ctx.countDropped(partition.partitionId, offset, DROP_REASONS[outcome], first);
+    this.ctx.countNoRun(partition.partitionId, offset, NO_RUN_REASONS[outcome], first);
   }
 
   /**
-   * Skips a record that the definition's `filter` refuses (J15). It is reported as "recorded", not as "dropped": a node
-   * with another filter would take "dropped" for "executed", and write that into the journal with the record's task id.
+   * Skips a record that the definition's `filter` refuses (J15). It is reported as "recorded", not as "alreadyDone": a node
+   * with another filter would take that for "executed", and write it into the journal with the record's task id.
    * The commit waits for the row all the same.
    */
   skipFiltered(partition: PartitionState, offset: number): void {
     partition.set(offset, LocalTaskState.recorded);
     this.rows.ended(partition.partitionId, offset, JournalOutcome.filtered, 0, false);
-    this.#dropped(partition, offset, "filtered");
+    this.#reportNoRun(partition, offset, "filtered");
   }
 
   /** Ends tasks with a cancel marker. The journal has their rows "cancelled" now (J16). */
@@ -353,27 +358,27 @@ export class MemberState implements SharedState {
       if ((partition.waits.startsAt.get(offset) ?? 0) > this.ctx.now || partition.waits.wasTried(offset))
         this.unreported.addRetryAfter(partition, offset, this.ctx.now);
       partition.finish(offset, LocalTaskState.recorded);
-      this.#dropped(partition, offset, "cancelled");
+      this.#reportNoRun(partition, offset, "cancelled");
     }
   }
 
-  /** Drops a record that Kafka delivered again although a commit says that it is final. */
-  dropCommitted(partition: PartitionState, offset: number): void {
+  /** Ends a record that Kafka delivered again although a commit says that it is final. */
+  endCommitted(partition: PartitionState, offset: number): void {
     partition.finish(offset, LocalTaskState.recorded);
-    this.#dropped(partition, offset, "redelivered");
+    this.#reportNoRun(partition, offset, "redelivered");
   }
 
-  /** Like `dropCommitted` (R6). The task is put in doubt first, so that the metrics count it. */
+  /** Like `endCommitted` (R6). The task is put in doubt first, so that the metrics count it. */
   settleCommitted(partition: PartitionState, offset: number, how: keyof DoubtsSettled): void {
     this.doubt(partition, offset);
     this.settleDoubt(partition, offset, how);
-    this.dropCommitted(partition, offset);
+    this.endCommitted(partition, offset);
   }
 
-  #dropped(partition: PartitionState, offset: number, reason: DropReason): void {
+  #reportNoRun(partition: PartitionState, offset: number, reason: NoRunReason): void {
     this.unreported.ended(partition.partitionId, offset, partition.stateOf(offset) as LocalTaskState);
     this.ctx.countersOf(partition.partitionId).dropped++;
-    this.ctx.countDropped(partition.partitionId, offset, reason);
+    this.ctx.countNoRun(partition.partitionId, offset, reason);
   }
 
   /** The task may have run before. It cannot start until the leader has decided about it. */

@@ -49,7 +49,7 @@ const RECORDED: ReportedPhase = { phase: GrantPhase.recorded };
 /** Must have the order of the final states in `LocalTaskState`: `ended` computes the index from the state. */
 const FINAL_PHASES: readonly (ReportedPhase & { readonly state: LocalTaskState })[] = [
   { state: LocalTaskState.executed, phase: GrantPhase.executed },
-  { state: LocalTaskState.dropped, phase: GrantPhase.dropped },
+  { state: LocalTaskState.alreadyDone, phase: GrantPhase.alreadyDone },
   { state: LocalTaskState.dead, phase: GrantPhase.dead },
   { state: LocalTaskState.parked, phase: GrantPhase.parked },
   { state: LocalTaskState.unclear, phase: GrantPhase.unclear },

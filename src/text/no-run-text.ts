@@ -4,12 +4,12 @@
  */
 import type { EffectOf } from "../core/protocol/effects.ts";
 import { formatPartition, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
-import type { DropReason } from "../core/counters.ts";
+import type { NoRunReason } from "../core/counters.ts";
 import type { FirstRun } from "../core/protocol/rows.ts";
 import { rangesText } from "./layout.ts";
 import { counted } from "./words.ts";
 
-export const DROP_REASONS: Readonly<Record<DropReason, string>> = {
+export const NO_RUN_REASONS: Readonly<Record<NoRunReason, string>> = {
   redelivered: "finished before",
   duplicate: "another record with the same task id was executed",
   checked: 'the check answered "executed"',
@@ -19,14 +19,14 @@ export const DROP_REASONS: Readonly<Record<DropReason, string>> = {
   cancelled: "an operator cancelled each while it waited",
 };
 
-export function droppedTasks(count: number, reason: DropReason, where = ""): string {
+export function tasksNotRun(count: number, reason: NoRunReason, where = ""): string {
   const tasks = `${count} ${count === 1 ? "task" : "tasks"}${where}`;
-  if (reason === "unknown") return `dropped ${tasks}: ${DROP_REASONS[reason]}`;
+  if (reason === "unknown") return `dropped ${tasks}: ${NO_RUN_REASONS[reason]}`;
   if (reason === "filtered")
-    return `skipped ${count} ${count === 1 ? "record" : "records"}${where}: ${DROP_REASONS[reason]}`;
-  if (reason === "cancelled") return `${tasks} did not run: ${DROP_REASONS[reason]}`;
-  if (reason === "passedBy") return `skipped ${tasks}: ${DROP_REASONS[reason]}`;
-  return `${tasks} ${count === 1 ? "was" : "were"} done already: ${DROP_REASONS[reason]}`;
+    return `skipped ${count} ${count === 1 ? "record" : "records"}${where}: ${NO_RUN_REASONS[reason]}`;
+  if (reason === "cancelled") return `${tasks} did not run: ${NO_RUN_REASONS[reason]}`;
+  if (reason === "passedBy") return `skipped ${tasks}: ${NO_RUN_REASONS[reason]}`;
+  return `${tasks} ${count === 1 ? "was" : "were"} done already: ${NO_RUN_REASONS[reason]}`;
 }
 
 const RANGES_MAX = 50;
@@ -41,12 +41,12 @@ interface LogLine {
 /** Returns a record's own task id, if it has one. */
 type IdAt = (offset: number) => unknown;
 
-/** Builds the log line for one `dropped` effect of the core. */
-export function dropText(effect: EffectOf<"dropped">, topics: readonly string[], idAt?: IdAt): LogLine {
+/** Builds the log line for one `no-run` effect of the core. */
+export function noRunText(effect: EffectOf<"no-run">, topics: readonly string[], idAt?: IdAt): LogLine {
   const { reason, offsets, firsts } = effect;
   const { topic, tasks, ...ids } = nameTasks(effect, topics, idAt);
   const order = [...offsets.keys()].sort((a, b) => offsets[a]! - offsets[b]!);
-  const text = droppedTasks(offsets.length, reason, ` of ${topic}`);
+  const text = tasksNotRun(offsets.length, reason, ` of ${topic}`);
   // Tasks that were dropped as "unknown" may never have run, so the log must show each of them. Their offsets are part
   // of the message, because the log suppresses a message that repeats.
   const [level, message] = reason === "unknown" ? (["warn", `${text} (${tasks})`] as const) : (["info", text] as const);
@@ -70,7 +70,7 @@ export function runAfterUnknownText(
 
 /** `tasks` has the positions, as in "payments:3:10-12 17". */
 function nameTasks(
-  { partitionId, offsets }: Pick<EffectOf<"dropped">, "partitionId" | "offsets">,
+  { partitionId, offsets }: Pick<EffectOf<"no-run">, "partitionId" | "offsets">,
   topics: readonly string[],
   idAt?: IdAt,
 ): { readonly topic: string; readonly tasks: string; readonly taskIds?: readonly string[] } {
