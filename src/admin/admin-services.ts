@@ -56,6 +56,7 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.decisions.close());
     this.results = new ResultSearch(this);
     this.failureGate = new FailureGate(this);
+    this.#stack.defer(() => this.failureGate.closer.close());
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node));

@@ -229,9 +229,11 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
   check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
   /**
    * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
-   * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. The failed task
-   * stays unresolved. A follow-up that it sends succeeds at most once for the task and its outcome, however many calls
-   * there are.
+   * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. A follow-up
+   * that it sends succeeds at most once for the task and its outcome, however many calls there are.
+   *
+   * If it returns `"close"`, the dead task is resolved, and no rerun runs it. So return that only for a failure that no
+   * rerun should mend. A task that may have had its effect stays unresolved, with a warning.
    */
   onFailed?(failure: TaskFailure<T>, context: Context): unknown;
   /**

@@ -10,7 +10,7 @@ import { LATER_FROM, type PartitionId, partitionOf, toPartitionId, topicIndexOf 
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
 import { DueRecord, nextTurnElsewhere } from "../records/later.ts";
-import { boundedTaskId, defaultIdPrefix } from "../records/task-id.ts";
+import { idFromPosition } from "../records/task-id.ts";
 import { Tracing } from "../execution/tracing/tracing.ts";
 import type { KillTimer } from "../execution/watchdog/kill-timer.ts";
 import type { Watchdog } from "../execution/watchdog/watchdog.ts";
@@ -141,8 +141,7 @@ export function createTaskPipeline(
     },
     names,
     hasher,
-    idAt: (topic, partition, offset) =>
-      boundedTaskId(`${defaultIdPrefix(topic, identity.idOf(topic))}${partition}:${offset}`),
+    idAt: (topic, partition, offset) => idFromPosition(topic, identity.idOf(topic), partition, offset),
     deadLetterTopicAt: (topic, kind, atMs) =>
       names.deadLetterTopicAt(topic, kind, atMs) ?? tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
     takeNotes: (rows) => notes.take(rows),

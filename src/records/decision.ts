@@ -133,14 +133,21 @@ export function closeRecord(
   entry: DecisionTarget,
   sender: DecisionSender & { readonly happened: boolean },
 ): DecisionRecord {
-  const closeAction = sender.happened ? "happened" : "did-not-happen";
+  if (parseOutcomeName(entry.reason) === JournalOutcome.conflict) return dismissRecord(entry, sender);
+  return buildCloseRecord(sender.happened ? "happened" : "did-not-happen", entry, sender);
+}
+
+/**
+ * Resolves one dead letter, and says nothing about its task id. It has no effect on a task that may have run. For a
+ * dead task, `checkedTo` should be the journal offset of its row: see `JournalSearch.findByIds`.
+ */
+export function dismissRecord(entry: DecisionTarget, sender: DecisionSender): DecisionRecord {
+  return buildCloseRecord("dismiss", entry, sender);
+}
+
+function buildCloseRecord(action: DecisionAction, entry: DecisionTarget, sender: DecisionSender): DecisionRecord {
   const headers: OutgoingHeader[] = [[DeadLetterHeader.dedupEpoch, String(sender.dedupEpoch)]];
-  return buildDecisionRecord(
-    parseOutcomeName(entry.reason) === JournalOutcome.conflict ? "dismiss" : closeAction,
-    entry,
-    sender,
-    { headers },
-  );
+  return buildDecisionRecord(action, entry, sender, { headers });
 }
 
 /** The headers of a requeued record that say whether its task may have run, or was triggered. A cancel needs these. */

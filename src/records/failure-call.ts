@@ -129,6 +129,8 @@ export interface FailedRecordFacts {
   readonly id: string;
   /** As the record's journal row has it. */
   readonly position: string;
+  /** False if it is parked. */
+  readonly isDead: boolean;
   /** It is a conflict or is invalid, so its failure is not that of its task id. */
   readonly isRefused: boolean;
   /** No run of it is known, and no operator has asked for one. */
@@ -144,6 +146,7 @@ export function readFailedRecordFacts(call: TaskRecord): FailedRecordFacts {
     topic: readFailureSource(call).topic,
     id: text(taskId),
     position: text(laterPosition) || text(origin),
+    isDead: outcomeOf(text(reason)) === "dead",
     isRefused: text(reason) === "conflict" || text(reason) === "invalid",
     isParkedWithoutRun: text(reason) === "unknown" && text(error) === "" && text(overruled) === "",
   };

@@ -76,6 +76,10 @@ export function defaultIdPrefix(topic: string, identity: string): string {
   return `${topic}@${identity}:`;
 }
 
+export function idFromPosition(topic: string, identity: string, partition: number, offset: number): string {
+  return boundedTaskId(`${defaultIdPrefix(topic, identity)}${partition}:${offset}`);
+}
+
 /** Matches ids that begin with `defaultIdPrefix`. They contain no personal data, so they are not hashed. */
 const DEFAULT_ID = /^[^@]+@[^:]+:\d+:\d+$/;
 

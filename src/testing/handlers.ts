@@ -83,10 +83,22 @@ export class Handlers implements TestCalls, BlockingCalls {
     }));
   }
 
-  outcomeOf({ topic, id, offset, result, reason, error: deadLetterError, elapsedMs }: End): TaskOutcome {
+  outcomeOf({ topic, id, offset, result, reason, closed, error: deadLetterError, elapsedMs }: End): TaskOutcome {
     const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
-    return { topic, id, result, reason, attempts, checks, error, followUps: [...followUps.values()], elapsedMs };
+    const sent = [...followUps.values()];
+    return {
+      topic,
+      id,
+      result,
+      reason,
+      ...(closed && { closed }),
+      attempts,
+      checks,
+      error,
+      followUps: sent,
+      elapsedMs,
+    };
   }
 
   progressOf({ topic, id }: TaskName): Activity["progress"] {

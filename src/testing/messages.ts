@@ -82,7 +82,7 @@ export interface Thrown extends ErrorData, Judgement {
 export type CallEnd = { readonly value?: unknown } | { readonly thrown: Thrown };
 
 /** How a task has ended, as far as the node knows. */
-export interface End extends Pick<TaskOutcome, "topic" | "id" | "result" | "reason" | "elapsedMs"> {
+export interface End extends Pick<TaskOutcome, "topic" | "id" | "result" | "reason" | "closed" | "elapsedMs"> {
   readonly offset: number;
   /** The error in the task's dead letter. */
   readonly error: string | undefined;

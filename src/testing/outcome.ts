@@ -21,6 +21,8 @@ export interface TaskOutcome<Topic extends string = string> {
   readonly result: TaskResult;
   /** Why a task is dead or parked, as in the header `vouch-reason` of its dead letter. */
   readonly reason: string | undefined;
+  /** Only if the task is dead, and its `onFailed` has closed it by returning `"close"`. */
+  readonly closed?: true;
   /** How often `execute` was called. */
   readonly attempts: number;
   /** What the check answered, in order. "none": it threw, or returned something else. */

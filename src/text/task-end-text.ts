@@ -97,7 +97,7 @@ function outcomeText(task: TaskEnd): string {
     case "notHappened":
       return `closed by ${whoText(task)}: it did not happen, so its task id can be sent again`;
     case "dismissed":
-      return `closed by ${whoText(task)}: the conflict does not run`;
+      return `closed by ${whoText(task)}: its dead letter is resolved, so no rerun runs it`;
     case "stale":
       return `decided in vain: ${decisionText(task)}, but another decision or another end came first`;
     case "cancelled":
@@ -118,7 +118,7 @@ const DECISION_TEXTS: Readonly<Record<DecisionAction, string>> = {
   "rerun-did-not-happen": "says that it did not happen, and asks to run it again",
   happened: "asks to close it as happened",
   "did-not-happen": "asks to close it as not happened",
-  dismiss: "asks to close the conflict",
+  dismiss: "asks to close its dead letter",
   cancel: "asks to cancel it",
   reschedule: "asks to run it at another time",
 };

@@ -115,6 +115,17 @@ export function declaresNarrowerContext(pool: PostgresPool): Tasks {
   ];
 }
 
+export function returnsAnythingFromOnFailed(pool: PostgresPool, update: () => PromiseLike<{ id: number }>): Tasks {
+  const base = { topic: "pdfs", onUnknown: "park", execute() {} } as const;
+  return [
+    defineTasks({ ...base, onFailed: () => fetch("http://alerts") }),
+    defineTasks({ ...base, execute: batched(() => {}), onFailed: update }),
+    defineTasks({ ...base, onFailed: async ({ outcome }) => (outcome === "dead" ? "close" : update()) }),
+    postgresTasks({ ...base, pool, onFailed: () => "close" }),
+    httpTasks({ ...base, execute: "http://pdfs", onFailed: async () => "close" }),
+  ];
+}
+
 export function yieldsItsTurn(pool: PostgresPool, own: Omit<HandlerContext, "yieldTurn">): Tasks {
   const base = { topic: "pdfs", onUnknown: "park" } as const;
   const annotated = (_: Task<unknown>, context: HandlerContext): void => context.progress(1);

@@ -48,6 +48,41 @@ test("a dead, a refused, a parked and a conflicting task each get a call, and an
   ]);
 });
 
+test('"close" closes a dead and an invalid task, and warns of one that may have had its effect', async () => {
+  const warnings: string[] = [];
+  const logger = { ...SILENT, warn: (text: string) => void (text.includes('"close"') && warnings.push(text)) };
+  const onFailed = async ({ id }: TaskFailure) => (id === "kept" ? new Response() : "close");
+  const mails = { ...DYING, topic: "mails", onUnknown: "execute", onFailed } as const;
+  await using cell = await startTestCell([{ ...DYING, onFailed }, mails], { ...OPTIONS, logger });
+  const outcomes = [
+    await cell.run("orders", {}),
+    await cell.run("orders", Buffer.from("{")),
+    await cell.run("orders", {}, { id: "kept" }),
+    await cell.run("orders", {}, { lose: "request" }),
+    await cell.run("mails", {}, { lose: "request" }),
+  ];
+  expect(outcomes.map(({ result, closed }) => [result, closed])).toEqual([
+    ["dead", true],
+    ["dead", true],
+    ["dead", undefined],
+    ["parked", undefined],
+    ["dead", undefined],
+  ]);
+  expect(warnings[0]).toContain("stays open, because it may have had its effect");
+});
+
+test('"close" works beside httpTasks and batched, and settle waits for it', async () => {
+  const onFailed = () => "close";
+  const schema = z.string();
+  const pdfs = httpTasks({ topic: "pdfs", onUnknown: "park", execute: "http://127.0.0.1:1", schema, onFailed });
+  const orders = defineTasks({ ...DYING, execute: batched(DYING.execute), onFailed });
+  await using cell = await startTestCell([pdfs, orders], OPTIONS);
+  await cell.send("pdfs", 7 as never);
+  await cell.send("orders", {});
+  const closed = (await cell.settle()).filter((outcome) => outcome.closed);
+  expect(closed.map(({ topic }) => topic).sort()).toEqual(["orders", "pdfs"]);
+});
+
 test("the error has its innermost cause, as on a node", async () => {
   const seen: unknown[] = [];
   const cause = new Error("no stock", { cause: new RangeError("0 left") });

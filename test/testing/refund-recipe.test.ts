@@ -31,9 +31,9 @@ stack.defer(() => sql.close());
 const { default: marks } = await import(join(path, "marking.ts"));
 const [orderTasks, refundTasks] = (await import(join(path, "refunding.ts"))).default;
 
-async function onFailed(...call: unknown[]): Promise<void> {
+async function onFailed(...call: unknown[]): Promise<unknown> {
   await marks.onFailed(...call);
-  await orderTasks.onFailed(...call);
+  return orderTasks.onFailed(...call);
 }
 const cell = stack.use(await startTestCell([{ ...orderTasks, onFailed }, refundTasks], { timeoutMs: 60_000 }));
 
@@ -60,15 +60,15 @@ async function expectOrders(ids: readonly string[], state: string, refundCount: 
 test("only a dead order is refunded, once, and is not shipped afterwards", async () => {
   const [shipped = "", parked = "", invalid = "", dead = ""] = await place("order", 4);
   await cell.run("orders", { item: "tea" }, { id: shipped });
-  await cell.run("orders", { item: "tea" }, { id: parked, lose: "request" });
-  await cell.run("orders", Buffer.from("{"), { id: invalid });
+  expect(await cell.run("orders", { item: "tea" }, { id: parked, lose: "request" })).not.toHaveProperty("closed");
+  expect(await cell.run("orders", Buffer.from("{"), { id: invalid })).not.toHaveProperty("closed");
   for (const id of [dead, dead]) await cell.send("orders", { item: "rum" }, { id });
   await cell.send("refunds", shipped);
   await cell.settle();
   stock.add("rum");
   const again = await cell.run("orders", { item: "rum" }, { id: dead });
   await cell.settle();
-  expect(again).toMatchObject({ result: "dead", error: { message: "this order is refunded" } });
+  expect(again).toMatchObject({ result: "dead", closed: true, error: { message: "this order is refunded" } });
   await expectOrders([shipped], "shipped", 0);
   await expectOrders([parked], "needs review", 0);
   await expectOrders([invalid], "failed", 0);

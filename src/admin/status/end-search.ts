@@ -22,6 +22,8 @@ export interface EndSources {
 
 export interface FoundEnd extends IdState<StoredRecord> {
   readonly rows: readonly TaskEnd[];
+  /** The offset of the journal record that has each row. All answers of a search share it. */
+  readonly journalOffsets: ReadonlyMap<TaskEnd, number>;
   readonly records: readonly StoredRecord[];
   /** Where something about the id may have been missed; null if the state is certain. */
   readonly gap: "journal" | "backlog" | "later" | null;
@@ -35,8 +37,9 @@ export async function findEnds(
   limits: SearchLimits = {},
 ): Promise<Map<string, FoundEnd>> {
   const found = new Map<string, FoundEnd>();
-  for (const [index, rows] of (await readRows(node, topic, tasks)).entries())
-    found.set(tasks[index]!.id, { ...deriveIdState<StoredRecord>(rows), rows, records: [], gap: null });
+  const journalOffsets = new Map<TaskEnd, number>();
+  for (const [index, rows] of (await readRows(node, topic, tasks, journalOffsets)).entries())
+    found.set(tasks[index]!.id, { ...deriveIdState<StoredRecord>(rows), rows, journalOffsets, records: [], gap: null });
   const unsure = tasks.filter(({ id }) => needsRecords(found.get(id)!));
   if (unsure.length === 0) return found;
 
@@ -60,7 +63,8 @@ export async function findEnds(
     const { rows } = found.get(id)!;
     const records = withQueuedCancels(recordsOf.get(id) ?? [], liveOf.get(id) ?? []);
     const hasSameRows = hasRead && lookUpInIndex(node, topic, id, storedIds).key === key;
-    found.set(id, { ...deriveIdState(rows, records), rows, records, gap: hasSameRows ? unsearched : "journal" });
+    const gap = hasSameRows ? unsearched : "journal";
+    found.set(id, { ...deriveIdState(rows, records), rows, journalOffsets, records, gap });
   }
   return found;
 }

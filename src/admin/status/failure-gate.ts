@@ -18,7 +18,9 @@ import { positionText } from "../../http-api/task-end.ts";
 import { type FailedRecordFacts, isAboutReplay, readFailedRecordFacts } from "../../records/failure-call.ts";
 import { isUnfinished } from "../../reports/task-state/id-state.ts";
 import { answerWithin } from "../../util/waiting.ts";
+import type { ActingNode } from "../actions/lookup/topic-view.ts";
 import { type EndSources, findPlannedTime, type FoundEnd } from "./end-search.ts";
+import { FailureCloser } from "./failure-closer.ts";
 import { FailureLookUps, SEARCH_MS_MAX } from "./failure-look-ups.ts";
 
 type Verdict = "call" | "skip" | "wait" | "unsure";
@@ -37,30 +39,35 @@ export function behindFailureGate(type: TaskType, gate: () => FailureGate): Task
   return {
     ...type,
     async execute(call, context) {
-      if (!(await gate().admits(call, context as Attempt))) return (context as Attempt).noteSkipped();
+      const attempt = context as Attempt;
+      const found = await gate().admit(call, attempt);
+      if (found === "skip") return attempt.noteSkipped();
       context.signal.throwIfAborted();
-      return type.execute(call, context);
+      const returned = await type.execute(call, context);
+      return returned === "close" ? gate().closer.dismiss(call, attempt, found) : returned;
     },
   };
 }
 
 export class FailureGate {
+  readonly closer: FailureCloser;
   readonly #node: EndSources["node"];
   readonly #lookUps: FailureLookUps;
   /** By topic: the present series of verdicts "unsure". A "call" ends it, and so does a minute without any. */
   readonly #unsure = new Map<string, { readonly sinceMs: number; readonly lastMs: number }>();
 
-  constructor(sources: EndSources) {
+  constructor(sources: EndSources & { readonly node: ActingNode }) {
     this.#node = sources.node;
     this.#lookUps = new FailureLookUps(sources);
+    this.closer = new FailureCloser(sources.node, this.#lookUps);
   }
 
-  /** Returns false if the call is skipped. @throws Snooze if it waits */
-  async admits(call: Task<unknown>, attempt: Attempt): Promise<boolean> {
+  /** For a call that is made, returns what was found about its task id, or null. @throws Snooze if it waits */
+  async admit(call: Task<unknown>, attempt: Attempt): Promise<FoundEnd | null | "skip"> {
     // The id that the application knows is executed, so a refund would be wrong (J17).
-    if (isAboutReplay(call)) return false;
+    if (isAboutReplay(call)) return "skip";
     const failed = readFailedRecordFacts(call);
-    if (failed.isRefused) return true;
+    if (failed.isRefused) return null;
     // The look-up takes its time from the handler's.
     const withinMs = Math.min(LOOK_UP_MS_MAX, attempt.handlerTimeoutMs / 2);
     const found = await answerWithin(this.#lookUps.find(failed, attempt), withinMs).catch(() => null);
@@ -68,7 +75,7 @@ export class FailureGate {
     // The other verdicts can come from the rows alone, while the search of the backlog keeps failing.
     if (verdict === "call") this.#unsure.delete(failed.topic);
     if (verdict === "skip") attempt.log.info("onFailed is skipped", { taskId: failed.id, state: found!.state });
-    if (verdict === "call" || verdict === "skip") return verdict === "call";
+    if (verdict === "call" || verdict === "skip") return verdict === "call" ? found : verdict;
 
     const nowMs = this.#node.cellClock.nowMs();
     // A dead letter without the time of its failure has the producer's timestamp, which can lie in the future.
@@ -84,7 +91,7 @@ export class FailureGate {
     if (leftMs > 0) throw new Snooze(Math.min(Math.max(waitedMs, SNOOZE_MS.min), SNOOZE_MS[verdict], leftMs));
     const why = verdict === "wait" ? "another record of its id still waits or runs" : "its id could not be looked up";
     attempt.log.warn(`onFailed is called although ${why}`, { taskId: failed.id });
-    return true;
+    return found;
   }
 }
 

@@ -41,17 +41,23 @@ export class FailureLookUps {
     this.#sources = sources;
   }
 
-  async find({ topic, id, position }: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
+  async find(failed: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
+    const { topic, id, position } = failed;
     this.#calls.set(topic, (this.#calls.get(topic) ?? 0) + 1);
     const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
     // The failure's own row shows that the answer is not from before the failure.
     if (kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position)) return kept;
     this.#asking.getOrInsertComputed(topic, () => new Map()).set(call.partitionId, call.offset);
     for (let round = 1; ; round++) {
-      const found = (await this.#rounds.ask(topic, [id], 0)).get(id)!;
+      const found = await this.findAnew(failed);
       const awaitsRow = found.gap === "journal" || (found.record?.position === position && !found.record.isEntry);
       if (!awaitsRow || round === ROUNDS_FOR_ROW) return found;
     }
+  }
+
+  /** Takes no kept answer, for a caller that waits for a change. */
+  async findAnew({ topic, id }: FailedRecordFacts): Promise<FoundEnd> {
+    return (await this.#rounds.ask(topic, [id], 0)).get(id)!;
   }
 
   #findKept(key: string): FoundEnd | undefined {

@@ -30,11 +30,18 @@ export function lookUpInIndex(
   return { id, stored, offsets, key: `${topic} ${offsets.join()} ${stored[0]}` };
 }
 
-/** Returns the rows of each task, in the journal's order. */
-export async function readRows(node: IndexingNode, topic: string, tasks: readonly IndexedTask[]): Promise<TaskEnd[][]> {
+/** Returns the rows of each task, in the journal's order. `journalOffsets` collects where each row is. */
+export async function readRows(
+  node: IndexingNode,
+  topic: string,
+  tasks: readonly IndexedTask[],
+  journalOffsets?: Map<TaskEnd, number>,
+): Promise<TaskEnd[][]> {
   const rows = await node.parts.journal.search.findByIds(
     [...new Set(tasks.flatMap(({ offsets }) => offsets))].sort((a, b) => a - b),
     tasks.flatMap(({ stored }) => stored.map((id) => ({ topic, id }))),
+    undefined,
+    journalOffsets,
   );
   const indexesOf = Map.groupBy(rows.keys(), (index) => rows[index]!.taskId);
   return tasks.map(({ stored }) => {

@@ -14,7 +14,7 @@ export const ACTIONS = [
   "rerun-did-not-happen", // the same, and the operator states that the earlier runs had no effect
   "happened", // closes the task as executed
   "did-not-happen", // closes the task as not executed
-  "dismiss", // closes a conflict, and has no bearing on the other task that has its id
+  "dismiss", // closes a conflict or one dead record, and has no bearing on the other records with its id
   "cancel", // ends a delayed task without a run
   "reschedule", // gives a delayed task another due time
 ] as const;

@@ -31,7 +31,7 @@ export const JournalOutcome = {
   decided: 20, // announces a rerun or a close
   happened: 21, // the operator has closed the task as executed
   notHappened: 22, // overrules the rows of the class unknown that the operator had seen
-  dismissed: 23, // a conflict was closed
+  dismissed: 23, // a conflict or one dead record was closed
   stale: 24, // another decision came first, or the task has ended in another way since
   cancelling: 25, // announces a cancel or a reschedule: the task's requeued records wait for its result
   cancelled: 26, // the task's requeued records are committed without a run

@@ -100,7 +100,7 @@ function endedPositions(rows: readonly TaskEnd[]): Set<string> {
 
 /**
  * Returns the rows that have changed the id's state, the oldest first: moves to `<topic>.later`, ends, and announcements
- * of reruns and closes. A conflict and its dismissal are about another payload.
+ * of reruns and closes. A conflict is about another payload, and a dismissal leaves the id as it was.
  */
 function toHistory(rows: readonly TaskEnd[]): readonly TaskEnd[] {
   const inVain = new Set(rows.filter(({ end }) => end === "stale").map(positionText));

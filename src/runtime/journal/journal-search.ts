@@ -155,22 +155,39 @@ export class JournalSearch {
     }
   }
 
-  /** Returns the rows of these task ids. `offsets`: the journal records that can have them. */
+  /**
+   * Returns the rows of these task ids, in the order of the journal. `offsets`: the journal records that can have them,
+   * in rising order. `journalOffsets` collects where each row is.
+   *
+   * The dedup index keeps only the first and the newest rows of an id. So after some retries, the two rows of a
+   * dismissal evict that of the death, and the task would seem to wait for its next attempt. But the dismissal names
+   * the record with that row, which is then read too.
+   */
   async findByIds(
     offsets: readonly number[],
     ids: readonly TaskName[],
     details?: TaskDetails[],
+    journalOffsets: Map<TaskEnd, number> = new Map(),
   ): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
+    const dismissedAt = new Set<number>();
     const wanted = new Map(
       [...Map.groupBy(ids, ({ topic }) => topic)].map(([topic, some]) => [topic, new Set(some.map(({ id }) => id))]),
     );
-    for await (const { record } of this.recordsAt(offsets))
-      for (const rows of record.rows)
-        for (let i = 0; i < rows.ids.length; i++)
-          if (wanted.get(rows.topic)?.has(rows.ids[i]!) === true)
+    const read = async (some: readonly number[]): Promise<void> => {
+      for await (const { offset, record } of this.recordsAt(some))
+        for (const rows of record.rows)
+          for (let i = 0; i < rows.ids.length; i++) {
+            if (wanted.get(rows.topic)?.has(rows.ids[i]!) !== true) continue;
             found.push(this.#describeRow(record, rows, i, details));
-    return found;
+            journalOffsets.set(found.at(-1)!, offset);
+            if (rows.decision?.action === "dismiss") dismissedAt.add(rows.decision.since);
+          }
+    };
+    await read(offsets);
+    if (dismissedAt.size === 0) return found;
+    await read([...dismissedAt.difference(new Set(offsets))].sort((a, b) => a - b));
+    return found.sort((a, b) => journalOffsets.get(a)! - journalOffsets.get(b)!);
   }
 
   /** Yields the records at these offsets. One that the retention has deleted comes from a snapshot, or is left out. */

@@ -30,6 +30,7 @@ import { mayBeOneRecord, VouchError } from "../../util/errors.ts";
 import { computeFingerprint } from "../../task-log/partition-follower.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { checkedHeader, parseCheckedHeader } from "../../records/checked-header.ts";
+import { mayHaveRun } from "../../records/decision.ts";
 import { buildTombstone, WAITING_PARTITION } from "../../records/later.ts";
 import type { CellScope } from "../../records/redrive.ts";
 import {
@@ -99,6 +100,7 @@ interface Match {
   readonly update: JournalUpdate;
   /** True if the row comes from a cancel marker (J16). Such a cancel has no row that announces it. */
   readonly isFromMarker: boolean;
+  readonly isDismissal: boolean;
   /** Set only for the row of an operator's decision: the `origin` of the entries that the decision is about. */
   readonly origin: string | undefined;
   readonly row: Pick<JournalEntry, "offset" | "atMs">;
@@ -381,6 +383,7 @@ export class UnresolvedTaskIndex {
           taskId: rows.ids[i] ?? "",
           update,
           isFromMarker: rows.decision?.isMark === true,
+          isDismissal: rows.decision?.action === "dismiss",
           origin: update === "executed" ? undefined : origin,
           row: { offset: row.offset, atMs: row.atMs },
         });
@@ -466,8 +469,10 @@ export class UnresolvedTaskIndex {
   }
 
   /** True if the row is really about this entry's task, and is not older than the entry's `vouch-checked`. */
-  #concerns({ taskId, origin, row }: Match, { checkedTo, record, ...entry }: UnresolvedEntry): boolean {
+  #concerns({ taskId, origin, isDismissal, row }: Match, { checkedTo, record, ...entry }: UnresolvedEntry): boolean {
     if (taskId !== this.#options.storedId(entry.taskId) || (origin ?? entry.origin) !== entry.origin) return false;
+    // After a crash, a record that has died can end once more, in doubt, before the dismissal of its death is announced.
+    if (isDismissal && mayHaveRun(entry.reason)) return false;
     // An entry without `vouch-checked` is compared by time instead.
     return checkedTo === null ? row.atMs >= record.timestampMs - CLOCKS_DIFFER_MS : row.offset >= checkedTo;
   }

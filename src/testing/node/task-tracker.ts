@@ -39,6 +39,8 @@ export interface TrackedTask {
 export class TaskTracker implements TaskProducer {
   readonly unfinished = new Set<TrackedTask>();
   readonly ends: End[] = [];
+  /** The dead tasks for which a close is stored that has no result yet. */
+  readonly closing = new Set<TrackedTask>();
   readonly #types: readonly TaskType[];
   /** By `topic:offset`. A tick has no record in its topic. */
   readonly #ticks = new Map<string, TrackedTask>();
@@ -90,7 +92,8 @@ export class TaskTracker implements TaskProducer {
   async close(): Promise<void> {}
 
   /** Ends the tasks for which these rows of the journal are final. */
-  takeRows(topic: string, partition: number, { offsets, ends, ids }: JournalRows): void {
+  takeRows(topic: string, partition: number, { offsets, ends, ids, decision }: JournalRows): void {
+    if (decision?.action === "dismiss") return this.#takeDismissal(this.at(topic, ...decision.answers), ends[0]!);
     for (let i = 0; i < offsets.count; i++) {
       const entry = this.at(topic, partition, offsetAt(offsets, i));
       const end = ends[i] ?? JournalOutcome.executed;
@@ -105,13 +108,19 @@ export class TaskTracker implements TaskProducer {
         topic,
         offset: entry.offset,
         id: ids[i] ?? entry.id,
-        result: result as End["result"], // nobody can close a task in a test cell
+        result: result as End["result"], // a close has no task of its own
         reason: hasDeadLetter ? reasonForOutcome(end) : undefined,
         error: hasDeadLetter ? entry.lastError : undefined,
         elapsedMs: Date.now() - entry.sentAtMs,
       };
       this.ends.push(entry.end);
     }
+  }
+
+  #takeDismissal(entry: TrackedTask | undefined, end: number): void {
+    if (entry === undefined || end === JournalOutcome.decided) return;
+    if (end === JournalOutcome.dismissed) Object.assign(entry.end!, { closed: true });
+    this.closing.delete(entry);
   }
 
   #recordsOf(topic: string, partition: number): (TrackedTask | undefined)[] {
@@ -142,10 +151,10 @@ export class TaskTracker implements TaskProducer {
   #trackRequeued(topic: string, record: OutgoingRecord): void {
     const entry = this.#originOf(record);
     this.#recordsOf(topic, LATER_FROM + record.partition!).push(entry);
+    const decision = parseDecisionKey(Buffer.from(record.key ?? ""), headerText(record, DeadLetterHeader.group));
+    if (decision?.action === "dismiss") this.closing.add(this.at(topic, ...decision.answers)!);
     // A cancel or a reschedule can be too late, so its own record says nothing about when the task is due.
-    const isDecision =
-      parseDecisionKey(Buffer.from(record.key ?? ""), headerText(record, DeadLetterHeader.group)) !== null;
-    if (isDecision || entry?.rescheduledAt !== headerText(record, DeadLetterHeader.rescheduled)) return;
+    if (decision !== null || entry?.rescheduledAt !== headerText(record, DeadLetterHeader.rescheduled)) return;
     entry.dueAtMs =
       record.partition === WAITING_PARTITION
         ? roundUpToMoveTime(Date.parse(headerText(record, DeadLetterHeader.due)))

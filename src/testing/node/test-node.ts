@@ -203,12 +203,14 @@ export class TestNode implements NodeCalls {
 
   async endOf(topic: string, offset: number): Promise<End> {
     const entry = this.#tracker.at(topic, 0, offset)!;
-    await this.#until(() => entry.end !== null && entry.failureCall?.end !== null, this.#settings.skipWaits);
+    const hasEnded = (): boolean => entry.end !== null && entry.failureCall?.end !== null;
+    await this.#until(() => hasEnded() && !this.#tracker.closing.has(entry), this.#settings.skipWaits);
     return entry.end!;
   }
 
   async settle(): Promise<readonly End[]> {
-    await this.#until(() => this.#tracker.unfinished.size === 0, this.#settings.skipWaits);
+    const { unfinished, closing } = this.#tracker;
+    await this.#until(() => unfinished.size === 0 && closing.size === 0, this.#settings.skipWaits);
     return this.#tracker.ends;
   }
 
@@ -300,7 +302,7 @@ export class TestNode implements NodeCalls {
 
   /** Returns how much time can be skipped without missing anything. It is 0 while a task runs or can make progress. */
   #idleMs(): number {
-    if (this.#tasks.running.size > 0) return 0;
+    if (this.#tasks.running.size > 0 || this.#tracker.closing.size > 0) return 0;
     let idleMs = Infinity;
     // The calls of a broken `onFailed` are retried together. A jump for each would use up the test's time.
     let lastCallMs = 0;

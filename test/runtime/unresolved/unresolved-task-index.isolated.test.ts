@@ -148,10 +148,10 @@ class Owner implements AsyncDisposable {
   }
 
   /** A row of an operator's decision about the record at `orders:0:answers`. */
-  decided(taskId: string, end: JournalOutcome, answers: number): void {
+  decided(taskId: string, end: JournalOutcome, answers: number, action: "rerun" | "dismiss" = "rerun"): void {
     this.ended(taskId, end, 99);
     const { rows, ...entry } = this.journal.pop()!;
-    const decision = { id: "d", action: "rerun", by: "ada", answers: [0, answers], since: 0 } as const;
+    const decision = { id: "d", action, by: "ada", answers: [0, answers], since: 0 } as const;
     this.journal.push({ ...entry, rows: [{ ...rows[0]!, decision }] });
   }
 
@@ -315,6 +315,19 @@ test("J14: a decision deletes only the entry that it is about, and a stale one d
   const stored = await owner.reconciler.stored("orders");
   expect(open.map((copy) => verifiedJournalOffset(copy, stored))).toEqual([8, 8, 8]);
   expect(verifiedJournalOffset(open[0]!, { ...stored, checkedBelow: 0 })).toBe(0);
+});
+
+test("J14: the dismissal of a death deletes its entry, unless the record has ended again, in doubt", async () => {
+  await using owner = await Owner.with();
+  for (const [offset, id] of ["a", "bb", "ccc"].entries()) owner.ended(id, JournalOutcome.dead, offset);
+  owner.ended("bb", JournalOutcome.parked, 1);
+  owner.ended("ccc", JournalOutcome.deadUnclear, 2);
+  await owner.start();
+  for (const [offset, id] of ["a", "bb", "ccc"].entries()) owner.decided(id, JournalOutcome.decided, offset, "dismiss");
+  await owner.settled();
+  await owner.start();
+  expect(owner.reconciler.openLetters).toEqual({ orders: { dead: 1, parked: 1 } });
+  expect(await owner.unresolved.find("a")).toEqual([]);
 });
 
 test("J14: a cancel deletes the requeued records of its task, and until its result they keep their journal offset", async () => {

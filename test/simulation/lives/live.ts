@@ -82,9 +82,9 @@ function executeSecondId({ timestampMs }: Task<number>): void {
   if (Date.now() < timestampMs + 10_000) throw new NothingHappened("not yet", { retryAfterMs: 4_000 });
 }
 
-export async function act(cell: Simulation, action: Action): Promise<ActionProgress> {
+export async function act(cell: Simulation, action: Action, topic: string = TOPIC): Promise<ActionProgress> {
   const url = nodeUrls(cell)[Math.floor(Math.random() * cell.names.length)]!;
-  const body = JSON.stringify({ ...action, topic: TOPIC, by: "ann" });
+  const body = JSON.stringify({ ...action, topic, by: "ann" });
   const response = await fetch(`${url}/actions`, {
     method: "POST",
     headers: { "content-type": "application/json" },

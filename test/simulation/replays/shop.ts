@@ -78,8 +78,8 @@ export class Shop {
     Object.assign(this, { before, after, isBroken });
   }
 
-  act(action: Action): Promise<ActionProgress> {
-    return act(this.cell, action);
+  act(action: Action, topic?: string): Promise<ActionProgress> {
+    return act(this.cell, action, topic);
   }
 
   replay(request: Replay): Promise<ActionProgress> {
@@ -95,11 +95,16 @@ export class Shop {
 
 export interface ShopPlan {
   readonly definition?: (shop: Shop) => Partial<Record<keyof TaskDefinition<number>, unknown>>;
+  /** Changes the definition of the second topic. */
+  readonly receipts?: object;
   readonly config?: Partial<NodeConfig>;
   readonly nodes?: number;
 }
 
-export function inShop({ definition, config = {}, nodes }: ShopPlan, play: (shop: Shop) => Promise<void>): void {
+export function inShop(
+  { definition, config = {}, nodes, ...plan }: ShopPlan,
+  play: (shop: Shop) => Promise<void>,
+): void {
   const shop = new Shop();
   const payments = {
     topic: FIRST_TOPIC,
@@ -113,6 +118,7 @@ export function inShop({ definition, config = {}, nodes }: ShopPlan, play: (shop
     topic: NEW_TOPIC,
     onUnknown: "park",
     execute: ({ id, payload }: Task<number>) => void (payload > 0 && shop.receipts.push(id)),
+    ...plan.receipts,
   };
   const prepare = (cell: Simulation): void => {
     shop.cell = cell;

@@ -7,6 +7,7 @@ import { DedupClass } from "../../../core/protocol/outcomes.ts";
 import type { PolledStatus } from "../../../http-api/polled-status.ts";
 import type { NamedPosition } from "../../../http-api/task-end.ts";
 import { DeadLetterHeader } from "../../../records/dead-letter.ts";
+import type { DecisionTarget } from "../../../records/decision.ts";
 import { readHeaderText } from "../../../records/headers.ts";
 import { isInBacklog } from "../../../records/later.ts";
 import type { SeenRecord } from "../../../reports/task-state/id-state.ts";
@@ -34,6 +35,8 @@ export interface StoredRecord extends SeenRecord {
   /** Who has set a confirmed cancel marker that covers it. Its state is "cancelled" only if it has not started. */
   readonly markedBy?: string;
   readonly markedWhy?: string | undefined;
+  /** Only for the entry of a dead task: what a decision about it needs. */
+  readonly failure?: DecisionTarget;
   /** Only for the entry of a parked task: see `readFirstPark`. */
   readonly firstPark?: string;
   /** Only for a task that waits in `<topic>.later`: see `DueRecord.originalPosition`. */
@@ -123,6 +126,8 @@ async function searchLater(
     const entry = { ...stored, position: unresolved.origin, isEntry: true };
     if (entry.state === "delayed" && task?.attempts === 0 && task.runs === null)
       return { ...entry, plannedForMs: task.dueAtMs };
+    const { taskId, reason, origin, checkedTo } = unresolved;
+    if (unresolved.kind === "dead") return { ...entry, failure: { taskId, reason, origin, checkedTo } };
     return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;
   });
 }

@@ -9,7 +9,7 @@ import { type PartitionId, toPartitionId, topicIndexOf } from "../../../core/pro
 import { offsetAt } from "../../../core/protocol/offsets.ts";
 import type { TaskRecord } from "../../../task-log/task-log.ts";
 import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../../records/redrive.ts";
-import { boundedTaskId, defaultIdPrefix, taskIdReader } from "../../../records/task-id.ts";
+import { idFromPosition, taskIdReader } from "../../../records/task-id.ts";
 import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
 import type { NodeWith } from "../../node-handle.ts";
 
@@ -59,9 +59,7 @@ export class LocalTopicView {
     this.idOf = (record, partition) => {
       const id = taskId(record);
       if (typeof id === "string") return lazyIndex.index.storedId(id);
-      return lazyIndex.index.storedId(
-        boundedTaskId(`${defaultIdPrefix(topic, node.parts.identityOf(topic))}${partition}:${record.offset}`),
-      );
+      return lazyIndex.index.storedId(idFromPosition(topic, node.parts.identityOf(topic), partition, record.offset));
     };
   }
 

@@ -2,7 +2,9 @@
  * A cancel ends the records of an id that wait, but closes no dead letter. So if an id has died, was sent again and was
  * cancelled, `vouch rerun --all` still runs it. The cancel's answer and the rerun's preview both warn of that.
  */
+import { partitionOf } from "../../../core/protocol/identity.ts";
 import { DedupClass, isDeadOrParked, JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { parseAnyPosition } from "../../../records/redrive.ts";
 import type { UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
 import type { Warning } from "../progress/tally.ts";
 import { isExecuted } from "../lookup/too-late.ts";
@@ -28,18 +30,28 @@ export async function findOpenDeadLetters(
   { found, listedTo }: { readonly found: readonly LaterRecord[]; readonly listedTo: number },
 ): Promise<string[]> {
   const recordsById = Map.groupBy(found, ({ unresolved }) => view.lazyIndex.index.storedId(unresolved.taskId));
-  const isListed = (id: string): boolean =>
-    recordsById.get(id)?.some(({ task, unresolved }) => task === null && unresolved.reason !== "conflict") === true;
+  const findListed = (id: string): UnresolvedEntry | undefined =>
+    recordsById.get(id)?.find(({ task, unresolved }) => task === null && unresolved.reason !== "conflict")?.unresolved;
   // The only row of a plain delayed task is that of its move, and is not worth a read.
   const withPast = [...ids].filter((id) => view.locateRows(id).length > (recordsById.get(id)?.length ?? 0));
   const recent = await view.readRows(new Set(withPast), DedupClass.failed, listedTo);
   return [...ids].filter((id) => {
-    const rows = (recent.get(id) ?? []).filter(
-      ({ outcome, decision }) => outcome !== JournalOutcome.conflict && decision?.action !== "dismiss",
+    const { dismissals = [], rows = [] } = Object.groupBy(recent.get(id) ?? [], ({ decision }) =>
+      decision?.action === "dismiss" ? "dismissals" : "rows",
     );
-    const last = rows.findLast(({ outcome }) => outcome === JournalOutcome.decided || isDeadOrParked(outcome));
-    return !isExecuted(rows) && (last === undefined ? isListed(id) : isDeadOrParked(last.outcome));
+    const last = rows.findLast(({ outcome }) => outcome === JournalOutcome.decided || isFailure(outcome));
+    if (isExecuted(rows) || last?.outcome === JournalOutcome.decided) return false;
+    const listed = findListed(id);
+    const open = last
+      ? [partitionOf(last.partitionId), last.offset]
+      : listed && parseAnyPosition(listed.origin, view.topic);
+    return open != null && !dismissals.some(({ decision }) => decision!.answers.join() === open.join());
   });
+}
+
+/** A conflict is another task with the same id. */
+function isFailure(outcome: number): boolean {
+  return outcome !== JournalOutcome.conflict && isDeadOrParked(outcome);
 }
 
 /** `checkedTo` is the journal offset of the failure's row. */

@@ -4,7 +4,7 @@
  * functions for `decisions.ts` and the dedup look-up. All lists of rows have the order of the journal.
  *
  * A decision's `since` is the journal offset as of which the operator saw the task. The outcome `decided` announces a
- * rerun or a close. The action "dismiss" closes a conflict, and has no bearing on the other task with that id.
+ * rerun or a close. The action "dismiss" closes a conflict or one dead record, and has no bearing on the id.
  */
 import {
   findDecidedRecord,
