@@ -13,6 +13,7 @@ import { FailedTasks } from "./failed/failed-tasks.ts";
 import { createListing } from "./failed/listing-lag.ts";
 import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
+import { TaskCounter } from "./lists/count/task-counter.ts";
 import { ShareTurns } from "./lists/share-turns.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { KeySearch } from "./search/key-search.ts";
@@ -30,6 +31,7 @@ export class AdminServices implements AsyncDisposable {
   readonly failureGate: FailureGate;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
+  readonly counter: TaskCounter;
   readonly shareTurns = new ShareTurns();
   /** Writes the tasks that applications send through this node. */
   readonly sendQueue: SendQueue<OutgoingTask>;
@@ -61,6 +63,13 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node));
     this.keySearch = new KeySearch(this);
+    this.counter = new TaskCounter({
+      node,
+      failed: this.failed,
+      turns: this.shareTurns,
+      viewOf: (topic) => this.decisions.viewOf(topic),
+      members: () => this.monitor.members(),
+    });
     const statusSearch = new StatusSearch(this);
     this.statuses = new StatusRounds((topic, ids, stepAside) => statusSearch.find(topic, ids, stepAside));
   }

@@ -7,7 +7,7 @@ import { abortSignalRoute } from "./actions/abort/abort.ts";
 import { entryLocationsRoute } from "./actions/lookup/index-owner.ts";
 import { actionsRoute } from "./actions/route.ts";
 import { failedRoute, failedTasksRoute } from "./failed/routes.ts";
-import { listRoute, shareRoute } from "./lists/routes.ts";
+import { countRoute, listRoute, shareRoute } from "./lists/routes.ts";
 import { cellRoute, eventsRoute, overviewRoute, samplesRoute } from "./overview/routes.ts";
 import { searchRoute } from "./search/route.ts";
 import { statusShareRoute, taskStatusRoute } from "./status/routes.ts";
@@ -30,7 +30,8 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
     // A route that needs no started node is listed without `whenStarted`.
     ...PAGE_ROUTES,
     ...[overviewRoute, eventsRoute, cellRoute, samplesRoute].map(whenStarted),
-    ...[taskRoute, taskStoryRoute, activityRoute, historyRoute, listRoute, shareRoute, searchRoute].map(whenStarted),
+    ...[taskRoute, taskStoryRoute, activityRoute, historyRoute].map(whenStarted),
+    ...[listRoute, countRoute, shareRoute, searchRoute].map(whenStarted),
     ...[failedRoute, failedTasksRoute, actionsRoute, abortSignalRoute, tasksRoute, taskResultsRoute].map(whenStarted),
     ...[taskStatusRoute, statusShareRoute, entryLocationsRoute].map(whenStarted),
   ];

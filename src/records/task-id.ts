@@ -87,6 +87,11 @@ export function isPositionId(id: string): boolean {
   return DEFAULT_ID.test(id);
 }
 
+/** Whether only a hash of the id is stored. The id of a replay has its suffix after the hash. */
+export function isDigest(id: string): boolean {
+  return id.startsWith(BYTES_DIGEST) || id.startsWith(UNITS_DIGEST);
+}
+
 /** For task ids that are personal data (`--journal-ids hashed`). */
 export function hashedTaskId(id: string): string {
   if (hasOneReplaySuffix(id)) return mapFirstId(id, hashedTaskId);

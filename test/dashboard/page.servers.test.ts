@@ -135,6 +135,11 @@ test("an id and an error with <script> stay text, also in the URL, and the task 
       by: "Ada",
     },
   ]);
+
+  await tab.go("list", { prefix: SCRIPT_ID.slice(0, 60) });
+  await tab.shows(new RegExp(`${webhooks}: 1 task\\s*1 closed`), tab.page.locator(".totals"));
+  expect(await tab.page.locator("main :is(script, img)").count()).toBe(0);
+  expect(await tab.problems()).toEqual([]);
 });
 
 test("a page of another origin cannot act, read, or frame the page", async () => {

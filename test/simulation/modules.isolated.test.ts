@@ -46,6 +46,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/reports/task-state/task-merge.ts": "joins what nodes answered about a task, for the command line",
   "src/text/activity-text.ts": "text for an operator",
   "src/text/call-text.ts": "text for an operator",
+  "src/text/count-text.ts": "text for an operator",
   "src/text/key-text.ts": "text for an operator",
   "src/text/story-events.ts": "text for an operator",
   "src/text/task-text.ts": "text for an operator",

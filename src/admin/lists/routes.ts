@@ -1,4 +1,8 @@
-/** The route `GET /list`, and the internal route through which a node fetches the other nodes' shares of a page. */
+/**
+ * The routes `GET /list` and `GET /list/count`, and the internal route through which a node fetches the other nodes'
+ * shares of a page.
+ */
+import { COUNT_PATH } from "../../http-api/task-count.ts";
 import {
   LIST_LIMIT,
   LIST_LIMIT_MAX,
@@ -12,6 +16,7 @@ import type { Decisions } from "../actions/decisions.ts";
 import { HttpError, json, numberParameter, type Route } from "../http/route.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
+import type { TaskCounter } from "./count/task-counter.ts";
 import { finishedTasks } from "./finished-tasks.ts";
 import { withKeys } from "./listed-keys.ts";
 import { NodeShare, type ShareSources } from "./node-share.ts";
@@ -34,9 +39,7 @@ export const listRoute: Route<RouteContext> = {
   async respond({ query, signal, seesPayloads }, { node, monitor, decisions, shareTurns }) {
     const question = parseListRequest(query);
     const { topic, state, prefix } = question;
-    const { topics } = node.names;
-    if (topic !== "" && !topics.includes(topic))
-      throw new HttpError(400, `expected a topic of this cell (${topics.join(", ")}), got ${escapedJson(topic)}`);
+    refuseUnknownTopic(topic, node.names.topics);
     const sources = {
       node,
       viewOf: (name: string) => decisions.viewOf(name),
@@ -54,6 +57,21 @@ export const listRoute: Route<RouteContext> = {
   },
 };
 
+export const countRoute: Route<{ readonly node: NodeWith<"names">; readonly counter: TaskCounter }> = {
+  path: COUNT_PATH,
+  usage: `${COUNT_PATH}?prefix=…`,
+  access: "read",
+  respond(call, { node, counter }) {
+    const topic = call.query.get("topic") ?? "";
+    const prefix = call.query.get("prefix");
+    // A command asks without parameters whether a node has this route. That must not start a count.
+    if (prefix === null)
+      throw new HttpError(400, "prefix: expected the beginning of task ids, or an empty text, got none");
+    refuseUnknownTopic(topic, node.names.topics);
+    return call.stream("application/json;charset=utf-8", counter.respond({ topic, prefix }, call.signal));
+  },
+};
+
 /** Only other nodes call this. `bootId` lets them verify that the expected process has responded. */
 export const shareRoute: Route<RouteContext> = {
   path: SHARE_PATH,
@@ -65,6 +83,12 @@ export const shareRoute: Route<RouteContext> = {
     return json({ ...rest, rows: visible, bootId: node.parts.self.bootId });
   },
 };
+
+/** "" stands for all topics. */
+function refuseUnknownTopic(topic: string, topics: readonly string[]): void {
+  if (topic !== "" && !topics.includes(topic))
+    throw new HttpError(400, `expected a topic of this cell (${topics.join(", ")}), got ${escapedJson(topic)}`);
+}
 
 function withoutProgress(task: ListedTask): ListedTask {
   const { progress, ...rest } = task;

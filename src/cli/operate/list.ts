@@ -1,9 +1,9 @@
 /**
  * `vouch list`: pages through a node's `/list` for each state (running, waiting, delayed, …), and prints a line per
- * task. With `--key`, it pages through `/tasks/search` instead.
+ * task. With `--key`, it pages through `/tasks/search` instead. `list-count.ts` serves `--count`.
  */
 import { loadOptions } from "../../config/load.ts";
-import { offByDefault, option, type OptionValues } from "../../config/option.ts";
+import { flagName, offByDefault, option, type OptionValues, switchFlag } from "../../config/option.ts";
 import { choices, integer, text } from "../../config/option-types.ts";
 import {
   LIST_LIMIT,
@@ -23,6 +23,7 @@ import { escapedJson, escapeText, idText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { listCount } from "./list-count.ts";
 import { ProgressLine } from "./progress-line.ts";
 
 const WHICH = { group: "Which tasks", flagOnly: true } as const;
@@ -62,8 +63,12 @@ const options = {
     ...WHICH,
   }),
   ...askOptions,
-  json: offByDefault("Output", "one JSON object per task"),
+  count: switchFlag("Output", "only totals by state, with each id once"),
+  json: offByDefault("Output", "one JSON object per task, or one for --count"),
 };
+
+/** A count always has all states, and its limits are fixed. */
+const NOT_WITH_COUNT = ["state", "key", "recordsMax", "limit"] as const;
 
 export const listCommand: Command = {
   name: "list",
@@ -78,9 +83,13 @@ export const listCommand: Command = {
 async function list(context: CliContext): Promise<ExitCode> {
   const { argv, environment, stream, err } = context;
   const loaded = loadOptions(options, { argv, environment, positionals: listCommand.positionals });
-  const { state: states, prefix, limit, json } = loaded.values;
+  const { state: states, prefix, limit, count: isCount, json } = loaded.values;
   const [topic = ""] = loaded.positionals;
-  const cell = new CellClient(loaded, [], err);
+  const violations = NOT_WITH_COUNT.filter((key) => isCount && loaded.given.has(key)).map(
+    (key) => `--${flagName(key, options[key])}: expected only a topic and --prefix to select the tasks of --count`,
+  );
+  const cell = new CellClient(loaded, violations, err);
+  if (isCount) return listCount(context, cell, { topic, prefix, json });
   if (loaded.given.has("key")) return listByKey(context, cell, topic, loaded.values);
   const url = await cell.pickNode({ topic, mustAct: false, needs: "/list" });
   const ask = (query: string): Promise<ListPage> => cell.getList<ListPage>(url, `/list?${query}`, "tasks");

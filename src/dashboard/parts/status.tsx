@@ -15,6 +15,7 @@ const TONES: Readonly<Record<string, Tone>> = {
   running: "busy",
   waiting: "busy",
   delayed: "busy",
+  retrying: "busy",
 };
 
 /** `word` is an outcome, or the state of an unfinished task. */

@@ -22,6 +22,7 @@ import { toneOf } from "../parts/status.tsx";
 import { TopicSelect } from "../parts/topic-select.tsx";
 import { Ago, Clock, ListedId, Text, TopicLink } from "../parts/text.tsx";
 import { None } from "../parts/topic-facts.tsx";
+import { Totals } from "../parts/totals.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
 const TASKS_PER_PAGE = 25;
@@ -82,6 +83,7 @@ export function ListView({ query }: ViewProps): VNode {
           <button type="submit">Search</button>
         </form>
       </div>
+      {prefix !== "" && from === "" && <Totals topic={topic} prefix={prefix} />}
       {state === undefined ? (
         (asked.length === 0 ? LIST_STATES : asked).map((each) => (
           <Section key={each} title={WORDS[each].name}>

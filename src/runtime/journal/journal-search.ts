@@ -209,6 +209,14 @@ export class JournalSearch {
     return undefined;
   }
 
+  /** Returns the oldest record, and whether the journal has had older ones. */
+  async beginning(): Promise<{ readonly first: DecodedRecord | undefined; readonly hasLostOlder: boolean }> {
+    const first = await this.firstRecord();
+    const { logStart } = await this.#options.topic.ends();
+    // A copy on another cluster begins at offset 0, but its first record still says how many ids came before it.
+    return { first, hasLostOlder: logStart > 0 || (first?.named ?? 0) > 0 };
+  }
+
   /** The offset of the next record that will be written. */
   async end(): Promise<number> {
     return (await this.#options.topic.ends()).logEnd;

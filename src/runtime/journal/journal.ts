@@ -146,6 +146,11 @@ export class Journal {
     void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
   }
 
+  /** Whether this node knows of rows that the journal has lost for good. */
+  get isLost(): boolean {
+    return this.#lacksRows;
+  }
+
   /** Stores in the coordinator that the journal lost a record which no node has. With null, it has the record again. */
   recordLackingRows({ rows }: EffectOf<"journal-lacks">): void {
     this.#lossRecorded = this.#lossRecorded.then(() => this.#options.recordLoss(rows)).catch(() => undefined);

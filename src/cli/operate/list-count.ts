@@ -1,0 +1,82 @@
+/** `vouch list --count`: asks a node's `/list/count`, and prints the totals by state. */
+import { describeErrorResponse, failureText, fetchFromNode, routeUrl } from "../../http-api/node-request.ts";
+import {
+  COUNT_HEARTBEAT_MS,
+  COUNT_PATH,
+  countQuery,
+  type CountRequest,
+  type TaskCount,
+} from "../../http-api/task-count.ts";
+import { countLines, noMatchText } from "../../text/count-text.ts";
+import { numberText } from "../../text/words.ts";
+import { VouchError } from "../../util/errors.ts";
+import { escapedJson, escapeText } from "../../util/escape.ts";
+import type { CliContext } from "../command.ts";
+import { ExitCode } from "../exit-code.ts";
+import type { CellClient } from "./cell-client.ts";
+import { ProgressLine } from "./progress-line.ts";
+
+const NOT_FOUND = 404;
+
+export async function listCount(
+  context: CliContext,
+  cell: CellClient,
+  { json, ...request }: CountRequest & { readonly json: boolean },
+): Promise<ExitCode> {
+  const url = await cell.pickNode({ topic: request.topic, mustAct: false, needs: COUNT_PATH });
+  const count = await askForCount(context, cell, url, request);
+  await context.stream(json ? `${escapedJson(count)}\n` : formatCount(count));
+  for (const trouble of count.troubles) context.err(`${escapeText(trouble)}\n`);
+  context.err(`${count.complete ? "" : "incomplete; "}searched ${escapeText(count.searched)}\n`);
+  return count.complete ? ExitCode.done : ExitCode.partly;
+}
+
+/** A count can take minutes. So only a node whose heartbeats stop runs into the timeout. */
+async function askForCount(
+  context: CliContext,
+  cell: CellClient,
+  url: string,
+  request: CountRequest,
+): Promise<TaskCount> {
+  const silentMsMax = 2 * COUNT_HEARTBEAT_MS + cell.timeoutMs;
+  const silence = new AbortController();
+  const timer = setTimeout(() => silence.abort(new DOMException("silent", "TimeoutError")), silentMsMax);
+  using progress = new ProgressLine(context);
+  try {
+    const response = await fetchFromNode(routeUrl(url, `${COUNT_PATH}?${countQuery(request)}`), {
+      ...cell.credentials,
+      signal: silence.signal,
+      endsAt: performance.now() + cell.timeoutMs,
+    });
+    if (!response.ok) {
+      const error = await describeErrorResponse(response);
+      const advice = response.status === NOT_FOUND ? " (--count needs a node of 0.9.0 or later)" : "";
+      throw cell.toError({ url, error: error + advice, refusal: response.status });
+    }
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of response.body ?? []) {
+      timer.refresh();
+      progress.show("counting");
+      chunks.push(chunk);
+    }
+    const text = Buffer.concat(chunks).toString().trim();
+    if (text === "") throw new Error("its answer ended before the count");
+    const count = (text.startsWith("{") ? JSON.parse(text) : {}) as Partial<TaskCount>;
+    if (!Array.isArray(count.topics)) throw new Error("answered something else than a count: is it a node of Vouch?");
+    return count as TaskCount;
+  } catch (error) {
+    throw error instanceof VouchError ? error : cell.toError({ url, error: failureText(error, url, silentMsMax) });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** For example "invoices: 5,000 tasks", and below it a line for each state. */
+function formatCount(count: TaskCount): string {
+  const lines = countLines(count).flatMap(({ topic, total, states }) => {
+    const width = Math.max(...states.map(([, number]) => numberText(number).length));
+    const rows = states.map(([state, number]) => `  ${numberText(number).padStart(width)}  ${state}`);
+    return [escapeText(`${topic}: ${total}`), ...rows];
+  });
+  return `${lines.join("\n") || noMatchText(count)}\n`;
+}

@@ -1,0 +1,54 @@
+/** The request and the response of `GET /list/count`, which counts task ids by their state. */
+import type { PolledStatus } from "./polled-status.ts";
+
+export const COUNT_PATH = "/list/count";
+/** While a node counts, it sends a line break this often. The JSON follows, so the whole body is valid JSON. */
+export const COUNT_HEARTBEAT_MS = 1_000;
+
+/** The states of `client.status`, in the order in which they are shown. */
+export const COUNTED_STATES = [
+  "executed",
+  "running",
+  "waiting",
+  "delayed",
+  "retrying",
+  "dead",
+  "parked",
+  "dropped",
+  "cancelled",
+  "closed",
+  "unknown",
+] as const satisfies readonly PolledStatus["state"][];
+export type CountedState = (typeof COUNTED_STATES)[number];
+
+/** Has every state, also with 0. `total` is their sum. */
+export type Totals = Readonly<Record<CountedState | "total", number>>;
+
+export interface CountRequest {
+  /** "" for all topics. */
+  readonly topic: string;
+  /** What the task ids begin with; "" for all tasks. */
+  readonly prefix: string;
+}
+
+export interface TopicCount {
+  readonly topic: string;
+  /** Each id once, without the replays. */
+  readonly tasks: Totals;
+  /** A replay is a task of its own. Among `tasks`, it would count an invoice twice. */
+  readonly replays: Totals;
+}
+
+export interface TaskCount {
+  /** Every topic that was asked for, also one without a match. */
+  readonly topics: readonly TopicCount[];
+  /** False if tasks may be missing, or be in another state. `troubles` then says why. */
+  readonly complete: boolean;
+  /** How far the count has looked, as in `ListPage`. */
+  readonly searched: string;
+  readonly troubles: readonly string[];
+}
+
+export function countQuery({ topic, prefix }: CountRequest): string {
+  return new URLSearchParams({ topic, prefix }).toString();
+}
