@@ -29,6 +29,7 @@ import type { SnapshotLimits } from "../runtime/delay/snapshot-writer.ts";
 import type { RecreatedTopics } from "../runtime/failure-calls/recreated-topics.ts";
 import type { NodeLock } from "../runtime/membership/node-lock.ts";
 import type { ProcessState } from "../runtime/membership/process-identity.ts";
+import type { ScheduleManager } from "../runtime/schedules/schedule-manager.ts";
 import type { Address } from "../util/address.ts";
 
 /** The core is the node's state machine, which does no I/O. These are the runtime's questions to it. */
@@ -132,6 +133,8 @@ export interface RuntimeOptions extends AdminOptions {
   readonly clocks?: Clocks;
   /** Only a node whose clock jumps or pauses sets these: that of a test cell, or of `vouch dev --inspect`. */
   readonly watchdog?: Pick<WatchdogOptions, "healthyMs" | "pollMs" | "kills">;
+  /** Only the node of a test cell sets this, because the test decides when a tick is sent. */
+  readonly scheduleManager?: typeof ScheduleManager;
   /** Only a simulated node sets these, so that its few tasks are enough for snapshots of `<topic>.later`. */
   readonly snapshotLimits?: SnapshotLimits | undefined;
   readonly health: HealthLimits;

@@ -244,7 +244,7 @@ export async function openParts(
       dedupEpoch === settings.dedupEpoch && generation === coordination.generations.get(topic),
     record: (partitionId, offset) => consumption.record(partitionId, offset),
   });
-  const schedules: ScheduleManager = new ScheduleManager({
+  const schedules: ScheduleManager = new (options.scheduleManager ?? ScheduleManager)({
     ...cell,
     coordinator,
     taskLog,

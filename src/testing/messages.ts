@@ -88,6 +88,13 @@ export interface End extends Pick<TaskOutcome, "topic" | "id" | "result" | "reas
   readonly error: string | undefined;
 }
 
+export interface TickRequest {
+  readonly topic: string;
+  readonly schedule: string;
+  /** ISO 8601 with a zone. */
+  readonly at?: string;
+}
+
 /** What a test asks of its node. */
 export interface NodeCalls {
   start(settings: CellSettings): Promise<void>;
@@ -100,6 +107,8 @@ export interface NodeCalls {
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
   change(change: Change): Promise<ChangeResult>;
   status(name: TaskName): Promise<PolledStatus>;
+  /** Waits for the end of the tick. Without `at`, it is an extra tick. */
+  trigger(request: TickRequest): Promise<End>;
   endOf(topic: string, offset: number): Promise<End>;
   settle(): Promise<readonly End[]>;
   skip(ms: number): Promise<readonly End[]>;

@@ -49,8 +49,8 @@ export interface TestSendOptions extends SendOptions {
 
 /**
  * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
- * are those of a client. `startTestCell` always gives the last three. They are optional, so that a test's own cell need
- * not have them.
+ * are those of a client. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have
+ * them.
  */
 export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
   /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -74,6 +74,16 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
   readonly reschedule?: Client<Tasks>["reschedule"];
   /** The task's state and progress now. It lets no time pass: call `skip` first. */
   readonly status?: NonNullable<Client<Tasks>["status"]>;
+  /**
+   * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
+   * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
+   * extra tick with the present time.
+   */
+  readonly trigger?: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    schedule: string,
+    at?: Date | number | string,
+  ) => Promise<TaskOutcome<Topic>>;
   /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
   readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
   /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */
@@ -186,6 +196,11 @@ export async function startTestCell<const Tasks extends AnyTasks>(
       const status = await cell.call("status", name);
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
     },
+    async trigger(topic, schedule, at) {
+      checkSchedule(typeOf(types, topic), schedule);
+      const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
+      return outcomeOf(await cell.call("trigger", { topic, schedule, ...time }));
+    },
     settle: async () => (await cell.call("settle")).map((end) => outcomeOf(end)),
     skip: async (ms) => (await cell.call("skip", checkDuration("the time to skip", ms))).map((end) => outcomeOf(end)),
     close,
@@ -203,6 +218,12 @@ function typeOf(all: readonly TaskType[], topic: string): TaskType {
   const type = types.find((each) => each.topic === topic);
   if (type !== undefined) return type;
   throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));
+}
+
+function checkSchedule({ topic, schedules = [] }: TaskType, given: string): void {
+  const names = schedules.map(({ name }) => name);
+  if (!names.includes(given))
+    throw badInput("schedule", `one of ${topic} (${names.join(", ") || "it has none"})`, shown(given));
 }
 
 function newTasks(type: TaskType, tasks: readonly unknown[]): readonly NewTaskData[] {

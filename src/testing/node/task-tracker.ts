@@ -61,6 +61,16 @@ export class TaskTracker implements TaskProducer {
     return this.unfinished.values().some((entry) => entry.topic === topic && entry.id === id);
   }
 
+  hasUnfinishedTick(topic: string, schedule: string): boolean {
+    return this.unfinished
+      .values()
+      .some((entry) => entry.topic === topic && isTickOffset(entry.offset) && entry.id.startsWith(`${schedule}:`));
+  }
+
+  newestTick({ topic, id }: TaskName): TrackedTask | undefined {
+    return [...this.#ticks.values()].findLast((entry) => entry.topic === topic && entry.id === id);
+  }
+
   nextOffset(topic: string): number {
     return this.#recordsOf(topic, 0).length;
   }
@@ -82,10 +92,11 @@ export class TaskTracker implements TaskProducer {
     await this.#producer.send(topic, records);
   }
 
-  async sendTick({ topic, laterTopic }: TaskType, record: OutgoingRecord): Promise<void> {
-    const offset = Number(headerText(record, DeadLetterHeader.origin).split(":")[2]);
-    this.#ticks.set(`${topic}:${offset}`, this.#track(topic, offset, headerText(record, DeadLetterHeader.taskId)));
-    await this.send(laterTopic, [record]);
+  /** Ends a tick that was not even sent, because its id has succeeded before. */
+  endAsDuplicate({ topic, id }: TaskName): End {
+    const end: End = { topic, id, offset: -1, result: "duplicate", reason: undefined, error: undefined, elapsedMs: 0 };
+    this.ends.push(end);
+    return end;
   }
 
   /** The log closes its producers. */
@@ -149,7 +160,7 @@ export class TaskTracker implements TaskProducer {
   }
 
   #trackRequeued(topic: string, record: OutgoingRecord): void {
-    const entry = this.#originOf(record);
+    const entry = this.#originOf(record) ?? this.#trackNewTick(topic, record);
     this.#recordsOf(topic, LATER_FROM + record.partition!).push(entry);
     const decision = parseDecisionKey(Buffer.from(record.key ?? ""), headerText(record, DeadLetterHeader.group));
     if (decision?.action === "dismiss") this.closing.add(this.at(topic, ...decision.answers)!);
@@ -159,6 +170,14 @@ export class TaskTracker implements TaskProducer {
       record.partition === WAITING_PARTITION
         ? roundUpToMoveTime(Date.parse(headerText(record, DeadLetterHeader.due)))
         : 0;
+  }
+
+  #trackNewTick(topic: string, record: OutgoingRecord): TrackedTask | undefined {
+    const offset = Number(headerText(record, DeadLetterHeader.origin).split(":")[2]);
+    if (!isTickOffset(offset)) return undefined;
+    const entry = this.#track(topic, offset, headerText(record, DeadLetterHeader.taskId));
+    this.#ticks.set(`${topic}:${offset}`, entry);
+    return entry;
   }
 
   #trackDeadLetter(topic: string, deadLetter: OutgoingRecord): void {

@@ -9,7 +9,6 @@ import { BearerToken } from "../../admin/bearer-token.ts";
 import type { TaskType } from "../../api/task-type.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import { Cron } from "../../api/schedules/cron.ts";
-import type { Schedule } from "../../api/schedules/schedules.ts";
 import type { Change, ChangeResult } from "../../client/task-actions.ts";
 import { nodeConfig } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
@@ -27,7 +26,7 @@ import { describeError, VouchError } from "../../util/errors.ts";
 import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
 import { RUN_AT } from "../../records/headers.ts";
 import type { TaskName } from "../../records/task-id.ts";
-import { tickId, tickRecord } from "../../records/tick.ts";
+import { tickRecord } from "../../records/tick.ts";
 import type { Channel } from "../channel.ts";
 import {
   type CellSettings,
@@ -37,11 +36,13 @@ import {
   type RecordData,
   fromRecordData,
   type TestCalls,
+  type TickRequest,
 } from "../messages.ts";
 import type { SkippingClock } from "./clock.ts";
 import { NodeClient } from "./node-client.ts";
 import { TaskTracker } from "./task-tracker.ts";
 import { callBlocking, RemoteTasks } from "./remote-tasks.ts";
+import { TriggeredSchedules } from "./triggered-schedules.ts";
 import { listTaskWaits } from "./waits.ts";
 
 const LONG_MS = 2_000_000_000;
@@ -79,7 +80,8 @@ export class TestNode implements NodeCalls {
   #cell = { group: "", dedupEpoch: 0 };
   /** The ticks up to this time were sent, or lay outside of every `skip`. */
   #tickedMs = 0;
-  readonly #lastTicks = new Map<Schedule, TaskName>();
+  /** Triggers are sent one after the other, so that two of the same tick each find their own task. */
+  #lastTrigger: Promise<unknown> = Promise.resolve();
   #tracker!: TaskTracker;
   #core!: NodeCore;
   #client!: NodeClient;
@@ -102,8 +104,7 @@ export class TestNode implements NodeCalls {
     this.#tasks = new RemoteTasks(test, ({ topic, offset }) => this.#tracker.at(topic, 0, offset)!, call);
     this.#types = settings.types.map((data) => this.#tasks.buildRemoteType(data));
     this.#cell = { group: config.kafkaGroupId, dedupEpoch: config.dedupEpoch };
-    // Only `skip` sends ticks. Otherwise the outcomes of a test would depend on the time of day.
-    const types = this.#types.map((type) => ({ ...withFewerCalls(type, config.attemptsMax), schedules: [] }));
+    const types = this.#types.map((type) => withFewerCalls(type, config.attemptsMax));
     const logger = loggerTo(
       "warn",
       (level, message, fields) => void test.call("log", level as "warn" | "error", message, fields),
@@ -131,6 +132,7 @@ export class TestNode implements NodeCalls {
       ...options,
       adminToken,
       watchdog,
+      scheduleManager: TriggeredSchedules,
       core: (...given) => this.#observedCore(...given),
     });
     // The timer of a request would go on at a breakpoint.
@@ -186,6 +188,16 @@ export class TestNode implements NodeCalls {
     return this.#callClient(() => this.#client.status(name));
   }
 
+  async trigger(request: TickRequest): Promise<End> {
+    const { topic } = request;
+    const send = async (): Promise<{ readonly id: string; readonly offset: number | null }> => {
+      const { id, outcome } = await this.#client.trigger(request);
+      return { id, offset: outcome === "triggered" ? this.#tracker.newestTick({ topic, id })!.offset : null };
+    };
+    const { id, offset } = await this.#callClient(() => (this.#lastTrigger = this.#lastTrigger.then(send, send)));
+    return offset === null ? this.#tracker.endAsDuplicate({ topic, id }) : this.endOf(topic, offset);
+  }
+
   /**
    * First lets the node take in what was sent, so that the answer does not depend on the machine's speed. It does not
    * wait for handlers, because one of them may be the caller. The clock makes no jump meanwhile: a `settle` that waits
@@ -230,11 +242,9 @@ export class TestNode implements NodeCalls {
       const { type, schedule, cron, tickMs } = next;
       await this.#skipTo({ atMs: tickMs });
       next.tickMs = cron.after(tickMs);
-      const last = this.#lastTicks.get(schedule);
-      if (schedule.overlap === "skip" && last !== undefined && this.#tracker.isUnfinished(last)) continue;
-      this.#lastTicks.set(schedule, { topic: type.topic, id: tickId(schedule.name, tickMs) });
+      if (schedule.overlap === "skip" && this.#tracker.hasUnfinishedTick(type.topic, schedule.name)) continue;
       const tick = { ...this.#cell, topic: type.topic, schedule, tickMs, partition: 0 };
-      await this.#tracker.sendTick(type, tickRecord(tick, tickMs));
+      await this.#tracker.send(type.laterTopic, [tickRecord(tick, tickMs)]);
     }
     await this.#skipTo(end);
     return this.#tracker.ends;
