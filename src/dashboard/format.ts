@@ -1,6 +1,7 @@
 /** Formats numbers, times and payloads for the dashboard, and parses what the user types. */
 import type { TimeRange } from "../http-api/overview.ts";
 import { durationText } from "../text/words.ts";
+import { parseIsoTime, parseZonedTime } from "../util/iso-time.ts";
 
 const NUMBERS = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const INDENT_MAX = 16;
@@ -81,6 +82,18 @@ export function indentJson(text: string): string {
 export function compactJson(text: string): string {
   JSON.parse(text);
   return text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, "$1");
+}
+
+/**
+ * Converts a typed time for a request. One without a zone, such as "2027-01-31 03:00", is in the browser's time zone.
+ * Any other text stays as it is, for the node to read or refuse.
+ */
+export function typedTime(typed: string): string {
+  const lacksZone = Number.isNaN(parseZonedTime(typed)) && !Number.isNaN(parseIsoTime(typed));
+  if (!lacksZone) return typed;
+  // `Date` would read a date alone as UTC.
+  const [date, time = "00:00"] = typed.split(/[T ]/i);
+  return new Date(`${date}T${time.replace(",", ".")}`).toISOString();
 }
 
 /** The reverse of `idText`, so that an id can be searched for as it is shown. */

@@ -8,6 +8,7 @@ import {
   relativeTime,
   roundUp,
   typedId,
+  typedTime,
 } from "../../src/dashboard/format.ts";
 import { idText } from "../../src/util/escape.ts";
 
@@ -61,4 +62,11 @@ test("a typed payload loses its white space, and nothing else", () => {
     '{"a":[12345678901234567891,1.0],"b \\" c":" $1 "}',
   );
   expect(() => compactJson("1 2")).toThrow(SyntaxError);
+});
+
+test("a typed time without a zone is in the local one, and any other text is left to the node", () => {
+  const local = (hour: number): string => new Date(2027, 0, 31, hour).toISOString();
+  expect(["2027-01-31 03:00", "2027-01-31t03:00:00,0", "2027-01-31"].map(typedTime)).toEqual([3, 3, 0].map(local));
+  const others = ["2027-01-31T03:00:00+01:00", "2027-01-31 03:00Z", "2027-02-30 03:00", "2027-01-31 25:00", "03:00"];
+  expect(others.map(typedTime)).toEqual(others);
 });

@@ -342,6 +342,33 @@ test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.shows(/triggered by .+ \("<img src=x> the bank asks"\)/);
 });
 
+test("a schedule is triggered for a past time, in the browser's zone, only after the dialog has shown that tick", async () => {
+  await using tokyo = await browser.newContext({ viewport: WIDE, timezoneId: "Asia/Tokyo" });
+  await using ada = await Tab.open(tokyo, `${cell.nodes[0]!.url}/#/topic?name=${payments}`);
+  const id = "leap-day:2024-02-29T06:00:00Z";
+  const show = async (time: string, text: string | RegExp): Promise<void> => {
+    await ada.dialog.getByLabel("in Asia/Tokyo").fill(time);
+    await ada.press("Show the tick");
+    await ada.shows(text, ada.dialog);
+  };
+  await ada.press("Trigger");
+  await ada.dialog.getByLabel("Your name").fill("Ada");
+  await show("2024-02-30 15:00", /expected a time .* got "2024-02-30 15:00"/);
+  await show("2024-02-29 06:00", "or 2024-02-29T06:00:00Z, got 2024-02-28T21:00:00Z");
+  await show("2020-02-29T06:00:00Z", "leap-day:2020-02-29T06:00:00Z is the tick of");
+  await show("2024-02-29 15:00", /is the tick of 29 Feb 2024, 15:00:00, [\d,]+ days ago/);
+  expect(await ada.problems()).toEqual([]);
+  expect(ada.actions.splice(0)).toMatchObject(Array.from({ length: 4 }, () => ({ dryRun: true })));
+
+  await ada.press("Trigger it");
+  await ada.shows("1 triggered", ada.dialog);
+  await cell.waitFor("the tick", () => runsOf(id)[1] === 1);
+  expect(ada.actions).toEqual([
+    { action: "trigger", topic: payments, schedule: "leap-day", at: "2024-02-29T06:00:00.000Z", by: "Ada" },
+  ]);
+  expect(ada.faults).toEqual([]);
+});
+
 /** The long tests run without the others, so nobody may have given a name yet. */
 async function confirmAsAda(who: Tab, button: string): Promise<void> {
   await who.shows(button, who.dialog);

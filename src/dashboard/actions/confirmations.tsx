@@ -5,8 +5,8 @@ import type { OperatorLimit } from "../../http-api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
-import { readField } from "../forms.ts";
+import { count, typedTime } from "../format.ts";
+import { readField, VERBATIM } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Id, Text } from "../parts/text.tsx";
 import type { DeadLetterSelection, Proposal } from "../proposal.ts";
@@ -216,8 +216,20 @@ function runNow(id: string): Confirmation {
 }
 
 function trigger(schedule: string): Confirmation {
-  const body = about(schedule, "This sends one more tick now. The regular ticks stay as they are.");
-  return { title: "Trigger a schedule", body, button: "Trigger it", action: () => ({ action: "trigger", schedule }) };
+  const body = (
+    <>
+      {about(schedule, "This sends one more tick now, or the regular tick of a past time.")}
+      <label class="field">
+        Time? Optional, in {new Intl.DateTimeFormat().resolvedOptions().timeZone} unless it ends in Z or an offset
+        <input type="text" name="at" placeholder="2027-01-31 03:00" maxLength={100} {...VERBATIM} />
+      </label>
+    </>
+  );
+  const action = (form: FormData): Action => {
+    const at = readField(form, "at");
+    return { action: "trigger", schedule, ...(at !== "" && { at: typedTime(at) }) };
+  };
+  return { title: "Trigger a schedule", body, button: "Trigger it", action };
 }
 
 function pause(): Confirmation {

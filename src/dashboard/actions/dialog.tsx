@@ -1,7 +1,13 @@
-/** The dialog that asks for a confirmation, sends the action, and shows its progress. Closing it stops the action. */
+/**
+ * The dialog that asks for a confirmation, sends the action, and shows its progress. Closing it stops the action.
+ *
+ * A trigger with a time takes two presses, because a wrong year or zone would do old work again. The first is a dry run,
+ * which shows the tick. The second sends it, if the time is still the same.
+ */
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import {
+  type Action,
   type ActionProgress,
   type ActionRequest,
   CANCEL_WAIT_MS_MAX,
@@ -14,7 +20,7 @@ import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { buildConfirmation } from "./confirmations.tsx";
-import { Progress } from "./progress.tsx";
+import { Progress, TickPreview } from "./progress.tsx";
 import type { Proposal } from "../proposal.ts";
 
 interface Props {
@@ -26,11 +32,17 @@ interface Props {
 /** These take no optional reason. A pause requires one, and asks for it itself. */
 const ABOUT_TOPIC: readonly Proposal["action"][] = ["pause", "resume", "limit", "clear-limit"];
 
+function tickTimeOf(action: Action): string | undefined {
+  return action.action === "trigger" ? action.at : undefined;
+}
+
 /**
  * Sends the action, and passes each progress line to `show`. Returns "" if the final line came, or else an error text.
  */
 async function send(asked: ActionRequest, signal: AbortSignal, show: (line: ActionProgress) => void): Promise<string> {
-  const brokenOff = `The node stopped answering. A part may have taken effect; ${REPEAT_WARNINGS[asked.action] ?? "it is safe to do this again"}.`;
+  const warning = (tickTimeOf(asked) === undefined && REPEAT_WARNINGS[asked.action]) || "it is safe to do this again";
+  const effect = asked.dryRun === true ? "Nothing has changed" : `A part may have taken effect; ${warning}`;
+  const brokenOff = `The node stopped answering. ${effect}.`;
   try {
     const path = asked.action === "cancel" ? `actions?waitMs=${CANCEL_WAIT_MS_MAX}` : "actions";
     for await (const line of readLines(await request(path, signal, asked))) {
@@ -51,8 +63,13 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
   const [isRunning, setRunning] = useState(false);
   const [progress, setProgress] = useState<ActionProgress | null>(null);
   const [errorText, setErrorText] = useState("");
+  const [tickTime, setTickTime] = useState<string>();
+  const [dryRun, setDryRun] = useState<{ readonly at: string; readonly result: ActionProgress }>();
   const { title, body, button, namedIn = "journal", action } = buildConfirmation(proposal);
   const isAsking = !isRunning && progress === null;
+  const preview = dryRun?.at === tickTime ? dryRun : undefined;
+  const needsDryRun = (at: string | undefined): at is string =>
+    at !== undefined && !(dryRun?.at === at && dryRun.result.outcomes.pending === 1);
 
   useLayoutEffect(() => {
     dialog.current!.showModal();
@@ -70,6 +87,12 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
     setRunning(true);
     setErrorText("");
     const asked = { ...action(form), topic: proposal.topic, by, ...(why !== "" && { why }) };
+    const at = tickTimeOf(asked);
+    if (needsDryRun(at)) {
+      const show = (result: ActionProgress): void => setDryRun(result.state === "running" ? undefined : { at, result });
+      setErrorText(await send({ ...asked, dryRun: true }, stop.signal, show));
+      return setRunning(false);
+    }
     setErrorText(await send(asked, stop.signal, setProgress));
     setRunning(false);
     onEnded();
@@ -83,7 +106,11 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
       onCancel={(event) => isRunning && event.preventDefault()}
       onClick={({ target }) => (target as Element).closest("a") && dialog.current!.close()}
     >
-      <form class="stack" onSubmit={submitTo((form) => isAsking && confirm(form))}>
+      <form
+        class="stack"
+        onInput={({ currentTarget }) => setTickTime(tickTimeOf(action(new FormData(currentTarget))))}
+        onSubmit={submitTo((form) => isAsking && confirm(form))}
+      >
         <div>
           <p class="above">
             <Text of={proposal.topic} />
@@ -94,6 +121,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
           {body}
           <Name namedIn={namedIn} />
           {!ABOUT_TOPIC.includes(proposal.action) && <Reason />}
+          {preview !== undefined && <TickPreview {...preview} />}
         </div>
         {isRunning && progress === null && <progress aria-label="Progress" />}
         {progress !== null && errorText === "" && <Progress of={progress} />}
@@ -105,8 +133,8 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
             {isAsking ? "Back" : isRunning ? "Stop" : "Done"}
           </button>
           {isAsking && (
-            <button type="submit" class="main">
-              {button}
+            <button type="submit" class="main" onClick={(event) => event.detail > 1 && event.preventDefault()}>
+              {needsDryRun(tickTime) ? "Show the tick" : button}
             </button>
           )}
         </div>

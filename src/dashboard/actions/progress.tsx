@@ -1,9 +1,10 @@
 /** Shows the progress and the result of an action in its dialog: a bar, a badge per outcome, and the notable tasks. */
 import type { VNode } from "preact";
 import type { ActionOutcome, ActionProgress } from "../../http-api/actions.ts";
+import { parseZonedTime } from "../../util/iso-time.ts";
 import { count } from "../format.ts";
 import { Badge, Notice, type Tone } from "../parts/layout.tsx";
-import { TaskLink, Text } from "../parts/text.tsx";
+import { Ago, Clock, Id, TaskLink, Text } from "../parts/text.tsx";
 
 const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: Tone]>> = {
   executed: ["ran", "good"],
@@ -25,6 +26,30 @@ const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: To
 
 function isAmiss(outcome: ActionOutcome): boolean {
   return OUTCOMES[outcome][1] === "error" || OUTCOMES[outcome][1] === "warning";
+}
+
+/** The result of a trigger's dry run. The page works out the tick's age, which a node of 0.8.0 does not give. */
+export function TickPreview({ at, result }: { readonly at: string; readonly result: ActionProgress }): VNode {
+  const [tick] = result.tasks;
+  if (tick === undefined)
+    return (
+      <Notice tone="error">
+        <Text of={result.text} />
+      </Notice>
+    );
+  const time = new Date(parseZonedTime(at)).toISOString();
+  return (
+    <Notice tone="warning">
+      <Id of={tick.id} /> is the tick of <Clock at={time} />,{" "}
+      <b>
+        <Ago at={time} />
+      </b>
+      .
+      <p>
+        Dry run: <Text of={tick.outcome === "pending" ? result.text : tick.text} />.
+      </p>
+    </Notice>
+  );
 }
 
 export function Progress({ of }: { readonly of: ActionProgress }): VNode {
