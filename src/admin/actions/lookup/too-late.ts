@@ -24,6 +24,7 @@ const TEXTS: Readonly<Record<TooLate, string>> = {
   failed: "it is dead or parked, and runs again only if it is rerun",
 };
 export const ENDED_OR_IN_DOUBT = `it has ended, or an attempt may have had its effect; unless it has ended, it may run again; ${FORCE}`;
+export const CANCELLED_BEFORE = "it was cancelled before, and will not run unless it is sent again";
 export const HAS_HUNG = "its handler has hung, and the task waits for its end, or for a restart of its node";
 export const RERUN_WAITS = "a rerun of it is stored, and may still run; `vouch cancel --force` takes it back";
 export const LATER_RERUN = "a later `vouch rerun` does run it, also with --all; `vouch close` prevents that";
