@@ -8,7 +8,7 @@
  */
 import { hostname } from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import type { ActionOutcome, ActionProgress, TaskActionResult } from "../http-api/actions.ts";
+import { type ActionOutcome, type ActionProgress, type TaskActionResult, WHY_LENGTH_MAX } from "../http-api/actions.ts";
 import { idForUrl } from "../http-api/id-for-url.ts";
 import type { TaskState } from "../http-api/task-answer.ts";
 import type { TaskStory } from "../http-api/task-story.ts";
@@ -35,6 +35,13 @@ export interface Cancellation {
 export interface CancelOptions {
   /** After the answer, no further attempt of the id starts, until it is sent again or rerun. */
   readonly force?: boolean | undefined;
+  /**
+   * Only with `force`: also closes the id's dead letter, so that no rerun runs it. The outcome is then "cancelled". A
+   * task that may have had its effect stays open.
+   */
+  readonly closeDead?: boolean | undefined;
+  /** The reason, for the journal: at most 1,000 characters. It can be dropped if hundreds of cancels wait in a backlog. */
+  readonly why?: string | undefined;
 }
 
 export interface Rescheduling {
@@ -49,16 +56,16 @@ export interface Rescheduling {
 }
 
 export type Change = TaskName &
-  ({ readonly action: "cancel"; readonly force?: boolean } | { readonly action: "reschedule"; readonly runAt: string });
+  (({ readonly action: "cancel" } & CancelOptions) | { readonly action: "reschedule"; readonly runAt: string });
 export type ChangeResult = Cancellation | Rescheduling;
 /** The node said "too-late" because an attempt is running. That is not final: the attempt may end without an effect. */
 type Running = { readonly outcome: "running"; readonly text: string };
 
 /** The changes that share one request. */
 interface Batch {
-  /** By id. A cancel has no `runAt`. */
-  readonly changes: Map<string, { readonly runAt: string | undefined; readonly deadlineMs: number }>;
-  /** Resolves with null if the node is too old to take several times in one request. Then nothing was changed. */
+  /** By id. `detail` is the time of a reschedule, or the reason of a cancel. */
+  readonly changes: Map<string, { readonly detail: string | undefined; readonly deadlineMs: number }>;
+  /** Resolves with null if the node is too old to take a list of details. Then nothing was changed. */
   readonly answer: Promise<ActionProgress | null>;
   /** Until this time, the node may wait for running attempts to end before it responds. */
   waitsUntilMs: number;
@@ -79,8 +86,8 @@ const POLL_MAX_MS = 1_000;
 /** The most ids in one request. A response lists 100 records, and an id that was sent twice has two. */
 const IDS_MAX = 50;
 const REQUESTS_MAX = 8;
-/** For this long after such an error, each request has only one time. Afterwards the node may have been upgraded. */
-const ONE_TIME_FOR_MS = 60_000;
+/** For this long after a node has refused a list of details, none is sent. Afterwards it may have been upgraded. */
+const NO_LISTS_FOR_MS = 60_000;
 /** The states of a task that has not reached its end, or whose end is not recorded yet. */
 const UNSETTLED_STATES: ReadonlySet<TaskState> = new Set([
   "in-flight",
@@ -96,10 +103,17 @@ const NOT_KNOWN = {
 } as const;
 
 /** A number is ignored, so that a bound `cancel` can be given to `ids.map`, which passes an index. */
-export function readCancelOptions(options: unknown): { readonly force: boolean } {
-  const { force = false } = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force"]);
+export function readCancelOptions(options: unknown): CancelOptions {
+  const given = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force", "closeDead", "why"]);
+  const { force = false, closeDead = false, why } = given;
   if (typeof force !== "boolean") throw badInput("force", "true or false", shown(force));
-  return { force };
+  if (typeof closeDead !== "boolean") throw badInput("closeDead", "true or false", shown(closeDead));
+  if (closeDead && !force) throw badInput("force", "true with closeDead", shown(given["force"]));
+  if (why === undefined) return { force, closeDead };
+  // The node would refuse the whole request, which other calls share.
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
+    throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
+  return { force, closeDead, why };
 }
 
 export function fetchStory(nodes: Nodes, { topic, id }: TaskName, deadlineMs: number): Promise<TaskStory> {
@@ -135,8 +149,8 @@ export class Changes {
   readonly #requests = new RequestLimit();
   /** Requests that wait for attempts must not hold up the others. */
   readonly #waitingRequests = new RequestLimit();
-  /** Until then, only reschedules to the same time share a request. */
-  #oneRunAtUntilMs = 0;
+  /** Until then, only changes with the same time, or the same reason, share a request. */
+  readonly #noListsUntilMs = { cancel: 0, reschedule: 0 };
 
   constructor(nodes: Nodes, unknownForMs: number = UNKNOWN_FOR_MS) {
     this.#nodes = nodes;
@@ -214,13 +228,14 @@ export class Changes {
   /** Adds the change to a batch, and returns the response. `waitsUntilMs` is 0 for a request that does not wait. */
   async #addToBatch(change: Change, deadlineMs: number, waitsUntilMs: number): Promise<ActionProgress> {
     const { action, topic, id } = change;
-    const runAt = action === "reschedule" ? change.runAt : undefined;
+    const detail = action === "reschedule" ? change.runAt : change.why;
     const waits = waitsUntilMs > 0;
-    const force = isForced(change);
-    const key = JSON.stringify([action, topic, force, waits, this.#nodeTakesOneRunAt ? runAt : null]);
+    const closeDead = action === "cancel" && change.closeDead === true;
+    const shared = { action, topic, ...(isForced(change) && { force: true }), ...(closeDead && { closeDead }) };
+    const key = JSON.stringify([shared, waits, this.#nodeTakesList(action) ? detail !== undefined : detail]);
     const send = (): Promise<ActionProgress | null> => {
       if (this.#filling.get(key) === batch) this.#filling.delete(key);
-      return this.#send({ action, topic, ...(force && { force }) }, batch);
+      return this.#send(shared, batch);
     };
     const limit = waits ? this.#waitingRequests : this.#requests;
     const batch: Batch = this.#filling.get(key) ?? {
@@ -230,8 +245,8 @@ export class Changes {
     };
     batch.waitsUntilMs = Math.min(batch.waitsUntilMs, waitsUntilMs);
     const lastDeadlineMs = Math.max(batch.changes.get(id)?.deadlineMs ?? 0, deadlineMs);
-    // A second time for an id replaces the first, as if the two calls had been made one after the other.
-    if (batch.changes.set(id, { runAt, deadlineMs: lastDeadlineMs }).size < IDS_MAX) this.#filling.set(key, batch);
+    // A second detail for an id replaces the first, as if the two calls had been made one after the other.
+    if (batch.changes.set(id, { detail, deadlineMs: lastDeadlineMs }).size < IDS_MAX) this.#filling.set(key, batch);
     else this.#filling.delete(key);
     // The batch can wait for its turn, and its request lasts until the deadline of its youngest call.
     if (!(await endsWithin(batch.answer, Math.max(0, deadlineMs - performance.now()) + OVERTIME_MS)))
@@ -239,8 +254,8 @@ export class Changes {
     return (await batch.answer) ?? this.#addToBatch(change, deadlineMs, waitsUntilMs);
   }
 
-  get #nodeTakesOneRunAt(): boolean {
-    return performance.now() < this.#oneRunAtUntilMs;
+  #nodeTakesList(action: Change["action"]): boolean {
+    return performance.now() >= this.#noListsUntilMs[action];
   }
 
   async #send(shared: Pick<Change, "action" | "topic"> & CancelOptions, batch: Batch): Promise<ActionProgress | null> {
@@ -249,11 +264,12 @@ export class Changes {
     for (const [id, { deadlineMs }] of changes) if (deadlineMs < performance.now()) changes.delete(id);
     if (changes.size === 0) throw timeIsOver();
     const deadlineMs = Math.max(...[...changes.values()].map((change) => change.deadlineMs));
-    const runAts = [...changes.values()].map(({ runAt }) => runAt);
-    const needsList = new Set(runAts).size > 1;
-    if (needsList && this.#nodeTakesOneRunAt) return null;
+    const details = [...changes.values()].map(({ detail }) => detail);
+    const needsList = new Set(details).size > 1;
+    if (needsList && !this.#nodeTakesList(shared.action)) return null;
     const by = `a client on ${hostname()}`.slice(0, 200);
-    const body = { ...shared, ids: [...changes.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const field = shared.action === "reschedule" ? "runAt" : needsList ? "whys" : "why";
+    const body = { ...shared, ids: [...changes.keys()], [field]: needsList ? details : details[0], by };
     const read = (last: Readonly<Record<string, unknown>>): ActionProgress | undefined =>
       Array.isArray(last["tasks"]) ? (last as unknown as ActionProgress) : undefined;
     const wantedMs =
@@ -265,11 +281,17 @@ export class Changes {
     try {
       return await this.#nodes.request({ path, body, read }, deadlineMs);
     } catch (error) {
-      if (shared.force && error instanceof VouchError && error.message.includes(UNKNOWN_FIELD))
-        throw new VouchError("refused", `${NOT_KNOWN.cancel}: force needs Vouch 0.8.0, so upgrade the nodes first`);
-      if (!(needsList && error instanceof VouchError && error.message.includes(TIMES_REFUSED))) throw error;
-      this.#oneRunAtUntilMs = performance.now() + ONE_TIME_FOR_MS;
-      return null;
+      const refusal = shared.action === "cancel" ? UNKNOWN_FIELD : TIMES_REFUSED;
+      if (!(error instanceof VouchError && error.message.includes(refusal))) throw error;
+      if (needsList && !shared.closeDead) {
+        this.#noListsUntilMs[shared.action] = performance.now() + NO_LISTS_FOR_MS;
+        return null;
+      }
+      if (shared.action === "reschedule") throw error;
+      const need = shared.closeDead
+        ? "closeDead needs Vouch 0.9.0"
+        : `${shared.force ? "force" : "why"} needs Vouch 0.8.0`;
+      throw new VouchError("refused", `${NOT_KNOWN.cancel}: ${need}, so upgrade the nodes first`);
     }
   }
 }

@@ -41,8 +41,16 @@ export type Action =
       readonly rate?: number;
     }
   | (Selection & { readonly action: "close"; readonly happened: boolean })
-  /** With `force`, no further attempt starts even if the outcome is "too-late", and reruns are taken back. */
-  | { readonly action: "cancel"; readonly ids: readonly string[]; readonly force?: boolean }
+  | {
+      readonly action: "cancel";
+      readonly ids: readonly string[];
+      /** No further attempt starts even if the outcome is "too-late", and reruns are taken back. */
+      readonly force?: boolean;
+      /** Only with `force`: closes the ids' dead letters, unless an attempt may have had its effect. */
+      readonly closeDead?: boolean;
+      /** Instead of `why`: one reason for each id. */
+      readonly whys?: readonly string[];
+    }
   /** `runAt` is ISO 8601 with a zone, or "now". If it is a list, it has one time for each id. */
   | { readonly action: "reschedule"; readonly ids: readonly string[]; readonly runAt: string | readonly string[] }
   /** Cancels all tasks that wait in the topic now, or only those with this record key. */

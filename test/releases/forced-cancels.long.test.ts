@@ -103,3 +103,44 @@ test("beside 0.7.0, force holds even after a rollback, and what would not hold i
   await expectEnds(cell, ["dead-old"], "dead");
   expect(successes(cell)).toEqual(["backlog", "dead-new", "neighbour"]);
 }, 600_000);
+
+test("beside 0.8.0, each reason and each close holds, or is refused", async () => {
+  await using cell = await PaymentCell.open("mixed-reasons", null);
+  await cell.admin.createTopic(cell.name, PARTITIONS);
+  const old = await cell.checkOut("adf35ac9");
+  await start(cell, [old, TODAY]);
+  const dead = idsOf("dead", 4);
+  await sendInOutage(cell, [...dead, "dead-neighbour"]);
+  await cell.command(["pause", cell.name, "--why", "a deploy"]);
+  const clients = [clientOf(cell, 0), clientOf(cell, 1)] as const;
+  const whyOf = (id: string): string => `the customer of ${id} has left`;
+  const storyOf = async (id: string): Promise<string> => (await cell.command(["task", id, "--json"], old)).text();
+  for (const [i, client] of clients.entries()) {
+    const ids = idsOf(`waiting-${i}`, 4);
+    await cell.send(ids.map((id) => ({ id, name: id })));
+    const answers = await Promise.all(ids.map((id) => client.cancel(cell.name, id, { why: whyOf(id) })));
+    expect(answers.map(({ outcome }) => outcome)).toEqual(ids.map(() => "cancelled"));
+    await expectEnds(cell, ids, "cancelled");
+    for (const id of ids) expect(await storyOf(id)).toContain(whyOf(id));
+  }
+  const close = (client: (typeof clients)[number]) =>
+    Promise.all(
+      dead.map((id) =>
+        client
+          .cancel(cell.name, id, { force: true, closeDead: true, why: whyOf(id) })
+          .then(({ outcome }) => outcome, String),
+      ),
+    );
+  expect(await close(clients[0])).toEqual(dead.map(() => expect.stringContaining("closeDead needs Vouch 0.9.0")));
+  expect(await close(clients[1])).toEqual(dead.map(() => "cancelled"));
+  await Promise.all(clients.map((client) => client.close()));
+
+  await cell.stop("SIGTERM");
+  writeFileSync(`${cell.ledger}.up`, "");
+  await start(cell, [old]);
+  const refused = await cell.command(["cancel", cell.name, "dead-neighbour", "--force", "--close-dead"]).nothrow();
+  expect(refused.stderr.toString().replaceAll(/\s+/g, " ")).toContain("needs this version of Vouch");
+  await cell.command(["resume", cell.name], old);
+  await cell.command(["rerun", cell.name, "--all"], old);
+  expect(successes(cell)).toEqual(["dead-neighbour"]);
+}, 600_000);

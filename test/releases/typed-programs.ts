@@ -57,6 +57,7 @@ export const of080 = [
   postgresTasks({ ...base, pool, execute: ({ payload }, tx, { app }) => tx.query(app.name, [payload.cents]) }),
   postgresTasks<typeof schema, "a", Pool>({ ...base, pool, execute: (_task, _tx, { yieldTurn }) => yieldTurn() }),
   defineTasks({ ...base, execute: (_, context) => render(context) }),
+  client.cancel("t", "a", { force: true, closeDead: true, why: "has left" }),
   // @ts-expect-error
   client.cancel("t", "a", true),
   // @ts-expect-error

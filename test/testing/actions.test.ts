@@ -1,6 +1,6 @@
 /** `cancel`, `reschedule` and `status` of a test cell, and how it reads a `runAt`. */
 import { expect, test } from "bun:test";
-import { NothingHappened, type TaskDefinition } from "../../src/definitions.ts";
+import { FailedForGood, NothingHappened, type TaskDefinition } from "../../src/definitions.ts";
 import { startTestCell, type TaskOutcome } from "../../src/testing/index.ts";
 
 const DAY = 86_400_000;
@@ -61,6 +61,19 @@ test("a forced cancel stops a retry in doubt that onUnknown would run", async ()
   );
   expect((await cell.cancel("mails", 7, { force: true })).outcome).toBe("too-late");
   expect(stories(await cell.settle())).toEqual([["7", "parked", 1, 3]]);
+});
+
+test("a forced cancel closes a dead task, which stays dead", async () => {
+  const execute = (): Promise<void> => Promise.reject(new FailedForGood("no such address"));
+  await using cell = await startTestCell({ ...mails, execute }, OPTIONS);
+  await cell.run("mails", {}, { id: 7 });
+  expect(cell.cancel("mails", 7, { closeDead: true })).rejects.toThrow("force: expected true with closeDead");
+  for (const why of ["", " ", "x".repeat(1_001), "\ud800", 7 as never])
+    expect(cell.cancel("mails", 7, { why })).rejects.toThrow("why: expected a text of 1 to 1000 characters");
+  const answer = await cell.cancel("mails", 7, { force: true, closeDead: true, why: "has left" });
+  expect(answer).toEqual({ outcome: "cancelled", text: expect.stringContaining("its dead letter is closed") });
+  expect((await cell.status("mails", 7)).state).toBe("dead");
+  expect(stories(await cell.settle())).toEqual([["7", "dead", 1, 0]]);
 });
 
 test("the cancel of a retry in doubt asks the check, and a task for which it is too late keeps its time [long]", async () => {

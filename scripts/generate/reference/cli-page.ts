@@ -96,7 +96,7 @@ const ACTION_FIELDS = [
   ["`rerun`", "`ids`, or `all: true`", "`error`, `group`, `asOf`, `didNotHappen`, `rate`"],
   ["`replay`", "`ids`, or `since` and `until`: times with a zone", "`didNotHappen`, `again`, `rate`"],
   ["`close`", "`ids`, or `all: true`; `happened`", "`error`, `group`, `asOf`"],
-  ["`cancel`", "`ids`", "`force`"],
+  ["`cancel`", "`ids`", "`force`, `closeDead`, `whys` (a `why` for each id)"],
   ["`cancel-waiting`", "", "`key`, `delayed`, `reruns` (`also` or `only`)"],
   ["`reschedule`", "`ids`; `runAt`: a time with a zone, or `now`, or a list with one for each id", ""],
   ["`abort`", "`id`", ""],

@@ -46,6 +46,7 @@ import { type DecisionRequest, Tally } from "./progress/tally.ts";
 import { runTrigger } from "./trigger/trigger.ts";
 import { CancelWaiting } from "./cancel/cancel-waiting.ts";
 import { stopReruns } from "./cancel/cancel-reruns.ts";
+import { newTimesById } from "./cancel/new-times.ts";
 import { ForcedCancel } from "./cancel/forced-cancel.ts";
 import { warnOfReplays } from "./replay/known-replays.ts";
 import { Replay, requireValidReplay } from "./replay/replay.ts";
@@ -171,7 +172,7 @@ export class Decisions {
     const refusal =
       newAction === undefined ? whyDecisionsUnsupported(members) : whyNewActionUnsupported(newAction, members);
     if (refusal !== null) throw new VouchError("refused", refusal);
-    if (request.why !== undefined) requireRevision(members, REASONS_FROM, "a reason (--why)");
+    if (request.why !== undefined || "whys" in request) requireRevision(members, REASONS_FROM, "a reason (--why)");
     await view.node.parts.learnIdentity(topic);
     const context: ActionContext = {
       view,
@@ -209,6 +210,8 @@ export class Decisions {
         tally.total = new Set(request.ids).size;
         const options = {
           ...context,
+          whyOf: reasonsById(request),
+          newTimes: newTimesById(request),
           refusal: whyNewActionUnsupported("the cancel of a task that is not delayed", members),
           hasOlderNodes: !allSupportRowKinds(members),
           attempts: this.#attempts,
@@ -216,6 +219,8 @@ export class Decisions {
         };
         if (request.action === "cancel" && request.force) {
           requireRevision(members, FORCED_CANCELS_FROM, "cancel --force");
+          // An older node cannot take a rerun back, which could then run a task that the answer calls closed.
+          if (request.closeDead) requireRevision(members, WIDE_MARKERS_FROM, "cancel --close-dead");
           const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
           await new ForcedCancel({ ...options, request, rerunRefusal }).run(commits!);
         } else await new CancelOrReschedule({ ...options, request }).run(commits!);
@@ -300,4 +305,12 @@ export class Decisions {
     if (last.sent > 0) this.#options.node.options.log("info", `${action} in ${topic}: ${last.text}`, { by });
     return last;
   }
+}
+
+/** Of an id that is named twice, the last reason counts. */
+function reasonsById(
+  request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>,
+): (id: string) => string | undefined {
+  const whys = new Map(request.action === "cancel" ? request.whys?.map((why, i) => [request.ids[i]!, why]) : []);
+  return (id) => whys.get(id) ?? request.why;
 }

@@ -47,6 +47,10 @@ const asOf: Field = { expected: "the asOf of a group or task, an integer", accep
 
 const anyText: Field = { expected: "a text", accepts: (value) => value === "" || isId(value) };
 const why = text(WHY_LENGTH_MAX);
+const whys: Field = {
+  expected: `a list with one reason for each id, each ${why.expected}`,
+  accepts: (value) => Array.isArray(value) && value.every(why.accepts),
+};
 const limit = wholeNumber(LIST_LIMIT_MAX);
 
 const COMMON = { topic: required(text(249)), by: required(text(BY_LENGTH_MAX)), dryRun: flag };
@@ -55,7 +59,7 @@ const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, F
   rerun: { ...COMMON, why, ...SELECTION, didNotHappen: flag, rate },
   replay: { ...COMMON, why, ids, since: at, until: at, didNotHappen: flag, again: flag, rate },
   close: { ...COMMON, why, ...SELECTION, happened: required(flag) },
-  cancel: { ...COMMON, why, ids: required(ids), force: flag },
+  cancel: { ...COMMON, why, ids: required(ids), force: flag, closeDead: flag, whys },
   reschedule: { ...COMMON, why, ids: required(ids), runAt: required(times) },
   "cancel-waiting": { ...COMMON, why, key: text(TEXT_LENGTH_MAX), delayed: flag, reruns },
   abort: { ...COMMON, why, id: required({ expected: "a text that is not empty", accepts: isId }) },
@@ -115,7 +119,7 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
     const value = given[name];
     if (value === undefined ? required === true : !accepts(value))
       violations.push(
-        `${name}: expected ${expected}, got ${shownWithBadItem(value, name === "runAt" ? isTime : isId)}`,
+        `${name}: expected ${expected}, got ${shownWithBadItem(value, name === "runAt" ? isTime : name === "whys" ? why.accepts : isId)}`,
       );
   }
   const { ids: named, runAt } = given;
@@ -123,6 +127,7 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
     violations.push(`runAt: expected as many times as ids (${named.length}), got ${runAt.length}`);
   if ("all" in fields && (given["ids"] === undefined) !== (given["all"] === true))
     violations.push(`expected either ids or all: true, got ${given["all"] === true ? "both" : "neither"}`);
+  if (action === "cancel" && violations.length === 0) violations.push(...findCancelViolations(given as Cancel));
   if (action === "replay" && violations.length === 0) violations.push(...findReplayViolations(given));
   if (given["reruns"] === "only" && given["delayed"] === true)
     violations.push('expected either delayed or reruns: "only", got both');
@@ -134,6 +139,18 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
   for (const name of Object.keys(given))
     if (!Object.hasOwn(fields, name))
       violations.push(`${UNKNOWN_FIELD} ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadItem(name)}`);
+  return violations;
+}
+
+type Cancel = Extract<ActionRequest, { action: "cancel" }>;
+
+function findCancelViolations(request: Cancel): string[] {
+  const violations: string[] = [];
+  if (request.closeDead && !request.force) violations.push("expected closeDead only with force: true, got it without");
+  if (request.whys === undefined) return violations;
+  if (request.why !== undefined) violations.push("expected either why or whys, got both");
+  if (request.whys.length !== request.ids.length)
+    violations.push(`whys: expected as many reasons as ids (${request.ids.length}), got ${request.whys.length}`);
   return violations;
 }
 

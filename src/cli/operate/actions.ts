@@ -96,6 +96,7 @@ const cancel = actionCommand({
   positionals: ["<topic>", "[id…]"],
   options: {
     force: switchFlag(ACTION, "with ids: no further attempt starts, until the id is sent again or rerun"),
+    closeDead: switchFlag(ACTION, "with --force: also closes the dead tasks that cannot have had an effect"),
     waiting: switchFlag(WHICH, "the backlog and the retries, but no scheduled runs"),
     delayed: switchFlag(WHICH, "with --waiting: also the tasks whose run-at lies ahead"),
     reruns: switchFlag(WHICH, "takes back all reruns so far: the tasks are dead or parked again"),
@@ -103,7 +104,7 @@ const cancel = actionCommand({
     dryRun: selectionOptions.dryRun,
     why,
   },
-  action({ force, waiting, delayed, reruns, key, dryRun }, ids, violations) {
+  action({ force, closeDead, waiting, delayed, reruns, key, dryRun }, ids, violations) {
     const isBulk = waiting || reruns;
     if (isBulk === ids.length > 0)
       violations.push(`expected task ids or ${reruns ? "--reruns" : "--waiting"}, got ${isBulk ? "both" : "neither"}`);
@@ -112,7 +113,16 @@ const cancel = actionCommand({
     else if (delayed && !waiting) violations.push("expected --delayed only with --waiting, got it without");
     else if (force && isBulk)
       violations.push("expected --force only with task ids, got none: a cancel in bulk always stops further attempts");
-    if (!isBulk) return { action: "cancel", ids, ...(force && { force }), ...(dryRun && { dryRun }) };
+    else if (closeDead && !force)
+      violations.push("expected --close-dead only with task ids and --force, got no --force");
+    if (!isBulk)
+      return {
+        action: "cancel",
+        ids,
+        ...(force && { force }),
+        ...(closeDead && { closeDead }),
+        ...(dryRun && { dryRun }),
+      };
     return {
       action: "cancel-waiting",
       ...(key && { key }),

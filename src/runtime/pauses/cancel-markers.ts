@@ -22,12 +22,16 @@ interface KeyedMarker {
   readonly key: Buffer | null;
 }
 
-/** About 15 kB of the coordinator's record. */
-const COSTLY_POSITIONS = 1_500;
+const COSTLY_BYTES = 15_000;
+const POSITION_BYTES = 10;
+/** Besides its text, a reason costs a marker of its own. */
+const MARKER_BYTES = 200;
 
 /** Whether these markers are so large that saving a write of their record is worth a wait. */
 export function isCostlyToWrite(markers: readonly CancelMarker[]): boolean {
-  return markers.reduce((sum, { places }) => sum + (places?.length ?? 0), 0) >= COSTLY_POSITIONS;
+  const bytesOf = ({ places = [], why }: CancelMarker): number =>
+    places.length * POSITION_BYTES + (why === undefined ? 0 : MARKER_BYTES + why.length);
+  return markers.reduce((sum, marker) => sum + bytesOf(marker), 0) >= COSTLY_BYTES;
 }
 
 /** Returns the keys of all tasks that these markers can cover, or undefined if one of them covers any key. */

@@ -40,7 +40,14 @@ test.each<readonly [string, unknown]>([
   ["got a list of 2, with 7 at index 1", { ...BASE, action: "cancel", ids: ["a", 7] }],
   ['with "\\ud800" at index 0', { ...BASE, action: "cancel", ids: ["\ud800"] }],
   ["with a list at index 0", `{"action":"cancel","ids":${"[".repeat(2_000)}${"]".repeat(2_000)}}`],
-  ['(topic, by, dryRun, why, ids, force), got "all"', { ...BASE, action: "cancel", ids: ["a"], all: true }],
+  [
+    '(topic, by, dryRun, why, ids, force, closeDead, whys), got "all"',
+    { ...BASE, action: "cancel", ids: ["a"], all: true },
+  ],
+  ["closeDead only with force", { ...BASE, action: "cancel", ids: ["a"], closeDead: true }],
+  ["as many reasons as ids (2), got 1", { ...BASE, action: "cancel", ids: ["a", "b"], whys: ["left"] }],
+  ['with " " at index 1', { ...BASE, action: "cancel", ids: ["a", "b"], whys: ["left", " "] }],
+  ["either why or whys", { ...BASE, action: "cancel", ids: ["a"], why: "left", whys: ["left"] }],
   ["got nothing; why: expected", { action: "pause", topic: "payments" }],
 ])("a wrong request is refused: %s", (message, body) => {
   expect(() => read(body)).toThrow(message);

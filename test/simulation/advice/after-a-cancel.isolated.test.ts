@@ -72,7 +72,9 @@ test("a forced cancel of a dead task says that a later rerun runs it, and that a
   withBank({}, (cell, bank) => {
     fail(cell, bank, ["closed", "open"]);
     for (const id of ["closed", "open"])
-      expect(say(cell, "cancel", TOPIC, id, "--force")).toMatch(/a later `vouch rerun` does run it.*`vouch close`/);
+      expect(say(cell, "cancel", TOPIC, id, "--force")).toMatch(
+        /a later `vouch rerun` does run it.*`vouch close`.*--close-dead/,
+      );
     say(cell, "close", TOPIC, "closed", "--did-not-happen");
     run(cell, { action: "rerun", all: true });
     expect([...bank.paid]).toEqual(["open"]);
@@ -165,7 +167,7 @@ describe("reruns of thirty parked tasks", () => {
   });
 });
 
-test("230 forced cancels with long reasons fill the markers, and the refusal's remedy makes room", () => {
+test("250 forced cancels with long reasons all stop their tasks in doubt", () => {
   withBank(WEEKLY, (cell, bank) => {
     const ids = idsOf("pay", 250);
     bank.isCheckDown = true;
@@ -176,18 +178,20 @@ test("230 forced cancels with long reasons fill the markers, and the refusal's r
       const request = { action: "cancel", ids: [id], force: true, why: id.padEnd(1_000, ".") } as const;
       return act(cell, "a", request, 0);
     };
-    const stopped = ids.slice(0, 200);
-    stopped.map(cancel).forEach((answer) => answer());
-    while (cancel(ids[stopped.length]!)().state === "done") stopped.push(ids[stopped.length]!);
-    expect(stopped).toHaveLength(230);
-    cell.advance(15_000);
-    const refused = ids[stopped.length]!;
-    expect(cancel(refused)().text).toContain(`\`vouch reschedule ${TOPIC} ID… --now\``);
+    const answers = [
+      ...ids
+        .slice(0, 240)
+        .map(cancel)
+        .map((answer) => answer()),
+      ...ids.slice(240).map((id) => cancel(id)()),
+    ];
+    expect(answers.filter(({ tasks }) => !tasks[0]?.text.includes("no further attempt"))).toEqual([]);
+    const starts = bank.starts.length;
     bank.isCheckDown = false;
     run(cell, { action: "resume" });
-    expect(say(cell, "reschedule", TOPIC, ...stopped, "--now")).toContain(`${stopped.length} rescheduled`);
+    expect(say(cell, "reschedule", TOPIC, ...ids, "--now")).toContain(`${ids.length} rescheduled`);
     cell.advance(10_000);
     expect(stateOf(cell, "pay-0")).toBe("cancelled");
-    expect(cancel(refused)().tasks).toMatchObject([{ text: expect.stringMatching(/no further attempt|will not run/) }]);
+    expect(bank.starts).toHaveLength(starts);
   });
 });

@@ -1,5 +1,4 @@
 /** Runs the real command line against the real routes of a simulated node. Only the socket and its gate are left out. */
-import { spyOn } from "bun:test";
 import type { AdminServices } from "../../../src/admin/admin-services.ts";
 import { json } from "../../../src/admin/http/route.ts";
 import { adminRoutes } from "../../../src/admin/routes.ts";
@@ -19,7 +18,10 @@ const environment = { VOUCH_NODE: "http://127.0.0.1:1" };
 export function vouch(cell: Simulation, ...argv: readonly string[]): Output {
   const { process, operator } = cell.nodes.get(cell.names[0]!)!;
   const toNode = (url: URL, init: RequestInit): Promise<Response> => respond(operator!, new Request(url.href, init));
-  using _ = spyOn(globalThis, "fetch").mockImplementation(toNode as typeof fetch);
+  // A second spy would remove that of `simulateHttp` when it ends.
+  const before = globalThis.fetch;
+  globalThis.fetch = toNode as typeof fetch;
+  using _ = { [Symbol.dispose]: () => void (globalThis.fetch = before) };
   const output = { code: NaN, text: "" };
   const out = (text: string): void => void (output.text += text);
   const command = commands.find(({ name }) => name === argv[0])!;

@@ -1,14 +1,14 @@
 /** The part of a cancel or a reschedule by id that is about records which are still in the task topic (J16). */
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
-import { operatorOf } from "../../../core/protocol/operator.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { parseRunAt } from "../../../records/later.ts";
 import type { FoundRecord } from "../lookup/backlog-index.ts";
 import { isCancelled } from "../lookup/earlier-decisions.ts";
 import { CANCELLED_BEFORE, isExecuted, mayHaveRun, STOPPED, whyTooLate } from "../lookup/too-late.ts";
 import { type Commits, isUntouched } from "../lookup/unfinished-records.ts";
-import { ACTION_TIMEOUT_MS, newMarker, readCancels, storeMarker } from "../markers/cancel-marker-store.ts";
+import { ACTION_TIMEOUT_MS, newMarker, readCancels, storeMarkers } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
+import { splitByReason } from "../markers/marker-reasons.ts";
 import { findQueuedDuplicates } from "./queued-duplicates.ts";
 import type { CancelOrRescheduleOptions, RequestedTasks } from "./requested-tasks.ts";
 
@@ -68,7 +68,8 @@ export class BacklogTasks {
         );
       else if (request.action === "reschedule")
         tally.count(this.#tasks.takeRequestedId(id), "not-open", NOT_MOVED, { mayStillRun: true });
-      else if (refusal !== null) tally.count(this.#tasks.takeRequestedId(id), "refused", refusal, { mayStillRun: true });
+      else if (refusal !== null)
+        tally.count(this.#tasks.takeRequestedId(id), "refused", refusal, { mayStillRun: true });
       else if (request.dryRun === true) tally.countSelected(this.#tasks.takeRequestedId(id));
       else waiting.push(each);
     }
@@ -76,15 +77,21 @@ export class BacklogTasks {
   }
 
   /**
-   * Stores one marker for these records, and waits for their results. A record that has moved or ended meanwhile gets
+   * Stores the markers for these records, and waits for their results. A record that has moved or ended meanwhile gets
    * no result here: the later steps of `CancelOrReschedule` find it.
    */
   async #cancelWithMarker(found: readonly FoundRecord[], before: Commits): Promise<void> {
     const { view, records, request, tally, signal, forced, patience } = this.#options;
     const { journal, pauses } = view.node.parts;
-    const marker = newMarker(view, { ...operatorOf(request), places: found.map(positionOf) });
+    const marker = newMarker(view, { by: request.by });
+    const markers = splitByReason(
+      marker,
+      found,
+      ({ id }) => this.#tasks.whyOf(id),
+      (same) => ({ places: same.map(positionOf) }),
+    );
     const isMarked = forced && found.every((each) => pauses.markersOf(view.topic).isConfirmedAt(positionOf(each)));
-    if (!isMarked) await storeMarker(this.#options, marker, before);
+    if (!isMarked) await storeMarkers(this.#options, markers, before);
     tally.sent += found.length;
     for (const { id } of found) this.marked.add(id);
     const awaited = new Map(found.map((each) => [positionOf(each).join(), each]));
@@ -135,7 +142,8 @@ export class BacklogTasks {
     // Another record with the same id may have run meanwhile.
     const rows = await this.#tasks.readRows(cancelled);
     for (const id of cancelled)
-      if (mayHaveRun(rows.get(id)!)) this.#tasks.countTooLate(this.#tasks.takeRequestedId(id), whyTooLate(rows.get(id)!));
+      if (mayHaveRun(rows.get(id)!))
+        this.#tasks.countTooLate(this.#tasks.takeRequestedId(id), whyTooLate(rows.get(id)!));
       else tally.count(this.#tasks.takeRequestedId(id), "cancelled");
     for (const { id } of awaited.values()) tally.count(this.#tasks.takeRequestedId(id), "pending", UNDECIDED);
   }

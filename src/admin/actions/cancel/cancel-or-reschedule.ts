@@ -27,7 +27,14 @@ import { endsWithin } from "../../../util/waiting.ts";
 import type { FoundRecord } from "../lookup/backlog-index.ts";
 import { findWaitingReruns } from "../lookup/earlier-decisions.ts";
 import type { RunningAttempt } from "../lookup/running-attempts.ts";
-import { CANCELLED_BEFORE, HAS_HAPPENED, isExecuted, lastKnownFate, NOT_REACHED, RERUN_WAITS } from "../lookup/too-late.ts";
+import {
+  CANCELLED_BEFORE,
+  HAS_HAPPENED,
+  isExecuted,
+  lastKnownFate,
+  NOT_REACHED,
+  RERUN_WAITS,
+} from "../lookup/too-late.ts";
 import type { Commits, LaterRecord } from "../lookup/unfinished-records.ts";
 import { backOff } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
@@ -113,7 +120,7 @@ export class CancelOrReschedule {
   /** Returns the operator's ids. A cancel does not fail for want of this warning. */
   async #findOpenDeadLetters(found: readonly LaterRecord[]): Promise<string[]> {
     const { view, records, request, isSecondPass } = this.#options;
-    if (request.action !== "cancel" || isSecondPass) return [];
+    if (request.action !== "cancel" || request.closeDead || isSecondPass) return [];
     const ids = await findOpenDeadLetters(view, this.#tasks.ids, { found, listedTo: records.listedTo }).catch(() => []);
     return ids.map((id) => this.#tasks.requestedIds.get(id)!);
   }
@@ -136,7 +143,9 @@ export class CancelOrReschedule {
         this.#tasks.countTooLate(id, state, isRunning);
         // The id's other records got no decision while it ran, and its death does not end them.
         const origins = new Set([
-          ...found.filter((each) => this.#tasks.requestedIds.get(each.id) === id).map((each) => positionOf(each).join()),
+          ...found
+            .filter((each) => this.#tasks.requestedIds.get(each.id) === id)
+            .map((each) => positionOf(each).join()),
           ...laterRecords
             .filter((each) => each.task && view.lazyIndex.index.isTask(each.unresolved, id))
             .map((each) => describeOrigin(each, view)),

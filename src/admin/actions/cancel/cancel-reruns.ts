@@ -21,7 +21,7 @@ import { rescheduleRecord } from "../../../records/decision.ts";
 import { isReplayId } from "../../../records/replay-id.ts";
 import { belongsToRerun, readStamp } from "../../../records/rerun-stamp.ts";
 import { CancelMarkers, keysOf } from "../../../runtime/pauses/cancel-markers.ts";
-import { type ActionContext, backOff, newMarker, storeMarker } from "../markers/cancel-marker-store.ts";
+import { type ActionContext, backOff, newMarker, storeMarkers } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
 import { withoutCancelled } from "../lookup/earlier-decisions.ts";
@@ -36,10 +36,17 @@ type Result = Pick<CountedResult, "outcome" | "text" | "isTakenBack">;
 /** The records of reruns, by stored id. */
 export type Reruns = ReadonlyMap<string, readonly LaterRecord[]>;
 
+interface RerunCancel {
+  readonly request: DecisionRequest;
+  readonly since: number;
+  /** Replaces the request's reason. */
+  readonly whyOf?: (storedId: string) => string | undefined;
+}
+
 const QUIET_MS = 5_000;
 /** Each node's idea of the cell's time can be 3 s off, so a stamp can lie this far in another node's future. */
 const CLOCK_SLACK_MS = 6_000;
-const DEAD_AGAIN: Result = {
+export const DEAD_AGAIN: Result = {
   outcome: "cancelled",
   text: `its rerun is taken back, and it is dead again; ${LATER_RERUN}`,
 };
@@ -81,7 +88,7 @@ export async function stopReruns(
   const { key, dryRun = false } = request;
   const [commits] = await Promise.all([records.commits(), catchUp(context)]);
   const marker = newRerunMarker(view, { ...operatorOf(request), reruns: "all", ...(key !== undefined && { key }) });
-  if (!dryRun) await storeMarker(context, marker, commits);
+  if (!dryRun) await storeMarkers(context, [marker], commits);
   return async () => {
     const own = new CancelMarkers([marker]);
     const covered: LaterRecord[] = [];
@@ -140,10 +147,13 @@ export async function findOpenReruns(
 export async function* endReruns(
   context: ActionContext,
   reruns: Reruns,
-  { request, since }: { readonly request: DecisionRequest; readonly since: number },
+  { request, since, whyOf = () => request.why }: RerunCancel,
 ): AsyncGenerator<readonly [id: string, Result]> {
   const { view, decide, signal, patience } = context;
-  await decide(decisionsToMakeDue(view, reruns, operatorOf(request)), new Tally(request));
+  await decide(
+    decisionsToMakeDue(view, reruns, (id) => operatorOf({ by: request.by, why: whyOf(id) })),
+    new Tally(request),
+  );
   const awaited = new Set(reruns.keys());
   const beganAtMs = performance.now();
   for (let lastResultAtMs = beganAtMs; awaited.size > 0; await backOff(beganAtMs)) {
@@ -167,19 +177,20 @@ export async function* endReruns(
 async function* decisionsToMakeDue(
   view: LocalTopicView,
   reruns: Reruns,
-  operator: Operator,
+  operatorFor: (storedId: string) => Operator,
 ): AsyncGenerator<SelectedTask> {
   const { cell, topic, node } = view;
   const delayed = new Map([...reruns].filter(([, records]) => records.some(({ due }) => due === null)));
   const rows = await view.readRows(new Set(delayed.keys()), DedupClass.unknown);
-  const sender = { ...cell, ...operator, topic, runAtMs: Math.floor(node.cellClock.nowMs()) };
+  const sender = { ...cell, topic, runAtMs: Math.floor(node.cellClock.nowMs()) };
   for (const [id, records] of delayed) {
     const { task, unresolved } = records.findLast(({ due }) => due === null)!;
     const doubtFrom = findDoubtOffset(task!, rows.get(id)!, { ...cell, hasOlderNodes: false });
     yield {
       id,
       entry: unresolved.record.offset,
-      decide: (partition) => rescheduleRecord({ ...unresolved, doubtFrom }, { ...sender, partition }),
+      decide: (partition) =>
+        rescheduleRecord({ ...unresolved, doubtFrom }, { ...sender, ...operatorFor(id), partition }),
     };
   }
 }

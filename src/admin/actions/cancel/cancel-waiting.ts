@@ -25,7 +25,7 @@ import {
   newMarker,
   ACTION_TIMEOUT_MS,
   readCancels,
-  storeMarker,
+  storeMarkers,
 } from "../markers/cancel-marker-store.ts";
 import { isSettled } from "../markers/marker-cleaner.ts";
 import type { Commits, RecordStatus } from "../lookup/unfinished-records.ts";
@@ -80,7 +80,7 @@ export class CancelWaiting {
       ...(key !== undefined && { key }),
       ...(this.#request.delayed && { delayed: true }),
     });
-    if (!dryRun) await storeMarker(this.#context, marker, commits);
+    if (!dryRun) await storeMarkers(this.#context, [marker], commits);
     await awaitTurn();
     tally.activity = `counting the waiting tasks of ${topic}`;
     const used = await this.#collectCovered(marker, older, commits);

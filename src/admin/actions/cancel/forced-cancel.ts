@@ -9,28 +9,32 @@
  * check is down, so the answer is "too-late". When the task is due and the check is back, it ends as executed or as
  * cancelled, but its handler is not called.
  *
+ * With `closeDead`, the dead letters of the ids are closed last (`close-dead.ts`).
+ *
  * Each id gets one result. It is "cancelled" only if all of its records are, and "refused" if one has no marker.
  */
 import type { TaskRow } from "../../../core/leader/dedup/task-rows.ts";
 import { carriesTask } from "../../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
-import { operatorOf } from "../../../core/protocol/operator.ts";
 import { DedupClass } from "../../../core/protocol/outcomes.ts";
 import { DeadLetterHeader } from "../../../records/dead-letter.ts";
 import { readHeaderText } from "../../../records/headers.ts";
+import { reasonMeansMayHaveRun } from "../../../records/redrive.ts";
 import { belongsToRerun } from "../../../records/rerun-stamp.ts";
 import { digestOfId, isOriginIn } from "../../../runtime/pauses/cancel-markers.ts";
 import { endsWithin } from "../../../util/waiting.ts";
-import { newMarker, type Patience, storeMarker } from "../markers/cancel-marker-store.ts";
+import { newMarker, type Patience, storeMarkers } from "../markers/cancel-marker-store.ts";
 import { CancelOrReschedule } from "./cancel-or-reschedule.ts";
 import type { CancelOrRescheduleOptions } from "./requested-tasks.ts";
+import { closeDeadLetters } from "./close-dead.ts";
+import { type ForcedResult as Result, withClosing, withCloseAdvice, STAYS_FAILED } from "./forced-results.ts";
+import { splitByReason } from "../markers/marker-reasons.ts";
 import { endReruns, findOpenReruns, newRerunMarker, previewTakeBack, type Reruns } from "./cancel-reruns.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import { type CountedResult, type DecisionRequest, Tally } from "../progress/tally.ts";
 import {
   HAS_HAPPENED,
   isExecuted,
-  LATER_RERUN,
   mayHaveRun,
   STOPPED,
   STOPPED_AND_RUNNING,
@@ -44,8 +48,6 @@ export interface ForcedCancelOptions extends CancelOrRescheduleOptions {
   readonly rerunRefusal: string | null;
 }
 
-type Result = Omit<CountedResult, "id" | "text"> & { readonly text?: string };
-
 /** If the search of the backlog takes longer, the tasks in `<topic>.later` get a marker of their own meanwhile. */
 const SEARCH_MS = 100;
 const RESULTS_MS = 1_000;
@@ -54,7 +56,10 @@ const QUIET_MS_MAX = 5_000;
 const OVERTIME_MS = 2_000;
 const OVERTIME_PER_ID_MS = 10;
 const UNANSWERED = "no task that waits has this id, and there was no time to look up its end: repeat the call";
-const STAYS_FAILED = `it is dead or parked, and no rerun that has begun runs it, but ${LATER_RERUN}`;
+const NOT_RECORDED: Result = {
+  outcome: "pending",
+  text: "it is stopped, and gets no further attempt, but the cell has not recorded its end yet: repeat the call",
+};
 const WOULD_STOP: Result = { outcome: "pending", text: "it would get no further attempt, but may have had its effect" };
 const OTHER_EPOCH =
   "it is from an earlier dedup epoch or from before `vouch recover`, and cannot be stopped by its id; " +
@@ -68,6 +73,8 @@ export class ForcedCancel {
   readonly #rerunResults = new Map<string, Result>();
   /** Why a record of the id has no marker. */
   readonly #refusals = new Map<string, string>();
+  /** The ids with a record that may have run, by its headers or by a commit, even if no row says so. */
+  readonly #perhapsBegun = new Set<string>();
 
   constructor(options: ForcedCancelOptions) {
     this.#options = options;
@@ -76,7 +83,7 @@ export class ForcedCancel {
 
   async run(commits: Commits): Promise<void> {
     const { view, request, tally, markerCleaner } = this.#options;
-    const marker = newMarker(view, operatorOf(request));
+    const marker = newMarker(view, { by: request.by });
     const reruns = await this.#markAll(commits, marker.since);
     this.#limitPatience();
     const rerunIds = new Set(reruns.keys().map((id) => this.#requestedIds.get(id)!));
@@ -92,16 +99,22 @@ export class ForcedCancel {
     const resultsById = Map.groupBy(results, ({ id }) => id);
     const rows = await view.readRows(new Set(this.#requestedIds.keys()), DedupClass.unknown);
     const rowsOf = (id: string): TaskRow[] => view.lazyIndex.index.storedIdsOf(id).flatMap((each) => rows.get(each)!);
-    tally.activity = "";
+    const combined = new Map<string, Result>();
     for (const id of new Set(request.ids)) {
       if (request.dryRun === true && rerunIds.has(id)) {
         previewTakeBack(this.#options, id);
         continue;
       }
-      const { outcome, text, ...more } = this.#combine(id, resultsById.get(id) ?? [], rowsOf(id));
-      tally.count(id, outcome, text, more);
-      if (outcome === "cancelled" && !rerunIds.has(id))
+      combined.set(id, this.#combine(id, resultsById.get(id) ?? [], rowsOf(id)));
+      if (combined.get(id)!.outcome === "cancelled" && !rerunIds.has(id))
         for (const origin of this.#origins.get(id) ?? []) markerCleaner.noteEnded(marker, origin);
+    }
+    const mayHaveEnded = (id: string): boolean => combined.get(id)?.outcome !== "cancelled";
+    const closings = request.closeDead ? await closeDeadLetters(this.#options, commits, mayHaveEnded) : null;
+    tally.activity = "";
+    for (const [id, result] of combined) {
+      const { outcome, text, ...more } = closings ? withClosing(result, closings.get(id)) : withCloseAdvice(result);
+      tally.count(id, outcome, text, more);
     }
   }
 
@@ -128,13 +141,18 @@ export class ForcedCancel {
       const { task } = record;
       if (task === null || belongsToRerun(task, view.topic)) continue;
       if (task.decision !== null && !carriesTask(task.decision.action)) continue;
+      const isReserved = record.due !== null && records.statusOf(record.due, commits) === "may-run";
+      if (isReserved || reasonMeansMayHaveRun(record.unresolved.reason)) this.#perhapsBegun.add(this.#idOf(record));
       if (!isOriginIn(task, present)) this.#refusals.set(this.#idOf(record), OTHER_EPOCH);
       else this.#origins.getOrInsert(this.#idOf(record), []).push([task.origin.partition, task.origin.offset]);
     }
     const markOrigins = async (): Promise<void> => {
       if (!(await endsWithin(search, SEARCH_MS))) await this.#markOrigins(commits);
-      for (const { id, partition, record } of await search)
-        this.#origins.getOrInsert(this.#requestedIds.get(id)!, []).push([partition, record.offset]);
+      for (const { id, partition, record } of await search) {
+        const requestedId = this.#requestedIds.get(id)!;
+        this.#origins.getOrInsert(requestedId, []).push([partition, record.offset]);
+        if (records.statusOf([partition, record.offset], commits) === "may-run") this.#perhapsBegun.add(requestedId);
+      }
       await this.#markOrigins(commits);
     };
     await Promise.all([markOrigins(), this.#markReruns(later, commits)]);
@@ -148,32 +166,46 @@ export class ForcedCancel {
 
   /** A client repeats its request while an attempt runs, and that stores no second marker. */
   async #markOrigins(commits: Commits): Promise<void> {
-    const { view, request } = this.#options;
-    const markers = view.node.parts.pauses.markersOf(view.topic);
-    const unmarked = [...this.#origins.values()].flat().filter((origin) => !markers.isConfirmedAt(origin));
-    const places = [...new Map(unmarked.map((origin) => [origin.join(), origin])).values()];
-    if (places.length > 0 && request.dryRun !== true)
-      await storeMarker(this.#options, newMarker(view, { ...operatorOf(request), places }), commits);
+    const { view, request, whyOf } = this.#options;
+    const stored = view.node.parts.pauses.markersOf(view.topic);
+    const unmarked = new Map<string, { readonly id: string; readonly origin: PositionInTopic }>();
+    for (const [id, origins] of this.#origins)
+      for (const origin of origins) if (!stored.isConfirmedAt(origin)) unmarked.set(origin.join(), { id, origin });
+    if (unmarked.size === 0 || request.dryRun === true) return;
+    const markers = splitByReason(
+      newMarker(view, { by: request.by }),
+      [...unmarked.values()],
+      ({ id }) => whyOf(id),
+      (same) => ({ places: same.map(({ origin }) => origin) }),
+    );
+    await storeMarkers(this.#options, markers, commits);
   }
 
   /** A dead or parked task gets this marker too, because a running `rerun --all` may not have come to it yet. */
   async #markReruns(later: readonly LaterRecord[], commits: Commits): Promise<void> {
-    const { view, request, rerunRefusal } = this.#options;
+    const { view, request, rerunRefusal, whyOf } = this.#options;
     const found = later.filter(({ task }) => task === null || belongsToRerun(task, view.topic));
     if (found.length === 0 || rerunRefusal !== null || request.dryRun === true) return;
     // The operator's spelling of an id need not be that of its records, as with a UUID for 16 bytes. And a task from
     // before `--journal-ids hashed` has two: its old records have the id, and its new ones get the hash.
-    const ids = found.map(({ task, unresolved }) =>
-      task === null ? unresolved.taskId : readHeaderText(task.headers, DeadLetterHeader.taskId),
+    const formsOf = ({ task, unresolved }: LaterRecord): string[] => {
+      const id = task === null ? unresolved.taskId : readHeaderText(task.headers, DeadLetterHeader.taskId);
+      return [id, view.lazyIndex.index.storedId(id)];
+    };
+    const markers = splitByReason(
+      newRerunMarker(view, { by: request.by }, found),
+      found,
+      (record) => whyOf(this.#idOf(record)),
+      (same) => ({ reruns: [...new Set(same.flatMap(formsOf))].map(digestOfId) }),
     );
-    const reruns = [...new Set(ids.flatMap((id) => [id, view.lazyIndex.index.storedId(id)]))].map(digestOfId);
-    await storeMarker(this.#options, newRerunMarker(view, { ...operatorOf(request), reruns }, found), commits);
+    await storeMarkers(this.#options, markers, commits);
   }
 
   async #endReruns(reruns: Reruns, since: number): Promise<void> {
     const { request } = this.#options;
     if (request.dryRun === true) return;
-    for await (const [id, result] of endReruns(this.#options, reruns, { request, since }))
+    const whyOf = (storedId: string): string | undefined => this.#options.whyOf(this.#requestedIds.get(storedId)!);
+    for await (const [id, result] of endReruns(this.#options, reruns, { request, since, whyOf }))
       this.#rerunResults.set(this.#requestedIds.get(id)!, result);
   }
 
@@ -226,8 +258,12 @@ export class ForcedCancel {
       return ofRerun && !mayHaveRun(rows) ? ofRerun : this.#ofEnded(open[0]!);
     if (refusal !== undefined) return { outcome: "refused", text: refusal, mayStillRun: true };
     if (this.#options.request.dryRun === true) return WOULD_STOP;
+    if (open.every(({ hasFailed }) => hasFailed) && ofRerun === undefined && !mayHaveRun(rows)) return STAYS_FAILED;
     if (open.some(({ isRunning }) => isRunning))
       return { outcome: "too-late", text: STOPPED_AND_RUNNING, isRunning: true };
+    // A decision can be slow, as while its partition changes its owner. That does not put a task in doubt.
+    const isUndecided = open.every(({ outcome }) => outcome === "pending" || outcome === "stale");
+    if (isUndecided && !mayHaveRun(rows) && !this.#perhapsBegun.has(id)) return NOT_RECORDED;
     return { outcome: "too-late", text: open.some(({ foundEffect }) => foundEffect) ? STOPPED_WITH_EFFECT : STOPPED };
   }
 
@@ -235,7 +271,7 @@ export class ForcedCancel {
   #ofEnded(result: CountedResult): Result {
     const { rerunRefusal } = this.#options;
     if (result.outcome !== "refused" || result.was !== "ended") return pick(result);
-    if (rerunRefusal === null) return { outcome: "too-late", text: STAYS_FAILED, was: "ended" };
+    if (rerunRefusal === null) return STAYS_FAILED;
     return { outcome: "refused", text: `it is dead or parked, and ${rerunRefusal}`, mayStillRun: true };
   }
 

@@ -4,11 +4,19 @@ import { operatorOf } from "../../../core/protocol/operator.ts";
 import { cancelRecord, checkableCancelRecord, rescheduleRecord } from "../../../records/decision.ts";
 import { isTickOffset } from "../../../records/tick.ts";
 import { isCancelled, isLostReschedule, waitsAlone, withoutCancelled } from "../lookup/earlier-decisions.ts";
-import { CANCELLED_BEFORE, ENDED_OR_IN_DOUBT, FOUND_EFFECT, HAS_HUNG, MARKED_AND_DUE, MARKED_IN_DOUBT, STOPPED_WITH_EFFECT } from "../lookup/too-late.ts";
+import {
+  CANCELLED_BEFORE,
+  ENDED_OR_IN_DOUBT,
+  FOUND_EFFECT,
+  HAS_HUNG,
+  MARKED_AND_DUE,
+  MARKED_IN_DOUBT,
+  STOPPED_WITH_EFFECT,
+} from "../lookup/too-late.ts";
 import type { Commits, LaterRecord } from "../lookup/unfinished-records.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
-import { findCoveredTime, isNow, newTimesById } from "./new-times.ts";
+import { findCoveredTime, isNow } from "./new-times.ts";
 import type { CancelOrRescheduleOptions, RequestedTasks } from "./requested-tasks.ts";
 
 /**
@@ -17,14 +25,18 @@ import type { CancelOrRescheduleOptions, RequestedTasks } from "./requested-task
  * another partition of that topic when it is due. `due` is its position there, or null before. `task` is null for a
  * dead or parked task.
  */
-export async function selectForDecision(options: CancelOrRescheduleOptions, tasks: RequestedTasks, found: readonly LaterRecord[], commits: Commits): Promise<SelectedTask[]> {
-  const { view, request, tally, hasOlderNodes } = options;
+export async function selectForDecision(
+  options: CancelOrRescheduleOptions,
+  tasks: RequestedTasks,
+  found: readonly LaterRecord[],
+  commits: Commits,
+): Promise<SelectedTask[]> {
+  const { view, request, tally, hasOlderNodes, newTimes } = options;
   const { node, topic, cell, lazyIndex } = view;
   const storedIdOf = ({ unresolved }: LaterRecord): string => lazyIndex.index.storedId(unresolved.taskId);
   const rows = await tasks.readRows(found.map(storedIdOf));
   const laterRecords = found.filter((each) => !isLostReschedule(view, each, rows.get(storedIdOf(each))!));
   const markers = node.parts.pauses.markersOf(topic);
-  const newTimes = newTimesById(request);
   // A cancel marker spares tasks whose `run-at` lies after its own time. The new time must stay after every marker,
   // or a task that was spared would now be cancelled.
   const earliestMs = Math.max(Math.floor(node.cellClock.nowMs()), ...markers.all.map(({ atMs }) => atMs + 1));
@@ -82,7 +94,7 @@ export async function selectForDecision(options: CancelOrRescheduleOptions, task
       tally.count(tasks.takeRequestedId(id), "rescheduled");
       continue;
     }
-    const sender = { ...cell, topic, ...operatorOf(request), runAtMs };
+    const sender = { ...cell, topic, ...operatorOf({ by: request.by, why: tasks.whyOf(id) }), runAtMs };
     const target = { ...unresolved, doubtFrom };
     // A due task can be in doubt by a run that no header or row shows yet.
     const mayNeedCheck = view.mayHaveCheck && (mayBeInDoubt || due !== null);

@@ -13,6 +13,12 @@ import type { DecisionRequest } from "../progress/tally.ts";
 
 export interface CancelOrRescheduleOptions extends ActionContext {
   readonly request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>;
+  /**
+   * The reason and the new time of each id, as the operator gave it. A second pass has only some of the ids, so the
+   * request's lists no longer fit them.
+   */
+  readonly whyOf: (id: string) => string | undefined;
+  readonly newTimes: ReadonlyMap<string, number>;
   /** Why the cell cannot use cancel markers (some nodes are of an older release), or null if it can. */
   readonly refusal: string | null;
   /** Some nodes are of a release before 0.7.0. */
@@ -48,6 +54,10 @@ export class RequestedTasks {
     this.withoutResult = new Set(request.ids);
   }
 
+  whyOf(storedId: string): string | undefined {
+    return this.#options.whyOf(this.requestedIds.get(storedId)!);
+  }
+
   tooLateText(state: TooLate): string {
     const { view, request } = this.#options;
     const isPaused = view.node.parts.pauses.has(request.topic);
@@ -58,6 +68,7 @@ export class RequestedTasks {
     this.#options.tally.count(id, "too-late", this.tooLateText(state), {
       ...((state === "running" || state === "in-doubt") && { mayStillRun: true }),
       ...(isRunning && { isRunning }),
+      ...(state === "failed" && { hasFailed: true }),
     });
   }
 

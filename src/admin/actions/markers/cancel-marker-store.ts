@@ -8,10 +8,11 @@
  *
  * Example: an operator cancels payments:0:700, while the partition is committed up to 100. The marker lists [0, 700].
  * Each node that reads it adds itself to `obeyedBy`. When all have, that field is removed: the marker is confirmed, and
- * `storeMarker` returns. Later, the owner reaches offset 700, and writes the row "cancelled" instead of running it.
+ * `storeMarkers` returns. Later, the owner reaches offset 700, and writes the row "cancelled" instead of running it.
  *
  * No timer cleans the coordinator's record up. Each cancel removes positions of its topic that are no longer needed
- * (`marker-cleaner.ts`). A cancel that finds the record full cleans up for all topics, and tries once more.
+ * (`marker-cleaner.ts`), and drops reasons if room is short (`marker-reasons.ts`). A cancel that finds the record full
+ * cleans up for all topics, and tries once more.
  */
 import type { CancelMarker } from "../../../coordinator/coordinator.ts";
 import { findDecidedRecord, isAnnouncement } from "../../../core/protocol/decisions.ts";
@@ -21,6 +22,7 @@ import { offsetAt } from "../../../core/protocol/offsets.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { endsWithin } from "../../../util/waiting.ts";
 import { isPassed, isSettled, type MarkerCleaner } from "./marker-cleaner.ts";
+import { jsonBytes, withReasonsThatFit } from "./marker-reasons.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
 import type { Commits, TopicReaders } from "../lookup/unfinished-records.ts";
@@ -63,14 +65,14 @@ class MarkersFullError extends VouchError {
   constructor(markers: readonly CancelMarker[], isById: boolean) {
     const bytesByTopic = new Map<string, number>();
     for (const marker of markers)
-      bytesByTopic.set(marker.topic, (bytesByTopic.get(marker.topic) ?? 0) + Buffer.byteLength(JSON.stringify(marker)));
+      bytesByTopic.set(marker.topic, (bytesByTopic.get(marker.topic) ?? 0) + jsonBytes(marker));
     const [topic] = [...bytesByTopic].reduce((largest, each) => (each[1] > largest[1] ? each : largest));
     super(
       "refused",
-      "the coordinator's record of cancelled tasks is full: it keeps each cancel, with its reason, until the tasks " +
+      "the coordinator's record of cancelled tasks is full: it keeps each cancel until the tasks " +
         "have ended. Those in the backlog end when the nodes read them, but stopped retries only when they are due: " +
         `\`vouch list ${topic} --state delayed\` shows them, and \`vouch reschedule ${topic} ID… --now\` ends them, ` +
-        `unless the topic is paused. Many ids in one cancel share its reason${isById ? ", and --waiting still has room" : ""}`,
+        `unless the topic is paused${isById ? "; --waiting still has room" : ""}`,
     );
   }
 }
@@ -99,27 +101,42 @@ export function newMarker(
   };
 }
 
-/** Stores the marker, and waits until it is confirmed. From then on, no node starts a task that it covers. */
-export async function storeMarker(context: ActionContext, marker: CancelMarker, commits: Commits): Promise<void> {
+/**
+ * Stores the markers of one cancel in one write, and waits until they are confirmed. From then on, no node starts a task
+ * that they cover. There is one for each reason.
+ */
+export async function storeMarkers(
+  context: ActionContext,
+  added: readonly CancelMarker[],
+  commits: Commits,
+): Promise<void> {
   const { view, tally, markerWriter, markerCleaner, signal } = context;
   const { options, parts } = view.node;
-  const add = (stored: readonly CancelMarker[]): CancelMarker[] => {
+  const marker = added[0]!;
+  // Cancels by id leave a tenth of the room, so that `cancel --waiting` is still possible when they have filled it.
+  const isById = marker.below === undefined || Array.isArray(marker.reruns);
+  const bytesMax = MARKERS_BYTES_MAX * (isById ? 0.9 : 1);
+  const addedSet = new Set(added);
+  const mayChange = (each: CancelMarker): boolean =>
+    addedSet.has(each) || isOld(each, marker, markerWriter.releasedIdsOf(each.topic));
+  /** The added markers as they are stored: some may have been merged. */
+  let ownIds = new Set<string>();
+  const add = (stored: readonly CancelMarker[]): readonly CancelMarker[] => {
     signal.throwIfAborted();
-    const all = withMarker(
+    const compacted = withMarker(
       stored,
       marker,
       (position) => !isPassed(view, commits, position) || !markerCleaner.hasEnded(marker, position),
       markerWriter.releasedIdsOf(marker.topic),
     );
-    // Cancels by id leave a tenth of the room, so that `cancel --waiting` is still possible when they have filled it.
-    const isById = marker.below === undefined || Array.isArray(marker.reruns);
-    if (Buffer.byteLength(JSON.stringify(all)) > MARKERS_BYTES_MAX * (isById ? 0.9 : 1))
-      throw new MarkersFullError(all, isById);
+    const all = withReasonsThatFit([...compacted, ...added.slice(1)], bytesMax, mayChange);
+    if (jsonBytes(all) > bytesMax) throw new MarkersFullError(all, isById);
+    ownIds = idsOf(added).intersection(idsOf(all));
     tally.mayHaveStored = true;
     return all;
   };
   let nextUpdate = parts.pauses.nextMarkerChange();
-  const mayLinger = (marker.places?.length ?? Infinity) < BULK_POSITIONS;
+  const mayLinger = added.reduce((sum, { places }) => sum + (places?.length ?? Infinity), 0) < BULK_POSITIONS;
   let marks = await markerWriter.write(add, mayLinger).catch(async (error: unknown) => {
     if (!(error instanceof MarkersFullError)) throw error;
     tally.activity = "making room in the record of cancelled tasks";
@@ -129,9 +146,9 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
   parts.pauses.readNow();
   tally.activity = "waiting until all nodes know of the cancel";
   for (const beganAtMs = performance.now(); ;) {
-    const stored = marks.find(({ id }) => id === marker.id);
-    if (stored === undefined) throw new VouchError("unavailable", "the coordinator no longer has the cancel");
-    if (stored.obeyedBy === undefined) break;
+    if (!ownIds.isSubsetOf(idsOf(marks)))
+      throw new VouchError("unavailable", "the coordinator no longer has the cancel");
+    if (ownIds.isDisjointFrom(unconfirmedIds(marks))) break;
     if (performance.now() > beganAtMs + ACTION_TIMEOUT_MS)
       throw new VouchError(
         "unavailable",
@@ -141,11 +158,24 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
     await endsWithin(nextUpdate, POLL_MS);
     nextUpdate = parts.pauses.nextMarkerChange();
     marks = parts.pauses.markersOf(marker.topic).all;
-    if (!marks.some(({ id }) => id === marker.id)) ({ marks = [] } = await options.coordinator.readPauses());
+    if (!ownIds.isSubsetOf(idsOf(marks))) ({ marks = [] } = await options.coordinator.readPauses());
   }
-  markerWriter.release(marker, marks);
+  markerWriter.release(marker.topic, ownIds, idsOf(marks));
   markerCleaner.sweepIfDue(view, marker, commits);
   tally.activity = "";
+}
+
+function idsOf(markers: readonly CancelMarker[]): Set<string> {
+  return new Set(markers.map(({ id }) => id));
+}
+
+function unconfirmedIds(markers: readonly CancelMarker[]): Set<string> {
+  return idsOf(markers.filter(({ obeyedBy }) => obeyedBy !== undefined));
+}
+
+/** Whether the marker is confirmed, and its action no longer looks it up by its id. */
+function isOld(marker: CancelMarker, newest: CancelMarker, answered: ReadonlySet<string>): boolean {
+  return isSettled(marker, newest) || (marker.obeyedBy === undefined && answered.has(marker.id));
 }
 
 /**
@@ -163,10 +193,10 @@ export function withMarker(
     ({ topic, dedupEpoch, generation }) =>
       dedupEpoch >= added.dedupEpoch && (topic !== added.topic || generation >= added.generation),
   );
-  const isOld = (marker: CancelMarker): boolean =>
-    isSettled(marker, added) || (marker.obeyedBy === undefined && answered.has(marker.id));
   const old = new Set(
-    current.filter((marker) => marker.topic === added.topic && marker.places !== undefined && isOld(marker)),
+    current.filter(
+      (marker) => marker.topic === added.topic && marker.places !== undefined && isOld(marker, added, answered),
+    ),
   );
   const merged = [...Map.groupBy(old, ({ by, why }) => JSON.stringify([by, why])).values()].flatMap((same) => {
     const places = same.flatMap((marker) => marker.places!).filter(isOpen);

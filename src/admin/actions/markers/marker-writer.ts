@@ -51,12 +51,11 @@ export class MarkerWriter {
   }
 
   /**
-   * The marker's action no longer looks it up by its id, so the next cancel may merge it at once. Otherwise a quick series
+   * The markers' action no longer looks them up by id, so the next cancel may merge them at once. Otherwise a quick series
    * of cancels would fill the record, which every node reads several times for each cancel.
    */
-  release({ topic, id }: CancelMarker, stored: readonly CancelMarker[]): void {
-    const storedIds = new Set(stored.map((marker) => marker.id));
-    this.#releasedIds.set(topic, this.releasedIdsOf(topic).intersection(storedIds).add(id));
+  release(topic: string, ids: ReadonlySet<string>, storedIds: ReadonlySet<string>): void {
+    this.#releasedIds.set(topic, this.releasedIdsOf(topic).intersection(storedIds).union(ids));
   }
 
   releasedIdsOf(topic: string): ReadonlySet<string> {

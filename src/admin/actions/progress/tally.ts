@@ -28,6 +28,8 @@ export interface CountedResult extends TaskActionResult {
   readonly foundEffect?: boolean;
   /** A task in doubt is dead or parked again, and its rerun has not begun. */
   readonly isTakenBack?: boolean;
+  /** The attempt that a cancel has waited for has left its task dead or parked. */
+  readonly hasFailed?: boolean;
 }
 
 const TASKS_MAX = 100;
@@ -108,9 +110,14 @@ export class Tally {
     id: string,
     outcome: ActionOutcome,
     text: string = TEXTS[outcome][1],
-    { foundEffect = false, isTakenBack = false, ...more }: Omit<CountedResult, "id" | "outcome" | "text"> = {},
+    {
+      foundEffect = false,
+      isTakenBack = false,
+      hasFailed = false,
+      ...more
+    }: Omit<CountedResult, "id" | "outcome" | "text"> = {},
   ): void {
-    this.#onResult?.({ id, outcome, text, foundEffect, ...more });
+    this.#onResult?.({ id, outcome, text, foundEffect, hasFailed, ...more });
     this.#outcomes[outcome] = (this.#outcomes[outcome] ?? 0) + 1;
     if (isTakenBack) this.#takenBack[outcome] = (this.#takenBack[outcome] ?? 0) + 1;
     if (outcome === "refused") this.#firstRefusal ||= text;

@@ -1,8 +1,10 @@
 /**
  * Follows the journal for a few task ids, and tracks which of them are dead or parked without a decision.
- * `TaskSelector` uses it to learn whether a task that has no entry in the list of unresolved tasks is going to get one.
+ * `TaskSelector` uses it to learn whether a task that has no entry in the list of unresolved tasks is going to get one,
+ * and a cancel to close such a task at once.
  */
 import { isDeadOrParked, DedupClass, toDedupClass, JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import type { JournalRows } from "../../../core/protocol/rows.ts";
 import { partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
@@ -19,8 +21,8 @@ export interface PendingDeadLettersOptions {
 
 interface Failure {
   readonly end: number;
-  /** The "partition:offset" of the failed record. */
-  readonly position: string;
+  /** The failed record. */
+  readonly position: PositionInTopic;
   readonly journalOffset: number;
 }
 
@@ -28,12 +30,24 @@ export class PendingDeadLetters {
   readonly #options: PendingDeadLettersOptions;
   /** Each task's newest failure, by the operator's id. */
   readonly #deadLetters = new Map<string, Failure>();
+  /** The "partition,offset" of the records that the announced decisions are about. */
+  readonly #decided = new Set<string>();
   #position: number;
   #isRead = false;
 
   constructor(options: PendingDeadLettersOptions) {
     this.#options = options;
     this.#position = options.from;
+  }
+
+  /** Each task's newest failure without a decision, by the operator's id. */
+  get failures(): ReadonlyMap<string, Failure> {
+    return this.#deadLetters;
+  }
+
+  /** Whether a rerun or a close of this failed record was announced in the rows that were read. */
+  isDecided(position: PositionInTopic): boolean {
+    return this.#decided.has(position.join());
   }
 
   /** Whether the task may have a pending dead letter. True for every id until the journal was read to its end once. */
@@ -66,14 +80,15 @@ export class PendingDeadLetters {
       const end = ends[i] ?? JournalOutcome.executed;
       const deadLetter = this.#deadLetters.get(id);
       // A decision names the position of the failed record that it is about.
-      const isDecided = end === JournalOutcome.decided && decision?.answers.join(":") === deadLetter?.position;
+      if (end === JournalOutcome.decided && decision !== undefined) this.#decided.add(decision.answers.join());
+      const isDecided = end === JournalOutcome.decided && decision?.answers.join() === deadLetter?.position.join();
       // A conflict shares its id with another task. The success of that task does not resolve the conflict.
       const isDone = toDedupClass(end) === DedupClass.executed && deadLetter?.end !== JournalOutcome.conflict;
       if (isDecided || isDone) this.#deadLetters.delete(id);
       else if (isDeadOrParked(end))
         this.#deadLetters.set(id, {
           end,
-          position: `${partitionOf(partitionId)}:${offsetAt(offsets, i)}`,
+          position: [partitionOf(partitionId), offsetAt(offsets, i)],
           journalOffset,
         });
     }

@@ -1,0 +1,53 @@
+/** What the answer of a forced cancel says about a task's dead letter. */
+import { LATER_RERUN } from "../lookup/too-late.ts";
+import type { CountedResult } from "../progress/tally.ts";
+import { DEAD_AGAIN } from "./cancel-reruns.ts";
+import type { Closing } from "./close-dead.ts";
+
+export type ForcedResult = Omit<CountedResult, "id" | "text"> & { readonly text?: string };
+
+export const STAYS_FAILED: ForcedResult = {
+  outcome: "too-late",
+  text: `it is dead or parked, and no rerun that has begun runs it, but ${LATER_RERUN}`,
+  was: "ended",
+};
+const CLOSE_DEAD = "so does --close-dead (closeDead in the client), if the task is dead and had no effect";
+const CLOSED = "its dead letter is closed, so no rerun runs it";
+const STAYS_OPEN = "it stays open as dead or parked, because an attempt may have had its effect";
+const MAY_DIE = "if it ends dead, repeat the call to close it";
+const WAS_DEAD = `it had no effect, and ${CLOSED}`;
+
+/** For a cancel without `closeDead`. */
+export function withCloseAdvice(result: ForcedResult): ForcedResult {
+  return result === STAYS_FAILED || result === DEAD_AGAIN ? withText(result, CLOSE_DEAD) : result;
+}
+
+/** `result` is that of the id's other records, and of its death if it has no other. */
+export function withClosing(result: ForcedResult, closing: Closing | undefined): ForcedResult {
+  const hasEnded = result.was === "ended" || result.outcome === "not-open" || result === DEAD_AGAIN;
+  const isFinal = hasEnded || result.outcome === "cancelled";
+  switch (closing) {
+    case "closed":
+      return hasEnded ? { outcome: "cancelled", text: WAS_DEAD } : withText(result, CLOSED);
+    case "closed-before":
+      return hasEnded ? { outcome: "cancelled", text: WAS_DEAD } : result;
+    case "would-close":
+      return hasEnded
+        ? { outcome: "pending", text: "its dead letter would be closed" }
+        : withText(result, "its dead letter would be closed");
+    case "unconfirmed": {
+      const text = "its dead letter is not known to be closed: repeat the call";
+      return isFinal ? { outcome: "pending", text } : withText(result, text);
+    }
+    case "stays-open":
+      return hasEnded
+        ? { outcome: "too-late", text: `${STAYS_OPEN}; ${LATER_RERUN}`, was: "ended" }
+        : withText(result, STAYS_OPEN);
+    case undefined:
+      return result.isRunning ? withText(result, MAY_DIE) : result;
+  }
+}
+
+function withText(result: ForcedResult, addition: string): ForcedResult {
+  return { ...result, text: `${result.text ?? "it is cancelled"}; ${addition}` };
+}
