@@ -31,11 +31,11 @@ const countWaiting = (cell: Simulation) =>
   servicesOf(cell, ownerIn(cell)!).node.parts.later.counts[`${FIRST_TOPIC}.later`];
 const markersIn = (cell: Simulation) => servicesOf(cell, "a").node.parts.pauses.markersOf(FIRST_TOPIC).all;
 
-/** Writes 35 MB straight to `<topic>.later`, which is worth a snapshot. */
-function fillWithSnapshot(cell: Simulation, dueInMs: number): void {
+/** Writes tasks of 350 kB straight to `<topic>.later`. Returns the end of its partition 0. */
+function fill(cell: Simulation, from: number, to: number, dueInMs: number): number {
   const log = cell.kafka.brokers.topics.partition(`${FIRST_TOPIC}.later`, 0)!;
   const nowMs = cell.kafka.settings.wallMs(cell.now);
-  for (let n = 0; n < 100; n++) {
+  for (let n = from; n < to; n++) {
     cell.produce(0, `original-${n}`, n);
     log.append(
       waitingRecord({ topic: FIRST_TOPIC, group: "vouch", n, dueAtMs: nowMs + dueInMs, valueBytes: 350_000 }),
@@ -43,6 +43,12 @@ function fillWithSnapshot(cell: Simulation, dueInMs: number): void {
     );
   }
   log.wake();
+  return log.end;
+}
+
+/** 35 MB are worth a snapshot. */
+function fillWithSnapshot(cell: Simulation, dueInMs: number): void {
+  fill(cell, 0, 100, dueInMs);
   expect(cell.until(() => cell.laterProgress?.snapshot !== undefined, 20_000)).toBe(true);
 }
 
@@ -82,6 +88,40 @@ test.each(["zookeeper", "kafka"] as const)(
       expect(runs.filter((id) => id.startsWith("task-")).sort()).toEqual(expected.sort());
     }),
 );
+
+const snapshotFrom = (cell: Simulation) => (cell.laterProgress!.snapshot as { from: number }).from;
+const isDraining = (cell: Simulation, name: string) => cell.nodes.get(name)!.core!.member.state.draining;
+
+test.each([
+  [2, false],
+  [40, true],
+])("an owner that stops with %d large tasks after its snapshot renews it first: %p", (more, renews) =>
+  inCell("zookeeper", (cell) => {
+    fillWithSnapshot(cell, DAY_MS);
+    const end = fill(cell, 100, 100 + more, DAY_MS);
+    cell.advance(3_000);
+    const owner = ownerIn(cell)!;
+    cell.drain(owner);
+    cell.advance(10);
+    expect(isDraining(cell, owner)).toBe(!renews);
+    expect(cell.until(() => !cell.isAlive(owner), 2_500)).toBe(true);
+    cell.advance(2_000);
+    expect([snapshotFrom(cell) >= end, countWaiting(cell)]).toEqual([renews, 100 + more]);
+  }),
+);
+
+test("an owner that cannot renew its snapshot begins to drain after 3 s", () =>
+  inCell("zookeeper", (cell) => {
+    fillWithSnapshot(cell, DAY_MS);
+    fill(cell, 100, 140, DAY_MS);
+    cell.advance(3_000);
+    const owner = ownerIn(cell)!;
+    cell.fault("cut-log", owner);
+    cell.setReach(owner, "log", false);
+    cell.drain(owner);
+    cell.advance(3_100);
+    expect(isDraining(cell, owner)).toBe(true);
+  }));
 
 test("a cancel whose owner never answers reads the waiting tasks itself", () =>
   inCell("zookeeper", (cell) => {

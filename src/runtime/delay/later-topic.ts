@@ -174,6 +174,15 @@ export class LaterTopic {
     this.#isPaused = true;
   }
 
+  /** Call this before the node stops. Returns whether the next owner would gain from waiting for `isWritingSnapshot`. */
+  requestLastSnapshot(): boolean {
+    return this.#hasCaughtUp && this.#index.snapshotWriter?.requestLast() === true;
+  }
+
+  get isWritingSnapshot(): boolean {
+    return this.#index.snapshotWriter?.isBusy === true;
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
     this.#errorLog.forget(this.#options.name);

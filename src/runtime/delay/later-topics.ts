@@ -39,7 +39,7 @@ export interface LaterTopicsOptions {
   readonly names: PartitionNames;
   /** The cell's time. `leadMs` is how far the latest clock of any node is ahead of it. */
   readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
-  readonly unresolvedTasks?: Pick<UnresolvedTaskReconciler, "open" | "close">;
+  readonly unresolvedTasks?: Pick<UnresolvedTaskReconciler, "open" | "close" | "hasUnsavedSnapshot">;
   readonly hashKey?: HashKey;
   readonly group: string;
   readonly isPaused?: (topic: string) => boolean;
@@ -50,6 +50,7 @@ export interface LaterTopicsOptions {
 
 const PULLS_PER_WRITE_MAX = 1_000;
 const PULL_AGAIN_MS = 1_000;
+const SNAPSHOT_POLL_MS = 20;
 
 type Waits = NonNullable<DeliveredBatch["waits"]>;
 
@@ -130,6 +131,24 @@ export class LaterTopics {
         consumer.commit(generation, [{ topic, partition, position, metadata: "" }]);
       (this.#open.get(topic) ?? this.#openTopic(topic)).own({ generation, topicId, committed, commit });
     }
+  }
+
+  /**
+   * Call this before the node drains. It renews the snapshots after which the next owners would have much to read, and
+   * due tasks go on moving meanwhile. Returns null if there is no such snapshot. The promise never rejects.
+   */
+  renewSnapshots(timeoutMs: number): Promise<void> | null {
+    const topics = this.#owned().filter(([, topic]) => topic.requestLastSnapshot());
+    if (topics.length === 0) return null;
+    const untilMs = performance.now() + timeoutMs;
+    const isPending = ([name, topic]: (typeof topics)[number]): boolean =>
+      this.#open.get(name) === topic &&
+      (topic.isWritingSnapshot ||
+        this.#options.unresolvedTasks?.hasUnsavedSnapshot(this.#findByLaterTopic(name).task.topic) === true);
+    const wait = async (): Promise<void> => {
+      while (topics.some(isPending) && performance.now() < untilMs) await Bun.sleep(SNAPSHOT_POLL_MS);
+    };
+    return wait();
   }
 
   /** Moves nothing until the next `own`. What was read stays in memory, because a rebalance moves few partitions. */

@@ -30,9 +30,13 @@ export async function readSnapshot(
   if (lengths.some((length) => length > 8 * from)) return "it is damaged";
   if (!(await isSnapshotStored(log, pointer))) return "it has expired";
   const columns = lengths.map((length) => new ArrayBuffer(length));
+  let ahead = readerOf(log).read(from, SNAPSHOT_READ_BYTES_MAX);
   for (let position = from; position < endAt;) {
-    const { records, next } = await readerOf(log).read(position, SNAPSHOT_READ_BYTES_MAX);
+    const { records, next } = await ahead;
     if (next === position) break;
+    if (next < endAt) (ahead = readerOf(log).read(next, SNAPSHOT_READ_BYTES_MAX)).catch(() => undefined);
+    // Lets that request leave before the parts take the CPU. Besides, the embedded log reads synchronously.
+    await yieldToEventLoop();
     try {
       for (const record of records) unpackPart(record, id, columns);
     } catch (error) {
@@ -40,7 +44,6 @@ export async function readSnapshot(
     }
     position = next;
     garbage.fetched(records.length, SNAPSHOT_READ_BYTES_MAX);
-    await yieldToEventLoop(); // the embedded log reads synchronously
   }
   return computeDigest(columns, from) === digest ? columns : "it is damaged or incomplete";
 }

@@ -3,7 +3,7 @@
  * owner would have much to read after the last one, or the last one has expired.
  *
  * A million entries take about 150 records. `LaterTopic` calls `step` after it has moved the due tasks, and each step
- * writes one record. So due tasks go first, also under a quota, and nothing here runs beside the reader.
+ * writes a few of them. So due tasks go first, also under a quota, and nothing here runs beside the reader.
  *
  * Invariant: a snapshot is published only when each of its records has been read back. That proves that it went into the
  * log that it describes, and not into one that was cut or replaced meanwhile. A former owner that wakes up from a freeze
@@ -42,6 +42,10 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
 /** About the key and the headers of a waiting record. */
 export const RECORD_OVERHEAD_BYTES = 512;
 const PART_BYTES_MIN = 512;
+/** By default, a step then writes about as much as a move of due tasks. */
+const PARTS_PER_STEP = 8;
+/** An owner that stops renews the snapshot if the next one is due by this share. Less is read sooner than written. */
+const LAST_RENEWAL_SHARE = 1 / 8;
 /** How often the owner looks whether its snapshot has expired, and how long it rests after a failure. */
 const LOOK_EVERY_MS = 60_000;
 /** Each step follows a read up to the log's end, so a record that these steps do not find was lost. */
@@ -50,7 +54,7 @@ const READ_BACK_STEPS_MAX = 5;
 export interface SnapshotWriterOptions extends NamedLog {
   readonly group: string;
   readonly label: string;
-  readonly index: Pick<UnresolvedTaskIndex, "record" | "table" | "snapshot" | "hasCompared">;
+  readonly index: Pick<UnresolvedTaskIndex, "record" | "table" | "snapshot" | "hasCompared" | "requestRound">;
   /** Returns copies of the columns of all tables. */
   readonly copyColumns: () => ArrayBuffer[];
   /** The offsets of moved records whose tombstones are written, but not read back yet. */
@@ -65,8 +69,10 @@ export interface SnapshotWriterOptions extends NamedLog {
 interface Draft extends Pick<SnapshotPointer, "id" | "keySet"> {
   readonly group: string;
   written: number;
-  /** The newest of its records that was read back. */
-  readBack: { readonly name: string; readonly offset: number } | null;
+  /** The names of its records that are not read back yet. */
+  readonly unread: Set<string>;
+  /** Of the last one that was read back. */
+  lastOffset: number;
 }
 
 export class SnapshotWriter {
@@ -80,11 +86,30 @@ export class SnapshotWriter {
   /** By `performance.now`. */
   #lookAtMs = performance.now() + LOOK_EVERY_MS;
   #restUntilMs = 0;
+  #isRequested = false;
 
   constructor(options: SnapshotWriterOptions) {
     this.#options = options;
     this.#limits = options.limits ?? SNAPSHOT_LIMITS;
     this.#partBytesMax = this.#limits.partBytesMax;
+  }
+
+  /** Whether a snapshot is being written, or is about to be. */
+  get isBusy(): boolean {
+    return this.#running !== null || this.#isRequested;
+  }
+
+  get #dueBytes(): number {
+    return Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * this.#options.index.table.size);
+  }
+
+  /** Call this before the node stops. Returns `isBusy`. */
+  requestLast(): boolean {
+    this.#isRequested =
+      this.#running === null &&
+      performance.now() >= this.#restUntilMs &&
+      this.#unsavedBytes >= LAST_RENEWAL_SHARE * this.#dueBytes;
+    return this.isBusy;
   }
 
   /** Call this with each record of the partition. */
@@ -93,7 +118,7 @@ export class SnapshotWriter {
     const { value } = record;
     const name = draft === undefined || value !== null ? "" : nameInSnapshot(record, draft.id);
     if (name === "") this.#unsavedBytes += RECORD_OVERHEAD_BYTES + (value?.length ?? 0);
-    else draft!.readBack = { name, offset: record.offset };
+    else if (draft!.unread.delete(name)) draft!.lastOffset = record.offset;
   }
 
   /**
@@ -104,7 +129,7 @@ export class SnapshotWriter {
     const { name, pacer, log } = this.#options;
     if (performance.now() < this.#restUntilMs || (pacer?.waitMs ?? 0) > 0) return;
     try {
-      if (this.#running === null && (await this.#isDue())) this.#begin();
+      if (this.#running === null && (this.#isRequested || (await this.#isDue()))) this.#begin();
       if ((await this.#running?.steps.next())?.done === true) this.#running = null;
     } catch (error) {
       if (error instanceof VouchError && error.code === "closed") throw error;
@@ -118,70 +143,83 @@ export class SnapshotWriter {
   }
 
   async #isDue(): Promise<boolean> {
-    const { snapshot, table } = this.#options.index;
+    const { snapshot } = this.#options.index;
     if (performance.now() >= this.#lookAtMs && isSnapshotPointer(snapshot)) {
       this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
       if (!(await isSnapshotStored(this.#options, snapshot))) this.#unsavedBytes = Infinity;
     }
-    return this.#unsavedBytes >= Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * table.size);
+    return this.#unsavedBytes >= this.#dueBytes;
   }
 
   #begin(): void {
     const { group, index } = this.#options;
     const keySet = isSnapshotPointer(index.snapshot) && index.snapshot.keySet === 0 ? 1 : 0;
-    const draft: Draft = { group, id: crypto.randomUUID(), keySet, written: 0, readBack: null };
+    const draft: Draft = { group, id: crypto.randomUUID(), keySet, written: 0, unread: new Set(), lastOffset: -1 };
+    this.#isRequested = false;
     this.#running = { draft, steps: this.#write(draft) };
   }
 
   /** Each `yield` ends a step. */
   async *#write(draft: Draft): AsyncGenerator<void, void> {
     const { index, label, copyColumns } = this.#options;
-    const beginAt = yield* this.#append(draft, { name: "begin" });
+    const beginAt = yield* this.#append(draft, [{ name: "begin" }]);
     const { first, end: from } = index.record;
     const columns = copyColumns();
     const lengths = columns.map(({ byteLength }) => byteLength);
     const digest = computeDigest(columns, from);
     this.#unsavedBytes = 0;
+    index.requestRound(); // it compares the entries while their parts are written
     for (const [number, column] of columns.entries()) {
-      for (let at = 0; at < column.byteLength;) at = yield* this.#appendPart(draft, columns, number, at);
+      for (let at = 0; at < column.byteLength;) at = yield* this.#appendParts(draft, columns, number, at);
       column.transfer(0); // frees it at once
     }
     // Each cancel fetches the last record that the owner has read. So in a quiet topic, that should be a small one.
-    const endAt = yield* this.#append(draft, { name: "end" });
+    const endAt = yield* this.#append(draft, [{ name: "end" }]);
     // Until then, the next owner could not use it, and is better off with the one before.
     while (!index.hasCompared(from)) yield;
     const { id, keySet } = draft;
     index.snapshot = { id, keySet, label, first, beginAt, from, endAt, lengths, digest } satisfies SnapshotPointer;
+    index.requestRound(); // it ends by storing the pointer
   }
 
   /** Returns the first byte of the column that is not written yet. */
-  async *#appendPart(draft: Draft, columns: ArrayBuffer[], column: number, from: number): AsyncGenerator<void, number> {
-    const bytesMax = Math.floor(Math.min(this.#partBytesMax, this.#options.pacer?.bytesMax ?? Infinity));
-    const to = Math.min(from + bytesMax, columns[column]!.byteLength);
+  async *#appendParts(
+    draft: Draft,
+    columns: ArrayBuffer[],
+    column: number,
+    from: number,
+  ): AsyncGenerator<void, number> {
+    const bytesMax = Math.min(PARTS_PER_STEP * this.#partBytesMax, this.#options.pacer?.bytesMax ?? Infinity);
+    const to = Math.min(from + Math.floor(bytesMax), columns[column]!.byteLength);
+    const partBytes = Math.min(this.#partBytesMax, to - from);
+    const parts: SnapshotRecordContent[] = [];
+    for (let at = from; at < to; at += partBytes)
+      parts.push(buildPart(columns, column, at, Math.min(to, at + partBytes)));
     try {
-      yield* this.#append(draft, buildPart(columns, column, from, to));
+      yield* this.#append(draft, parts);
       return to;
     } catch (error) {
-      if (!mayBeOneRecord(error) || to - from <= PART_BYTES_MIN) throw error;
-      this.#partBytesMax = Math.ceil((to - from) / 2);
+      if (!mayBeOneRecord(error) || partBytes <= PART_BYTES_MIN) throw error;
+      this.#partBytesMax = Math.ceil(partBytes / 2);
+      draft.unread.clear();
       yield;
       return from;
     }
   }
 
   /**
-   * Returns the record's offset, when it has been read back. By then all earlier tombstones must have been read too.
+   * Returns the last record's offset, when all have been read back. By then all earlier tombstones must have been read too.
    * Otherwise the log has lost them, and has waiting records that the tables lack.
    */
-  async *#append(draft: Draft, content: SnapshotRecordContent): AsyncGenerator<void, number> {
+  async *#append(draft: Draft, contents: readonly SnapshotRecordContent[]): AsyncGenerator<void, number> {
     const { name, producer, pacer, unreadDeletions } = this.#options;
     const earlier = new Set(unreadDeletions);
-    const records = [buildSnapshotRecord(draft, draft.written++, content)];
+    const records = contents.map((content) => buildSnapshotRecord(draft, draft.written++, content));
+    for (const content of contents) draft.unread.add(content.name);
     await (pacer?.send(records) ?? producer.send(name, records));
     for (let steps = 0; steps < READ_BACK_STEPS_MAX; steps++) {
       yield;
-      if (draft.readBack?.name === content.name && earlier.isDisjointFrom(unreadDeletions))
-        return draft.readBack.offset;
+      if (draft.unread.size === 0 && earlier.isDisjointFrom(unreadDeletions)) return draft.lastOffset;
     }
     throw new VouchError("unavailable", `${name} has lost records that this node wrote`);
   }

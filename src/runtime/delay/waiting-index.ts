@@ -149,6 +149,10 @@ export class WaitingIndex {
     await this.#writer?.step();
   }
 
+  get snapshotWriter(): Pick<SnapshotWriter, "isBusy" | "requestLast"> | null {
+    return this.#writer;
+  }
+
   /** The next `begin` returns the log's start. */
   clear(): void {
     this.delayed = new DelayedTasks();

@@ -202,6 +202,6 @@ export class EntryTable {
   #linkAll(chains: number): void {
     this.#byId = resized(this.#byId, chains).fill(0);
     this.#byKey = resized(this.#byKey, chains).fill(0);
-    for (let row = 0; row < this.#table.length; row++) this.#link(row);
+    for (let row = 0, { length } = this.#table; row < length; row++) this.#link(row);
   }
 }

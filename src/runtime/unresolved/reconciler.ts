@@ -126,6 +126,12 @@ export class UnresolvedTaskReconciler {
     return index?.isRead === true ? index.locate(hashes) : null;
   }
 
+  /** Whether the coordinator does not point to the newest snapshot of this node's index yet. */
+  hasUnsavedSnapshot(topic: string): boolean {
+    const kept = this.#owned.get(topic);
+    return kept?.index.snapshot !== kept?.saved?.snapshot;
+  }
+
   /** By topic: how many dead and parked tasks are unresolved. */
   get openLetters(): Readonly<Record<string, { readonly dead: number; readonly parked: number }>> {
     return Object.fromEntries(
@@ -167,7 +173,7 @@ export class UnresolvedTaskReconciler {
       hashOf: (id) => hasher.taskIdPair(index, id),
       formatPosition: (partitionId, offset) => `${formatPartition(topic, partitionOf(partitionId))}:${offset}`,
       load: () => this.stored(topic).catch((error: unknown) => this.#handleLoadError(error)),
-      onRead: () => this.#wakeUp.wake(),
+      requestRound: () => this.#wakeUp.wake(),
     });
     const oldest = new OldestUnresolvedTasks(unresolved);
     this.#owned.set(topic, { index: unresolved, oldest, isOwned, saved: null, savedAt: 0, firstRound: "due" });

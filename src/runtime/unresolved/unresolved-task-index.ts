@@ -68,8 +68,8 @@ export interface UnresolvedTaskIndexOptions extends CellScope {
   readonly formatPosition: (partitionId: PartitionId, offset: number) => string;
   /** Loads the progress that the last owner has stored. Returns null while the coordinator is unreachable. */
   readonly load: () => Promise<UnresolvedTasksRecord | null>;
-  /** Called when the partition has been read to its end, so that the index can be compared with the journal. */
-  readonly onRead: () => void;
+  /** Makes the next round begin soon, as when the partition has been read to its end. */
+  readonly requestRound: () => void;
 }
 
 /**
@@ -115,6 +115,7 @@ let lastVersion = 0;
 export class UnresolvedTaskIndex {
   /** The pointer to a snapshot, which is stored with the progress. `runtime/delay` checks and replaces it. */
   snapshot: unknown;
+  readonly requestRound: () => void;
   readonly #options: UnresolvedTaskIndexOptions;
   #table = new EntryTable();
   /** The progress that is stored in the coordinator, with the changes since. Null until `begin` has loaded it. */
@@ -145,6 +146,7 @@ export class UnresolvedTaskIndex {
 
   constructor(options: UnresolvedTaskIndexOptions) {
     this.#options = options;
+    this.requestRound = options.requestRound;
     this.#deadLetterRows = new DeadLetterRows(options.formatPosition);
   }
 
@@ -301,7 +303,7 @@ export class UnresolvedTaskIndex {
     this.#recordLostTasks(gone.length);
     if (position >= logEnd && !this.#isRead) {
       this.#isRead = true;
-      this.#options.onRead();
+      this.requestRound();
     }
     return gone;
   }

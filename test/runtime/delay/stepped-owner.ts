@@ -160,7 +160,7 @@ export class SteppedOwner implements AsyncDisposable {
       hashOf: options.hashOf ?? hashOf,
       formatPosition: (_, offset) => `orders:0:${offset}`,
       load: async () => stored,
-      onRead: () => undefined,
+      requestRound: () => undefined,
     });
     this.mover = new LaterTopic({
       ...where,
