@@ -49,6 +49,11 @@ export function hashEntryKey({ key, offset }: TaskRecord): number {
   return Bun.hash.xxHash32(key ?? String(offset));
 }
 
+/** With all 32 bits, the remainder would be one of floating-point numbers, which is many times slower. */
+function chainOf(hash: number, chains: Uint32Array): number {
+  return (hash & 0x7fff_ffff) % chains.length;
+}
+
 export interface NewEntry {
   readonly offset: number;
   readonly kind: EntryKind;
@@ -91,7 +96,7 @@ export class EntryTable {
    */
   add({ offset, kind, flags, hi, lo, keyHash }: NewEntry): number {
     const columns = this.#columns;
-    let same = this.#byKey[this.#keyChainOf(lo, keyHash)]! - 1;
+    let same = this.#byKey[chainOf(lo ^ keyHash, this.#byKey)]! - 1;
     while (same >= 0 && !(columns.keyHash[same] === keyHash && this.#isLiveWithHash(same, hi, lo)))
       same = columns.nextByKey[same]! - 1;
     const replaced = same < 0 ? -1 : this.#table.offsetAt(same);
@@ -101,7 +106,7 @@ export class EntryTable {
     columns.hi[row] = hi;
     columns.lo[row] = lo;
     columns.keyHash[row] = keyHash;
-    this.#link(row);
+    this.#link(row, row + 1);
     this.#counts[KINDS.indexOf(kind)]!++;
     return replaced;
   }
@@ -135,13 +140,13 @@ export class EntryTable {
   }
 
   has(hi: number, lo: number): boolean {
-    return this.#nextWith(hi, lo, this.#byId[lo % this.#byId.length]!) >= 0;
+    return this.#nextWith(hi, lo, this.#byId[chainOf(lo, this.#byId)]!) >= 0;
   }
 
   /** Returns the offsets of the entries whose task id has this hash, ascending. */
   find(hi: number, lo: number): number[] {
     const found: number[] = [];
-    let row = this.#nextWith(hi, lo, this.#byId[lo % this.#byId.length]!);
+    let row = this.#nextWith(hi, lo, this.#byId[chainOf(lo, this.#byId)]!);
     for (; row >= 0; row = this.#nextWith(hi, lo, this.#columns.nextById[row]!)) found.push(this.#table.offsetAt(row));
     return found.reverse();
   }
@@ -171,7 +176,8 @@ export class EntryTable {
 
   load(saved: ArrayBuffer[]): void {
     this.#table.load(saved, SAVED_COLUMNS);
-    for (let row = 0; row < this.#table.length; row++) this.#counts[this.#columns.flags[row]! & KIND_MASK]!++;
+    const { flags } = this.#columns;
+    for (let row = 0, { length } = this.#table; row < length; row++) this.#counts[flags[row]! & KIND_MASK]!++;
   }
 
   /** Follows a chain from `link` on. Returns its first row with this hash, or -1. */
@@ -186,22 +192,22 @@ export class EntryTable {
     return this.#columns.lo[row] === lo && this.#columns.hi[row] === hi && this.#table.has(row);
   }
 
-  #keyChainOf(lo: number, keyHash: number): number {
-    return ((lo ^ keyHash) >>> 0) % this.#byKey.length;
-  }
-
-  #link(row: number): void {
+  #link(from: number, to: number): void {
     const { lo, keyHash, nextById, nextByKey } = this.#columns;
-    const idChain = lo[row]! % this.#byId.length;
-    const keyChain = this.#keyChainOf(lo[row]!, keyHash[row]!);
-    nextById[row] = this.#byId[idChain]!;
-    nextByKey[row] = this.#byKey[keyChain]!;
-    this.#byId[idChain] = this.#byKey[keyChain] = row + 1;
+    const byId = this.#byId;
+    const byKey = this.#byKey;
+    for (let row = from; row < to; row++) {
+      const idChain = chainOf(lo[row]!, byId);
+      const keyChain = chainOf(lo[row]! ^ keyHash[row]!, byKey);
+      nextById[row] = byId[idChain]!;
+      nextByKey[row] = byKey[keyChain]!;
+      byId[idChain] = byKey[keyChain] = row + 1;
+    }
   }
 
   #linkAll(chains: number): void {
     this.#byId = resized(this.#byId, chains).fill(0);
     this.#byKey = resized(this.#byKey, chains).fill(0);
-    for (let row = 0, { length } = this.#table; row < length; row++) this.#link(row);
+    this.#link(0, this.#table.length);
   }
 }
