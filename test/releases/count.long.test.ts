@@ -11,7 +11,7 @@ test("beside 0.8.0, a count has the old node's tasks, and the old node and comma
   await cell.waitFor("a partition on each node", async () => {
     const owns = async (node: typeof oldNode): Promise<boolean> => {
       const status = await (await fetch(`http://${addressOf(node)}/status`)).json();
-      return status.core.partitions.some(({ partition }: { partition: number }) => partition < 2);
+      return status.core.partitions.some(({ pid }: { pid: number }) => pid < 2);
     };
     return (await cell.isReady(oldNode)) && (await cell.isReady(newNode)) && (await owns(oldNode)) && owns(newNode);
   });

@@ -25,7 +25,7 @@ test("a backlog beyond the limit gives a partial count, and the node keeps its l
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [], 2);
   const [node] = await cell.startTogether(tasksOf(), ["a", "b"], { httpListen: LOCAL, startAt: "earliest" });
-  await vouch(cell, "pause", "orders");
+  expect(await vouch(cell, "pause", "orders", "--why", "a backlog")).toMatchObject({ code: ExitCode.done });
   for (let part = 0; part < 30; part++)
     await cell.produce("orders", recordsOf(Array.from({ length: 10_000 }, (_, i) => `order-${part}-${i}`)));
   await waitUntil("the lease", async () => (await fetch(`http://${node!.httpAddress}/readyz`)).ok, 60_000);
