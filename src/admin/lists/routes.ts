@@ -59,7 +59,7 @@ export const listRoute: Route<RouteContext> = {
 
 export const countRoute: Route<{ readonly node: NodeWith<"names">; readonly counter: TaskCounter }> = {
   path: COUNT_PATH,
-  usage: `${COUNT_PATH}?prefix=…`,
+  usage: "/list/count?prefix=…",
   access: "read",
   respond(call, { node, counter }) {
     const topic = call.query.get("topic") ?? "";

@@ -26,6 +26,13 @@ test("only the rows of ids without a success count towards the other limit", asy
   expect(await tasksOf(tally)).toEqual(totals({ executed: 1, parked: 2 }));
 });
 
+test("a task that has failed, and then snoozed, is delayed as in client.status", async () => {
+  const tally = new IdTally(["t"], 0);
+  tally.addRecord("t", "a", { position: "t.later:0:4", state: "retrying", isEntry: true });
+  tally.addRow("a", rowOf("postponed", 0, { moved: { reason: "snooze", dueAt: null } }));
+  expect(await tasksOf(tally)).toEqual(totals({ delayed: 1 }));
+});
+
 test("a success of an earlier dedup epoch counts only for an id that has not come again", async () => {
   const tally = new IdTally(["t"], 1);
   tally.addRecord("t", "waits", { position: "t:0:0", state: "waiting" });

@@ -12,10 +12,10 @@
  * A higher dedup epoch runs ids again. So only the newest epoch that knows an id decides its state.
  */
 import { DedupClass, JournalOutcome, toDedupClass } from "../../../core/protocol/outcomes.ts";
-import { COUNTED_STATES, type TopicCount, type Totals } from "../../../http-api/task-count.ts";
+import { COUNTED_STATES, type CountedState, type TopicCount, type Totals } from "../../../http-api/task-count.ts";
 import type { TaskEnd } from "../../../http-api/task-end.ts";
 import { isReplayId } from "../../../records/replay-id.ts";
-import { deriveIdState, type SeenRecord } from "../../../reports/task-state/id-state.ts";
+import { deriveIdState, isUnfinished, type SeenRecord } from "../../../reports/task-state/id-state.ts";
 import { numberText } from "../../../text/words.ts";
 import { yieldToEventLoop } from "../../../util/waiting.ts";
 
@@ -132,11 +132,20 @@ async function addUp({ executed, others }: Ids): Promise<Totals> {
   const totals = { total: executed.size + others.size, ...zeros, executed: executed.size };
   let done = 0;
   for (const facts of others.values()) {
-    const records = facts.filter((fact): fact is SeenRecord => !isRow(fact));
-    totals[deriveIdState(facts.filter(isRow).reverse(), records).state]++;
+    totals[stateOf(facts)]++;
     if (++done % IDS_PER_YIELD === 0) await yieldToEventLoop();
   }
   return totals;
+}
+
+function stateOf(facts: readonly Fact[]): CountedState {
+  const rows = facts.filter(isRow).reverse();
+  const records = facts.filter((fact): fact is SeenRecord => !isRow(fact));
+  const { state, record } = deriveIdState(rows, records);
+  if (record?.isEntry !== true) return state;
+  // Only the row of its move says why a task waits in `<topic>.later`: a list cannot tell a snooze from a retry.
+  const byRows = deriveIdState(rows).state;
+  return isUnfinished(byRows) ? byRows : state;
 }
 
 function isRow(fact: Fact): fact is TaskEnd {
