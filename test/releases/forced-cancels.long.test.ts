@@ -137,7 +137,7 @@ test("beside 0.8.0, each reason and each close holds, or is refused", async () =
 
   await cell.stop("SIGTERM");
   writeFileSync(`${cell.ledger}.up`, "");
-  await start(cell, [old]);
+  await start(cell, [old, old]);
   const refused = await cell.command(["cancel", cell.name, "dead-neighbour", "--force", "--close-dead"]).nothrow();
   expect(refused.stderr.toString().replaceAll(/\s+/g, " ")).toContain("needs this version of Vouch");
   await cell.command(["resume", cell.name], old);

@@ -96,7 +96,7 @@ const cancel = actionCommand({
   positionals: ["<topic>", "[id…]"],
   options: {
     force: switchFlag(ACTION, "with ids: no further attempt starts, until the id is sent again or rerun"),
-    closeDead: switchFlag(ACTION, "with --force: also closes the dead tasks that cannot have had an effect"),
+    closeDead: switchFlag(ACTION, "with --force: closes dead tasks that had no effect"),
     waiting: switchFlag(WHICH, "the backlog and the retries, but no scheduled runs"),
     delayed: switchFlag(WHICH, "with --waiting: also the tasks whose run-at lies ahead"),
     reruns: switchFlag(WHICH, "takes back all reruns so far: the tasks are dead or parked again"),
