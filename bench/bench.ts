@@ -8,7 +8,7 @@ const benchmarks = {
   compare: "a cell of 3 beside plain kafkajs, kafkajs with a Redis lock, and BullMQ",
   computing: "kills and parked tasks when handlers wait and then compute, with and without context.yieldTurn()",
   duplicates: "how fast a node drops tasks that are sent again, and how much they slow down new tasks",
-  failed: "how long `vouch failed` takes with 100,000 open tasks on real Kafka, and the memory of its index",
+  failed: "how long `vouch failed` takes with 100,000 open tasks, the memory of its index, and what closes cost",
   failover: "how long tasks wait when a node is killed, freezes, stops or joins, on real servers",
   faults: "payments lost and made twice after a kill, a freeze and a deploy, beside kafkajs, a lock and BullMQ",
   history: "how many bytes `history` and `task` read of a long journal",

@@ -1,6 +1,9 @@
 /**
- * `bun run bench failed [--tasks 100000] [--rerun] [--json FILE]`: lets tasks die on real Kafka, and measures how long the
+ * `bun run bench failed [--tasks 100000] [--rerun | --close] [--json FILE]`: lets tasks die on real Kafka, and measures how long the
  * command `vouch failed` takes, and the memory of the index. `--rerun` then measures `vouch rerun --all`.
+ *
+ * With `--close`, it measures instead how long the tasks take to die and to get their calls of `onFailed`, and counts the
+ * node's requests: once if the calls return nothing, and once if they return "close".
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +21,7 @@ import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
 import { machineText, median, writeReport } from "../harness/report.ts";
 import { BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
 import { megabytesOf, statusOf, VouchProcesses } from "../harness/vouch-process.ts";
+import { compareCloses } from "./closes.ts";
 
 const TASKS = join(import.meta.dir, "failing-tasks.ts");
 const NODE = join(import.meta.dir, "../../node.ts");
@@ -25,10 +29,22 @@ const WARM_RUNS = 5;
 const DYING_MS = 600_000;
 
 const { values } = parseArgs({
-  options: { tasks: { type: "string", default: "100000" }, rerun: { type: "boolean" }, json: { type: "string" } },
+  options: {
+    tasks: { type: "string", default: "100000" },
+    rerun: { type: "boolean" },
+    close: { type: "boolean" },
+    json: { type: "string" },
+  },
 });
 const tasks = Number(values.tasks);
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
+
+if (values.close === true) {
+  const closes = { tasks, ...(await compareCloses(tasks)) };
+  await writeReport(values.json, closes);
+  process.stdout.write(`${JSON.stringify({ closes })}\n`);
+  process.exit(0);
+}
 
 await using stack = new AsyncDisposableStack();
 const folder = stack.adopt(mkdtempSync(join(tmpdir(), "vouch-failed-")), (path) => rmSync(path, { recursive: true }));
