@@ -90,6 +90,22 @@ test("the task stays unresolved, its failed rerun gets a second call, and the ov
   expect(await (await fetch(`http://${node.httpAddress}/overview`)).text()).toContain('"orders.dead"');
 });
 
+test("the story and the history show a close by onFailed, and the task leaves the metric of the alert", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [order("a"), order("kept")]);
+  const node = await start(cell, [{ onFailed: ({ id }) => id === "a" && "close" }]);
+  await until(async () => (await command(node, "history", "orders")).out.includes("closed by onFailed"), {
+    everyMs: 100,
+  });
+  await committed(cell, "orders.dead", 2);
+  // Two entries, and a tombstone.
+  await until(async () => (await cell.offsets("orders.later"))[0]!.logEnd === 3, { everyMs: 100 });
+  await until(() => node.status().openLetters?.["orders"]?.dead === 1);
+  const { out } = await command(node, "task", "a");
+  expect(out).toContain("closed by onFailed");
+  expect(out).not.toContain("vouch rerun");
+});
+
 test("a call keeps its failure through .later, its own death and its rerun", async () => {
   await using cell = await EmbeddedCell.open();
   const failures: TaskFailure[] = [];

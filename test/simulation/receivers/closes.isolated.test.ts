@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import type { Task, TaskFailure } from "../../../src/api/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/api/outcome-errors.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { hashedTaskId } from "../../../src/records/task-id.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, type Shop, type ShopPlan } from "../replays/shop.ts";
 import { PARTITIONS } from "./default-cell.ts";
@@ -34,8 +35,8 @@ function inClosingShop(plan: ShopPlan, play: (shop: Shop) => Promise<void>): voi
   });
 }
 
-function idsWithRow({ cell }: Shop, ...ends: number[]): string[] {
-  const rows = cell.rows.filter(({ topic, end }) => topic === TOPIC && ends.includes(end));
+function idsWithRow({ cell }: Shop, end: number): string[] {
+  const rows = cell.rows.filter((row) => row.topic === TOPIC && row.end === end);
   return [...new Set(rows.map(({ taskId }) => taskId))].sort();
 }
 
@@ -198,43 +199,56 @@ test("two topics that share a dead-letter topic and an id close only their own t
   });
 });
 
-const KILLS = [
+const LOST = 2;
+/** Lets a test compare ids whether or not the cell hashes them. */
+const hashed = (ids: readonly string[]) => ids.map(hashedTaskId).sort();
+
+/** Sends `count` tasks that are declined, 20 that lose their answer, and invalid records. Returns all ids. */
+async function sendThroughTwoKills(shop: Shop, count: number): Promise<string[]> {
+  shop.before = ({ payload }) => (payload === LOST ? loseAnswer() : decline());
+  const ids = [...idsOf("lost", 20), ...idsOf("declined", count)];
+  const invalid = idsOf("invalid", ids.length / 10);
+  const sending = (async () => {
+    for (const [index, id] of ids.entries()) {
+      shop.cell.produce(index % PARTITIONS, id, id.startsWith("lost") ? LOST : 1);
+      if (index % 10 === 0) sendInvalid(shop, invalid[index / 10]!, index % PARTITIONS);
+      await Bun.sleep(index === count / 2 ? 30_000 : 5);
+    }
+  })();
+  for (const calls of [count / 4, (3 * count) / 4]) {
+    await until(() => shop.refunds.length >= calls);
+    await killAll(shop);
+  }
+  await sending;
+  await Bun.sleep(shop.cell.names.length === 1 ? 40_000 : 120_000);
+  return [...ids, ...invalid];
+}
+
+async function expectOnlyParkedOpen(shop: Shop, ids: readonly string[]): Promise<void> {
+  const listed = await shop.failed();
+  const parked = idsWithRow(shop, JournalOutcome.parked);
+  expect(hashed([...closed(shop), ...parked])).toEqual(hashed(ids));
+  expect(hashed(parked)).toEqual(expect.arrayContaining(hashed(idsOf("lost", 20))));
+  expect(listed.filter((group) => !group.endsWith("parked"))).toEqual([]);
+  expect(listed.reduce((sum, group) => sum + Number.parseInt(group), 0)).toBe(parked.length);
+}
+
+test.each([
   ["", 150, "hashed", 1],
   ["[long] ", 1_500, "hashed", 1],
-  ["[long] ", 1_500, "readable", 1],
-  ["[long] ", 1_500, "hashed", 3],
-] as const;
+  ["[long] ", 1_500, "readable", 3],
+] as const)("%swith two kills and a check, all %d declined tasks are closed (%s ids, %d nodes)", (...given) => {
+  const [, count, journalIds, nodes] = given;
+  const check = ({ payload }: Task<number>) => (payload === LOST ? "unknown" : "not-executed");
+  inClosingShop({ definition: () => ({ check }), config: { journalIds }, nodes }, async (shop) => {
+    await expectOnlyParkedOpen(shop, await sendThroughTwoKills(shop, count));
+    expect(hashed(closed(shop))).toEqual(expect.arrayContaining(hashed(idsOf("declined", count))));
+  });
+});
 
-test.each(KILLS)(
-  "%swith two kills, %d dead tasks with %s ids are closed on %d nodes, and no parked one",
-  (...given) => {
-    const [, count, journalIds, nodes] = given;
-    inClosingShop({ config: { journalIds }, nodes }, async (shop) => {
-      const { cell } = shop;
-      shop.before = ({ id }: Task<number>) => (id.startsWith("lost") ? loseAnswer() : decline());
-      const ids = [...idsOf("declined", count), ...idsOf("lost", 20)];
-      const sending = (async () => {
-        for (const [index, id] of ids.entries()) {
-          cell.produce(index % PARTITIONS, id, 1);
-          if (index % 10 === 0) sendInvalid(shop, `invalid-${index}`, index % PARTITIONS);
-          await Bun.sleep(index === count / 2 ? 30_000 : 5);
-        }
-      })();
-      for (const calls of [count / 4, (3 * count) / 4]) {
-        await until(() => shop.refunds.length >= calls);
-        await killAll(shop);
-      }
-      await sending;
-      await Bun.sleep(nodes === 1 ? 40_000 : 120_000);
-      // A kill parks the tasks that were not committed, also one that had died.
-      const parked = idsWithRow(shop, JournalOutcome.parked);
-      const ended = idsWithRow(shop, JournalOutcome.parked, JournalOutcome.dismissed);
-      const listed = await shop.failed();
-      expect(ended).toHaveLength(ids.length + ids.length / 10);
-      expect(listed.filter((group) => !group.endsWith("parked"))).toEqual([]);
-      expect(listed.reduce((sum, group) => sum + Number.parseInt(group), 0)).toBe(parked.length);
-      expect(closed(shop).filter((id) => parked.includes(id))).toEqual([]);
-      expect(closed(shop).length).toBeGreaterThan(count / 2);
-    });
-  },
-);
+// A kill parks each task that was not committed, also one that had died.
+test("[long] with two kills and no check, each of 1,500 tasks is closed or parked, and none is both", () =>
+  inClosingShop({ config: { journalIds: "hashed" } }, async (shop) => {
+    await expectOnlyParkedOpen(shop, await sendThroughTwoKills(shop, 1_500));
+    expect(closed(shop).length).toBeGreaterThan(750);
+  }));
