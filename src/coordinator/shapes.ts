@@ -25,5 +25,6 @@ export const orAbsent =
 
 /** Ignores unknown fields: a later version may have written them. */
 export function isShaped<T>(checks: { readonly [Name in keyof Required<T>]: Check }): Check {
-  return (value) => isObject(value) && Object.entries<Check>(checks).every(([name, check]) => check(value[name]));
+  const fields = Object.entries<Check>(checks);
+  return (value) => isObject(value) && fields.every(([name, check]) => check(value[name]));
 }
