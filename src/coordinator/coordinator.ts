@@ -11,6 +11,7 @@
  * Two unrelated numbers are called epoch. `epoch` numbers a leader's term. `dedupEpoch` is a number that an operator
  * raises to make the cell forget all task ids. The journal is the Kafka topic that records how each task ended.
  */
+import type { PausesRecord } from "./pauses-record.ts";
 
 /** Where a process runs, so that another process on the same machine can prove its death (R12). */
 export interface ProcessIdentity {
@@ -304,78 +305,6 @@ export interface OldIds {
   readonly epoch: number; // the highest epoch in these commits
   readonly dedupEpoch: number;
   readonly generation: number;
-}
-
-/** An operator has paused or resumed a topic. */
-export interface PauseChange {
-  readonly topic: string;
-  readonly action: "pause" | "resume";
-  readonly by: string;
-  readonly why: string; // "" for "resume"
-  readonly atMs: number;
-  /** Counts the changes of the whole cell, from 1. */
-  readonly number: number;
-}
-
-/**
- * A cancel marker: an operator has cancelled tasks that are still waiting in their topic (J16). It selects them either
- * by `below` (and optionally `key`), or by `places`.
- */
-export interface CancelMarker {
-  readonly id: string;
-  readonly topic: string;
-  readonly by: string;
-  readonly why?: string;
-  readonly atMs: number;
-  /** The journal's rows about these cancellations are all at this offset or later. */
-  readonly since: number;
-  /** In another dedup epoch or generation of the topic, the offsets mean other tasks. */
-  readonly dedupEpoch: number;
-  readonly generation: number;
-  /** See `TopicRecord`. */
-  readonly renewal?: number | undefined;
-  /** The end of each partition at the time of the cancel. The marker covers the offsets below. */
-  readonly below?: readonly number[];
-  readonly key?: string;
-  /** With `below`: it also covers tasks whose `run-at` lies ahead. */
-  readonly delayed?: true;
-  /**
-   * It covers the reruns whose stamps are at most `rerunsUntilMs`, and nothing else: all, or those whose task ids
-   * have these digests. Its `below` is empty, so for a release before 0.8.0 it covers nothing.
-   */
-  readonly reruns?: "all" | readonly string[];
-  readonly rerunsUntilMs?: number;
-  /** The positions of single tasks. The key is stored in the coordinator, so it keeps its name. */
-  readonly places?: readonly (readonly [partition: number, offset: number])[];
-  /** The nodes that apply the marker so far. Absent once it is confirmed. */
-  readonly obeyedBy?: readonly string[];
-}
-
-/** An operator has limited a topic (R27a). With neither value, the operator has cleared its limit. */
-export interface LimitChange {
-  readonly topic: string;
-  readonly concurrency?: number | undefined;
-  readonly perSecond?: number | undefined;
-  readonly by: string;
-  readonly atMs: number;
-  /** Counts the changes of all limits, from 1. */
-  readonly number: number;
-}
-
-/** Which topics are paused (R25). The coordinator has this record from the first change on. */
-export interface PausesRecord {
-  /** The newest change of each topic. */
-  readonly topics: readonly PauseChange[];
-  /** The changes that the journal does not have yet, each with the node that made it. */
-  readonly unwritten: readonly (readonly [incarnation: string, change: PauseChange])[];
-  /** The number of the newest change that each node applies. */
-  readonly confirmed: readonly (readonly [incarnation: string, number: number])[];
-  /** The cancel markers of all topics (J16). The key is stored in the coordinator, so it keeps its name. */
-  readonly marks?: readonly CancelMarker[];
-  /** The newest change of each topic's limit. Older releases keep the fields that they do not know. */
-  readonly limits?: readonly LimitChange[];
-  /** Like `confirmed`, for `limits`. */
-  readonly limitsConfirmed?: PausesRecord["confirmed"];
 }
 
 export interface CellView {

@@ -2,7 +2,8 @@
  * Lists the records that outlive a cell's nodes. Each coordinator is a `RecordStore`, which keeps any of them. So a new
  * record is a `Stored` in `CELL_RECORDS`. `vouch move-cell` must also copy it (`zookeeper/cell-export.ts`).
  */
-import type { InSyncRecord, PausesRecord, TopicList, TopicRecord, Versioned, WatermarksRecord } from "./coordinator.ts";
+import type { InSyncRecord, TopicList, TopicRecord, Versioned, WatermarksRecord } from "./coordinator.ts";
+import type { PausesRecord } from "./pauses-record.ts";
 import * as records from "./records.ts";
 
 export interface NamedRecord<T> {

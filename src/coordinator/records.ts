@@ -6,18 +6,14 @@
 import { NewerFormatError, VouchError } from "../util/errors.ts";
 import { isObject, parseObjectOrEmpty } from "../util/values.ts";
 import type {
-  CancelMarker,
   CellTopic,
   UnresolvedTasksRecord,
   GrantEndsRecord,
   InSyncRecord,
   LeaderRecord,
-  LimitChange,
   DeadLetterTopicRecord,
   MemberRecord,
   OldIds,
-  PauseChange,
-  PausesRecord,
   Predecessor,
   ProcessIdentity,
   ProcessRecord,
@@ -27,6 +23,7 @@ import type {
   TopicRecord,
   WatermarksRecord,
 } from "./coordinator.ts";
+import type { CancelMarker, LimitChange, PauseChange, PausesRecord } from "./pauses-record.ts";
 import {
   areCounts,
   areTexts,

@@ -12,7 +12,6 @@ import type {
   InSyncRecord,
   MemberInfo,
   MemberRecord,
-  PausesRecord,
   Succession,
   TopicList,
   TopicRecord,
@@ -22,6 +21,7 @@ import type {
   WatermarksRecord,
   WriteOutcome,
 } from "./coordinator.ts";
+import type { PausesRecord } from "./pauses-record.ts";
 import { EpochChecks, type EpochGuard } from "./epoch-checks.ts";
 import {
   IN_SYNC,

@@ -1,7 +1,8 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { changeDirectly } from "../../src/cli/stored/direct-pause.ts";
-import type { PausesRecord, VisitedCell } from "../../src/coordinator/coordinator.ts";
+import type { VisitedCell } from "../../src/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../src/coordinator/pauses-record.ts";
 import { INITIAL_PAUSES, INITIAL_TOPIC_LIST } from "../../src/coordinator/records.ts";
 import { PROTOCOL_REVISION } from "../../src/wire/limits.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";

@@ -1,12 +1,7 @@
 /** What every coordinator must do. The suite asserts that events happen and in which order, but never how fast. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import type {
-  Coordinator,
-  CoordinatorEvent,
-  PausesRecord,
-  TopicList,
-  TopicRecord,
-} from "../../src/coordinator/coordinator.ts";
+import type { Coordinator, CoordinatorEvent, TopicList, TopicRecord } from "../../src/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../src/coordinator/pauses-record.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 import { type CoordinatorCell, TestNode, WAIT_MS, codeOf } from "./coordinator-nodes.ts";
 

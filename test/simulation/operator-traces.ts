@@ -1,5 +1,5 @@
 /** Turns what an operator's actions have stored in the coordinator and in the journal into history events. */
-import type { PausesRecord } from "../../src/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../src/coordinator/pauses-record.ts";
 import { findDecidedRecord, isDecisionRow } from "../../src/core/protocol/decisions.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { isLater, toPartitionId } from "../../src/core/protocol/identity.ts";

@@ -4,7 +4,7 @@
  * state from it as a `World`.
  */
 import { AssertionError } from "../../src/core/assert.ts";
-import type { PausesRecord } from "../../src/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../src/coordinator/pauses-record.ts";
 import { decodeInSync, decodePauses, decodeTopic, INITIAL_PAUSES } from "../../src/coordinator/records.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";

@@ -1,7 +1,8 @@
 /** What `vouch recover` has read from the servers (`read-facts.ts`), and decides from (`plan.ts`). */
 import type { TaskType } from "../../api/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import type { PausesRecord, TopicList, TopicRecord } from "../../coordinator/coordinator.ts";
+import type { TopicList, TopicRecord } from "../../coordinator/coordinator.ts";
+import type { PausesRecord } from "../../coordinator/pauses-record.ts";
 import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
 
 export type Facts = KeptCellFacts | LostCellFacts;

@@ -1,5 +1,6 @@
 /** Which nodes a cell has, and which change of the pauses (R25) or limits (R27a) each has acknowledged. */
-import type { Coordinator, MemberRecord, PausesRecord } from "../../coordinator/coordinator.ts";
+import type { Coordinator, MemberRecord } from "../../coordinator/coordinator.ts";
+import type { PausesRecord } from "../../coordinator/pauses-record.ts";
 import { type Incarnation, nodeIdOf, toIncarnation } from "../../core/protocol/identity.ts";
 
 /** A record has no list for limits until a node has acknowledged one. */

@@ -4,7 +4,7 @@
  * requeued records of these tasks, but no rerun: reruns have markers of their own. `PauseManager` builds this from the
  * coordinator's record.
  */
-import type { CancelMarker } from "../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../coordinator/pauses-record.ts";
 import type { CancelMarkerInfo, PositionInTopic } from "../../core/protocol/events.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";

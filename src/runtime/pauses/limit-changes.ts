@@ -3,7 +3,7 @@
  * `PauseManager` reads. They have numbers and acknowledgements of their own, because a node before 0.5.0 acknowledges
  * each pause, but obeys no limit.
  */
-import type { LimitChange, PausesRecord } from "../../coordinator/coordinator.ts";
+import type { LimitChange, PausesRecord } from "../../coordinator/pauses-record.ts";
 import type { Incarnation } from "../../core/protocol/identity.ts";
 import type { NumberedLimit, OperatorLimits } from "../../core/protocol/shares.ts";
 import type { OperatorLimit } from "../../http-api/topic-status.ts";

@@ -18,7 +18,8 @@
  *
  * A cancel marker is an operator's request not to start certain tasks that still wait in their topic.
  */
-import type { CancelMarker, Coordinator, PauseChange, PausesRecord } from "../../coordinator/coordinator.ts";
+import type { Coordinator } from "../../coordinator/coordinator.ts";
+import type { CancelMarker, PauseChange, PausesRecord } from "../../coordinator/pauses-record.ts";
 import type { MarkedRecords, PausedTopicsEvent } from "../../core/protocol/events.ts";
 import { type Incarnation, type PartitionId, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { Pause } from "../../http-api/topic-status.ts";

@@ -1,7 +1,8 @@
 /** The move between a real ZooKeeper and the Kafka coordinator on the embedded log, which is quick to set up. */
 import { expect, test } from "bun:test";
 import { moveCell, type MoveOptions } from "../../../src/cli/move/move-cell.ts";
-import type { Coordinator, PausesRecord, TopicList, TopicRecord } from "../../../src/coordinator/coordinator.ts";
+import type { Coordinator, TopicList, TopicRecord } from "../../../src/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../../src/coordinator/pauses-record.ts";
 import { openKafkaCoordinator, readCell } from "../../../src/coordinator/kafka/kafka-coordinator.ts";
 import { nodeConfig } from "../../../src/config/node-config.ts";
 import { encodeStep } from "../../../src/coordinator/kafka/steps.ts";

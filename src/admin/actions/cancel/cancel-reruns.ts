@@ -5,7 +5,7 @@
  * journal: a rerun has taken its task off the list of failures, and the task must return there. A replay has no
  * failure to return to, and is cancelled (J17).
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import { isSamePosition, type TaskRow } from "../../../core/leader/dedup/task-rows.ts";
 import { isAnnouncement } from "../../../core/protocol/decisions.ts";
 import { isLater } from "../../../core/protocol/identity.ts";

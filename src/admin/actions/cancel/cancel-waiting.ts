@@ -9,7 +9,7 @@
  * A task is identified by the position of its original record, called `first` below. A "row" is an entry of the
  * journal.
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { formatPartition } from "../../../core/protocol/identity.ts";

@@ -1,5 +1,5 @@
 /** Counts the tasks that `vouch cancel --waiting` leaves alone, and says what would cancel them. */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { DueRecord } from "../../../records/later.ts";
 import { isTickOffset } from "../../../records/tick.ts";

@@ -2,7 +2,8 @@
  * Sets or clears an operator's limit of a topic (R27a). It is stored and confirmed as a pause is. `POST /actions` uses
  * this, and so does the command line if no node responds.
  */
-import type { LimitChange, MemberRecord, PausesRecord } from "../../../coordinator/coordinator.ts";
+import type { MemberRecord } from "../../../coordinator/coordinator.ts";
+import type { LimitChange, PausesRecord } from "../../../coordinator/pauses-record.ts";
 import type { Limit } from "../../../core/protocol/settings.ts";
 import type { ActionProgress, ActionRequest } from "../../../http-api/actions.ts";
 import { nameOf, readNodes } from "../../../runtime/pauses/acks.ts";

@@ -14,7 +14,7 @@
  * (`marker-cleaner.ts`), and drops reasons if room is short (`marker-reasons.ts`). A cancel that finds the record full
  * cleans up for all topics, and tries once more.
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import { findDecidedRecord, isAnnouncement } from "../../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { topicIndexOf } from "../../../core/protocol/identity.ts";

@@ -10,7 +10,7 @@
  * - This node's own cancel has ended the task. That is the usual case, and costs no request.
  * - A sweep finds no such record in `<topic>.later`. It reads all delayed tasks, so it is rare.
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import { RecentMap } from "../../../core/collections/recent-map.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { CancelMarkers } from "../../../runtime/pauses/cancel-markers.ts";

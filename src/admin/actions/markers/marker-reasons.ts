@@ -11,7 +11,7 @@
  * The invariant: after each cancel, reasons take at most half of the room that the cancels themselves leave free, apart
  * from those that may not be changed yet. The other half is for the cancels that come until then.
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 
 export const REASON_DROPPED = "no room for the reason";
 

@@ -9,7 +9,8 @@
  * record, the writer also lingers for as long as more changes keep coming. Markers that are stored together are
  * confirmed together.
  */
-import type { CancelMarker, Coordinator, PausesRecord } from "../../../coordinator/coordinator.ts";
+import type { Coordinator } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker, PausesRecord } from "../../../coordinator/pauses-record.ts";
 import { isCostlyToWrite } from "../../../runtime/pauses/cancel-markers.ts";
 
 /** It is called again if another node has written at the same time. If it throws, the other changes still count. */

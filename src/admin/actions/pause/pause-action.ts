@@ -3,7 +3,7 @@
  * Each node reads that record, and writes back the number that it obeys. The action polls until every node that could
  * still start a task has confirmed. `POST /actions` uses this, and so does the command line if no node responds.
  */
-import type { PauseChange, PausesRecord } from "../../../coordinator/coordinator.ts";
+import type { PauseChange, PausesRecord } from "../../../coordinator/pauses-record.ts";
 import { nodeIdOf } from "../../../core/protocol/identity.ts";
 import type { ActionProgress, ActionRequest } from "../../../http-api/actions.ts";
 import { counted } from "../../../text/words.ts";

@@ -4,7 +4,7 @@
  * Example: `rerun --all --rate 1/min` writes its records over an hour. A marker covers them all, but the clean-up can
  * remove it while none of them waits. So the command remembers each marker that it sees, and sends nothing it covers.
  */
-import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import { CancelMarkers } from "../../../runtime/pauses/cancel-markers.ts";
 import type { TaskRecord } from "../../../task-log/task-log.ts";
 import { VouchError } from "../../../util/errors.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { CancelMarker } from "../../../../src/coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../../src/coordinator/pauses-record.ts";
 import { withMarker } from "../../../../src/admin/actions/markers/cancel-marker-store.ts";
 
 function marker(id: string, offsets: number[], more: Partial<CancelMarker> = {}): CancelMarker {

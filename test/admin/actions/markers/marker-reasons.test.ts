@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { jsonBytes, REASON_DROPPED, withReasonsThatFit } from "../../../../src/admin/actions/markers/marker-reasons.ts";
-import type { CancelMarker } from "../../../../src/coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../../src/coordinator/pauses-record.ts";
 
 const BASE = { topic: "mails", by: "ann", since: 0, dedupEpoch: 1, generation: 1 };
 const whyOf = (i: number): string => String(i).padEnd(1_000, ".");

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { MarkerWriter } from "../../../../src/admin/actions/markers/marker-writer.ts";
-import type { CancelMarker } from "../../../../src/coordinator/coordinator.ts";
+import type { CancelMarker } from "../../../../src/coordinator/pauses-record.ts";
 import { INITIAL_PAUSES } from "../../../../src/coordinator/records.ts";
 
 function adding(id: string, positions = 1) {
