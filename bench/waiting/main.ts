@@ -198,11 +198,9 @@ async function measureTakeover(cell: WaitingCell): Promise<void> {
   await cell.confirmCount();
   const wholeReads = await cell.wholeReads();
   if (wholeReads !== null) report({ wholeReads }, `whole reads by the surviving nodes since the deploy: ${wholeReads}`);
-  const takeoverPeakMegabytes = cell.peakMegabytes();
-  report(
-    { takeoverPeakMegabytes },
-    `the highest peak of a node's resident memory: ${takeoverPeakMegabytes.toFixed(0)} MB`,
-  );
+  const [peakMegabytes, newPeakMegabytes] = [cell.peakMegabytes(), cell.livePeakMegabytes()];
+  const peaks = `${peakMegabytes.toFixed(0)} MB, and ${newPeakMegabytes.toFixed(0)} MB among the survivors of the deploy`;
+  report({ peakMegabytes, newPeakMegabytes }, `the highest peak of a node's resident memory: ${peaks}`);
 }
 
 function reportBurst(name: string, what: string, burst: Burst): void {

@@ -91,10 +91,12 @@ export class WaitingCell implements AsyncDisposable {
 
   /** The most resident memory that any node has had. */
   peakMegabytes(): number {
-    return Math.max(
-      this.#peakMegabytes,
-      ...this.#nodes.map(({ index }) => megabytesOf(this.#crew.pids[index]!, "VmHWM")),
-    );
+    return Math.max(this.#peakMegabytes, this.livePeakMegabytes());
+  }
+
+  /** The same of the processes that run now. */
+  livePeakMegabytes(): number {
+    return Math.max(...this.#nodes.map(({ index }) => megabytesOf(this.#crew.pids[index]!, "VmHWM")));
   }
 
   get crew(): Crew {
