@@ -269,7 +269,7 @@ export class LaterTopic {
   }
 
   get #readBytesMax(): number {
-    if (this.#index.followsSnapshot) return SNAPSHOT_READ_BYTES_MAX;
+    if (this.#index.followsSnapshot || this.isWritingSnapshot) return SNAPSHOT_READ_BYTES_MAX;
     return this.#hasCaughtUp && this.#index.delayed.keyBacklog > 0 ? KEEP_UP_BYTES_MAX : READ_BYTES_MAX;
   }
 

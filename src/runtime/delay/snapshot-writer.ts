@@ -44,6 +44,8 @@ export const RECORD_OVERHEAD_BYTES = 512;
 const PART_BYTES_MIN = 512;
 /** By default, a step then writes about as much as a move of due tasks. */
 const PARTS_PER_STEP = 8;
+/** Offsets and times compress well. Of their parts a step takes more, but not so many that it blocks the event loop. */
+const SMALL_PARTS_PER_STEP = 32;
 /** An owner that stops renews the snapshot if the next one is due by this share. Less is read sooner than written. */
 const LAST_RENEWAL_SHARE = 1 / 8;
 /** How often the owner looks whether its snapshot has expired, and how long it rests after a failure. */
@@ -73,6 +75,12 @@ interface Draft extends Pick<SnapshotPointer, "id" | "keySet"> {
   readonly unread: Set<string>;
   /** Of the last one that was read back. */
   lastOffset: number;
+}
+
+/** A byte of the columns. */
+interface Cursor {
+  readonly column: number;
+  readonly at: number;
 }
 
 export class SnapshotWriter {
@@ -169,10 +177,9 @@ export class SnapshotWriter {
     const digest = computeDigest(columns, from);
     this.#unsavedBytes = 0;
     index.requestRound(); // it compares the entries while their parts are written
-    for (const [number, column] of columns.entries()) {
-      for (let at = 0; at < column.byteLength;) at = yield* this.#appendParts(draft, columns, number, at);
-      column.transfer(0); // frees it at once
-    }
+    for (let next: Cursor = { column: 0, at: 0 }; next.column < columns.length;)
+      next = yield* this.#appendParts(draft, columns, next);
+    for (const column of columns) column.transfer(0); // frees it at once
     // Each cancel fetches the last record that the owner has read. So in a quiet topic, that should be a small one.
     const endAt = yield* this.#append(draft, [{ name: "end" }]);
     // Until then, the next owner could not use it, and is better off with the one before.
@@ -182,22 +189,26 @@ export class SnapshotWriter {
     index.requestRound(); // it ends by storing the pointer
   }
 
-  /** Returns the first byte of the column that is not written yet. */
-  async *#appendParts(
-    draft: Draft,
-    columns: ArrayBuffer[],
-    column: number,
-    from: number,
-  ): AsyncGenerator<void, number> {
+  /** Writes the parts of one step, and returns where the next step begins. */
+  async *#appendParts(draft: Draft, columns: readonly ArrayBuffer[], from: Cursor): AsyncGenerator<void, Cursor> {
     const bytesMax = Math.min(PARTS_PER_STEP * this.#partBytesMax, this.#options.pacer?.bytesMax ?? Infinity);
-    const to = Math.min(from + Math.floor(bytesMax), columns[column]!.byteLength);
-    const partBytes = Math.min(this.#partBytesMax, to - from);
+    const partBytes = Math.floor(Math.min(this.#partBytesMax, bytesMax));
     const parts: SnapshotRecordContent[] = [];
-    for (let at = from; at < to; at += partBytes)
-      parts.push(buildPart(columns, column, at, Math.min(to, at + partBytes)));
+    let { column, at } = from;
+    let bytes = 0;
+    while (column < columns.length && bytes + partBytes <= bytesMax && parts.length < SMALL_PARTS_PER_STEP) {
+      const { byteLength } = columns[column]!;
+      const to = Math.min(at + partBytes, byteLength);
+      if (to > at) {
+        const part = buildPart(columns, column, at, to);
+        parts.push(part);
+        bytes += part.bytes!.length;
+      }
+      [column, at] = to < byteLength ? [column, to] : [column + 1, 0];
+    }
     try {
-      yield* this.#append(draft, parts);
-      return to;
+      if (parts.length > 0) yield* this.#append(draft, parts);
+      return { column, at };
     } catch (error) {
       if (!mayBeOneRecord(error) || partBytes <= PART_BYTES_MIN) throw error;
       this.#partBytesMax = Math.ceil(partBytes / 2);
