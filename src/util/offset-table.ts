@@ -5,6 +5,15 @@ const ROWS_MIN = 64;
 const SPARE_ROOM = 1.18;
 
 /**
+ * Returns memory for a saved column, with room behind it. A table that loads it can grow without a copy. The room is
+ * rounded up to whole rows of the widest column, so a narrower one has at least as many rows.
+ */
+export function allocateColumn(bytes: number): Uint8Array<ArrayBuffer> {
+  const rowBytes = Float64Array.BYTES_PER_ELEMENT;
+  return new Uint8Array(new ArrayBuffer(rowBytes * (ROWS_MIN + Math.ceil((bytes * SPARE_ROOM) / rowBytes))), 0, bytes);
+}
+
+/**
  * Numbers about records of one partition, in the order of their offsets. It can have millions of rows, so each column
  * is a typed array. `add` and `remove` can renumber the rows and replace the arrays: keep neither across such a call.
  */
@@ -89,12 +98,19 @@ export class OffsetTable<Name extends string> {
     });
   }
 
-  /** Fills an empty table. It takes what `save` has returned from the front of `saved`, and keeps that memory. */
-  load(saved: ArrayBuffer[], names: readonly Name[] = Object.keys(this.columns) as Name[]): void {
-    this.#offsets = new Float64Array(saved.shift()!);
-    this.#length = this.#offsets.length;
-    for (const name of names) this.columns[name] = viewLike(this.columns[name], saved.shift()!);
-    this.#compact();
+  /**
+   * Fills an empty table. It takes what `save` has returned from the front of `saved`, and keeps that memory, which
+   * must come from `allocateColumn`.
+   */
+  load(saved: Uint8Array<ArrayBuffer>[], names: readonly Name[] = Object.keys(this.columns) as Name[]): void {
+    const offsets = saved.shift()!;
+    this.#offsets = new Float64Array(offsets.buffer);
+    this.#length = offsets.length / this.#offsets.BYTES_PER_ELEMENT;
+    const capacity = this.#offsets.length;
+    for (const name in this.columns)
+      this.columns[name] = resized(this.columns[name], names.includes(name) ? 0 : capacity);
+    for (const name of names) this.columns[name] = viewLike(this.columns[name], saved.shift()!.buffer);
+    this.#onRenumbered?.(capacity);
   }
 
   /** Returns the first row and the end of each run of rows that are not removed, in turn. */

@@ -166,8 +166,10 @@ export class Backlogs {
     return [keys, origins, offsets].map((column) => resized(column, row).buffer);
   }
 
-  load(saved: ArrayBuffer[]): void {
-    const [keys, origins, offsets] = saved.splice(0, 3).map((column) => new Float64Array(column));
+  load(saved: Uint8Array<ArrayBuffer>[]): void {
+    const [keys, origins, offsets] = saved
+      .splice(0, 3)
+      .map(({ buffer, length }) => new Float64Array(buffer, 0, length / Float64Array.BYTES_PER_ELEMENT));
     keys!.forEach((key, row) => {
       const queue = this.#queueOf(key);
       queue.origins.push(origins![row]!);

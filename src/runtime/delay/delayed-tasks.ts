@@ -91,7 +91,7 @@ export class DelayedTasks {
     return this.#table.save();
   }
 
-  load(saved: ArrayBuffer[]): void {
+  load(saved: Uint8Array<ArrayBuffer>[]): void {
     this.#table.load(saved);
     this.forEach((_, dueAtMs) => {
       if (dueAtMs === WHEN_PULLED) this.#keyBacklog++;

@@ -47,7 +47,7 @@ export class FailedWaits {
     return this.#table.save();
   }
 
-  load(saved: ArrayBuffer[]): void {
+  load(saved: Uint8Array<ArrayBuffer>[]): void {
     this.#table.load(saved);
   }
 

@@ -237,7 +237,7 @@ export class LaterTopic {
 
   /** Returns whether the end of the log is reached. */
   async #readOn(): Promise<boolean> {
-    const { topic, nowMs, unresolved } = this.#options;
+    const { name, topic, producer, nowMs, unresolved } = this.#options;
     if (this.#follower.position < 0) {
       const from = await this.#index.begin(await topic.ends());
       if (from === null) {
@@ -245,14 +245,19 @@ export class LaterTopic {
         return false;
       }
       this.#follower.position = from;
+      // Many tasks wait, so some are due by now. The connection for their move is opened while the rest is read.
+      if (this.#index.followsSnapshot) void producer.prepare?.(name).catch(() => undefined);
     }
     const dueInMs = this.#index.backlogs?.hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
     const waitMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
     const { position } = this.#follower;
     const ahead = this.#readAhead;
     this.#readAhead = null;
-    const part = await (ahead?.position === position ? ahead.part : topic.read(position, waitMs, this.#readBytesMax));
-    if (part.next > position && part.next < part.logEnd) {
+    const fetched = this.#index.takeFetched(position);
+    const part =
+      fetched ?? (await (ahead?.position === position ? ahead.part : topic.read(position, waitMs, this.#readBytesMax)));
+    if (fetched !== undefined) await yieldToEventLoop();
+    else if (part.next > position && part.next < part.logEnd) {
       this.#beginReadAhead(part.next);
       await yieldToEventLoop(); // lets the request leave before the records take the CPU
     }

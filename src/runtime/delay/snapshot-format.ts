@@ -67,7 +67,7 @@ export function computeLabel(circumstances: readonly unknown[]): string {
   return `${SNAPSHOT_VERSION} ${Bun.hash.xxHash64(JSON.stringify(circumstances)).toString(16)}`;
 }
 
-export function computeDigest(columns: readonly ArrayBuffer[], from: number): string {
+export function computeDigest(columns: readonly (ArrayBuffer | Uint8Array)[], from: number): string {
   return columns.reduce((digest, column) => Bun.hash.xxHash64(column, digest), BigInt(from)).toString(16);
 }
 
@@ -107,10 +107,10 @@ export function nameInSnapshot(record: TaskRecord, id: string): string {
 }
 
 /** If the record is a part of the snapshot with this id, copies its bytes into their column. @throws if it is damaged */
-export function unpackPart(record: TaskRecord, id: string, columns: readonly ArrayBuffer[]): void {
+export function unpackPart(record: TaskRecord, id: string, columns: readonly Uint8Array[]): void {
   const [, column, from] = /^(\d+) (\d+)$/.exec(nameInSnapshot(record, id)) ?? [];
   if (column === undefined) return;
-  const target = new Uint8Array(columns[Number(column)] ?? new ArrayBuffer(0), Number(from));
+  const target = (columns[Number(column)] ?? new Uint8Array(0)).subarray(Number(from));
   target.set(
     zstdDecompressSync(findHeader(record.headers, BYTES_HEADER)!, { chunkSize, maxOutputLength: target.length }),
   );

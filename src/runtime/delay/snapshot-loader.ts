@@ -1,13 +1,22 @@
 /** Reads a snapshot of the index (`snapshot-format.ts`) from partition 0 of `<topic>.later`, and checks it. */
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
 import { WAITING_PARTITION } from "../../records/later.ts";
-import type { LogEnds } from "../../task-log/task-log.ts";
+import type { LogEnds, LogPart } from "../../task-log/task-log.ts";
 import { describeError } from "../../util/errors.ts";
 import { garbage } from "../../util/garbage.ts";
+import { allocateColumn } from "../../util/offset-table.ts";
 import { yieldToEventLoop } from "../../util/waiting.ts";
 import { computeDigest, nameInSnapshot, type SnapshotPointer, unpackPart } from "./snapshot-format.ts";
 
 export const SNAPSHOT_READ_BYTES_MAX = 4 * 1024 * 1024;
+/** Beyond so many, the responses are fetched twice. */
+const RESPONSES_KEPT_MAX = 8;
+
+export interface LoadedSnapshot {
+  readonly columns: Uint8Array<ArrayBuffer>[];
+  /** The first responses, by position. The reader of the partition begins at `from` too, and can use them again. */
+  readonly responses: Map<number, LogPart>;
+}
 
 /** False if the snapshot has expired, or the log has lost it. */
 export async function isSnapshotStored(log: NamedLog, { id, beginAt }: SnapshotPointer): Promise<boolean> {
@@ -16,25 +25,34 @@ export async function isSnapshotStored(log: NamedLog, { id, beginAt }: SnapshotP
 }
 
 /**
- * Returns the snapshot's columns, or why it cannot be used.
+ * Returns the snapshot, or why it cannot be used.
  * @throws VouchError if the partition cannot be read at the moment
  */
 export async function readSnapshot(
   log: NamedLog,
   pointer: SnapshotPointer,
   { logStart, logEnd }: LogEnds,
-): Promise<ArrayBuffer[] | string> {
+): Promise<LoadedSnapshot | string> {
   const { id, first, from, endAt, lengths, digest } = pointer;
   if (first < logStart || endAt >= logEnd) return "the partition has lost records since";
   // No column takes more than 8 bytes for an offset.
   if (lengths.some((length) => length > 8 * from)) return "it is damaged";
-  if (!(await isSnapshotStored(log, pointer))) return "it has expired";
-  const columns = lengths.map((length) => new ArrayBuffer(length));
-  let ahead = readerOf(log).read(from, SNAPSHOT_READ_BYTES_MAX);
+  const readAhead = (position: number): Promise<LogPart> => {
+    const part = readerOf(log).read(position, SNAPSHOT_READ_BYTES_MAX);
+    part.catch(() => undefined); // nobody awaits it if the snapshot turns out to be useless
+    return part;
+  };
+  const isStored = isSnapshotStored(log, pointer);
+  let ahead = readAhead(from);
+  if (!(await isStored)) return "it has expired";
+  const columns = lengths.map(allocateColumn);
+  const responses = new Map<number, LogPart>();
   for (let position = from; position < endAt;) {
-    const { records, next } = await ahead;
+    const part = await ahead;
+    const { records, next } = part;
     if (next === position) break;
-    if (next < endAt) (ahead = readerOf(log).read(next, SNAPSHOT_READ_BYTES_MAX)).catch(() => undefined);
+    if (responses.size < RESPONSES_KEPT_MAX) responses.set(position, part);
+    if (next < endAt) ahead = readAhead(next);
     // Lets that request leave before the parts take the CPU. Besides, the embedded log reads synchronously.
     await yieldToEventLoop();
     try {
@@ -45,7 +63,7 @@ export async function readSnapshot(
     position = next;
     garbage.fetched(records.length, SNAPSHOT_READ_BYTES_MAX);
   }
-  return computeDigest(columns, from) === digest ? columns : "it is damaged or incomplete";
+  return computeDigest(columns, from) === digest ? { columns, responses } : "it is damaged or incomplete";
 }
 
 function readerOf(log: NamedLog): PartitionReader {

@@ -7,7 +7,7 @@
  */
 import { deletedOffset, parseDueTime, roundUpToMoveTime, WAITING_PARTITION } from "../../records/later.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
-import type { LogEnds, TaskProducer, TaskRecord, WritePacer } from "../../task-log/task-log.ts";
+import type { LogEnds, LogPart, TaskProducer, TaskRecord, WritePacer } from "../../task-log/task-log.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { UnresolvedTaskIndex } from "../unresolved/unresolved-task-index.ts";
 import { Backlogs, type HashKey } from "./backlogs.ts";
@@ -41,7 +41,7 @@ export interface WaitingIndexOptions extends NamedLog {
 /** `save` returns copies of the columns. `load` is for an empty table, and takes them from the front of the list. */
 interface SavedTable {
   save(): ArrayBuffer[];
-  load(columns: ArrayBuffer[]): void;
+  load(columns: Uint8Array<ArrayBuffer>[]): void;
 }
 
 export class WaitingIndex {
@@ -52,7 +52,11 @@ export class WaitingIndex {
   /** False once the tables have turned out wrong, which the snapshot could have caused. */
   #trustsSnapshot = true;
   /** From the load of a snapshot until the log's end is reached. */
-  #unconfirmed: { readonly pointer: SnapshotPointer; hasReadEnd: boolean } | null = null;
+  #unconfirmed: {
+    readonly pointer: SnapshotPointer;
+    readonly responses: Map<number, LogPart>;
+    hasReadEnd: boolean;
+  } | null = null;
   #hiddenDeletions: HiddenDeletions | null = null;
   #writer: SnapshotWriter | null = null;
   readonly #unreadDeletions = new Set<number>();
@@ -94,6 +98,16 @@ export class WaitingIndex {
     index.snapshot = undefined;
     onWholeRead?.();
     return ends.logStart;
+  }
+
+  /**
+   * Returns the records from this position on, if the load of the snapshot has fetched them. That may have been in an earlier
+   * ownership, so they never count as the log's end.
+   */
+  takeFetched(position: number): LogPart | undefined {
+    const part = this.#unconfirmed?.responses.get(position);
+    this.#unconfirmed?.responses.delete(position);
+    return part && { ...part, logEnd: Infinity };
   }
 
   /** Applies one record: a waiting record, a tombstone, a pull, or the entry of a dead or parked task. */
@@ -175,10 +189,10 @@ export class WaitingIndex {
     if (!isSnapshotPointer(pointer) || pointer.label !== label)
       return this.#logUnused("it is of another release, dedup epoch or topic, or has other hashes");
     if (!index.hasCompared(pointer.from)) return this.#logUnused("its tasks must be compared with the journal again");
-    const columns = await readSnapshot(this.#options, pointer, ends);
-    if (typeof columns === "string") return this.#logUnused(columns);
-    for (const table of this.#tables) table.load(columns);
-    this.#unconfirmed = { pointer, hasReadEnd: false };
+    const loaded = await readSnapshot(this.#options, pointer, ends);
+    if (typeof loaded === "string") return this.#logUnused(loaded);
+    for (const table of this.#tables) table.load(loaded.columns);
+    this.#unconfirmed = { pointer, responses: loaded.responses, hasReadEnd: false };
     return pointer.from;
   }
 

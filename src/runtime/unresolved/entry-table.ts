@@ -174,7 +174,7 @@ export class EntryTable {
     return this.#table.save(SAVED_COLUMNS);
   }
 
-  load(saved: ArrayBuffer[]): void {
+  load(saved: Uint8Array<ArrayBuffer>[]): void {
     this.#table.load(saved, SAVED_COLUMNS);
     const { flags } = this.#columns;
     for (let row = 0, { length } = this.#table; row < length; row++) this.#counts[flags[row]! & KIND_MASK]!++;

@@ -160,8 +160,7 @@ test("tombstones that expire while a new owner reads on make it read everything"
   world.addRow("task-7");
   await owner.settle();
   delay(world, 1);
-  let reads = 0;
-  const onRead = (position: number) => position === world.pointer!.from && ++reads === 2 && world.expireTombstones();
+  const onRead = (position: number) => position > world.pointer!.endAt && world.expireTombstones();
   expect(await takeOver(world, { onRead })).toMatchObject({ waiting: 100, wholeReads: 1 });
 });
 
