@@ -79,7 +79,7 @@ export async function startRuntime(
 const POLL_MS = 1_000;
 const CLOSING_MS = 2_000;
 /** How long a stopping node may go on working, so that the next owner of its waiting tasks has little to read. */
-const LAST_SNAPSHOT_MS = 3_000;
+const LAST_SNAPSHOT_MS = 4_000;
 
 export class RunningNode implements AsyncDisposable {
   readonly incarnation: Incarnation;
@@ -228,7 +228,7 @@ export class RunningNode implements AsyncDisposable {
   async stop(): Promise<NodeEnd> {
     if (!this.#stopping) {
       this.#stopping = true;
-      const timeoutMs = Math.min(LAST_SNAPSHOT_MS, (this.#parts?.settings.drainTimeoutMs ?? 0) / 10);
+      const timeoutMs = Math.min(LAST_SNAPSHOT_MS, (this.#parts?.settings.drainTimeoutMs ?? 0) / 5);
       const renewed = this.#error === null ? this.#parts?.later.renewSnapshots(timeoutMs) : null;
       if (renewed) void renewed.then(() => this.#post({ type: "drain" }));
       else this.#post({ type: "drain" });

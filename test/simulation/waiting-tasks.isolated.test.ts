@@ -110,7 +110,7 @@ test.each([
   }),
 );
 
-test("an owner that cannot renew its snapshot begins to drain after 3 s", () =>
+test("an owner that cannot renew its snapshot begins to drain after 4 s", () =>
   inCell("zookeeper", (cell) => {
     fillWithSnapshot(cell, DAY_MS);
     fill(cell, 100, 140, DAY_MS);
@@ -119,7 +119,7 @@ test("an owner that cannot renew its snapshot begins to drain after 3 s", () =>
     cell.fault("cut-log", owner);
     cell.setReach(owner, "log", false);
     cell.drain(owner);
-    cell.advance(3_100);
+    cell.advance(4_100);
     expect(isDraining(cell, owner)).toBe(true);
   }));
 

@@ -11,6 +11,7 @@ import type { EffectOf } from "../../core/protocol/effects.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
 import { describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import { endsWithin } from "../../util/waiting.ts";
 import { CANCELLABLE_HEADER, isPlainRecord, readHeaderText } from "../../records/headers.ts";
 import { buildTombstone, DueRecord, isInBacklog, parseRunAt } from "../../records/later.ts";
 import type {
@@ -39,7 +40,7 @@ export interface LaterTopicsOptions {
   readonly names: PartitionNames;
   /** The cell's time. `leadMs` is how far the latest clock of any node is ahead of it. */
   readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
-  readonly unresolvedTasks?: Pick<UnresolvedTaskReconciler, "open" | "close" | "hasUnsavedSnapshot">;
+  readonly unresolvedTasks?: Pick<UnresolvedTaskReconciler, "open" | "close" | "save">;
   readonly hashKey?: HashKey;
   readonly group: string;
   readonly isPaused?: (topic: string) => boolean;
@@ -137,18 +138,16 @@ export class LaterTopics {
    * Call this before the node drains. It renews the snapshots after which the next owners would have much to read, and
    * due tasks go on moving meanwhile. Returns null if there is no such snapshot. The promise never rejects.
    */
-  renewSnapshots(timeoutMs: number): Promise<void> | null {
+  renewSnapshots(timeoutMs: number): Promise<boolean> | null {
     const topics = this.#owned().filter(([, topic]) => topic.requestLastSnapshot());
     if (topics.length === 0) return null;
     const untilMs = performance.now() + timeoutMs;
-    const isPending = ([name, topic]: (typeof topics)[number]): boolean =>
-      this.#open.get(name) === topic &&
-      (topic.isWritingSnapshot ||
-        this.#options.unresolvedTasks?.hasUnsavedSnapshot(this.#findByLaterTopic(name).task.topic) === true);
-    const wait = async (): Promise<void> => {
-      while (topics.some(isPending) && performance.now() < untilMs) await Bun.sleep(SNAPSHOT_POLL_MS);
-    };
-    return wait();
+    const renewals = topics.map(async ([name, topic]) => {
+      while (this.#open.get(name) === topic && topic.isWritingSnapshot && performance.now() < untilMs)
+        await Bun.sleep(SNAPSHOT_POLL_MS);
+      await this.#options.unresolvedTasks?.save();
+    });
+    return endsWithin(Promise.all(renewals), timeoutMs);
   }
 
   /** Moves nothing until the next `own`. What was read stays in memory, because a rebalance moves few partitions. */

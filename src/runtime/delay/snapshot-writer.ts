@@ -37,7 +37,7 @@ export interface SnapshotLimits {
 export const SNAPSHOT_LIMITS: SnapshotLimits = {
   bytesMin: 32 * 1024 * 1024,
   bytesPerEntry: 96,
-  partBytesMax: 256 * 1024,
+  partBytesMax: 240 * 1024, // two fit into one request
 };
 /** About the key and the headers of a waiting record. */
 export const RECORD_OVERHEAD_BYTES = 512;
@@ -186,7 +186,6 @@ export class SnapshotWriter {
     while (!index.hasCompared(from)) yield;
     const { id, keySet } = draft;
     index.snapshot = { id, keySet, label, first, beginAt, from, endAt, lengths, digest } satisfies SnapshotPointer;
-    index.requestRound(); // it ends by storing the pointer
   }
 
   /** Writes the parts of one step, and returns where the next step begins. */

@@ -107,6 +107,7 @@ export class UnresolvedTaskReconciler {
   readonly #owned = new Map<string, OwnedIndex>();
   readonly #wakeUp = new WakeUp();
   #isRunning = false;
+  #lastSave: Promise<void> = Promise.resolve();
   /** No round has read the journal from this offset on. */
   #readTo = 0;
 
@@ -124,12 +125,6 @@ export class UnresolvedTaskReconciler {
   locate(topic: string, hashes: readonly (readonly [number, number])[]): EntryLocations | null {
     const index = this.#owned.get(topic)?.index;
     return index?.isRead === true ? index.locate(hashes) : null;
-  }
-
-  /** Whether the coordinator does not point to the newest snapshot of this node's index yet. */
-  hasUnsavedSnapshot(topic: string): boolean {
-    const kept = this.#owned.get(topic);
-    return kept?.index.snapshot !== kept?.saved?.snapshot;
   }
 
   /** By topic: how many dead and parked tasks are unresolved. */
@@ -219,7 +214,7 @@ export class UnresolvedTaskReconciler {
       await this.#runRound(cost).catch((error: unknown) => this.#warn("compared with the journal", error));
       for (const kept of compared) if (kept.firstRound === "due") kept.firstRound = "written";
       const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * cost.ms * cost.repeated) / (cost.entries || 1));
-      await this.#save().catch((error: unknown) => this.#warn("stored in the coordinator", error));
+      await this.save();
       await this.#refreshAges().catch((error: unknown) => this.#warn("searched for its oldest tasks", error));
       if (this.#owned.size > 0) await this.#wakeUp.wait(Math.max(this.#options.everyMs ?? ROUND_EVERY_MS, pauseMs));
     }
@@ -286,11 +281,17 @@ export class UnresolvedTaskReconciler {
     for (const topic of this.indexes.keys()) await this.#owned.get(topic)?.oldest.refresh();
   }
 
+  /** Stores the progress that has changed, after any save that is under way. A failure is logged, not thrown. */
+  save(): Promise<void> {
+    const saved = this.#lastSave.then(() => this.#saveNow());
+    return (this.#lastSave = saved.catch((error: unknown) => this.#warn("stored in the coordinator", error)));
+  }
+
   /**
    * A former owner can overwrite newer progress. That is safe: what it writes is still true, and the next owner only
    * repeats some work.
    */
-  async #save(): Promise<void> {
+  async #saveNow(): Promise<void> {
     for (const [topic, kept] of this.#owned) {
       if (!kept.index.isRead || !kept.isOwned()) continue;
       const { record } = kept.index;
