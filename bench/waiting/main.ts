@@ -6,7 +6,7 @@
  *     cancel        while `--tasks` wait: the first cancel through each node, and the requests to Kafka for one cancel
  *     new-owner     while `--tasks` wait: the time from a kill of their owner to the start of a due task
  *     takeover      while `--tasks` wait: the CPU time to delay a task, and the latest due task and the slowest cancel
- *                   during a rolling deploy, and then during a kill of their owner. A snapshot is nearly due then
+ *                   during rolling deploys, and then during a kill of their owner. Each time a snapshot is nearly due
  *     bulk          while `--tasks` wait: 100 calls of `cancel --waiting --key` at once through the leader, then 100 lists
  *     kill          the reminders again, and their owner is killed in the middle
  *     bullmq        the reminders with three workers of BullMQ; needs `redis-server` 7 or later
@@ -18,6 +18,7 @@
  *     --only PARTS       default: all
  *     --tasks N          default: 1000000
  *     --delayed N        for `takeover`: so many of `--tasks` are sent through the topic; default: 15 %
+ *     --rounds N        for `takeover`: so many deploys; default: 3
  *     --reminders N      default: 100000
  *     --among N          the tasks for other hours that are sent with each reminder; default: 4
  *     --bytes N          of a payload, except in the last two parts; default: 100
@@ -67,6 +68,7 @@ const { values } = parseArgs({
     due: { type: "string", default: "20000" },
     "rest-ms": { type: "string", default: "40000" },
     delayed: { type: "string" },
+    rounds: { type: "string" },
     coordinator: { type: "string" },
     reminders: { type: "string" },
     among: { type: "string" },
@@ -95,6 +97,7 @@ const reminders: Reminders = {
 };
 const tasks = Number(values.tasks);
 const delayed = wholeNumber("delayed", values.delayed, Math.ceil(0.15 * tasks));
+const rounds = wholeNumber("rounds", values.rounds, 3);
 const coordinator = coordinatorOf(values.coordinator);
 const due = Number(values.due);
 const restMs = Number(values["rest-ms"]);
@@ -184,11 +187,14 @@ async function measureTakeover(cell: WaitingCell): Promise<void> {
   await cell.fillTo(tasks - delayed);
   const delayCpuUs = await cell.delay(delayed);
   report({ delayCpuUs }, `delaying a task takes the nodes ${delayCpuUs.toFixed(0)} µs of CPU time`);
-  await cell.lengthenTail();
-  say(`${cell.waiting} tasks of ${reminders.valueBytes} bytes wait`);
   const probes = new Probes(cell);
-  const deploy = await probes.during(() => cell.deploy());
-  report({ deploy }, `a rolling deploy: ${text(deploy)}`);
+  const deploys: Delays[] = [];
+  while (deploys.length < rounds) {
+    await cell.lengthenTail();
+    deploys.push(await probes.during(() => cell.deploy()));
+    report({ deploys }, `a rolling deploy with ${cell.waiting} tasks: ${text(deploys.at(-1)!)}`);
+  }
+  await cell.lengthenTail();
   let hasLed = false;
   const ownerKill = await probes.during(async () => void (hasLed = await cell.killOwner()));
   report(
@@ -197,9 +203,9 @@ async function measureTakeover(cell: WaitingCell): Promise<void> {
   );
   await cell.confirmCount();
   const wholeReads = await cell.wholeReads();
-  if (wholeReads !== null) report({ wholeReads }, `whole reads by the surviving nodes since the deploy: ${wholeReads}`);
+  if (wholeReads !== null) report({ wholeReads }, `whole reads by the surviving nodes since the last deploy: ${wholeReads}`);
   const [peakMegabytes, newPeakMegabytes] = [cell.peakMegabytes(), cell.livePeakMegabytes()];
-  const peaks = `${peakMegabytes.toFixed(0)} MB, and ${newPeakMegabytes.toFixed(0)} MB among the survivors of the deploy`;
+  const peaks = `${peakMegabytes.toFixed(0)} MB, and ${newPeakMegabytes.toFixed(0)} MB since the last deploy`;
   report({ peakMegabytes, newPeakMegabytes }, `the highest peak of a node's resident memory: ${peaks}`);
 }
 

@@ -192,7 +192,7 @@ export class WaitingCell implements AsyncDisposable {
     const reader = new PartitionReader({ name, topic });
     let snapshotAt: number | undefined;
     for await (const { records } of reader.readRange(Math.max(0, logEnd - wanted), logEnd))
-      snapshotAt ??= records.find(({ headers }) => NAME_HEADER in headers)?.offset;
+      snapshotAt = records.findLast(({ headers }) => NAME_HEADER in headers)?.offset ?? snapshotAt;
     await topic.close();
     if (snapshotAt !== undefined) await this.fillTo(this.#waiting + wanted - (logEnd - snapshotAt));
   }
