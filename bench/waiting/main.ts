@@ -188,6 +188,9 @@ async function measureTakeover(cell: WaitingCell): Promise<void> {
   const delayCpuUs = await cell.delay(delayed);
   report({ delayCpuUs }, `delaying a task takes the nodes ${delayCpuUs.toFixed(0)} µs of CPU time`);
   const probes = new Probes(cell);
+  const undisturbed = await probes.undisturbed();
+  const usual = `a due task starts after ${seconds(undisturbed.dueTaskMs)}, and a cancel takes ${seconds(undisturbed.cancelMs)}`;
+  report({ undisturbed }, `undisturbed, in the median: ${usual}`);
   const deploys: Delays[] = [];
   while (deploys.length < rounds) {
     await cell.lengthenTail();
@@ -203,7 +206,8 @@ async function measureTakeover(cell: WaitingCell): Promise<void> {
   );
   await cell.confirmCount();
   const wholeReads = await cell.wholeReads();
-  if (wholeReads !== null) report({ wholeReads }, `whole reads by the surviving nodes since the last deploy: ${wholeReads}`);
+  if (wholeReads !== null)
+    report({ wholeReads }, `whole reads by the surviving nodes since the last deploy: ${wholeReads}`);
   const [peakMegabytes, newPeakMegabytes] = [cell.peakMegabytes(), cell.livePeakMegabytes()];
   const peaks = `${peakMegabytes.toFixed(0)} MB, and ${newPeakMegabytes.toFixed(0)} MB since the last deploy`;
   report({ peakMegabytes, newPeakMegabytes }, `the highest peak of a node's resident memory: ${peaks}`);

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../../src/client/index.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
-import { sum } from "../harness/report.ts";
+import { median, sum } from "../harness/report.ts";
 import { PATIENCE_MS } from "./reminders.ts";
 import type { WaitingCell } from "./waiting-cell.ts";
 
@@ -14,9 +14,10 @@ export const PROBES_MAX = 20_000;
 const PROBE_EVERY_MS = 100;
 /** The probes begin so long before the event, and go on so long after it. */
 const MARGIN_MS = 1_000;
+const UNDISTURBED_MS = 8_000;
 
 export interface Delays {
-  /** The longest time from a task's due time to its start. */
+  /** The time from a task's due time to its start. */
   readonly dueTaskMs: number;
   readonly cancelMs: number;
 }
@@ -30,11 +31,23 @@ export class Probes {
     this.#cell = cell;
   }
 
+  /** Returns the worst times. */
+  async during(event: () => Promise<void>): Promise<Delays> {
+    const { dueTasksMs, cancelsMs } = await this.#measure(event);
+    return { dueTaskMs: Math.max(...dueTasksMs), cancelMs: Math.max(...cancelsMs) };
+  }
+
+  /** Returns the median times while nothing happens to the cell. */
+  async undisturbed(): Promise<Delays> {
+    const { dueTasksMs, cancelsMs } = await this.#measure(() => sleep(UNDISTURBED_MS));
+    return { dueTaskMs: median(dueTasksMs), cancelMs: median(cancelsMs) };
+  }
+
   /**
    * While `event` runs, a task becomes due ten times a second, and a client cancels one waiting task after another.
    * @throws unless each due task runs once
    */
-  async during(event: () => Promise<void>): Promise<Delays> {
+  async #measure(event: () => Promise<void>): Promise<Record<"dueTasksMs" | "cancelsMs", number[]>> {
     const { crew } = this.#cell;
     const first = this.#dueAtMs.length;
     const over = new AbortController();
@@ -43,7 +56,7 @@ export class Probes {
       await event();
       await sleep(MARGIN_MS);
     };
-    const [cancelMs] = await Promise.all([
+    const [cancelsMs] = await Promise.all([
       this.#cancelUntil(over.signal),
       this.#makeDueUntil(over.signal),
       run().finally(() => over.abort()),
@@ -54,7 +67,7 @@ export class Probes {
     if (crew.handled > count || runs.some((each) => each !== 1))
       throw new Error(`expected one run of each of ${count} due tasks, got ${crew.handled} runs`);
     const starts = crew.times("starts");
-    return { cancelMs, dueTaskMs: Math.max(...this.#dueAtMs.map((atMs, n) => starts[n]! - atMs).slice(first)) };
+    return { cancelsMs, dueTasksMs: this.#dueAtMs.map((atMs, n) => starts[n]! - atMs).slice(first) };
   }
 
   async #makeDueUntil(over: AbortSignal): Promise<void> {
@@ -64,16 +77,16 @@ export class Probes {
     }
   }
 
-  /** Returns the time of the slowest cancel. */
-  async #cancelUntil(over: AbortSignal): Promise<number> {
+  /** Returns the time of each cancel. */
+  async #cancelUntil(over: AbortSignal): Promise<number[]> {
     const client = createClient({ node: this.#cell.urls, timeoutMs: PATIENCE_MS });
     await using _ = { [Symbol.asyncDispose]: () => client.close() };
-    let slowestMs = 0;
+    const timesMs: number[] = [];
     for (; !over.aborted; await sleep(PROBE_EVERY_MS)) {
       const beganMs = performance.now();
       await this.#cell.cancelNext(client);
-      slowestMs = Math.max(slowestMs, performance.now() - beganMs);
+      timesMs.push(performance.now() - beganMs);
     }
-    return slowestMs;
+    return timesMs;
   }
 }
