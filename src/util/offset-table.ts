@@ -87,15 +87,21 @@ export class OffsetTable<Name extends string> {
     return -1;
   }
 
-  /** Returns copies of the offsets and of these columns, without the removed rows. */
+  /**
+   * Returns copies of the offsets and of these columns, without the removed rows. Each offset is given as its distance
+   * from the one before, because that compresses and decompresses several times faster.
+   */
   save(names: readonly Name[] = Object.keys(this.columns) as Name[]): ArrayBuffer[] {
     const runs = this.#findRuns();
-    return [this.#offsets, ...names.map((name) => this.columns[name])].map((column) => {
+    const saved = [this.#offsets, ...names.map((name) => this.columns[name])].map((column) => {
       const copy = column.slice(0, this.#length);
       for (let i = 0, to = 0; i < runs.length; to += runs[i + 1]! - runs[i]!, i += 2)
         copy.copyWithin(to, runs[i]!, runs[i + 1]!);
       return resized(copy, this.size).buffer;
     });
+    const distances = new Float64Array(saved[0]!);
+    for (let row = distances.length - 1; row > 0; row--) distances[row]! -= distances[row - 1]!;
+    return saved;
   }
 
   /**
@@ -103,10 +109,11 @@ export class OffsetTable<Name extends string> {
    * must come from `allocateColumn`.
    */
   load(saved: Uint8Array<ArrayBuffer>[], names: readonly Name[] = Object.keys(this.columns) as Name[]): void {
-    const offsets = saved.shift()!;
-    this.#offsets = new Float64Array(offsets.buffer);
-    this.#length = offsets.length / this.#offsets.BYTES_PER_ELEMENT;
-    const capacity = this.#offsets.length;
+    const distances = saved.shift()!;
+    const offsets = (this.#offsets = new Float64Array(distances.buffer));
+    const length = (this.#length = distances.length / offsets.BYTES_PER_ELEMENT);
+    for (let row = 1; row < length; row++) offsets[row]! += offsets[row - 1]!;
+    const capacity = offsets.length;
     for (const name in this.columns)
       this.columns[name] = resized(this.columns[name], names.includes(name) ? 0 : capacity);
     for (const name of names) this.columns[name] = viewLike(this.columns[name], saved.shift()!.buffer);

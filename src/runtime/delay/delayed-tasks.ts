@@ -93,10 +93,11 @@ export class DelayedTasks {
 
   load(saved: Uint8Array<ArrayBuffer>[]): void {
     this.#table.load(saved);
-    this.forEach((_, dueAtMs) => {
-      if (dueAtMs === WHEN_PULLED) this.#keyBacklog++;
-      if (dueAtMs < this.#next) this.#next = dueAtMs;
-    });
+    const { dueAtMs } = this.#table.columns;
+    for (let row = 0, { length } = this.#table; row < length; row++) {
+      if (dueAtMs[row] === WHEN_PULLED) this.#keyBacklog++;
+      if (dueAtMs[row]! < this.#next) this.#next = dueAtMs[row]!;
+    }
   }
 
   #set(row: number, dueAtMs: number): void {

@@ -25,7 +25,7 @@ import { WAITING_PARTITION } from "../../records/later.ts";
 import type { OutgoingRecord, TaskRecord } from "../../task-log/task-log.ts";
 
 /** Raise it when a table gets other columns, or a record would give another row. Other versions are ignored. */
-const SNAPSHOT_VERSION = 1;
+const SNAPSHOT_VERSION = 2;
 /** The snapshot's id, and the name of the record: "begin", "end", or a part's column and its first byte in it. */
 export const NAME_HEADER = "vouch-snapshot";
 const BYTES_HEADER = "vouch-snapshot-bytes";

@@ -88,7 +88,7 @@ test.each<[string, (world: World) => OwnerOptions | void, string]>([
   ["lacks its end", (world) => void world.records.pop(), "has lost records"],
   ["has a wrong position", editPointer({ from: 100 }), "damaged"],
   ["has absurd sizes", editPointer({ lengths: [2 ** 50] }), "damaged"],
-  ["is of another version", (world) => editPointer({ label: `2${world.pointer!.label.slice(1)}` })(world), "release"],
+  ["is of another version", (world) => editPointer({ label: `9${world.pointer!.label.slice(1)}` })(world), "release"],
   ["has a pointer of another shape", editPointer({ beginAt: [1, 2] }), "another release"],
   ["has other hashes of ids", () => ({ hashOf: (id) => [1, id.length] }), "other hashes"],
   ["is from before the topic had an order", () => ({ hashKey: undefined }), "other hashes"],
