@@ -99,6 +99,7 @@ export class RunningNode implements AsyncDisposable {
   #adminServices: AdminServices | null = null;
   #error: Error | null = null;
   #stopping = false;
+  #isDraining = false;
   /** The last warning during the start, which usually says what the start is waiting for; "" if there was none. */
   #startingOn = "";
   readonly #startLog: StartLog;
@@ -230,10 +231,15 @@ export class RunningNode implements AsyncDisposable {
       this.#stopping = true;
       const timeoutMs = Math.min(LAST_SNAPSHOT_MS, (this.#parts?.settings.drainTimeoutMs ?? 0) / 5);
       const renewed = this.#error === null ? this.#parts?.later.renewSnapshots(timeoutMs) : null;
-      if (renewed) void renewed.then(() => this.#post({ type: "drain" }));
-      else this.#post({ type: "drain" });
-    }
+      if (renewed) void renewed.then(() => this.#drain());
+      else this.#drain();
+    } else if (this.#error !== null) this.#drain();
     return currentAttempt() === undefined ? this.ended : { clean: false, reason: "still draining", error: null };
+  }
+
+  #drain(): void {
+    if (!this.#isDraining) this.#post({ type: "drain" });
+    this.#isDraining = true;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -221,7 +221,9 @@ export function drawSnapshotBytes(random: Random): number | undefined {
 /** With the product's own limits, no run would reach a snapshot of the index of `<topic>.later`. */
 export function drawLaterSnapshots(random: Random): SimulationSettings["laterSnapshots"] {
   const bytesMin = random.pick([1_024, 1_024, 8_192, undefined]);
-  return bytesMin === undefined ? undefined : { bytesMin, bytesPerEntry: 0, partBytesMax: random.pick([512, 65_536]) };
+  if (bytesMin === undefined) return undefined;
+  // Only with bytes for each entry does a stopping owner renew its snapshot.
+  return { bytesMin, partBytesMax: random.pick([512, 65_536]), bytesPerEntry: random.pick([0, 0, 512]) };
 }
 
 const MIXED_SHARE = 0.25;

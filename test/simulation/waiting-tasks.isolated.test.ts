@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import { createClient } from "../../src/client/client.ts";
 import type { ActionProgress } from "../../src/http-api/actions.ts";
+import { SNAPSHOT_LIMITS, type SnapshotLimits } from "../../src/runtime/delay/snapshot-writer.ts";
 import { waitingRecord } from "../support/waiting-records.ts";
 import type { CoordinatorKind } from "./coordinator.ts";
 import { nodeUrls, runApplication } from "./http.ts";
@@ -15,12 +16,18 @@ beforeAll(loadKeyHash);
 
 const DAY_MS = 86_400_000;
 
-function inCell(coordinator: CoordinatorKind, use: (cell: Simulation, runs: string[]) => void): void {
+function inCell(
+  coordinator: CoordinatorKind,
+  use: (cell: Simulation, runs: string[]) => void,
+  laterSnapshots?: SnapshotLimits,
+): void {
   const runs: string[] = [];
   const definitions = [
     { topic: FIRST_TOPIC, onUnknown: "park", execute: ({ id }: { id: string }) => void runs.push(id) },
   ];
-  inDefaultCell({ definitions, coordinator, nodes: 3, hasHttp: true, hasOperator: true }, (cell) => use(cell, runs));
+  inDefaultCell({ definitions, coordinator, nodes: 3, hasHttp: true, hasOperator: true, laterSnapshots }, (cell) =>
+    use(cell, runs),
+  );
 }
 
 const servicesOf = (cell: Simulation, name: string) => cell.nodes.get(name)!.operator!;
@@ -92,36 +99,50 @@ test.each(["zookeeper", "kafka"] as const)(
 const snapshotFrom = (cell: Simulation) => (cell.laterProgress!.snapshot as { from: number }).from;
 const isDraining = (cell: Simulation, name: string) => cell.nodes.get(name)!.core!.member.state.draining;
 
+/** Here 100 tasks count as much as 350,000. */
+const AS_MANY = { ...SNAPSHOT_LIMITS, bytesPerEntry: 340_000 };
+
 test.each([
-  [2, false],
-  [40, true],
-])("an owner that stops with %d large tasks after its snapshot renews it first: %p", (more, renews) =>
-  inCell("zookeeper", (cell) => {
-    fillWithSnapshot(cell, DAY_MS);
-    const end = fill(cell, 100, 100 + more, DAY_MS);
-    cell.advance(3_000);
-    const owner = ownerIn(cell)!;
-    cell.drain(owner);
-    cell.advance(10);
-    expect(isDraining(cell, owner)).toBe(!renews);
-    expect(cell.until(() => !cell.isAlive(owner), 2_500)).toBe(true);
-    cell.advance(2_000);
-    expect([snapshotFrom(cell) >= end, countWaiting(cell)]).toEqual([renews, 100 + more]);
-  }),
+  ["many", 2, false],
+  ["many", 40, true],
+  ["few", 40, false],
+])("an owner of %s tasks that stops with %d large ones after its snapshot renews it first: %p", (size, more, renews) =>
+  inCell(
+    "zookeeper",
+    (cell) => {
+      fillWithSnapshot(cell, DAY_MS);
+      const end = fill(cell, 100, 100 + more, DAY_MS);
+      cell.advance(3_000);
+      const owner = ownerIn(cell)!;
+      cell.drain(owner);
+      cell.advance(10);
+      expect(isDraining(cell, owner)).toBe(!renews);
+      expect(cell.until(() => !cell.isAlive(owner), 2_500)).toBe(true);
+      cell.advance(2_000);
+      expect([snapshotFrom(cell) >= end, countWaiting(cell)]).toEqual([renews, 100 + more]);
+    },
+    size === "many" ? AS_MANY : undefined,
+  ),
 );
 
 test("an owner that cannot renew its snapshot begins to drain after 4 s", () =>
-  inCell("zookeeper", (cell) => {
-    fillWithSnapshot(cell, DAY_MS);
-    fill(cell, 100, 140, DAY_MS);
-    cell.advance(3_000);
-    const owner = ownerIn(cell)!;
-    cell.fault("cut-log", owner);
-    cell.setReach(owner, "log", false);
-    cell.drain(owner);
-    cell.advance(4_100);
-    expect(isDraining(cell, owner)).toBe(true);
-  }));
+  inCell(
+    "zookeeper",
+    (cell) => {
+      fillWithSnapshot(cell, DAY_MS);
+      fill(cell, 100, 140, DAY_MS);
+      cell.advance(3_000);
+      const owner = ownerIn(cell)!;
+      cell.fault("cut-log", owner);
+      cell.setReach(owner, "log", false);
+      cell.drain(owner);
+      cell.advance(3_900);
+      expect(isDraining(cell, owner)).toBe(false);
+      cell.advance(200);
+      expect(isDraining(cell, owner)).toBe(true);
+    },
+    AS_MANY,
+  ));
 
 test("a cancel whose owner never answers reads the waiting tasks itself", () =>
   inCell("zookeeper", (cell) => {

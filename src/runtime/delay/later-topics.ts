@@ -141,6 +141,12 @@ export class LaterTopics {
   renewSnapshots(timeoutMs: number): Promise<boolean> | null {
     const topics = this.#owned().filter(([, topic]) => topic.requestLastSnapshot());
     if (topics.length === 0) return null;
+    const names = topics.map(([name]) => name).join(", ");
+    this.#options.log(
+      "info",
+      `the node first renews the snapshot of ${names}, and works on for up to ${timeoutMs} ms`,
+      {},
+    );
     const untilMs = performance.now() + timeoutMs;
     const renewals = topics.map(async ([name, topic]) => {
       while (this.#open.get(name) === topic && topic.isWritingSnapshot && performance.now() < untilMs)

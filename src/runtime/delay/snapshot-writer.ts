@@ -111,8 +111,10 @@ export class SnapshotWriter {
     return Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * this.#options.index.table.size);
   }
 
-  /** Call this before the node stops. Returns `isBusy`. */
+  /** Call this before the node stops. Returns whether it should wait while `isBusy`. */
   requestLast(): boolean {
+    // With few entries, the next owner reads at most `bytesMin`. That is not worth a later stop.
+    if (this.#dueBytes <= this.#limits.bytesMin) return false;
     this.#isRequested =
       this.#running === null &&
       performance.now() >= this.#restUntilMs &&

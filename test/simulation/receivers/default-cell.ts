@@ -4,6 +4,7 @@ import { DeadLetterHeader } from "../../../src/records/dead-letter.ts";
 import { readHeaderText } from "../../../src/records/headers.ts";
 import type { CoordinatorKind } from "../coordinator.ts";
 import { simulateHttp } from "../http.ts";
+import type { SimulationSettings } from "../observer.ts";
 import { BEFORE_NEW, FIRST_TOPIC } from "../partition-numbers.ts";
 import { Random } from "../random.ts";
 import { Simulation } from "../simulation.ts";
@@ -25,6 +26,7 @@ export interface CellPlan {
   /** Gives the nodes their HTTP ports, for `runApplication`. */
   readonly hasHttp?: boolean;
   readonly coordinator?: CoordinatorKind;
+  readonly laterSnapshots?: SimulationSettings["laterSnapshots"];
   /** Called before the nodes start. */
   readonly prepare?: (cell: Simulation) => void;
 }
@@ -39,6 +41,7 @@ export function inDefaultCell<T>(
     hasOperator = false,
     hasHttp = false,
     coordinator = "zookeeper",
+    laterSnapshots,
     prepare,
   }: CellPlan,
   use: (cell: Simulation) => T,
@@ -52,7 +55,7 @@ export function inDefaultCell<T>(
   const topics = { newPartitions: definitions.length > 1 ? PARTITIONS : 0, startsWithNew: true };
   const operator = hasOperator ? (["limit"] as const) : [];
   const machines = { nodes, minInSync: Math.min(2, nodes) };
-  const settings = withCoordinator(coordinator, { ...base, operator, ...topics, timing, ...machines });
+  const settings = withCoordinator(coordinator, { ...base, operator, ...topics, timing, ...machines, laterSnapshots });
   const random = new Random(1);
   const behaviour = createBehaviour(work, random);
   const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
