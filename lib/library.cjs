@@ -437,40 +437,6 @@ class RecentMap {
   }
 }
 
-// src/util/copy-data.ts
-function copyData(data, shared = []) {
-  const copies = new Map;
-  const beginCopy = (value) => {
-    if (typeof value === "function")
-      shared.push(value);
-    if (typeof value !== "object" || value === null)
-      return value;
-    const prototype = Object.getPrototypeOf(value);
-    if (prototype === Date.prototype)
-      return new Date(value);
-    if (Buffer.isBuffer(value))
-      return Buffer.from(value);
-    if (prototype !== Object.prototype && prototype !== Array.prototype) {
-      shared.push(value);
-      return value;
-    }
-    if (!copies.has(value))
-      copies.set(value, Array.isArray(value) ? [] : {});
-    return copies.get(value);
-  };
-  const root = beginCopy(data);
-  for (const [original, copy] of copies)
-    for (const key of Reflect.ownKeys(original)) {
-      const property = Object.getOwnPropertyDescriptor(original, key);
-      if ("value" in property)
-        property.value = beginCopy(property.value);
-      else
-        beginCopy(Reflect.get(property, "get"));
-      Object.defineProperty(copy, key, property);
-    }
-  return root;
-}
-
 // src/util/waiting.ts
 class WakeUp {
   #waiting = new Set;
@@ -521,6 +487,40 @@ function rejectOnAbort(signal) {
 }
 function yieldToEventLoop() {
   return new Promise((resolve) => setImmediate(resolve));
+}
+
+// src/util/copy-data.ts
+function copyData(data, shared = []) {
+  const copies = new Map;
+  const beginCopy = (value) => {
+    if (typeof value === "function")
+      shared.push(value);
+    if (typeof value !== "object" || value === null)
+      return value;
+    const prototype = Object.getPrototypeOf(value);
+    if (prototype === Date.prototype)
+      return new Date(value);
+    if (Buffer.isBuffer(value))
+      return Buffer.from(value);
+    if (prototype !== Object.prototype && prototype !== Array.prototype) {
+      shared.push(value);
+      return value;
+    }
+    if (!copies.has(value))
+      copies.set(value, Array.isArray(value) ? [] : {});
+    return copies.get(value);
+  };
+  const root = beginCopy(data);
+  for (const [original, copy] of copies)
+    for (const key of Reflect.ownKeys(original)) {
+      const property = Object.getOwnPropertyDescriptor(original, key);
+      if ("value" in property)
+        property.value = beginCopy(property.value);
+      else
+        beginCopy(Reflect.get(property, "get"));
+      Object.defineProperty(copy, key, property);
+    }
+  return root;
 }
 
 // src/util/watch-changes.ts
@@ -629,82 +629,6 @@ var init_watch_changes = __esm(() => {
   readersCache = new WeakMap;
   soleOwners = new WeakMap;
 });
-
-// src/api/clocked-signal.ts
-function clockedController(clocked) {
-  const controller = new AbortController;
-  const signal = Object.setPrototypeOf(controller.signal, prototype);
-  signal[CLOCKED] = clocked;
-  return controller;
-}
-var CLOCKED, native, prototype;
-var init_clocked_signal = __esm(() => {
-  CLOCKED = Symbol("clocked");
-  native = Object.getOwnPropertyDescriptors(AbortSignal.prototype);
-  prototype = Object.create(AbortSignal.prototype, {
-    aborted: {
-      get() {
-        this[CLOCKED].poll();
-        return native.aborted.get?.call(this);
-      }
-    },
-    reason: {
-      get() {
-        this[CLOCKED].poll();
-        return native.reason.get?.call(this);
-      }
-    },
-    throwIfAborted: {
-      value() {
-        this[CLOCKED].poll();
-        native.throwIfAborted.value?.call(this);
-      }
-    }
-  });
-});
-
-// src/api/marked-keys.ts
-function readKey(task) {
-  try {
-    return task.key?.join() ?? null;
-  } catch {
-    return null;
-  }
-}
-
-class MarkedKeys {
-  #keys = new Set;
-  #untilMs = -Infinity;
-  get isEmpty() {
-    return this.#keys.size === 0;
-  }
-  add(keys) {
-    if (this.#keys.size >= KEYS_MAX)
-      this.clear();
-    for (const key of keys)
-      this.#keys.add(key);
-  }
-  find(task) {
-    const key = this.isEmpty ? null : readKey(task);
-    return key !== null && this.#keys.has(key) ? key : null;
-  }
-  delete(task) {
-    const key = this.find(task);
-    if (key !== null)
-      this.#keys.delete(key);
-  }
-  keepUntil(untilMs) {
-    this.#untilMs = Math.max(this.#untilMs, untilMs);
-  }
-  clearIfExpired() {
-    if (!this.isEmpty && performance.now() > this.#untilMs)
-      this.clear();
-  }
-  clear() {
-    this.#keys.clear();
-  }
-}
-var KEYS_MAX = 1e4;
 
 // src/api/retry-after.ts
 function clampPauseMs(ms) {
@@ -1128,6 +1052,148 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
+// src/api/batch-runs.ts
+function copyPayload(task) {
+  const shared = [];
+  const payload = copyData(task.payload, shared);
+  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
+  return { payload, mayHaveChanged };
+}
+function inContextOf({ context }, work) {
+  return context.runInContext === undefined ? work() : context.runInContext(work);
+}
+function rejectAll(runs, newError) {
+  const shared = sharedFailure(newError());
+  for (const run of runs)
+    run.reject(run === runs[0] ? newError() : shared);
+}
+function rejectAsAborted({ reject, signal }) {
+  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
+}
+function settle(runs, returned, failingKeys) {
+  const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
+  if (!Array.isArray(outcomes) || outcomes.length > runs.length)
+    throw new OutcomeUnknown(`batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`);
+  if (outcomes.length < runs.length && outcomes.some(isSettledResult))
+    throw new OutcomeUnknown(`batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`);
+  for (const [index, { task, context, resolve, reject }] of runs.entries()) {
+    const outcome = outcomes[index];
+    const failure = findFailure(outcome);
+    if (failure === undefined)
+      failingKeys.succeeded(task);
+    else
+      failingKeys.failed(task, failure);
+    if (outcome === "executed")
+      resolve();
+    else if (isError(outcome))
+      reject(outcome);
+    else if (!isSettledResult(outcome))
+      reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
+    else if (outcome.status === "rejected")
+      reject(outcome.reason);
+    else if (isError(outcome.value))
+      reject(interpretReturnedError(outcome.value, context.hasCheck === true));
+    else
+      resolve(outcome.value);
+  }
+}
+function findFailure(outcome) {
+  if (!isSettledResult(outcome))
+    return isError(outcome) ? outcome : undefined;
+  if (outcome.status === "rejected")
+    return outcome.reason;
+  const { value } = outcome;
+  return isError(value) || value instanceof Response && !value.ok ? value : undefined;
+}
+function isSettledResult(outcome) {
+  if (typeof outcome !== "object" || outcome === null || !("status" in outcome))
+    return false;
+  if (Object.keys(outcome).length !== 2)
+    return false;
+  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && ("reason" in outcome);
+}
+var init_batch_runs = __esm(() => {
+  init_values();
+  init_watch_changes();
+  init_outcome_errors();
+});
+
+// src/api/clocked-signal.ts
+function clockedController(clocked) {
+  const controller = new AbortController;
+  const signal = Object.setPrototypeOf(controller.signal, prototype);
+  signal[CLOCKED] = clocked;
+  return controller;
+}
+var CLOCKED, native, prototype;
+var init_clocked_signal = __esm(() => {
+  CLOCKED = Symbol("clocked");
+  native = Object.getOwnPropertyDescriptors(AbortSignal.prototype);
+  prototype = Object.create(AbortSignal.prototype, {
+    aborted: {
+      get() {
+        this[CLOCKED].poll();
+        return native.aborted.get?.call(this);
+      }
+    },
+    reason: {
+      get() {
+        this[CLOCKED].poll();
+        return native.reason.get?.call(this);
+      }
+    },
+    throwIfAborted: {
+      value() {
+        this[CLOCKED].poll();
+        native.throwIfAborted.value?.call(this);
+      }
+    }
+  });
+});
+
+// src/api/marked-keys.ts
+function readKey(task) {
+  try {
+    return task.key?.join() ?? null;
+  } catch {
+    return null;
+  }
+}
+
+class MarkedKeys {
+  #keys = new Set;
+  #untilMs = -Infinity;
+  get isEmpty() {
+    return this.#keys.size === 0;
+  }
+  add(keys) {
+    if (this.#keys.size >= KEYS_MAX)
+      this.clear();
+    for (const key of keys)
+      this.#keys.add(key);
+  }
+  find(task) {
+    const key = this.isEmpty ? null : readKey(task);
+    return key !== null && this.#keys.has(key) ? key : null;
+  }
+  delete(task) {
+    const key = this.find(task);
+    if (key !== null)
+      this.#keys.delete(key);
+  }
+  keepUntil(untilMs) {
+    this.#untilMs = Math.max(this.#untilMs, untilMs);
+  }
+  clearIfExpired() {
+    if (!this.isEmpty && performance.now() > this.#untilMs)
+      this.clear();
+  }
+  clear() {
+    this.#keys.clear();
+  }
+}
+var KEYS_MAX = 1e4;
+
 // src/api/failing-keys.ts
 class FailingKeys {
   #keys = new MarkedKeys;
@@ -1387,12 +1453,6 @@ function batched(handler, options = {}) {
   });
   return execute;
 }
-function copyPayload(task) {
-  const shared = [];
-  const payload = copyData(task.payload, shared);
-  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
-  return { payload, mayHaveChanged };
-}
 
 class Queue {
   #runs = new Set;
@@ -1636,64 +1696,11 @@ function buildBatchContext(runs, signal) {
   };
   return { signal, app: oldest.app, contexts: runs.map(({ context }) => context), yieldTurn };
 }
-function inContextOf({ context }, work) {
-  return context.runInContext === undefined ? work() : context.runInContext(work);
-}
 function idsIn(runs) {
   return runs.map(({ task }) => task.id);
 }
 function batchFailed(thrown) {
   return `its batch has failed: ${describeError(thrown)}`;
-}
-function rejectAll(runs, newError) {
-  const shared = sharedFailure(newError());
-  for (const run of runs)
-    run.reject(run === runs[0] ? newError() : shared);
-}
-function rejectAsAborted({ reject, signal }) {
-  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
-}
-function settle(runs, returned, failingKeys) {
-  const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
-  if (!Array.isArray(outcomes) || outcomes.length > runs.length)
-    throw new OutcomeUnknown(`batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`);
-  if (outcomes.length < runs.length && outcomes.some(isSettledResult))
-    throw new OutcomeUnknown(`batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`);
-  for (const [index, { task, context, resolve, reject }] of runs.entries()) {
-    const outcome = outcomes[index];
-    const failure = findFailure(outcome);
-    if (failure === undefined)
-      failingKeys.succeeded(task);
-    else
-      failingKeys.failed(task, failure);
-    if (outcome === "executed")
-      resolve();
-    else if (isError(outcome))
-      reject(outcome);
-    else if (!isSettledResult(outcome))
-      reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
-    else if (outcome.status === "rejected")
-      reject(outcome.reason);
-    else if (isError(outcome.value))
-      reject(interpretReturnedError(outcome.value, context.hasCheck === true));
-    else
-      resolve(outcome.value);
-  }
-}
-function findFailure(outcome) {
-  if (!isSettledResult(outcome))
-    return isError(outcome) ? outcome : undefined;
-  if (outcome.status === "rejected")
-    return outcome.reason;
-  const { value } = outcome;
-  return isError(value) || value instanceof Response && !value.ok ? value : undefined;
-}
-function isSettledResult(outcome) {
-  if (typeof outcome !== "object" || outcome === null || !("status" in outcome))
-    return false;
-  if (Object.keys(outcome).length !== 2)
-    return false;
-  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && ("reason" in outcome);
 }
 function argumentViolations(handler, options) {
   if (typeof handler !== "function")
@@ -1710,7 +1717,7 @@ var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt
 var init_batched = __esm(() => {
   init_errors();
   init_values();
-  init_watch_changes();
+  init_batch_runs();
   init_clocked_signal();
   init_failing_keys();
   init_outcome_errors();
@@ -6037,6 +6044,10 @@ var init_nodes = __esm(() => {
   };
 });
 
+// src/http-api/actions.ts
+var WHY_LENGTH_MAX = 1000;
+var init_actions = () => {};
+
 // src/http-api/id-for-url.ts
 function idForUrl(id) {
   const bytes = new TextEncoder().encode(id);
@@ -6082,10 +6093,19 @@ var PLAIN_ID_BYTES_MAX = 512;
 
 // src/client/task-actions.ts
 function readCancelOptions(options) {
-  const { force = false } = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force"]);
+  const given = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force", "closeDead", "why"]);
+  const { force = false, closeDead = false, why } = given;
   if (typeof force !== "boolean")
     throw badInput("force", "true or false", shown(force));
-  return { force };
+  if (typeof closeDead !== "boolean")
+    throw badInput("closeDead", "true or false", shown(closeDead));
+  if (closeDead && !force)
+    throw badInput("force", "true with closeDead", shown(given["force"]));
+  if (why === undefined)
+    return { force, closeDead };
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
+    throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
+  return { force, closeDead, why };
 }
 function fetchStory(nodes, { topic, id }, deadlineMs) {
   const path = `task/story?${new URLSearchParams({ id: idForUrl(id), topic }).toString()}`;
@@ -6112,7 +6132,7 @@ class Changes {
   #filling = new Map;
   #requests = new RequestLimit;
   #waitingRequests = new RequestLimit;
-  #oneRunAtUntilMs = 0;
+  #noListsUntilMs = { cancel: 0, reschedule: 0 };
   constructor(nodes, unknownForMs = UNKNOWN_FOR_MS) {
     this.#nodes = nodes;
     this.#unknownForMs = unknownForMs;
@@ -6176,14 +6196,15 @@ class Changes {
   }
   async#addToBatch(change, deadlineMs, waitsUntilMs) {
     const { action, topic, id } = change;
-    const runAt = action === "reschedule" ? change.runAt : undefined;
+    const detail = action === "reschedule" ? change.runAt : change.why;
     const waits = waitsUntilMs > 0;
-    const force = isForced(change);
-    const key = JSON.stringify([action, topic, force, waits, this.#nodeTakesOneRunAt ? runAt : null]);
+    const closeDead = action === "cancel" && change.closeDead === true;
+    const shared = { action, topic, ...isForced(change) && { force: true }, ...closeDead && { closeDead } };
+    const key = JSON.stringify([shared, waits, this.#nodeTakesList(action) ? detail !== undefined : detail]);
     const send = () => {
       if (this.#filling.get(key) === batch)
         this.#filling.delete(key);
-      return this.#send({ action, topic, ...force && { force } }, batch);
+      return this.#send(shared, batch);
     };
     const limit = waits ? this.#waitingRequests : this.#requests;
     const batch = this.#filling.get(key) ?? {
@@ -6193,7 +6214,7 @@ class Changes {
     };
     batch.waitsUntilMs = Math.min(batch.waitsUntilMs, waitsUntilMs);
     const lastDeadlineMs = Math.max(batch.changes.get(id)?.deadlineMs ?? 0, deadlineMs);
-    if (batch.changes.set(id, { runAt, deadlineMs: lastDeadlineMs }).size < IDS_MAX)
+    if (batch.changes.set(id, { detail, deadlineMs: lastDeadlineMs }).size < IDS_MAX)
       this.#filling.set(key, batch);
     else
       this.#filling.delete(key);
@@ -6201,8 +6222,8 @@ class Changes {
       throw timeIsOver();
     return await batch.answer ?? this.#addToBatch(change, deadlineMs, waitsUntilMs);
   }
-  get #nodeTakesOneRunAt() {
-    return performance.now() < this.#oneRunAtUntilMs;
+  #nodeTakesList(action) {
+    return performance.now() >= this.#noListsUntilMs[action];
   }
   async#send(shared, batch) {
     const { changes, waitsUntilMs } = batch;
@@ -6212,12 +6233,13 @@ class Changes {
     if (changes.size === 0)
       throw timeIsOver();
     const deadlineMs = Math.max(...[...changes.values()].map((change) => change.deadlineMs));
-    const runAts = [...changes.values()].map(({ runAt }) => runAt);
-    const needsList = new Set(runAts).size > 1;
-    if (needsList && this.#nodeTakesOneRunAt)
+    const details = [...changes.values()].map(({ detail }) => detail);
+    const needsList = new Set(details).size > 1;
+    if (needsList && !this.#nodeTakesList(shared.action))
       return null;
     const by = `a client on ${import_node_os.hostname()}`.slice(0, 200);
-    const body = { ...shared, ids: [...changes.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const field = shared.action === "reschedule" ? "runAt" : needsList ? "whys" : "why";
+    const body = { ...shared, ids: [...changes.keys()], [field]: needsList ? details : details[0], by };
     const read = (last) => Array.isArray(last["tasks"]) ? last : undefined;
     const wantedMs = shared.force && waitsUntilMs === 0 ? Math.min(FORCE_WAIT_MS, (deadlineMs - performance.now()) / 6) : Math.min(WAIT_STEP_MS, waitsUntilMs - performance.now());
     const waitMs = Math.floor(Math.max(0, wantedMs));
@@ -6225,12 +6247,17 @@ class Changes {
     try {
       return await this.#nodes.request({ path, body, read }, deadlineMs);
     } catch (error) {
-      if (shared.force && error instanceof VouchError && error.message.includes(UNKNOWN_FIELD))
-        throw new VouchError("refused", `${NOT_KNOWN.cancel}: force needs Vouch 0.8.0, so upgrade the nodes first`);
-      if (!(needsList && error instanceof VouchError && error.message.includes(TIMES_REFUSED)))
+      const refusal = shared.action === "cancel" ? UNKNOWN_FIELD : TIMES_REFUSED;
+      if (!(error instanceof VouchError && error.message.includes(refusal)))
         throw error;
-      this.#oneRunAtUntilMs = performance.now() + ONE_TIME_FOR_MS;
-      return null;
+      if (needsList && !shared.closeDead) {
+        this.#noListsUntilMs[shared.action] = performance.now() + NO_LISTS_FOR_MS;
+        return null;
+      }
+      if (shared.action === "reschedule")
+        throw error;
+      const need = shared.closeDead ? "closeDead needs Vouch 0.9.0" : `${shared.force ? "force" : "why"} needs Vouch 0.8.0`;
+      throw new VouchError("refused", `${NOT_KNOWN.cancel}: ${need}, so upgrade the nodes first`);
     }
   }
 }
@@ -6240,8 +6267,9 @@ function isForced(change) {
 function timeIsOver() {
   return new VouchError("unavailable", "no answer within timeoutMs");
 }
-var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, ONE_TIME_FOR_MS = 60000, UNSETTLED_STATES, NOT_KNOWN;
+var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, NO_LISTS_FOR_MS = 60000, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
+  init_actions();
   init_errors();
   init_values();
   init_send_error();
@@ -11233,10 +11261,22 @@ class Handlers {
       hasCheck: type.check !== null
     }));
   }
-  outcomeOf({ topic, id, offset, result, reason, error: deadLetterError, elapsedMs }) {
+  outcomeOf({ topic, id, offset, result, reason, closed, error: deadLetterError, elapsedMs }) {
     const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
-    return { topic, id, result, reason, attempts, checks, error, followUps: [...followUps.values()], elapsedMs };
+    const sent = [...followUps.values()];
+    return {
+      topic,
+      id,
+      result,
+      reason,
+      ...closed && { closed },
+      attempts,
+      checks,
+      error,
+      followUps: sent,
+      elapsedMs
+    };
   }
   progressOf({ topic, id }) {
     for (const [call, { progress }] of this.#activities)
@@ -11485,6 +11525,11 @@ async function startTestCell(tasks, options = {}) {
       const status = await cell.call("status", name);
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
     },
+    async trigger(topic, schedule, at) {
+      checkSchedule(typeOf(types, topic), schedule);
+      const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
+      return outcomeOf(await cell.call("trigger", { topic, schedule, ...time }));
+    },
     settle: async () => (await cell.call("settle")).map((end) => outcomeOf(end)),
     skip: async (ms) => (await cell.call("skip", checkDuration("the time to skip", ms))).map((end) => outcomeOf(end)),
     close,
@@ -11502,6 +11547,11 @@ function typeOf(all, topic) {
   if (type !== undefined)
     return type;
   throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));
+}
+function checkSchedule({ topic, schedules = [] }, given) {
+  const names = schedules.map(({ name }) => name);
+  if (!names.includes(given))
+    throw badInput("schedule", `one of ${topic} (${names.join(", ") || "it has none"})`, shown(given));
 }
 function newTasks(type, tasks) {
   return Array.from(tasks, (task, index) => {

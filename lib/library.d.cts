@@ -143,6 +143,13 @@ export declare interface Cancellation {
 export declare interface CancelOptions {
     /** After the answer, no further attempt of the id starts, until it is sent again or rerun. */
     readonly force?: boolean | undefined;
+    /**
+     * Only with `force`: also closes the id's dead letter, so that no rerun runs it. The outcome is then "cancelled". A
+     * task that may have had its effect stays open.
+     */
+    readonly closeDead?: boolean | undefined;
+    /** The reason, for the journal: at most 1,000 characters. It can be dropped if hundreds of cancels wait in a backlog. */
+    readonly why?: string | undefined;
 }
 
 /** What the user's check returns for a task in doubt. */
@@ -291,7 +298,7 @@ export declare interface CoreStatus {
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;
-    readonly tasksDropped: Readonly<TasksDropped>;
+    readonly tasksDropped: Readonly<NoRuns>;
 }
 
 /** A process that has left the cell without a clean stop. */
@@ -462,7 +469,7 @@ export declare function enqueue<Tasks extends AnyTasks = AnyDefinition>(tx: Outb
 
 /** The task's entry in this node's replica of the grant table. */
 export declare interface EntryView {
-    readonly phase: keyof typeof GrantPhase | FinalState;
+    readonly phase: PublicName<keyof typeof GrantPhase | FinalState>;
     readonly holder: Incarnation;
     readonly epoch: number;
     /** the grant number */
@@ -610,7 +617,7 @@ export declare const GrantPhase: {
      */
     readonly executing: 1;
     readonly executed: 2;
-    readonly dropped: 3;
+    readonly alreadyDone: 3;
     readonly dead: 4;
     readonly parked: 5;
     readonly unclear: 6;
@@ -935,7 +942,7 @@ export declare interface LeaderView {
     /** of the node that has the grant; "" if none has */
     readonly holderStanding: "connected" | "silent" | "dead" | "";
     readonly goneInMs: number | null;
-    readonly attestation: Attestation | "";
+    readonly attestation: PublicName<Attestation> | "";
     readonly settlesInMs: number | null;
     readonly suspect: boolean;
     /** members that have not acknowledged the newest change, so verdicts wait for them */
@@ -989,7 +996,7 @@ export declare const LocalTaskState: {
     readonly doubtful: 6;
     readonly writing: 7;
     readonly executed: 8;
-    readonly dropped: 9;
+    readonly alreadyDone: 9;
     readonly dead: 10;
     readonly parked: 11;
     readonly unclear: 12;
@@ -1027,6 +1034,17 @@ export declare type NewerOption = "coordinator" | "readTokenFile" | "uniqueNodeI
 export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
 }
+
+/** How many tasks were committed without running them again, by reason. */
+export declare const NO_RUNS: {
+    redelivered: number;
+    duplicate: number;
+    checked: number;
+    unknown: number;
+    passedBy: number;
+    filtered: number;
+    cancelled: number;
+};
 
 export declare const NODE_COUNTERS: {
     delivered: number;
@@ -1576,6 +1594,8 @@ export declare interface NodeTaskAnswer extends TaskQuestion {
     readonly details?: TaskDetails;
 }
 
+export declare type NoRuns = typeof NO_RUNS;
+
 /** Throw this error when you know that the effect did not happen. The next attempt then needs no check. */
 export declare class NothingHappened extends Error {
     readonly name = "NothingHappened";
@@ -1742,7 +1762,7 @@ export declare interface OwnRecord {
     readonly timestampMs: number;
 }
 
-export declare type OwnState = Exclude<keyof typeof LocalTaskState, "absent">;
+export declare type OwnState = PublicName<Exclude<keyof typeof LocalTaskState, "absent">>;
 
 /** The task's state on this node. */
 export declare interface OwnView {
@@ -1977,6 +1997,9 @@ export declare interface PruneOptions {
 
 /** Deletes old rows, in short transactions, and returns their number. Their tasks can then have their effect again. */
 export declare function pruneTasks(pool: Pick<PostgresClient, "query">, options: PruneOptions): Promise<number>;
+
+/** JSON says "dropped" for the core's state "alreadyDone". */
+export declare type PublicName<Name extends string> = Name extends "alreadyDone" ? "dropped" : Name;
 
 export declare interface RaisedAlarm {
     readonly alarm: AlarmName;
@@ -2409,9 +2432,11 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
     check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
     /**
      * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
-     * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. The failed task
-     * stays unresolved. A follow-up that it sends succeeds at most once for the task and its outcome, however many calls
-     * there are.
+     * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. A follow-up
+     * that it sends succeeds at most once for the task and its outcome, however many calls there are.
+     *
+     * If it returns `"close"`, the dead task is resolved, and no rerun runs it. So return that only for a failure that no
+     * rerun should mend. A task that may have had its effect stays unresolved, with a warning.
      */
     onFailed?(failure: TaskFailure<T>, context: Context): unknown;
     /**
@@ -2659,6 +2684,8 @@ export declare interface TaskOutcome<Topic extends string = string> {
     readonly result: TaskResult_2;
     /** Why a task is dead or parked, as in the header `vouch-reason` of its dead letter. */
     readonly reason: string | undefined;
+    /** Only if the task is dead, and its `onFailed` has closed it by returning `"close"`. */
+    readonly closed?: true;
     /** How often `execute` was called. */
     readonly attempts: number;
     /** What the check answered, in order. "none": it threw, or returned something else. */
@@ -2743,19 +2770,6 @@ export declare interface TaskRun {
 /** The default export of a task module. */
 export declare type Tasks = TaskDefinition | readonly TaskDefinition[];
 
-/** How many tasks were committed without running them again, by reason. */
-export declare const TASKS_DROPPED: {
-    redelivered: number;
-    duplicate: number;
-    checked: number;
-    unknown: number;
-    passedBy: number;
-    filtered: number;
-    cancelled: number;
-};
-
-export declare type TasksDropped = typeof TASKS_DROPPED;
-
 export declare type TaskState = (typeof TASK_STATES)[number];
 
 /** What became of a task, in one line. */
@@ -2788,8 +2802,8 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
 
 /**
  * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
- * are those of a client. `startTestCell` always gives the last three. They are optional, so that a test's own cell need
- * not have them.
+ * are those of a client. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have
+ * them.
  */
 export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
     /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -2804,6 +2818,12 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
     readonly reschedule?: Client<Tasks>["reschedule"];
     /** The task's state and progress now. It lets no time pass: call `skip` first. */
     readonly status?: NonNullable<Client<Tasks>["status"]>;
+    /**
+     * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
+     * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
+     * extra tick with the present time.
+     */
+    readonly trigger?: <Topic extends TopicOf<Tasks>>(topic: Topic, schedule: string, at?: Date | number | string) => Promise<TaskOutcome<Topic>>;
     /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
     readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
     /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */
