@@ -29,6 +29,8 @@ export interface CountRequest {
   readonly topic: string;
   /** What the task ids begin with; "" for all tasks. */
   readonly prefix: string;
+  /** Leaves out the tasks that ended before this time, in milliseconds since 1970. */
+  readonly sinceMs?: number | undefined;
 }
 
 export interface TopicCount {
@@ -49,6 +51,7 @@ export interface TaskCount {
   readonly troubles: readonly string[];
 }
 
-export function countQuery({ topic, prefix }: CountRequest): string {
-  return new URLSearchParams({ topic, prefix }).toString();
+export function countQuery({ topic, prefix, sinceMs }: CountRequest): string {
+  const since = sinceMs !== undefined && { since: new Date(sinceMs).toISOString() };
+  return new URLSearchParams({ topic, prefix, ...since }).toString();
 }

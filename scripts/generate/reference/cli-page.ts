@@ -132,7 +132,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
     "/list?state=…",
     "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, and as `from` the last page's `next`",
   ],
-  ["/list/count?prefix=…", "totals in `topics`, with `complete`, `searched` and `troubles`. Takes `topic`"],
+  ["/list/count?prefix=…", "totals in `topics`, with `complete`, `searched` and `troubles`. Takes `topic`, `since`"],
   ["/cell", "the status of all nodes, `sentence`, `problems`, and `counting` while failures are being counted"],
   ["/overview", "what the dashboard shows: problems, topics and nodes"],
   ["/events", "the overview about once a second, as server-sent events"],

@@ -11,7 +11,9 @@ import {
   type ListPage,
   type ListRequest,
 } from "../../http-api/task-list.ts";
+import { CLOCKS_DIFFER_MS } from "../../runtime/journal/journal-times.ts";
 import { escapedJson } from "../../util/escape.ts";
+import { parseIsoTime } from "../../util/iso-time.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import { HttpError, json, numberParameter, type Route } from "../http/route.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
@@ -57,7 +59,7 @@ export const listRoute: Route<RouteContext> = {
   },
 };
 
-export const countRoute: Route<{ readonly node: NodeWith<"names">; readonly counter: TaskCounter }> = {
+export const countRoute: Route<{ readonly node: NodeWith<"names" | "cellClock">; readonly counter: TaskCounter }> = {
   path: COUNT_PATH,
   usage: "/list/count?prefix=…",
   access: "read",
@@ -68,7 +70,8 @@ export const countRoute: Route<{ readonly node: NodeWith<"names">; readonly coun
     if (prefix === null)
       throw new HttpError(400, "prefix: expected the beginning of task ids, or an empty text, got none");
     refuseUnknownTopic(topic, node.names.topics);
-    return call.stream("application/json;charset=utf-8", counter.respond({ topic, prefix }, call.signal));
+    const sinceMs = parseSince(call.query.get("since"), node.cellClock.nowMs());
+    return call.stream("application/json;charset=utf-8", counter.respond({ topic, prefix, sinceMs }, call.signal));
   },
 };
 
@@ -88,6 +91,14 @@ export const shareRoute: Route<RouteContext> = {
 function refuseUnknownTopic(topic: string, topics: readonly string[]): void {
   if (topic !== "" && !topics.includes(topic))
     throw new HttpError(400, `expected a topic of this cell (${topics.join(", ")}), got ${escapedJson(topic)}`);
+}
+
+/** With a wrong year, a count would find no failed task, and call itself complete. */
+function parseSince(text: string | null, nowMs: number): number | undefined {
+  if (text === null) return undefined;
+  const sinceMs = parseIsoTime(text);
+  if (sinceMs <= nowMs + CLOCKS_DIFFER_MS) return sinceMs;
+  throw new HttpError(400, `since: expected a past time such as 2026-12-23T21:40:00Z, got ${escapedJson(text)}`);
 }
 
 function withoutProgress(task: ListedTask): ListedTask {

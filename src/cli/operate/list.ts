@@ -4,7 +4,7 @@
  */
 import { loadOptions } from "../../config/load.ts";
 import { flagName, offByDefault, option, type OptionValues, switchFlag } from "../../config/option.ts";
-import { choices, integer, text } from "../../config/option-types.ts";
+import { choices, integer, moment, parsePastMoment, text } from "../../config/option-types.ts";
 import {
   LIST_LIMIT,
   LIST_LIMIT_MAX,
@@ -40,6 +40,12 @@ const options = {
     type: text("TEXT", /./s, "the beginning of a task id"),
     default: "",
     description: "only tasks whose id begins with this",
+    ...WHICH,
+  }),
+  since: option({
+    type: moment,
+    default: "",
+    description: "with --count: omit tasks that ended earlier",
     ...WHICH,
   }),
   key: option({
@@ -83,13 +89,16 @@ export const listCommand: Command = {
 async function list(context: CliContext): Promise<ExitCode> {
   const { argv, environment, stream, err } = context;
   const loaded = loadOptions(options, { argv, environment, positionals: listCommand.positionals });
-  const { state: states, prefix, limit, count: isCount, json } = loaded.values;
+  const { state: states, prefix, since, limit, count: isCount, json } = loaded.values;
   const [topic = ""] = loaded.positionals;
   const violations = NOT_WITH_COUNT.filter((key) => isCount && loaded.given.has(key)).map(
-    (key) => `--${flagName(key, options[key])}: expected only a topic and --prefix to select the tasks of --count`,
+    (key) =>
+      `--${flagName(key, options[key])}: expected only a topic, --prefix and --since to select the tasks of --count`,
   );
+  if (since !== "" && !isCount) violations.push("--since: expected only with --count; `vouch history` lists a period");
   const cell = new CellClient(loaded, violations, err);
-  if (isCount) return listCount(context, cell, { topic, prefix, json });
+  const sinceMs = parsePastMoment(since, Date.now()) ?? undefined;
+  if (isCount) return listCount(context, cell, { topic, prefix, sinceMs, json });
   if (loaded.given.has("key")) return listByKey(context, cell, topic, loaded.values);
   const url = await cell.pickNode({ topic, mustAct: false, needs: "/list" });
   const ask = (query: string): Promise<ListPage> => cell.getList<ListPage>(url, `/list?${query}`, "tasks");

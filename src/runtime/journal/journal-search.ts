@@ -65,6 +65,7 @@ export interface JournalSearchOptions {
 }
 
 interface WantedEnds extends Pick<HistoryQuery, "topic" | "outcomes"> {
+  readonly sinceMs?: number;
   readonly matches: (id: string) => boolean;
 }
 
@@ -240,8 +241,11 @@ export class JournalSearch {
   }
 
   /** Yields the records below offset `to`, the newest first, one read at a time. */
-  async *backwards({ topic, outcomes, matches }: WantedEnds, to: number): AsyncGenerator<FoundEnds> {
-    const within = { topic, sinceMs: -Infinity, untilMs: Infinity, ends: buildOutcomeMask(outcomes) };
+  async *backwards(
+    { topic, outcomes, sinceMs = -Infinity, matches }: WantedEnds,
+    to: number,
+  ): AsyncGenerator<FoundEnds> {
+    const within = { topic, sinceMs, untilMs: Infinity, ends: buildOutcomeMask(outcomes) };
     for await (const { from, records } of this.chunks({ from: 0, to }, within, "backwards")) {
       const found = records
         .toReversed()

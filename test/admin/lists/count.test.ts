@@ -9,6 +9,7 @@ import { Billing, countIn, recordsOf, totals, vouch } from "./billing.ts";
 
 const ODD = 'a%20+&=#?/.*"<b>é😀 ';
 const gate = Promise.withResolvers<void>();
+const end = Promise.withResolvers<void>();
 let cell: EmbeddedCell;
 let billing: Billing;
 let nodes: RunningNode[];
@@ -27,6 +28,7 @@ beforeAll(async () => {
   nodes = await billing.start(
     { topic: "mails" },
     { topic: "videos", concurrency: 1, handlerTimeoutMs: 600_000, execute: () => gate.promise },
+    { topic: "exports", handlerTimeoutMs: 600_000, execute: ({ id }) => (id === "slow" ? end.promise : undefined) },
   );
   await cell.produce("mails", recordsOf(["jan-0", "jan-7", `${ODD}1`, `${ODD}2`, "a 1"]));
   await cell.produce("invoices", recordsOf(["feb-1"]));
@@ -36,6 +38,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   gate.resolve();
+  end.resolve();
   await cell[Symbol.asyncDispose]();
 });
 
@@ -99,10 +102,20 @@ test.each(["--state=finished", "--limit=5", "--key=k", "--records-max=5"])("%s i
   expect([code, err]).toEqual([ExitCode.usage, expect.stringContaining(`${flag.split("=")[0]}: expected only`)]);
 });
 
-test.each(["topic=mails", "topic=mail&prefix="])("%s is refused with what was expected", async (query) => {
-  const response = await fetch(`http://${nodes[0]!.httpAddress}/list/count?${query}`);
-  expect([response.status, await response.text()]).toEqual([400, expect.stringMatching(/expected .*, got /)]);
+test("--since is refused without it", async () => {
+  expect(await vouch(cell, "list", "--since=1h")).toMatchObject({
+    code: ExitCode.usage,
+    err: expect.stringContaining("only with --count"),
+  });
 });
+
+test.each(["topic=mails", "topic=mail&prefix=", "prefix=&since=soon", "prefix=&since=2999-01-01"])(
+  "%s is refused with what was expected",
+  async (query) => {
+    const response = await fetch(`http://${nodes[0]!.httpAddress}/list/count?${query}`);
+    expect([response.status, await response.text()]).toEqual([400, expect.stringMatching(/expected .*, got /)]);
+  },
+);
 
 test("a burst of counts is refused beyond two, and the next count is served", async () => {
   const ask = async (): Promise<number> => {
@@ -137,6 +150,20 @@ test("a journal that has lost its beginning makes the count incomplete", async (
     `UPDATE partitions SET log_start = 1 WHERE topic_id = (SELECT topic_id FROM topics WHERE topic = 'vouch.journal')`,
   );
   await expectIncomplete(/tasks that ended before .{19} UTC are missing: the journal's retention/, "invoices");
+  await expectIncomplete(/the journal's retention/, "invoices", "--since", "1d");
+});
+
+test("--since makes it complete again, and leaves out what has ended before, also if it is not committed", async () => {
+  await cell.produce(
+    "exports",
+    recordsOf(["slow", "early-1", "early-2"]).map((each) => ({ ...each, partition: 0 })),
+  );
+  await eventually(() => tasksIn("exports"), totals({ running: 1, executed: 2 }));
+  await Bun.sleep(2);
+  const since = ["--since", new Date().toISOString()];
+  await cell.produce("exports", recordsOf(["late-1", "late-2", "late-3"]));
+  await eventually(() => tasksIn("exports", ...since), totals({ running: 1, executed: 3 }));
+  expect(await countIn(cell, "exports", ...since)).toMatchObject({ code: ExitCode.done, complete: true, troubles: [] });
 });
 
 test("a node that cannot be asked makes the count incomplete", async () => {

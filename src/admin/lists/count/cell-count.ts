@@ -8,6 +8,9 @@
  *
  * The invariant: a task that was sent before the count began is in the first step or in the last. The lists in between
  * say more exactly what an unfinished task does.
+ *
+ * Once the retention has deleted rows, nothing tells whether one of them had the prefix. Only the caller knows when its
+ * first task was sent. So such a count is complete only with a `sinceMs` to which the journal still reaches.
  */
 import type { MemberInfo } from "../../../coordinator/coordinator.ts";
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
@@ -45,7 +48,8 @@ const REST_MS_MAX = 50;
 
 export class CellCount {
   readonly #sources: CountSources;
-  readonly #request: CountRequest;
+  readonly #request: Pick<CountRequest, "topic" | "prefix">;
+  readonly #sinceMs: number;
   readonly #topics: readonly string[];
   readonly #tally: IdTally;
   readonly #hasPrefix: (id: string) => boolean;
@@ -53,10 +57,11 @@ export class CellCount {
   #searched = "a part of the unfinished tasks, and nothing of the journal";
   #restedAt = performance.now();
 
-  constructor(sources: CountSources, request: CountRequest) {
+  constructor(sources: CountSources, { sinceMs = -Infinity, ...request }: CountRequest) {
     const { names, options } = sources.node;
     this.#sources = sources;
     this.#request = request;
+    this.#sinceMs = sinceMs;
     this.#topics = request.topic === "" ? [...names.topics] : [request.topic];
     this.#tally = new IdTally(this.#topics, options.dedupEpoch);
     this.#hasPrefix = idMatcher(request.prefix);
@@ -97,7 +102,8 @@ export class CellCount {
         await this.#rest();
         const markers = node.parts.pauses.markersOf(topic);
         for (const record of records) {
-          if (!view.isTask(record)) continue;
+          // An older record may have a row that is not read, and would seem to wait. If it does wait, a list has it.
+          if (record.timestampMs < this.#sinceMs || !view.isTask(record)) continue;
           const id = view.idOf(record, partition);
           if (!this.#matches(id)) continue;
           // A cancelled task gets its row only when a node reads it. If it has started, a list or a row says so.
@@ -136,7 +142,9 @@ export class CellCount {
 
   async #readJournal(): Promise<void> {
     const { journal } = this.#sources.node.parts;
-    const wanted = { topic: this.#request.topic, outcomes: OUTCOMES, matches: (id: string) => this.#matches(id) };
+    const sinceMs = this.#sinceMs;
+    const matches = (id: string): boolean => this.#matches(id);
+    const wanted = { topic: this.#request.topic, outcomes: OUTCOMES, sinceMs, matches };
     this.#searched = "the unfinished tasks, and nothing of the journal";
     for await (const { records } of journal.search.backwards(wanted, Infinity)) {
       await this.#rest();
@@ -147,10 +155,17 @@ export class CellCount {
     }
     // Only now, because the retention may have deleted records meanwhile.
     const { first, hasLostOlder } = await journal.search.beginning();
-    const since = first === undefined ? "now" : timeText(first.atMs);
-    this.#searched = `the unfinished tasks, and the whole journal${first === undefined ? "" : `, back to ${since}`}`;
-    if (hasLostOlder)
-      this.#troubles.add(`tasks that ended before ${since} are missing: the journal's retention has deleted them`);
+    // Rounded up, so that it can be given as `--since`.
+    const begin = first === undefined ? "now" : timeText(Math.ceil(first.atMs / 1_000) * 1_000);
+    const coversSince = first !== undefined && first.atMs <= sinceMs;
+    this.#searched = coversSince
+      ? `the unfinished tasks, and the journal back to ${timeText(sinceMs)}`
+      : `the unfinished tasks, and the whole journal${first === undefined ? "" : `, back to ${begin}`}`;
+    if (hasLostOlder && !coversSince)
+      this.#troubles.add(
+        `tasks that ended before ${begin} are missing: the journal's retention has deleted them; ` +
+          "if yours were all sent later, count with --since",
+      );
     if (journal.isLost || this.#sources.node.status().core.lacksRows)
       this.#troubles.add("tasks may be missing: the journal has lost rows (see vouch status)");
   }
