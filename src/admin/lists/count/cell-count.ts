@@ -18,7 +18,7 @@ import type { CountRequest, TaskCount } from "../../../http-api/task-count.ts";
 import { DISPLAY_OUTCOMES, positionText, recordKey, type TaskEnd } from "../../../http-api/task-end.ts";
 import { LIST_LIMIT_MAX, type ListedTask, type ListState } from "../../../http-api/task-list.ts";
 import { WAITING_PARTITION } from "../../../records/later.ts";
-import { boundedTaskId, defaultIdPrefix, hashedTaskId, isDigest } from "../../../records/task-id.ts";
+import { hashedTaskId, idFromPosition, isDigest } from "../../../records/task-id.ts";
 import type { SeenRecord } from "../../../reports/task-state/id-state.ts";
 import { backgroundReader } from "../../../task-log/partition-reader.ts";
 import { timeText } from "../../../text/words.ts";
@@ -32,7 +32,7 @@ import { unfinishedTasks } from "../unfinished-tasks.ts";
 import { IdTally, TallyFull } from "./id-tally.ts";
 
 export interface CountSources extends ShareSources {
-  readonly node: ShareSources["node"] & NodeWith<"status", "journal" | "identityOf">;
+  readonly node: ShareSources["node"] & NodeWith<"status", "journal" | "identityOf" | "learnIdentity" | "coordination">;
   readonly failed: Pick<FailedTasks, "handles" | "offsetsOf" | "partitionsOf">;
   readonly members: () => readonly MemberInfo[];
   /** Ends the count at its next step. */
@@ -92,6 +92,7 @@ export class CellCount {
 
   async #readUncommitted(topic: string): Promise<void> {
     const { node, failed, viewOf } = this.#sources;
+    await node.parts.learnIdentity(topic); // for the ids of tasks that have none of their own
     if (!failed.handles(topic)) return this.#warnOfBacklog(topic);
     const view = viewOf(topic);
     using _ = view.lazyIndex.hold();
@@ -150,7 +151,7 @@ export class CellCount {
       await this.#rest();
       for (const { atMs, ends } of records) {
         this.#searched = `the unfinished tasks, and the journal back to ${timeText(atMs)}`;
-        for (const row of ends.toReversed()) this.#addRow(row);
+        for (const row of ends.toReversed()) this.#tally.addRow(this.#idOfRow(row), row);
       }
     }
     // Only now, because the retention may have deleted records meanwhile.
@@ -170,16 +171,17 @@ export class CellCount {
       this.#troubles.add("tasks may be missing: the journal has lost rows (see vouch status)");
   }
 
-  #addRow(row: TaskEnd): void {
-    if (row.taskId !== null) return this.#tally.addRow(this.#storedId(row.taskId), row);
-    // A task without an id has none in its row. While it was unfinished, it went by an id made from its position.
-    const { topic, partition, offset, dedupEpoch = 0 } = row;
-    const { failed, node } = this.#sources;
-    if (dedupEpoch === node.options.dedupEpoch && failed.handles(topic)) {
-      const id = `${defaultIdPrefix(topic, node.parts.identityOf(topic))}${partition}:${offset}`;
-      this.#tally.removeRecords(topic, boundedTaskId(id));
-    }
-    this.#tally.addRow(recordKey(row), row);
+  /**
+   * A task without an id goes by one made from its position. Some of its rows have that id, such as those written after
+   * a takeover, and the others have none. Under an earlier epoch or generation, the position was another task's.
+   */
+  #idOfRow(row: TaskEnd): string {
+    if (row.taskId !== null) return this.#storedId(row.taskId);
+    const { topic, partition, offset, dedupEpoch = 0, topicGeneration = 1 } = row;
+    const { options, parts } = this.#sources.node;
+    const generation = parts.coordination.generations.get(topic) ?? 1;
+    const isCurrent = dedupEpoch === options.dedupEpoch && topicGeneration === generation;
+    return isCurrent ? idFromPosition(topic, parts.identityOf(topic), partition, offset) : recordKey(row);
   }
 
   /** Also notes an id of which nobody can tell whether it has the prefix. */

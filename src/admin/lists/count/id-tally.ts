@@ -82,12 +82,6 @@ export class IdTally {
     ids.executed.add(hash);
   }
 
-  /** Takes back the records of an id, because its task is counted under another name. */
-  removeRecords(topic: string, id: string): void {
-    const ids = this.#idsOf(topic, id);
-    if (ids !== undefined && ids.others.size > 0) this.#forget(ids, Bun.hash.wyhash(id));
-  }
-
   async totals(): Promise<TopicCount[]> {
     const counts: TopicCount[] = [];
     for (const [topic, { tasks, replays }] of this.#byTopic)
