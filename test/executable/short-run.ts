@@ -55,7 +55,9 @@ export async function shortRun({ address, effects, project = ROOT }: ShortRun): 
   await waitUntil("the node is ready", isReady, WAIT_MS);
   assert.match(await (await fetch(url)).text(), /page\.js/);
   const script = await (await fetch(`${url}/page.js`)).text();
-  assert.ok(script === readFileSync(join(ROOT, "lib/dashboard/script.txt"), "utf8"), "the page has another script");
+  const stored = readFileSync(join(ROOT, "lib/dashboard/script.txt"), "utf8");
+  const compact = new Bun.Transpiler({ loader: "js", minifyWhitespace: true }).transformSync(stored);
+  assert.ok(script === compact, "the page has another script");
   assert.match(await (await fetch(`${url}/preact.js`)).text(), / as render\b/);
   await $`${process.env["TEST_NODE"] ?? "node"} --input-type=module -e ${SEND} ${url}`.cwd(project);
   assert.deepEqual(readFileSync(effects, "utf8").match(/^order-.*/gm), ["order-1 500"]);

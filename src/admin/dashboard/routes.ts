@@ -25,17 +25,25 @@ const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24">
 </svg>
 `;
 
-function file(path: string, type: string, text: string): Route {
+let compactScript: string | undefined;
+
+/** The stored script is made to be read. A browser gets it without the white space. */
+function getCompactScript(): string {
+  return (compactScript ??= new Bun.Transpiler({ loader: "js", minifyWhitespace: true }).transformSync(script));
+}
+
+function file(path: string, type: string, text: string | (() => string)): Route {
   return {
     path,
     access: "open",
-    respond: () => new Response(text, { headers: { "content-type": `${type};charset=utf-8` } }),
+    respond: () =>
+      new Response(typeof text === "string" ? text : text(), { headers: { "content-type": `${type};charset=utf-8` } }),
   };
 }
 
 export const PAGE_ROUTES: readonly Route[] = [
   file("/", "text/html", SHELL),
-  file("/page.js", "text/javascript", script),
+  file("/page.js", "text/javascript", getCompactScript),
   ...PREACT_FILES.map(([name, text]) => file(`/${name}`, "text/javascript", text)),
   file("/page.css", "text/css", style),
   file("/icon.svg", "image/svg+xml", ICON),
