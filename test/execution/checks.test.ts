@@ -39,7 +39,9 @@ test("R6: a check that takes too long is aborted, and its late answer is ignored
   await using bench = new Bench({
     checkTimeoutMs: 20,
     check: (_task, context) => {
-      context.signal.addEventListener("abort", () => (aborted = true));
+      const { signal } = context;
+      aborted = signal.aborted; // on a busy machine, the time can be over before the check begins
+      signal.addEventListener("abort", () => (aborted = true));
       return gate.promise;
     },
   });
