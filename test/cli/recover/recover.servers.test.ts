@@ -7,10 +7,10 @@ test.concurrent(
   () => recreatedTopic("kafka"),
 );
 
-test.concurrent("ZooKeeper loses the cell: it goes on from its commits", () =>
+test.concurrent("ZooKeeper loses the cell: it goes on from its commits [long]", () =>
   lostRecords("zookeeper", { offsets: "kept" }),
 );
 
-test.concurrent("the cell's topic and the group's offsets are lost: no finished task runs again", () =>
+test.concurrent("the cell's topic and the group's offsets are lost: no finished task runs again [long]", () =>
   lostRecords("kafka", { offsets: "lost" }),
 );

@@ -6,7 +6,8 @@ import { badDeploy, openLedgerCell, paymentsOf, startNodes, vouch } from "./ledg
 
 const DAY_MS = 86_400_000;
 
-test("two operators replay a period, and one's node is killed: each missed payment is made once", () => play(10));
+test("two operators replay a period, and one's node is killed: each missed payment is made once [long]", () =>
+  play(10));
 test("[long] so it is with 2,000 missed payments, 1,100 good ones and 50 cancelled", () => play(100), 900_000);
 
 /** `unit` is the number of the tasks that are sent before the period, and run in it. */
