@@ -5,8 +5,9 @@ import { REASON_DROPPED } from "../../../src/admin/actions/markers/marker-reason
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/api/outcome-errors.ts";
 import { type CancelOptions, createClient } from "../../../src/client/index.ts";
 import { nodeUrls, runApplication } from "../http.ts";
+import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell } from "../receivers/default-cell.ts";
+import { inDefaultCell, readLetters } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { fail, idsOf, NO_CHECK, repair, restartWithHashedIds, run, say, send, stateOf, TEN, withBank } from "./bank.ts";
 import { DAY_MS } from "./incident.ts";
@@ -153,6 +154,33 @@ describe("closeDead", () => {
       expect(cancel(cell, ["rerun", "resent"])).toEqual([CLOSED, CLOSED]);
       expect(repair(cell, bank, 10_000)).toEqual([]);
       expect(run(cell, { action: "rerun", all: true }).total).toBe(0);
+    });
+  });
+
+  test("a task whose check has ended its doubt is closed, also for a second call after many retries", () => {
+    withBank({ ...HTTP, retry: { attempts: 7, delaysMs: [30_000, 6_000] } }, (cell, bank) => {
+      send(cell, ["pay"]);
+      bank.error = new NothingHappened("declined");
+      cell.until(() => readLetters(cell, "dead").length > 0, 120_000);
+      cell.advance(3_000);
+      expect(cancel(cell, ["pay"])).toEqual([CLOSED]);
+      cell.advance(5_000);
+      expect(cancel(cell, ["pay"])).toEqual([CLOSED]);
+      expect(run(cell, { action: "rerun", all: true }).total).toBe(0);
+    });
+  });
+
+  test("the answer about a rerun that still runs says that its death needs another call", () => {
+    withBank(HTTP, (cell, bank) => {
+      fail(cell, bank, ["pay"]);
+      Object.assign(bank, { error: new FailedForGood("declined"), callMs: 12_000 });
+      act(cell, "a", { action: "rerun", all: true });
+      cell.advance(2_000);
+      expect(cancel(cell, ["pay"])).toEqual([
+        { outcome: "too-late", text: expect.stringContaining("repeat the call") },
+      ]);
+      cell.advance(10_000);
+      expect(cancel(cell, ["pay"])).toEqual([CLOSED]);
     });
   });
 

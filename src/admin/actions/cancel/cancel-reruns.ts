@@ -68,7 +68,7 @@ const IN_DOUBT_AGAIN: Result = {
   outcome: "too-late",
   text: "its rerun is taken back, and it gets no further attempt, but an earlier one may have had its effect",
 };
-const NOT_ENDED: Result = {
+export const NOT_ENDED: Result = {
   outcome: "too-late",
   text: "its rerun is taken back, and it gets no further attempt; it ends when it is clear whether one had an effect",
 };

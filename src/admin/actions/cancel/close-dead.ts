@@ -2,7 +2,7 @@
  * The last step of `vouch cancel --force --close-dead`: closes the dead letters of the ids, so that no rerun runs them.
  *
  * It stores the decision "dismiss" for the position of each letter (J14). That says nothing about the effect, so it
- * cannot erase the doubt of another record with the id. A letter stays open if any run of its id may have had an effect.
+ * cannot erase the doubt of another record with the id. A letter stays open while its id is in doubt.
  *
  * The list of unresolved tasks is seconds behind the journal, and this very cancel may just have made a task dead, by
  * taking its rerun back. So the letters are those of the list, corrected by the rows that it does not reflect yet.
@@ -51,8 +51,8 @@ export async function closeDeadLetters(
     const letters = lettersById.get(id) ?? [];
     if (isExecuted(rows)) continue;
     if (letters.length === 0) {
-      if (isDismissed(rows) && !mayHaveRun(rows)) closings.set(id, "closed-before");
-    } else if (mayHaveRun(rows) || letters.some(({ reason }) => isInDoubt(reason))) closings.set(id, "stays-open");
+      if (isDismissed(rows) && !hasOpenDoubt(rows)) closings.set(id, "closed-before");
+    } else if (hasOpenDoubt(rows) || letters.some(({ reason }) => isInDoubt(reason))) closings.set(id, "stays-open");
     else if (request.dryRun === true) closings.set(id, "would-close");
     else {
       closings.set(id, "closed");
@@ -105,6 +105,18 @@ async function findDeadLetters(
     byOrigin.set(origin, { ...unresolved, entry: record.offset });
   }
   return Map.groupBy(byOrigin.values(), ({ taskId }) => requestedIds.get(lazyIndex.index.storedId(taskId))!);
+}
+
+/**
+ * Example: a charge times out, its check finds no effect, and the next attempt is declined. That death ends the doubt:
+ * without the check's answer, or an operator's "did not happen", its row would be `deadUnclear`. An invalid record asks
+ * no check, and ends none.
+ */
+function hasOpenDoubt(rows: readonly TaskRow[]): boolean {
+  const death = rows.findLastIndex(
+    ({ outcome }) => outcome === JournalOutcome.dead || outcome === JournalOutcome.failedForGood,
+  );
+  return mayHaveRun(rows.slice(death + 1));
 }
 
 function findRowOf({ origin }: DeadLetter, rows: readonly TaskRow[], topic: string): TaskRow | undefined {

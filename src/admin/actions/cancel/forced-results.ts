@@ -1,7 +1,7 @@
 /** What the answer of a forced cancel says about a task's dead letter. */
 import { LATER_RERUN } from "../lookup/too-late.ts";
 import type { CountedResult } from "../progress/tally.ts";
-import { DEAD_AGAIN } from "./cancel-reruns.ts";
+import { DEAD_AGAIN, NOT_ENDED } from "./cancel-reruns.ts";
 import type { Closing } from "./close-dead.ts";
 
 export type ForcedResult = Omit<CountedResult, "id" | "text"> & { readonly text?: string };
@@ -44,7 +44,7 @@ export function withClosing(result: ForcedResult, closing: Closing | undefined):
         ? { outcome: "too-late", text: `${STAYS_OPEN}; ${LATER_RERUN}`, was: "ended" }
         : withText(result, STAYS_OPEN);
     case undefined:
-      return result.isRunning ? withText(result, MAY_DIE) : result;
+      return result.isRunning || result === NOT_ENDED ? withText(result, MAY_DIE) : result;
   }
 }
 

@@ -98,11 +98,15 @@ export class LocalTopicView {
     const indexed = [...ids].flatMap((id) => this.locateRows(id)).filter(({ offset }) => offset >= from);
     const found = new Map([...ids].map((id) => [id, [] as TaskRow[]]));
     const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
-    for (const journalOffset of [...wanted].sort((a, b) => a - b))
+    // A dismissal names the record with the death, whose row it may have evicted: see `JournalSearch.findByIds`.
+    const offsetsToRead = [...wanted].sort((a, b) => a - b);
+    for (const journalOffset of offsetsToRead)
       for await (const { rows } of parts.journal.scan.between(journalOffset, journalOffset + 1))
         for (const { partitionId, offsets, ends, decision, payloads, ids: named } of rows)
-          for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : [])
-            found.get(id!)?.push({
+          for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : []) {
+            const ofId = found.get(id!);
+            if (ofId === undefined) continue;
+            ofId.push({
               partitionId,
               offset: offsetAt(offsets, i),
               journalOffset,
@@ -111,6 +115,11 @@ export class LocalTopicView {
               payloadHi: payloads[2 * i] ?? 0,
               payloadLo: payloads[2 * i + 1] ?? 0,
             });
+            if (decision?.action !== "dismiss" || decision.since < from || wanted.has(decision.since)) continue;
+            wanted.add(decision.since);
+            offsetsToRead.push(decision.since);
+          }
+    for (const rows of found.values()) rows.sort((a, b) => a.journalOffset - b.journalOffset);
     return found;
   }
 }
