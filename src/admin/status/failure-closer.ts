@@ -121,6 +121,8 @@ function findFailure(position: string, found: FoundEnd): Failure | null {
   // An invalid record asks no check, so it has ended no doubt. But it has taken the id's place in the list of failures.
   const doubt = (failure.reason === "invalid" && found.state !== "executed" ? rows : own).find(isInDoubt);
   if (doubt !== undefined) return { ...failure, reason: doubt.end, isFinal: true };
+  // After a crash between the dead letter and its row, the record can run again, and move or succeed.
+  if (last !== undefined && last.outcome !== "dead" && !isSecondHand(last)) return null;
   return { ...failure, isFinal: !(last && isSecondHand(last)) && !isUncommitted(position, found) };
 }
 

@@ -181,6 +181,26 @@ test("the tasks that die while the journal cannot be written are closed afterwar
     expect(await shop.failed()).toEqual([]);
   }));
 
+test("the letter of a record that ran again after a kill closes nothing", () => {
+  const onFailed = ({ reason }: TaskFailure) => (reason === "failed-for-good" ? "close" : undefined);
+  const retry = { attempts: 2, delaysMs: [30_000] };
+  inClosingShop({ definition: ({ check }) => ({ check, onFailed, onError: "retry", retry }) }, async (shop) => {
+    const { journalTrouble } = shop.cell.kafka.brokers;
+    shop.before = () => {
+      journalTrouble.failed = 1;
+      decline();
+    };
+    shop.cell.produce(0, "a", 1);
+    await Bun.sleep(1_000);
+    await killAll(shop);
+    journalTrouble.failed = 0;
+    shop.before = () => Promise.reject(new NothingHappened("an outage"));
+    await until(() => idsWithRow(shop, JournalOutcome.dead).length > 0);
+    await Bun.sleep(60_000);
+    expect([await shop.failed(), closed(shop)]).toEqual([["1 dead"], []]);
+  });
+});
+
 test("a cancel does not warn of a dead letter that was closed", () =>
   inClosingShop({}, async (shop) => {
     await shop.send(["a"]);
