@@ -19,6 +19,7 @@ import { findDecidedRecord, isAnnouncement } from "../../../core/protocol/decisi
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { topicIndexOf } from "../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
+import { isCostlyToWrite } from "../../../runtime/pauses/cancel-markers.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { endsWithin } from "../../../util/waiting.ts";
 import { isPassed, isSettled, type MarkerCleaner } from "./marker-cleaner.ts";
@@ -55,6 +56,7 @@ export interface Patience {
 /** How long an action waits for a confirmation, a row or the journal before it gives up. */
 export const ACTION_TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
+const EARLIER_MS_MAX = 2_000;
 /** The markers' share of the coordinator's record. The rest is for pauses. */
 const MARKERS_BYTES_MAX = 300_000;
 /** A marker with this many positions is worth a write of its own. It is a full request of the client. */
@@ -135,8 +137,10 @@ export async function storeMarkers(
     tally.mayHaveStored = true;
     return all;
   };
+  if (added.length > 1) await awaitEarlierMarkers(view);
   let nextUpdate = parts.pauses.nextMarkerChange();
-  const mayLinger = added.reduce((sum, { places }) => sum + (places?.length ?? Infinity), 0) < BULK_POSITIONS;
+  // Many reasons make the record so large that even full requests are faster if they share a write.
+  const mayLinger = added.length > 1 || (marker.places?.length ?? Infinity) < BULK_POSITIONS;
   let marks = await markerWriter.write(add, mayLinger).catch(async (error: unknown) => {
     if (!(error instanceof MarkersFullError)) throw error;
     tally.activity = "making room in the record of cancelled tasks";
@@ -163,6 +167,18 @@ export async function storeMarkers(
   markerWriter.release(marker.topic, ownIds, idsOf(marks));
   markerCleaner.sweepIfDue(view, marker, commits);
   tally.activity = "";
+}
+
+/**
+ * Each node confirms markers by writing the whole record, and a new marker makes such a write fail. So while the record
+ * is large, requests with many reasons let the earlier markers be confirmed first, and then share one write.
+ */
+async function awaitEarlierMarkers({ node: { parts }, topic }: LocalTopicView): Promise<void> {
+  for (const untilMs = performance.now() + EARLIER_MS_MAX; performance.now() < untilMs;) {
+    const { all } = parts.pauses.markersOf(topic);
+    if (unconfirmedIds(all).size === 0 || !isCostlyToWrite(all)) return;
+    await endsWithin(parts.pauses.nextMarkerChange(), POLL_MS);
+  }
 }
 
 function idsOf(markers: readonly CancelMarker[]): Set<string> {
