@@ -71,6 +71,14 @@ test('"close" closes a dead and an invalid task, and warns of one that may have 
   expect(warnings[0]).toContain("stays open, because it may have had its effect");
 });
 
+test('"closed" closes nothing, and the warning names the right word', async () => {
+  const warnings: string[] = [];
+  const logger = { ...SILENT, warn: (text: string) => void warnings.push(text) };
+  await using cell = await startTestCell([{ ...DYING, onFailed: () => "closed" }], { ...OPTIONS, logger });
+  expect((await cell.run("orders", {})).closed).toBeUndefined();
+  expect(warnings).toContainEqual(expect.stringContaining('expected "close", got "closed"'));
+});
+
 test('"close" works beside httpTasks and batched, and settle waits for it', async () => {
   const onFailed = () => "close";
   const schema = z.string();

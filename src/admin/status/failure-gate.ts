@@ -44,6 +44,8 @@ export function behindFailureGate(type: TaskType, gate: () => FailureGate): Task
       if (found === "skip") return attempt.noteSkipped();
       context.signal.throwIfAborted();
       const returned = await type.execute(call, context);
+      if (typeof returned === "string" && returned !== "close" && /^closed?$/i.test(returned))
+        attempt.log.warn(`onFailed: expected "close", got "${returned}", so the task stays open`, {});
       return returned === "close" ? gate().closer.dismiss(call, attempt, found) : returned;
     },
   };
