@@ -14,7 +14,7 @@
  */
 import type { Task } from "../../api/define.ts";
 import { type Identified, SendQueue } from "../../client/send-queue.ts";
-import { isDecisionRow } from "../../core/protocol/decisions.ts";
+import { BY_ON_FAILED, isDecisionRow } from "../../core/protocol/decisions.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import type { Attempt } from "../../execution/attempt.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../../http-api/task-end.ts";
@@ -97,7 +97,7 @@ export class FailureCloser {
       group: options.consumer.groupId,
       dedupEpoch: options.dedupEpoch,
       topic,
-      by: "onFailed",
+      by: BY_ON_FAILED,
       // Like an operator's close, it goes to the last due partition, where no rerun waits for a slot.
       partition: WAITING_PARTITION + laterPartitions,
     });

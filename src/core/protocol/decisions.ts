@@ -50,6 +50,17 @@ export interface Decision extends Operator {
   readonly foundEffect?: true;
 }
 
+/** The `by` of the dismissal that a call of `onFailed` stores when it returns "close". */
+export const BY_ON_FAILED = "onFailed";
+
+/**
+ * Whether the sender waits for the decision's rows, so that they are written and read without the usual pauses. A call
+ * of `onFailed` ends once its decision is stored, and such calls come in thousands. Only latency depends on this.
+ */
+export function isAwaited(decision: Decision | undefined): boolean {
+  return decision !== undefined && !(decision.action === "dismiss" && decision.by === BY_ON_FAILED);
+}
+
 export function isRerun(action: DecisionAction): boolean {
   return action === "rerun" || action === "rerun-did-not-happen";
 }

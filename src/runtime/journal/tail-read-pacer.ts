@@ -6,6 +6,7 @@
  * in its grant table until it has read them (J4). Then the pause is long. It is short again when somebody may be
  * waiting. Its length affects only latency, never safety.
  */
+import { isAwaited } from "../../core/protocol/decisions.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { endsWithin, yieldToEventLoop } from "../../util/waiting.ts";
@@ -53,7 +54,7 @@ export class TailReadPacer {
     const count = rows.reduce((sum, { offsets }) => sum + offsets.count, 0);
     this.#calmReads = count > 0 && count <= CALM_ROWS_MAX && rows.every(haveSucceeded) ? this.#calmReads + 1 : 0;
     this.#readTo = readTo;
-    const hasDecision = rows.some(({ decision }) => decision !== undefined);
+    const hasDecision = rows.some(({ decision }) => isAwaited(decision));
     this.#eagerReads = hasDecision ? READS_AFTER_DECISION : Math.max(0, this.#eagerReads - 1);
     this.#nextRead?.resolve();
     this.#nextRead = null;

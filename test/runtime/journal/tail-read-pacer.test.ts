@@ -78,3 +78,12 @@ test("a decision that the journal has lost does not end the wait for the next", 
   pace.recordEnd(4);
   expect(await isShort(pace.decisionAfter(4, 100))).toBe(false);
 });
+
+test.each([
+  ["onFailed", false],
+  ["an operator", true],
+])("after a dismissal by %s, the next read begins at once: %p", async (by, isAtOnce) => {
+  const pace = calmPace();
+  read(pace, rows({ decision: { action: "dismiss", by } }));
+  expect(await endsWithin(pace.pause(2), 1)).toBe(isAtOnce);
+});

@@ -22,7 +22,7 @@ import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../../protocol/empty-columns.ts"
 import type { EventOf } from "../../protocol/events.ts";
 import { isLater, type PartitionId } from "../../protocol/identity.ts";
 import { allowsPreReservation } from "../../protocol/settings.ts";
-import type { Decision } from "../../protocol/decisions.ts";
+import { type Decision, isAwaited } from "../../protocol/decisions.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import {
   pushFirstRun,
@@ -229,7 +229,7 @@ export class Rows {
     if (decision?.isMark) this.#cancelsUnwritten += all.length;
     this.#hasIds = true;
     this.#isLazy = false;
-    this.#isAwaited ||= decision !== undefined;
+    this.#isAwaited ||= isAwaited(decision);
   }
 
   /** The row of a duplicate or a conflict names the record that came first. */
