@@ -4,7 +4,6 @@
  *     round-trips   how many it takes in a row to move 1,000 reminders
  *     reminders     in a cell of 3, they are due at once; each was sent among tasks for other hours
  *     cancel        while `--tasks` wait: the first cancel through each node, and the requests to Kafka for one cancel
- *     new-owner     while `--tasks` wait: the time from a kill of their owner to the start of a due task
  *     takeover      while `--tasks` wait: the CPU time to delay a task, and the latest due task and the slowest cancel
  *                   during rolling deploys, and then during a kill of their owner. Each time a snapshot is nearly due
  *     bulk          while `--tasks` wait: 100 calls of `cancel --waiting --key` at once through the leader, then 100 lists
@@ -53,7 +52,6 @@ const PARTS_WITH_DELAYS = [
   "round-trips",
   "reminders",
   "cancel",
-  "new-owner",
   "takeover",
   "bulk",
   "kill",
@@ -136,7 +134,7 @@ async function measureWithDelays(): Promise<void> {
     const roundTrips = await countRoundTrips(log, { ...reminders, count: COUNTED_REMINDERS });
     report({ roundTrips }, `${COUNTED_REMINDERS} reminders move in ${roundTrips} round trips in a row`);
   }
-  if (isChosen("reminders") || isChosen("cancel") || isChosen("new-owner")) {
+  if (isChosen("reminders") || isChosen("cancel")) {
     await using cell = await WaitingCell.start(stage, "reminders", reminders, shape);
     await measureCell(cell);
   }
@@ -161,8 +159,8 @@ async function measureWithDelays(): Promise<void> {
 /** These parts share one log. */
 async function measureCell(cell: WaitingCell): Promise<void> {
   if (isChosen("reminders")) reportLateness("reminders", await cell.remind());
-  if (isChosen("cancel") || isChosen("new-owner")) await cell.fillTo(tasks);
   if (isChosen("cancel")) {
+    await cell.fillTo(tasks);
     const firstCancelsMs = await cell.cancelThroughEachNode();
     report(
       { firstCancelsMs },
@@ -172,10 +170,6 @@ async function measureCell(cell: WaitingCell): Promise<void> {
     const byApi = Object.entries(requestsPerCancel).map(([api, count]) => `${api} ${count.toFixed(1)}`);
     const total = sum(Object.values(requestsPerCancel)).toFixed(1);
     report({ requestsPerCancel }, `a cancel costs the cell ${total} requests to Kafka: ${byApi.join(", ")}`);
-  }
-  if (isChosen("new-owner")) {
-    const newOwnerMs = await cell.replaceOwner();
-    report({ newOwnerMs }, `${tasks} wait: a due task starts ${seconds(newOwnerMs)} after the kill of their owner`);
   }
   const peakMegabytes = cell.peakMegabytes();
   report({ peakMegabytes }, `the highest peak of a node's resident memory: ${peakMegabytes.toFixed(0)} MB`);

@@ -254,16 +254,6 @@ export class WaitingCell implements AsyncDisposable {
     return Object.fromEntries(Object.keys(busy).map((api) => [api, (busy[api]! - (idle[api] ?? 0)) / COUNTED_CANCELS]));
   }
 
-  /** Returns the time from a kill of the owner to the start of a task that is due then, at the end of the log. */
-  async replaceOwner(): Promise<number> {
-    const { handled } = this.#crew;
-    this.#kill(await this.#ownerWith((waiting) => waiting === this.#waiting));
-    const dueAtMs = Date.now();
-    await this.write([{ n: this.#nextNumber++, dueAtMs }]);
-    await waitUntil("the due task", () => this.#crew.handled > handled, PATIENCE_MS);
-    return Date.now() - dueAtMs;
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#producer.close();
     await this.#crew[Symbol.asyncDispose]();
