@@ -48,15 +48,7 @@ import { countRoundTrips } from "./round-trips.ts";
 import { type Delays, Probes, PROBES_MAX } from "./takeover.ts";
 import { WaitingCell } from "./waiting-cell.ts";
 
-const PARTS_WITH_DELAYS = [
-  "round-trips",
-  "reminders",
-  "cancel",
-  "takeover",
-  "bulk",
-  "kill",
-  "bullmq",
-] as const;
+const PARTS_WITH_DELAYS = ["round-trips", "reminders", "cancel", "takeover", "bulk", "kill", "bullmq"] as const;
 const PARTS = [...PARTS_WITH_DELAYS, "memory", "reads"] as const;
 const COUNTED_REMINDERS = 1_000;
 
