@@ -72,28 +72,28 @@ test("R16: the log says who was suspected, why, and what was done", () => {
   });
 });
 
-test.each([
-  [1, ""],
-  [2, " [long]"],
-])("R16: stalls of up to 2.5 s on all nodes cause no election and no rebalance (seed %d)%s", (seed) => {
-  underLoad({ seed }, (loaded) => {
-    const { cell } = loaded;
-    const before = { epoch: cell.epoch, generation: cell.groupGeneration };
-    const random = new Random(seed);
-    const turnAt = new Map(cell.names.map((name) => [name, 0]));
-    for (const end = cell.now + 30_000; cell.now < end; loaded.work(1))
-      for (const [name, at] of turnAt) {
-        if (cell.now < at) continue;
-        const isRunning = cell.processOf(name).state === "running";
-        if (isRunning) freeze(loaded, name);
-        else cell.continue(name);
-        turnAt.set(name, cell.now + 200 + random.next() * (isRunning ? 2_280 : 800));
-      }
-    for (const name of cell.names) cell.continue(name);
-    loaded.finish();
-    expect({ epoch: cell.epoch, generation: cell.groupGeneration }).toEqual(before);
-  });
-});
+test.each([1, 2])(
+  "R16: stalls of up to 2.5 s on all nodes cause no election and no rebalance (seed %d) [long]",
+  (seed) => {
+    underLoad({ seed }, (loaded) => {
+      const { cell } = loaded;
+      const before = { epoch: cell.epoch, generation: cell.groupGeneration };
+      const random = new Random(seed);
+      const turnAt = new Map(cell.names.map((name) => [name, 0]));
+      for (const end = cell.now + 30_000; cell.now < end; loaded.work(1))
+        for (const [name, at] of turnAt) {
+          if (cell.now < at) continue;
+          const isRunning = cell.processOf(name).state === "running";
+          if (isRunning) freeze(loaded, name);
+          else cell.continue(name);
+          turnAt.set(name, cell.now + 200 + random.next() * (isRunning ? 2_280 : 800));
+        }
+      for (const name of cell.names) cell.continue(name);
+      loaded.finish();
+      expect({ epoch: cell.epoch, generation: cell.groupGeneration }).toEqual(before);
+    });
+  },
+);
 
 test("R16: links that are reset every few seconds cause no rebalance, and park nothing [long]", () => {
   underLoad({ settings: { hasCheck: false } }, (loaded) => {
@@ -123,11 +123,11 @@ test("R16: a node that cannot reach Kafka costs one rebalance", () => {
 
 const CUTS = [
   ["member", "closed", "park", 300, ""],
-  ["member", "silent", "drop", 300, ""],
+  ["member", "silent", "drop", 300, " [long]"],
   ["member", "closed", "drop", 8_000, " [long]"],
   ["member", "silent", "park", 8_000, " [long]"],
   ["leader", "closed", "drop", 300, " [long]"],
-  ["leader", "silent", "park", 8_000, ""],
+  ["leader", "silent", "park", 8_000, " [long]"],
 ] as const;
 
 test.each(CUTS)(
@@ -152,7 +152,7 @@ test.each(CUTS)(
 test.each([
   [0, 10, ""],
   [30, 1_000, " [long]"],
-  [200, 300, ""],
+  [200, 300, " [long]"],
   [700, 5_000, " [long]"],
   [2_000, 5_000, " [long]"],
 ])("R22: all nodes stop %d ms apart, with handlers of %d ms: nothing is parked%s", (apartMs, handlerMs) => {
@@ -261,6 +261,8 @@ test("R17: a replaced leader that reaches only Kafka goes on for a lease: the li
 });
 
 describe.each([...COORDINATORS])("R4: with %s as the coordinator, the first task starts", (coordinator) => {
+  const tag = coordinator === "kafka" ? " [long]" : "";
+
   function firstStartMs(stop: (loaded: LoadedCell, name: string) => void, load: Load = {}): number {
     return underLoad({ coordinator, ...load }, (loaded) => {
       const { cell } = loaded;
@@ -275,11 +277,11 @@ describe.each([...COORDINATORS])("R4: with %s as the coordinator, the first task
     });
   }
 
-  test("within 4 s after all nodes were stopped", () => {
+  test(`within 4 s after all nodes were stopped${tag}`, () => {
     expect(firstStartMs(({ cell }, name) => (cell.fault("drain", name), cell.drain(name)))).toBeLessThan(4_000);
   });
 
-  test("within 6 s after all nodes were killed, if each proves the death of its predecessor", () => {
+  test(`within 6 s after all nodes were killed, if each proves the death of its predecessor${tag}`, () => {
     expect(firstStartMs(kill, { settings: { hasDataDir: true } })).toBeLessThan(6_000);
   });
 });
