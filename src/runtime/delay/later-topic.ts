@@ -249,7 +249,9 @@ export class LaterTopic {
       if (this.#index.followsSnapshot) void producer.prepare?.(name).catch(() => undefined);
     }
     const dueInMs = this.#index.backlogs?.hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
-    const waitMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
+    const pollMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
+    // The snapshot's load may have fetched everything. Then this read only confirms the log's end, and must not wait.
+    const waitMs = this.#index.followsSnapshot ? 1 : pollMs;
     const { position } = this.#follower;
     const ahead = this.#readAhead;
     this.#readAhead = null;
