@@ -114,8 +114,13 @@ export function cancelsAreTrue(world: World): Observer {
   };
 }
 
+/** J16: for a task in doubt that a cancel has stopped, a time this little ahead means "now". */
+const NOW_WITHIN_MS = 3_000;
+
 /**
  * I38: after the response "rescheduled", the task has a requeued record for the new time, and does not start earlier.
+ *
+ * Allowance: the new record of a stopped task in doubt can be due at once. Its handler must not start early either.
  */
 export function newTimeHolds(world: World): Observer {
   const zombies = zombiesOf(world);
@@ -126,35 +131,47 @@ export function newTimeHolds(world: World): Observer {
    */
   const answers = new Map<string, Request>();
   const sentAt = new Map<string, number>();
-  const requeuedDueTimes = new Map<string, number[]>();
+  const requeued = new Map<string, HistoryEventOf<"set-aside">[]>();
+  const sent: Sent[] = [];
+  const cancels = new Map<string, Request>();
   let isDisabled = false;
   const clocks = clocksOf(world);
   const marginMs = (at: number): number => 1 + clocks.jumpsMs + (world.settings.drifts ? DRIFT * at : 0);
+  const mayBeStopped = (id: string): boolean =>
+    sent.some(
+      (record) =>
+        record.taskId === id &&
+        cancels.values().some((cancel) => cancelCovers(world, cancel, record, { side: 1, wasRescheduled: true })),
+    );
   const answered = (request: Request, id: string): void => {
     answers.set(id, request);
     const latest = Math.max(request.runAt!, world.now);
+    const earliest = request.runAt! - marginMs(latest);
+    const meansNow = ({ at, reason }: HistoryEventOf<"set-aside">): boolean =>
+      reason === "later-unclear" && at >= request.at && earliest <= at + NOW_WITHIN_MS && mayBeStopped(id);
+    const records = requeued.get(id) ?? [];
     if (
-      !requeuedDueTimes
-        .get(id)
-        ?.some((dueAt) => dueAt >= request.runAt! - marginMs(latest) && dueAt <= latest + marginMs(latest) + 1)
+      records.some((each) => each.dueAt <= latest + marginMs(latest) + 1 && (each.dueAt >= earliest || meansNow(each)))
     )
-      violated(
-        "I38",
-        `${id} is rescheduled to ${request.runAt}, but its requeued records are due at ${requeuedDueTimes.get(id)?.join(", ")}`,
-      );
+      return;
+    const dueTimes = records.map(({ dueAt }) => dueAt).join(", ");
+    violated("I38", `${id} is rescheduled to ${request.runAt}, but its requeued records are due at ${dueTimes}`);
   };
   return {
     onHistory(event) {
       if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind) || event.kind === "offsets-lost";
       if (isDisabled) return;
+      if (event.type === "produced") sent.push(event);
       if (event.type === "produced" || (event.type === "decision" && event.action.startsWith("rerun")))
         sentAt.set(
           event.taskId,
           event.type === "produced" ? Math.max(event.at, sentAt.get(event.taskId) ?? 0) : Infinity,
         );
-      else if (event.type === "set-aside" && event.kind === "later")
-        requeuedDueTimes.getOrInsert(event.taskId, []).push(event.dueAt);
-      else if (event.type === "action" && event.action === "reschedule") {
+      else if (event.type === "set-aside" && event.kind === "later") requeued.getOrInsert(event.taskId, []).push(event);
+      else if (event.type === "action" && event.action.startsWith("cancel")) {
+        if (event.state === "began") cancels.set(event.by, { ...event, endedAt: Infinity });
+        else if (event.state === "done") cancels.get(event.by)!.endedAt = event.at;
+      } else if (event.type === "action" && event.action === "reschedule") {
         if (event.state === "began") requests.push({ ...event, endedAt: Infinity });
         if (event.state !== "done") return;
         const request = requests.find(({ by }) => by === event.by)!;

@@ -13,6 +13,18 @@ function decided(bench: Bench, offset: number, end: string, action = "happened")
   bench.emit({ type: "row", partition: DUE, offset, taskId: "t", end, decision });
 }
 
+/** After a cancel, "t" is rescheduled, and gets a record in doubt that is due at once. */
+function dueAtOnce(bench: Bench, { cancelledId, aheadMs }: { cancelledId: string; aheadMs: number }): void {
+  bench.produce("t");
+  bench.pass(5);
+  bench.emit({ ...ASKED, action: "cancel", ids: [cancelledId], state: "began" });
+  const asked = { ...ASKED, action: "reschedule", ids: ["t"], runAt: bench.now + aheadMs };
+  bench.emit({ ...asked, state: "began" });
+  const record = { partition: 0, offset: 0, taskId: "t", reason: "later-unclear", dueAt: bench.now };
+  bench.emit({ ...ASKED, ...record, type: "set-aside", kind: "later" });
+  bench.emit({ ...asked, state: "done" });
+}
+
 export const operatorScenes: Record<string, Scene> = {
   "R25: a handler starts after a pause was confirmed, and before the resume": (bench, isBad) => {
     const a = bench.node("a");
@@ -104,6 +116,10 @@ export const operatorScenes: Record<string, Scene> = {
     bench.pass(isBad ? 100 : 500);
     bench.run(bench.node("a"), 0);
   },
+  "I38: a task in doubt is due before its new time, and no cancel has stopped it": (bench, isBad) =>
+    dueAtOnce(bench, { cancelledId: isBad ? "u" : "t", aheadMs: 500 }),
+  "I38: a stopped task is due at once, although its new time is over 3 s ahead": (bench, isBad) =>
+    dueAtOnce(bench, { cancelledId: "t", aheadMs: isBad ? 4_000 : 2_900 }),
   "J14: two closes of one parked task count": (bench, isBad) => {
     bench.emit({ type: "row", partition: 0, offset: 0, taskId: "t", end: "parked" });
     for (const offset of [0, 1]) decided(bench, offset, "decided");
