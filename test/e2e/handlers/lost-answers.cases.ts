@@ -1,9 +1,11 @@
+import { runHere } from "../../cli/run-here.ts";
 import { defineCase } from "../harness/case.ts";
 import { firstHas, Service, type ServiceFault } from "../outside/service.ts";
 
 const CLIENTS = ["fetch", "returned", "axios", "undici", "returns"];
 const FAULTS: readonly ServiceFault[] = ["late", "breaks", "500", "503", "429", "refuses", ""];
 const TOPICS = CLIENTS.flatMap((client) => [`${client}-check`, `${client}-none`]);
+const RESCHEDULES_MAX = 20;
 
 /**
  * Each task of `returns-none` is parked. The 20th would open the circuit breaker, and the rest would take 10 s each.
@@ -40,19 +42,36 @@ defineCase({
     await service.up();
     await cell.committed(180_000);
     // Some tasks wait in `.later`, so the commits do not show when all have ended.
-    const haveEnded = async (): Promise<boolean> => {
+    const unfinished = async (): Promise<string[]> => {
       const deadOrParked = new Set([
         ...(await cell.readSideTopicReasons("dead")).keys(),
         ...(await cell.readSideTopicReasons("parked")).keys(),
       ]);
-      return cell.allProduced().every((name) => service.times("payments", name) > 0 || deadOrParked.has(name));
+      return cell.allProduced().filter((name) => service.times("payments", name) === 0 && !deadOrParked.has(name));
     };
+    const haveEnded = async (): Promise<boolean> => (await unfinished()).length === 0;
     const waiting = (await cell.statuses()).flatMap(({ waitingTasks }) => Object.values(waitingTasks));
     world.note(
       "tasks that wait in .later",
       waiting.reduce((sum, count) => sum + count, 0),
     );
-    world.note("further seconds until all have ended", await cell.secondsUntil(haveEnded, 180_000));
+    await cell.secondsUntil(haveEnded, 180_000);
+    const late = await unfinished();
+    world.expectEqual(
+      "with a check: unfinished after 3 minutes",
+      late.filter((name) => name.includes("-check/")).length,
+      0,
+    );
+    world.note("unfinished after 3 minutes", late.length);
+    // Without a check, a retry that meets a 429 after 8 minutes of outage waits until minute 22, unless an operator
+    // reschedules it. And if 20 tasks in a row are parked, the circuit breaker starts one in 10 s, until a success.
+    for (let round = 0, left = late; round < RESCHEDULES_MAX && left.length > 0; round++, left = await unfinished()) {
+      for (const [topic, names] of Map.groupBy(left, (name) => name.split("/")[0]!)) {
+        const ids = names.map((name) => name.split("/")[1]!);
+        await runHere(["reschedule", topic, ...ids, "--now", "--node", cell.alive()[0]!.url]);
+      }
+      await cell.secondsUntil(haveEnded, 30_000);
+    }
     const down = `the bank is down for ${downMs / 1_000} s`;
     world.did(`up to ${tasks} payments by each of ${TOPICS.length} kinds of handlers; then as many while ${down}`);
 
