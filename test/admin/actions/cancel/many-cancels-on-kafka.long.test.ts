@@ -35,3 +35,23 @@ test("after 8,000 cancels by id, ten more a second succeed, and write less than 
     expect(bytesPerCancel).toBeLessThan(100_000);
   });
 }, 300_000);
+
+test.each([
+  ["zookeeper", false],
+  ["kafka", true],
+] as const)("with %s, 5,000 cancels with a reason each succeed behind a backlog; force: %p", (coordinator, force) =>
+  withCell({ partitions: 1, defaultTiming: true, options: { coordinator } }, async (cell) => {
+    await using stack = new AsyncDisposableStack();
+    const node = cell.alive()[0]!.url;
+    const client = stack.adopt(createClient({ node }), (open) => open.close());
+    expect(await runHere(["pause", cell.topic, "--why", "a backlog", "--node", node])).toMatchObject({ code: 0 });
+    await cell.produceMany("staying", AHEAD);
+    const ids = await cell.produceMany("leaving", 5_000);
+
+    const began = performance.now();
+    const cancel = (id: string) => client.cancel(cell.topic, id, { force, why: `the customer of ${id} has left` });
+    const outcomes = await Promise.all(ids.map((id) => cancel(id).then(({ outcome }) => outcome, String)));
+    console.log(`5,000 cancels took ${Math.round(performance.now() - began)} ms`);
+    expect(new Set(outcomes)).toEqual(new Set(["cancelled"]));
+  }),
+);
