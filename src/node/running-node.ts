@@ -11,7 +11,6 @@
 import { CUT_OFF_REASON } from "../core/protocol/effects.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
 import { toIncarnation, type Incarnation, type RecordPosition } from "../core/protocol/identity.ts";
-import type { CoreStatus } from "../http-api/core-status.ts";
 import { describeError, formatStack, toError, VouchError } from "../util/errors.ts";
 import { currentAttempt } from "../execution/handler-context.ts";
 import { flushSpans } from "../execution/tracing/sdk.ts";
@@ -34,7 +33,6 @@ import { AdminServices } from "../admin/admin-services.ts";
 import { adminRoutes } from "../admin/routes.ts";
 import type { RunningCore, RuntimeOptions } from "./options.ts";
 import { PartitionNames } from "../runtime/topics/partition-names.ts";
-import type { Peers } from "../runtime/membership/peers.ts";
 import { Relays, relaysOf } from "./relays.ts";
 import { openParts, type NodeParts } from "./start-up.ts";
 import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../admin/task/task-query.ts";
@@ -42,12 +40,11 @@ import { StandstillMonitor } from "../admin/overview/standstill-monitor.ts";
 import { withDefinedLimits } from "../text/operator-limits.ts";
 import { TopicSampler } from "../admin/overview/topic-sampler.ts";
 import { waitsBehindLeader } from "./standby.ts";
-import { WaitNotice } from "./wait-notice.ts";
+import { WaitNotice, waitText } from "./wait-notice.ts";
 import { endsWithin } from "../util/waiting.ts";
-import { recordShutdown } from "../runtime/journal/journal-topic.ts";
+import { writeShutdownMarker } from "./shutdown-marker.ts";
 import { memberUrl } from "../http-api/node-request.ts";
 import { StartLog } from "./start-log.ts";
-import { WAITING_FOR } from "../util/released-texts.ts";
 
 export interface NodeEnd {
   /** True if the node's handlers ended, the node committed, and it left the group. */
@@ -477,27 +474,13 @@ export class RunningNode implements AsyncDisposable {
     void this.#end(false, FAULT);
   }
 
-  /**
-   * Writes a record into the journal which says that this node has stopped cleanly. Without these markers, nobody could
-   * know whether a copy of the journal in another Kafka cluster is complete (J11).
-   */
-  async #writeShutdownMarker({ journal }: Pick<NodeParts, "journal">): Promise<void> {
-    const { coordinator, log } = this.#options;
-    try {
-      const { members } = await coordinator.observe();
-      const registered = members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId));
-      const others = registered.filter((other) => other !== this.incarnation);
-      await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation: this.incarnation, others }));
-    } catch (error) {
-      log("warn", `the journal has no shutdown marker of this node: ${describeError(error)}`, {});
-    }
-  }
-
   async #end(clean: boolean, reason: string): Promise<void> {
     this.#driver?.stop();
     try {
-      if (clean && this.#parts !== null)
-        await endsWithin(Promise.all([this.#writeShutdownMarker(this.#parts), this.#parts.crashes.stop()]), CLOSING_MS);
+      if (clean && this.#parts !== null) {
+        const written = writeShutdownMarker(this.incarnation, this.#parts.journal, this.#options);
+        await endsWithin(Promise.all([written, this.#parts.crashes.stop()]), CLOSING_MS);
+      }
       await this.#stack.disposeAsync();
     } catch (error) {
       this.#error ??= toError(error);
@@ -509,12 +492,4 @@ export class RunningNode implements AsyncDisposable {
     else if (this.#parts !== null) this.#log("warn", killWarning(this.#parts.runner, this.#parts.settings), {});
     this.#ended.resolve({ clean: clean && this.#error === null, reason, error: this.#error });
   }
-}
-
-/** Returns what the node waits for, and why its leader cannot be dialled, if so. "" if it does not wait. */
-function waitText({ waitingFor, leader }: Pick<CoreStatus, "waitingFor" | "leader">, peers: Peers): string {
-  if (waitingFor === "") return "";
-  const text = waitingFor.startsWith(WAITING_FOR) ? waitingFor : WAITING_FOR + waitingFor;
-  const failure = leader === "" ? "" : peers.failureOf(leader);
-  return failure === "" ? text : `${text}: ${failure}`;
 }

@@ -2,6 +2,9 @@
  * Decides when to log what a node is waiting for: once, when the same wait has lasted a second. Short waits are normal.
  * A longer one may last until an operator starts a missing node.
  */
+import type { CoreStatus } from "../http-api/core-status.ts";
+import type { Peers } from "../runtime/membership/peers.ts";
+import { WAITING_FOR } from "../util/released-texts.ts";
 
 const LOG_AFTER_MS = 1_000;
 
@@ -21,4 +24,12 @@ export class WaitNotice {
     this.#isLogged = true;
     return text;
   }
+}
+
+/** Returns what the node waits for, and why its leader cannot be dialled, if so. "" if it does not wait. */
+export function waitText({ waitingFor, leader }: Pick<CoreStatus, "waitingFor" | "leader">, peers: Peers): string {
+  if (waitingFor === "") return "";
+  const text = waitingFor.startsWith(WAITING_FOR) ? waitingFor : WAITING_FOR + waitingFor;
+  const failure = leader === "" ? "" : peers.failureOf(leader);
+  return failure === "" ? text : `${text}: ${failure}`;
 }
