@@ -1,11 +1,11 @@
 /**
  * The last step of `vouch cancel --force --close-dead`: closes the dead letters of the ids, so that no rerun runs them.
  *
- * It stores the decision "dismiss" for the position of each letter (J14). That says nothing about the effect, so it
- * cannot erase the doubt of another record with the id. A letter stays open while its id is in doubt.
+ * It stores the decision "dismiss" for the position of each dead letter (J14). That says nothing about the effect, so
+ * it cannot erase the doubt of another record with the id. A dead letter stays open while its id is in doubt.
  *
  * The list of unresolved tasks is seconds behind the journal, and this very cancel may just have made a task dead, by
- * taking its rerun back. So the letters are those of the list, corrected by the rows that it does not reflect yet.
+ * taking its rerun back. So the list is corrected by the rows that it does not reflect yet.
  */
 import type { TaskRow } from "../../../core/leader/dedup/task-rows.ts";
 import { formatPartition, partitionOf } from "../../../core/protocol/identity.ts";
@@ -41,27 +41,31 @@ export async function closeDeadLetters(
 ): Promise<Map<string, Closing>> {
   const { view, request, decide, whyOf } = options;
   const { index } = view.lazyIndex;
-  const lettersById = await findDeadLetters(options, commits);
-  const ids = [...new Set(request.ids)].filter((id) => lettersById.has(id) || mayHaveEnded(id));
+  const deadLettersById = await findDeadLetters(options, commits);
+  const ids = [...new Set(request.ids)].filter((id) => deadLettersById.has(id) || mayHaveEnded(id));
   const rowsByStoredId = await view.readRows(new Set(ids.flatMap((id) => index.storedIdsOf(id))));
   const closings = new Map<string, Closing>();
   const selected: SelectedTask[] = [];
   for (const id of ids) {
     const rows = index.storedIdsOf(id).flatMap((each) => rowsByStoredId.get(each)!);
-    const letters = lettersById.get(id) ?? [];
+    const deadLetters = deadLettersById.get(id) ?? [];
     if (isExecuted(rows)) continue;
-    if (letters.length === 0) {
+    if (deadLetters.length === 0) {
       if (isDismissed(rows) && !hasOpenDoubt(rows)) closings.set(id, "closed-before");
-    } else if (hasOpenDoubt(rows) || letters.some(({ reason }) => isInDoubt(reason))) closings.set(id, "stays-open");
+    } else if (hasOpenDoubt(rows) || deadLetters.some(({ reason }) => isInDoubt(reason)))
+      closings.set(id, "stays-open");
     else if (request.dryRun === true) closings.set(id, "would-close");
     else {
       closings.set(id, "closed");
       const sender = { ...view.cell, topic: view.topic, ...operatorOf({ by: request.by, why: whyOf(id) }) };
-      for (const letter of letters) {
-        const target = { ...letter, checkedTo: findRowOf(letter, rows, view.topic)?.journalOffset ?? letter.checkedTo };
+      for (const deadLetter of deadLetters) {
+        const target = {
+          ...deadLetter,
+          checkedTo: findRowOf(deadLetter, rows, view.topic)?.journalOffset ?? deadLetter.checkedTo,
+        };
         selected.push({
           id,
-          entry: letter.entry,
+          entry: deadLetter.entry,
           decide: (partition) => dismissRecord(target, { ...sender, partition }),
         });
       }
@@ -72,7 +76,7 @@ export async function closeDeadLetters(
   return closings;
 }
 
-/** Returns the open letters by the operator's id. A conflict is left out, because no rerun runs it. */
+/** Returns the open dead letters by the operator's id. A conflict is left out, because no rerun runs it. */
 async function findDeadLetters(
   options: CancelOrRescheduleOptions,
   commits: Commits,

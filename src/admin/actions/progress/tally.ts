@@ -49,7 +49,7 @@ const TEXTS: Readonly<Record<ActionOutcome, readonly [counted: string, one: stri
   delayed: ["delayed for another attempt", "it waits for its next attempt, after a snooze or a failure"],
   "too-late": ["too late", "it had begun or ended before the decision"],
   stale: ["decided or ended meanwhile", "another decision came first, or the task has ended in another way since"],
-  "not-open": ["not open", "no dead or parked task has this id"],
+  "not-open": ["not open", "no dead or parked task has this id, or it was already closed or rerun"],
   refused: ["refused", "it was refused"],
   pending: ["pending", "the decision is stored, and will take effect"],
 };
