@@ -10,6 +10,9 @@
  * record is committed, a crash can make it end a second time. So a close waits for both. In a backlog of calls they
  * have happened long ago, and the look-up of `FailureGate` shows that without another read.
  *
+ * One slow task can hold a commit back for an hour. So after `WAIT_MS_MAX`, it is enough that no node works on the
+ * record. A new owner that asks the check may yet park it, and its story would say both "closed" and "parked".
+ *
  * Invariant: the call succeeds only once its decision is stored. So after a crash, the call is repeated and closes.
  */
 import type { Task } from "../../api/define.ts";
@@ -78,13 +81,21 @@ export class FailureCloser {
   /** Returns null if the cell has no such failure any more, and none is to come. */
   async #awaitFailure(failed: FailedRecordFacts, attempt: Attempt): Promise<Failure | null> {
     const { now } = this.#node;
-    const untilMs = now() + Math.min(WAIT_MS_MAX, (attempt.deadlineMs - now()) / 2);
+    const givesUpAtMs = now() + (attempt.deadlineMs - now()) / 2;
+    const untilMs = Math.min(now() + WAIT_MS_MAX, givesUpAtMs);
+    const inTime = <T>(search: Promise<T>): Promise<T> =>
+      answerWithin(Promise.race([search, rejectOnAbort(attempt.signal)]), attempt.deadlineMs - now() - BEFORE_ABORT_MS);
     for (; ; await Bun.sleep(LOOK_AGAIN_MS)) {
       attempt.signal.throwIfAborted();
-      const search = Promise.race([this.#lookUps.findAnew(failed), rejectOnAbort(attempt.signal)]);
-      const found = await answerWithin(search, attempt.deadlineMs - now() - BEFORE_ABORT_MS);
+      // The nodes are asked first: a record leaves their memory only when its row is written.
+      const mayEndAgain = now() < untilMs || (await inTime(this.#lookUps.isInFlight(failed)));
+      const isLastLook = now() >= givesUpAtMs;
+      const found = await inTime(this.#lookUps.findAnew(failed));
       const failure = findFailure(failed.position, found);
-      if (failure?.isFinal !== true && now() < untilMs) continue;
+      if (failure?.isFinal !== true && mayEndAgain) {
+        if (isLastLook) throw new Error(`the task cannot be closed yet, because ${failed.position} has not ended`);
+        continue;
+      }
       if (failure !== null || (found.gap === null && !isUncommitted(failed.position, found))) return failure;
       throw new Error(`the task cannot be closed yet, because no row of ${failed.position} was found in the journal`);
     }

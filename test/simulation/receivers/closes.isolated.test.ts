@@ -201,6 +201,14 @@ test("the letter of a record that ran again after a kill closes nothing", () => 
   });
 });
 
+test("a death behind a slow task is closed before its record is committed", () =>
+  inClosingShop({}, async (shop) => {
+    shop.before = ({ id }) => (id === "slow" ? Bun.sleep(40_000) : decline());
+    for (const id of ["slow", "a"]) shop.cell.produce(0, id, 1);
+    await Bun.sleep(15_000);
+    expect([closed(shop), shop.refunds, shop.paid]).toEqual([["a"], ["a"], []]);
+  }));
+
 test("a cancel does not warn of a dead letter that was closed", () =>
   inClosingShop({}, async (shop) => {
     await shop.send(["a"]);
