@@ -59,7 +59,9 @@ test("accounts: without order and limits the same run overdraws accounts and flo
 });
 
 test("python: a node dies while the service works; no payment is lost or made twice", async () => {
-  await using run = await followReadme("python", ["default 2000"]);
+  // On a busy machine, the service listens only after the first `curl`.
+  const mutate = (script: string): string => script.replace(/^(python3 \S+)/m, "{ command sleep 3; exec $1; }");
+  await using run = await followReadme("python", ["default 2000"], { mutate });
   expectCleanEnd(run);
   const report = lastReport(run.out, "payments");
   expect(report).toMatchObject({ payments: 2_000, "paid twice": 0, cents: (2_000 * 2_001) / 2 });
