@@ -7,6 +7,8 @@ import { type JavaServer, startJava, withFreshPorts } from "./java.ts";
 import { type ChildProcess, freePorts, temporaryFolder, waitUntil } from "./processes.ts";
 
 const START_MS = 180_000;
+/** A shared server keeps the cells of all tests. Those with watermarks of more than 1 MB add up to over 130 MB. */
+const HEAP_MB = 512;
 const JAVA_FLAGS = ["-Dzookeeper.admin.enableServer=false", "-Dzookeeper.4lw.commands.whitelist=*"];
 
 export interface ZooKeeperOptions {
@@ -73,7 +75,7 @@ async function startServer(
   id: number,
   [port, tlsPort]: readonly [number, number],
   quorum: readonly string[],
-  { tickMs = 200, heapMb = 192, tls }: ZooKeeperOptions,
+  { tickMs = 200, heapMb = HEAP_MB, tls }: ZooKeeperOptions,
 ): Promise<ZooKeeperServer> {
   const folder = await temporaryFolder("vouch-zookeeper");
   const secure = tls === undefined ? [] : await tlsSettings(folder.path, tlsPort, tls);
