@@ -8,10 +8,8 @@
  * The dead letter cannot tell whether the task had no effect: a task that dies after a run in doubt gets the same
  * headers as any other. Only its row in the journal can, and that is written after the dead letter. And until the
  * record is committed, a crash can make it end a second time. So a close waits for both. In a backlog of calls they
- * have happened long ago, and the look-up of `FailureGate` shows that without another read.
- *
- * One slow task can hold a commit back for an hour. So after `WAIT_MS_MAX`, it is enough that no node works on the
- * record. A new owner that asks the check may yet park it, and its story would say both "closed" and "parked".
+ * have happened long ago, and the look-up of `FailureGate` shows that without another read. A slow neighbour
+ * does not delay this, because a commit also lists the finished records beyond its position.
  *
  * Invariant: the call succeeds only once its decision is stored. So after a crash, the call is repeated and closes.
  */
@@ -35,8 +33,8 @@ type Failure = DecisionTarget & {
   readonly isFinal: boolean;
 };
 
-/** How long a close waits for the row and the commit. It holds the slot of its call meanwhile. */
-const WAIT_MS_MAX = 5_000;
+/** How long a close waits for the row of a committed record. A node that died may never have written it. */
+const ROW_WAIT_MS_MAX = 5_000;
 const LOOK_AGAIN_MS = 100;
 /** A write gives up this much before its call is aborted, so that the error names the true reason. */
 const BEFORE_ABORT_MS = 250;
@@ -81,22 +79,18 @@ export class FailureCloser {
   /** Returns null if the cell has no such failure any more, and none is to come. */
   async #awaitFailure(failed: FailedRecordFacts, attempt: Attempt): Promise<Failure | null> {
     const { now } = this.#node;
-    const givesUpAtMs = now() + (attempt.deadlineMs - now()) / 2;
-    const untilMs = Math.min(now() + WAIT_MS_MAX, givesUpAtMs);
-    const inTime = <T>(search: Promise<T>): Promise<T> =>
-      answerWithin(Promise.race([search, rejectOnAbort(attempt.signal)]), attempt.deadlineMs - now() - BEFORE_ABORT_MS);
+    const commitUntilMs = now() + (attempt.deadlineMs - now()) / 2;
+    const rowUntilMs = Math.min(now() + ROW_WAIT_MS_MAX, commitUntilMs);
     for (; ; await Bun.sleep(LOOK_AGAIN_MS)) {
       attempt.signal.throwIfAborted();
-      // The nodes are asked first: a record leaves their memory only when its row is written.
-      const mayEndAgain = now() < untilMs || (await inTime(this.#lookUps.isInFlight(failed)));
-      const isLastLook = now() >= givesUpAtMs;
-      const found = await inTime(this.#lookUps.findAnew(failed));
+      const search = Promise.race([this.#lookUps.findAnew(failed), rejectOnAbort(attempt.signal)]);
+      const found = await answerWithin(search, attempt.deadlineMs - now() - BEFORE_ABORT_MS);
       const failure = findFailure(failed.position, found);
-      if (failure?.isFinal !== true && mayEndAgain) {
-        if (isLastLook) throw new Error(`the task cannot be closed yet, because ${failed.position} has not ended`);
-        continue;
-      }
-      if (failure !== null || (found.gap === null && !isUncommitted(failed.position, found))) return failure;
+      if (failure?.isFinal === true) return failure;
+      const mayEndAgain = isUncommitted(failed.position, found);
+      if (now() < (mayEndAgain ? commitUntilMs : rowUntilMs)) continue;
+      if (mayEndAgain) throw new Error(`the task cannot be closed yet, because ${failed.position} is not committed`);
+      if (failure !== null || found.gap === null) return failure;
       throw new Error(`the task cannot be closed yet, because no row of ${failed.position} was found in the journal`);
     }
   }

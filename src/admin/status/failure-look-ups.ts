@@ -11,7 +11,6 @@ import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/fai
 import { garbage } from "../../util/garbage.ts";
 import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
 import { lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
-import { collectRecords, type LiveRecord } from "./live-records.ts";
 import { StatusRounds } from "./rounds.ts";
 
 /** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
@@ -31,7 +30,6 @@ export const SEARCH_MS_MAX = 15_000;
 export class FailureLookUps {
   readonly #sources: EndSources;
   readonly #rounds = new StatusRounds((topic, ids) => this.#search(topic, ids), ROUND_PAUSE_MS);
-  readonly #liveRounds = new StatusRounds((topic, ids) => this.#askNodes(topic, ids));
   /** By `IndexedTask.key`. */
   readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(10 * AHEAD_MAX);
   /** By the topic of the failed tasks: the last call of each partition that waits for the next search. */
@@ -60,18 +58,6 @@ export class FailureLookUps {
   /** Takes no kept answer, for a caller that waits for a change. */
   async findAnew({ topic, id }: FailedRecordFacts): Promise<FoundEnd> {
     return (await this.#rounds.ask(topic, [id], 0)).get(id)!;
-  }
-
-  /** Whether a node still works on the record of this dead letter, or does so again after a crash. */
-  async isInFlight({ topic, id, position }: FailedRecordFacts): Promise<boolean> {
-    const records = (await this.#liveRounds.ask(topic, [id], 0)).get(id) ?? [];
-    return records.some((record) => record.position === position);
-  }
-
-  async #askNodes(topic: string, ids: readonly string[]): Promise<Map<string, LiveRecord[]>> {
-    const { node, monitor } = this.#sources;
-    const { records } = await collectRecords(node, monitor.members(), { topic, ids, unresolved: 0 });
-    return Map.groupBy(records, ({ id }) => id);
   }
 
   #findKept(key: string): FoundEnd | undefined {

@@ -201,13 +201,28 @@ test("the letter of a record that ran again after a kill closes nothing", () => 
   });
 });
 
-test("a death behind a slow task is closed before its record is committed", () =>
+test("a death behind a slow task is closed while that task still runs", () =>
   inClosingShop({}, async (shop) => {
     shop.before = ({ id }) => (id === "slow" ? Bun.sleep(40_000) : decline());
     for (const id of ["slow", "a"]) shop.cell.produce(0, id, 1);
     await Bun.sleep(15_000);
     expect([closed(shop), shop.refunds, shop.paid]).toEqual([["a"], ["a"], []]);
   }));
+
+test.each(["a", null])("a death that a kill puts in doubt is not closed while its check is down; id: %p", (id) => {
+  let isDown = true;
+  const check = () => (isDown ? Promise.reject(new Error("down")) : "unknown");
+  inClosingShop({ definition: () => ({ check }) }, async (shop) => {
+    shop.before = (task) => (task.id === "slow" ? Bun.sleep(45_000) : decline());
+    for (const each of ["slow", id]) shop.cell.produce(0, each, 1);
+    while (idsWithRow(shop, JournalOutcome.failedForGood).length === 0) await Bun.sleep(1);
+    await killAll(shop);
+    await Bun.sleep(40_000);
+    isDown = false;
+    await Bun.sleep(200_000);
+    expect([idsWithRow(shop, JournalOutcome.parked).length, closed(shop)]).toEqual([2, []]);
+  });
+});
 
 test("a cancel does not warn of a dead letter that was closed", () =>
   inClosingShop({}, async (shop) => {
