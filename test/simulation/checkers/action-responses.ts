@@ -132,23 +132,23 @@ export function newTimeHolds(world: World): Observer {
   const answers = new Map<string, Request>();
   const sentAt = new Map<string, number>();
   const requeued = new Map<string, HistoryEventOf<"set-aside">[]>();
-  const sent: Sent[] = [];
+  const sent = new Map<string, Sent>();
+  /** By operator and task id. */
+  const decidedAt = new Map<string, number>();
   const cancels = new Map<string, Request>();
   let isDisabled = false;
   const clocks = clocksOf(world);
   const marginMs = (at: number): number => 1 + clocks.jumpsMs + (world.settings.drifts ? DRIFT * at : 0);
-  const mayBeStopped = (id: string): boolean =>
-    sent.some(
-      (record) =>
-        record.taskId === id &&
-        cancels.values().some((cancel) => cancelCovers(world, cancel, record, { side: 1, wasRescheduled: true })),
-    );
+  const mayBeStopped = (record: Sent | undefined): boolean =>
+    record !== undefined &&
+    cancels.values().some((cancel) => cancelCovers(world, cancel, record, { side: 1, wasRescheduled: true }));
   const answered = (request: Request, id: string): void => {
     answers.set(id, request);
     const latest = Math.max(request.runAt!, world.now);
     const earliest = request.runAt! - marginMs(latest);
-    const meansNow = ({ at, reason }: HistoryEventOf<"set-aside">): boolean =>
-      reason === "later-unclear" && at >= request.at && earliest <= at + NOW_WITHIN_MS && mayBeStopped(id);
+    const isNear = earliest <= (decidedAt.get(`${request.by} ${id}`) ?? request.at) + NOW_WITHIN_MS;
+    const meansNow = ({ at, reason, partition, offset }: HistoryEventOf<"set-aside">): boolean =>
+      isNear && reason === "later-unclear" && at >= request.at && mayBeStopped(sent.get(keyOf(partition, offset)));
     const records = requeued.get(id) ?? [];
     if (
       records.some((each) => each.dueAt <= latest + marginMs(latest) + 1 && (each.dueAt >= earliest || meansNow(each)))
@@ -161,7 +161,8 @@ export function newTimeHolds(world: World): Observer {
     onHistory(event) {
       if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind) || event.kind === "offsets-lost";
       if (isDisabled) return;
-      if (event.type === "produced") sent.push(event);
+      if (event.type === "produced") sent.set(keyOf(event.partition, event.offset), event);
+      if (event.type === "decision") decidedAt.getOrInsert(`${event.by} ${event.taskId}`, event.at);
       if (event.type === "produced" || (event.type === "decision" && event.action.startsWith("rerun")))
         sentAt.set(
           event.taskId,
