@@ -20,7 +20,8 @@ test("ten orders that 0.6.0 has refunded are rerun after the upgrade and after a
   const old = await cell.checkOut("97e5ecfb");
   const module = join(cell.folder, "tasks.ts");
   const recipe = codeOf({ file: "docs/tasks/on-failed.md", topic: "refunds" });
-  await Bun.write(module, recipe.replace(/^ *retry: .*/m, "")); // 0.6.0 refuses that key
+  // 0.6.0 refuses the key `retry`, and a closed order could not be rerun.
+  await Bun.write(module, recipe.replace(/^ *(retry: .*|return "close";)/gm, ""));
   await Bun.write(join(cell.folder, "shop.ts"), SHOP);
   await cell.admin.createTopic("orders", 2);
   await cell.admin.createTopic("refunds", 1);
