@@ -140,19 +140,23 @@ test("R28: if the buckets do not fit into the commit, each key that was read wai
   expect(member.started).toEqual([400]);
 });
 
-test("R28: a duplicate does not wait for the pulled task that waits for it", () => {
-  const member = memberWith({ concurrency: 2 }).own({ partitionIds: [0, CO_PARTITION] });
+test.each([
+  ["its duplicate start", ["twice", "newer"], [0]],
+  ["the tasks before its duplicate start too", ["before", "twice", "newer"], [0, 1]],
+  ["no task start if its duplicate is elsewhere", ["new", "newer"], []],
+])("R28: a pulled task that must wait lets %s", (_, ids, started) => {
+  const member = memberWith({ concurrency: ids.length }).own({ partitionIds: [0, CO_PARTITION] });
   const waits = new Map([[0, { attempts: 0, ms: 0, isBacklog: true }]]);
   member.fetched(0, [0], 1, { partitionId: CO_PARTITION, keys: [7], ids: ["twice"], waits });
   member.claim();
   member.answerClaim(ClaimVerdict.doubtful);
   member.claim();
   member.answerDoubts(ClaimVerdict.wait);
-  member.fetched(0, [0, 1], 2, { keys: [7, 7], ids: ["twice", "newer"] });
+  member.fetched(0, [...ids.keys()], ids.length, { keys: ids.map(() => 7), ids });
   member.claim();
   member.answerClaim();
   member.commitAll();
-  expect(member.started).toEqual([0]);
+  expect(member.started).toEqual(started);
 });
 
 test("R28: a clean move does not begin the wait after a crash anew", () => {
