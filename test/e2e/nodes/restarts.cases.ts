@@ -190,6 +190,11 @@ defineCase({
 const CHECK_MS = 2_000;
 const NEARLY_FULL = 0.5;
 
+/** R21: a topic begins with 4 slots. After a crash, each run of 500 ms or more earns another, so a round doubles them. */
+function slowStartSeconds(concurrency: number, handlerMs: number): number {
+  return ((1 + Math.ceil(Math.log2(concurrency / 4))) * Math.max(handlerMs, 500)) / 1_000;
+}
+
 /** Tasks that never started must not wait for the slow checks of interrupted tasks. */
 defineCase({
   name: "slow-check",
@@ -214,6 +219,8 @@ defineCase({
     await cell.restartAll();
     await cell.started(starts + 1, 90_000);
     await cell.ready(); // the first node can begin alone, and then stops for the rebalance
+    const warmUpS = await cell.secondsUntil(() => cell.record.allStarts >= starts + 6 * concurrency, 90_000);
+    world.speed.expectAtMost("seconds of slow start", warmUpS, slowStartSeconds(concurrency, handlerMs) / NEARLY_FULL);
     const after = await perSecond();
     world.note("tasks per second before", before);
     world.speed.expectAtLeast("tasks per second after", after, before * NEARLY_FULL);
