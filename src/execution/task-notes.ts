@@ -248,6 +248,8 @@ function inferMoveReason(
   const [, , attempt, result] = last;
   if (result === "snoozed") return "snooze";
   if (attempt === 0) return result === "none" || result === "unknown" ? "no-check-answer" : undefined;
+  // Late in an outage, a run can use an attempt. The outage still explains why the next one is minutes away.
+  if (isServiceDown && uncountedRetries !== undefined) return "service-down";
   // `attempt` is the number of this run, and `attempts` is how many runs have counted. If this run has not counted, it
   // was an uncounted retry: its service was down, or its topic has an outage (R23d).
   if (attempt <= attempts) return "failure";

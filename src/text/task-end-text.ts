@@ -163,6 +163,7 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
     case "failure":
       return `later, after ${tries}: ${wait}`;
     case "service-down":
+      if (attempts > 0) return `later, after ${tries}, because its service is down or busy: ${wait}`;
       return `later, after a failure on ${node} that used no attempt, because its service is down or busy: ${wait}`;
     case "outage":
       return `later, because all tasks of the topic fail: ${wait}; its next attempt may wait until one succeeds`;

@@ -63,6 +63,16 @@ test.each([
   },
 );
 
+test.each([
+  [true, "service-down"],
+  [false, "failure"],
+] as const)("a run that uses an attempt after uncounted ones, with the service down: %p, is a %s", (isDown, reason) => {
+  const notes = new TaskNotes(false);
+  notes.recordCall(task(1), 1, "failed");
+  if (isDown) notes.recordServiceDown(task(1));
+  expect(notes.recordMove({ ...move(1), attempts: 1, uncountedRetries: { count: 6, agoMs: 55_000 } })).toBe(reason);
+});
+
 test("of too many notes, the oldest are dropped", () => {
   const notes = new TaskNotes(false);
   for (let offset = 0; offset <= 50_000; offset++) notes.recordCall(task(offset), 1, "snoozed");

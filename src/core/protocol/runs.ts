@@ -56,7 +56,7 @@ export type NotedSend = readonly [topic: string, id: string, name?: string];
 export const MOVE_REASONS = [
   "snooze",
   "failure", // its last run has failed, and has used an attempt
-  "service-down", // its service is down or busy, so its last run has used no attempt
+  "service-down", // its service is down or busy, so it is retried as in an outage (R23d)
   "outage", // all tasks of its topic fail, so it saves its attempts
   "no-check-answer",
   "key", // it waits in the backlog of its key, and has no due time
