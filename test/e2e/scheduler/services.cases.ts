@@ -113,7 +113,8 @@ defineCase({
     service.serve();
     const backAt = performance.now();
     world.did(`3 nodes; a task comes every ${everyMs} ms; the service refuses connections for ${downMs / 1_000} s`);
-    await expectAllRunOnce(world, cell);
+    // docs/reference/automatic-retries.md: without a check, the oldest task's next retry can be the one at 8 minutes.
+    await expectAllRunOnce(world, cell, 8 * 60_000 - downMs);
     world.note("seconds from its return until all have run", (performance.now() - backAt) / 1_000);
   },
 });
