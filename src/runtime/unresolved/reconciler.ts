@@ -98,8 +98,6 @@ const PAUSE_MS_MAX = 30_000;
 const SAVE_EVERY_MS = 30_000;
 /** A change of one of these fields is stored without waiting for `SAVE_EVERY_MS`. */
 const SAVED_AT_ONCE = ["end", "waiting", "gone", "checkedBelow", "snapshot"] as const;
-/** An index is flushed in the middle of a round when it has collected this many changes. */
-const PENDING_CHANGES_MAX = 200;
 
 export class UnresolvedTaskReconciler {
   readonly #options: UnresolvedTaskReconcilerOptions;
@@ -259,7 +257,7 @@ export class UnresolvedTaskReconciler {
         for (const rows of entry.rows) {
           const [index, round] = rounds.get(topicIndexOf(rows.partitionId)) ?? [];
           if (round === undefined || entry.offset < round.from) continue;
-          if (index!.collectUpdates(entry, rows) >= PENDING_CHANGES_MAX) full.push(topicIndexOf(rows.partitionId));
+          if (index!.collectUpdates(entry, rows)) full.push(topicIndexOf(rows.partitionId));
         }
         cost.entries++;
         cost.ms += performance.now() - sinceMs;

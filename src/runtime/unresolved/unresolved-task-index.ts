@@ -108,6 +108,11 @@ interface Match {
 
 /** Limits the list of refused rewrites, which is stored in the coordinator. */
 const REFUSED_MAX = 1_000;
+/**
+ * So many changes need a flush in the middle of a round. Each flush also reads the neighbours of its entries, so few
+ * large ones are cheaper. But it holds them in memory, and a delayed task's entry has its payload.
+ */
+const PENDING_MAX = { all: 2_000, delayed: 200 };
 
 /** Counts for all indexes, because a node that gets a partition back may have a new one. */
 let lastVersion = 0;
@@ -139,6 +144,7 @@ export class UnresolvedTaskIndex {
   #newFrom = Infinity;
   #awaitsRound = false;
   #matches: Match[] = [];
+  #delayedMatches = 0;
   /** The rows of dead and parked tasks for which the next `flush` writes entries. */
   readonly #deadLetterRows: DeadLetterRows;
   /** The keys of the entries of dead and parked tasks that this node has written, but not read back yet. */
@@ -343,6 +349,7 @@ export class UnresolvedTaskIndex {
     if (from === journalEnd && checkedBelow >= this.#position) return null;
     this.#newFrom = Infinity;
     this.#matches = [];
+    this.#delayedMatches = 0;
     this.#deadLetterRows.beginRound(this.hasUnread);
     return { from, end: this.#position, table: this.#table };
   }
@@ -354,9 +361,9 @@ export class UnresolvedTaskIndex {
 
   /**
    * Collects what these rows of this topic mean for the index: new entries for dead and parked tasks, and updates of
-   * existing entries. `row` is the journal record that has the rows. Returns how many of both wait for `flush`.
+   * existing entries. `row` is the journal record that has the rows. Returns whether it is time for a `flush`.
    */
-  collectUpdates(row: JournalEntry, rows: JournalRows): number {
+  collectUpdates(row: JournalEntry, rows: JournalRows): boolean {
     // `ends` has each row's `JournalOutcome`, and is empty if all tasks were executed.
     const { partitionId, hashes, ends, offsets } = rows;
     const { listedTo, checkedBelow, checkedTo } = this.#stored!;
@@ -380,6 +387,7 @@ export class UnresolvedTaskIndex {
         if (!changesEntry(table.at(entryOffset)!, update)) continue;
         // An earlier round has compared this entry with this row.
         if (entryOffset < checkedBelow && row.offset < checkedTo) continue;
+        if (table.at(entryOffset)!.kind === "later") this.#delayedMatches++;
         this.#matches.push({
           entryOffset,
           taskId: rows.ids[i] ?? "",
@@ -391,7 +399,8 @@ export class UnresolvedTaskIndex {
         });
       }
     }
-    return this.#deadLetterRows.size + this.#matches.length;
+    const all = this.#deadLetterRows.size + this.#matches.length;
+    return all >= PENDING_MAX.all || this.#delayedMatches >= PENDING_MAX.delayed;
   }
 
   /**
@@ -401,6 +410,7 @@ export class UnresolvedTaskIndex {
   async flush(round: Round): Promise<void> {
     const { name, dedupEpoch } = this.#options;
     const matches = Map.groupBy(this.#matches.splice(0), ({ entryOffset: entry }) => entry);
+    this.#delayedMatches = 0;
     const rows = await this.#deadLetterRows.take((ids) => {
       const offsets = new Set(ids.flatMap((id) => this.#table.find(...this.#options.hashOf(id))));
       const open = [...offsets].filter((offset) => (this.#table.at(offset)!.flags & SETTLED) === 0);
