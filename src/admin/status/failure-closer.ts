@@ -13,14 +13,13 @@
  *
  * Invariant: the call succeeds only once its decision is stored. So after a crash, the call is repeated and closes.
  */
-import type { Task } from "../../api/define.ts";
 import { type Identified, SendQueue } from "../../client/send-queue.ts";
 import { BY_ON_FAILED, isDecisionRow } from "../../core/protocol/decisions.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import type { Attempt } from "../../execution/attempt.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../../http-api/task-end.ts";
 import { type DecisionTarget, dismissRecord, mayHaveRun } from "../../records/decision.ts";
-import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/failure-call.ts";
+import type { FailedRecordFacts } from "../../records/failure-call.ts";
 import { WAITING_PARTITION } from "../../records/later.ts";
 import { idFromPosition } from "../../records/task-id.ts";
 import { answerWithin, rejectOnAbort } from "../../util/waiting.ts";
@@ -53,8 +52,8 @@ export class FailureCloser {
   }
 
   /** `known`: what the look-up before the call has found, if there was one. If this throws, the call is retried. */
-  async dismiss(call: Task<unknown>, attempt: Attempt, known: FoundEnd | null): Promise<void> {
-    const failed = this.#withId(readFailedRecordFacts(call));
+  async dismiss(facts: FailedRecordFacts, attempt: Attempt, known: FoundEnd | null): Promise<void> {
+    const failed = this.#withId(facts);
     if (!failed.isDead) return attempt.log.warn(STAYS_OPEN, { taskId: failed.id });
     let failure = known && findFailure(failed.position, known);
     if (failure?.isFinal !== true) failure = await this.#awaitFailure(failed, attempt);

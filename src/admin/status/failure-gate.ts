@@ -40,13 +40,14 @@ export function behindFailureGate(type: TaskType, gate: () => FailureGate): Task
     ...type,
     async execute(call, context) {
       const attempt = context as Attempt;
-      const found = await gate().admit(call, attempt);
+      const failed = readFailedRecordFacts(call);
+      const found = await gate().admit(call, failed, attempt);
       if (found === "skip") return attempt.noteSkipped();
       context.signal.throwIfAborted();
       const returned = await type.execute(call, context);
       if (typeof returned === "string" && returned !== "close" && /^closed?$/i.test(returned))
         attempt.log.warn(`onFailed: expected "close", got "${returned}", so the task stays open`, {});
-      return returned === "close" ? gate().closer.dismiss(call, attempt, found) : returned;
+      return returned === "close" ? gate().closer.dismiss(failed, attempt, found) : returned;
     },
   };
 }
@@ -65,10 +66,9 @@ export class FailureGate {
   }
 
   /** For a call that is made, returns what was found about its task id, or null. @throws Snooze if it waits */
-  async admit(call: Task<unknown>, attempt: Attempt): Promise<FoundEnd | null | "skip"> {
+  async admit(call: Task<unknown>, failed: FailedRecordFacts, attempt: Attempt): Promise<FoundEnd | null | "skip"> {
     // The id that the application knows is executed, so a refund would be wrong (J17).
     if (isAboutReplay(call)) return "skip";
-    const failed = readFailedRecordFacts(call);
     if (failed.isRefused) return null;
     // The look-up takes its time from the handler's.
     const withinMs = Math.min(LOOK_UP_MS_MAX, attempt.handlerTimeoutMs / 2);
