@@ -12,6 +12,8 @@ Bun.gc(true);
 readFileSync(path);
 await Bun.file(path).text();
 // This child outlives the process, and must not inherit the lock.
-const child = Bun.spawn(["sleep", "60"], { stdio: ["ignore", "ignore", "ignore"] });
+const child = Bun.spawn(["sh", "-c", "echo; exec sleep 60"], { stdio: ["ignore", "pipe", "ignore"] });
+// `spawn` can return before the child's exec has closed its copy of the descriptor.
+await child.stdout.getReader().read();
 console.log(`locked, child ${child.pid}.`);
 await child.exited;
