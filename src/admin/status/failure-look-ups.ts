@@ -1,14 +1,15 @@
 /**
  * Looks up the task ids of the calls of `onFailed`, for `FailureGate`. A search takes as many round trips for one id as for
  * a thousand, but only as many calls ask at once as have a slot. So a search also takes the ids of the calls that are
- * next in their partitions, and keeps its answers for a moment. Answers that expire unused cost CPU, which makes the
- * calls slower still. So a search looks ahead only in proportion to the calls that have come since the last one.
+ * next in their partitions (`call-look-ahead.ts`), and keeps its answers for a moment.
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
-import type { PartitionId, RecordPosition } from "../../core/protocol/identity.ts";
+import type { RecordPosition } from "../../core/protocol/identity.ts";
 import { positionText } from "../../http-api/task-end.ts";
 import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/failure-call.ts";
+import type { TaskRecord } from "../../task-log/task-log.ts";
 import { garbage } from "../../util/garbage.ts";
+import { AHEAD_MAX, CallLookAhead } from "./call-look-ahead.ts";
 import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
 import { lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
 import { StatusRounds } from "./rounds.ts";
@@ -16,8 +17,6 @@ import { StatusRounds } from "./rounds.ts";
 /** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
 const ROUND_PAUSE_MS = 20;
 const ROUNDS_FOR_ROW = 10;
-const AHEAD_PER_CALL = 2;
-const AHEAD_MAX = 1_000;
 /** A record that is sent this shortly before a call can be missed. */
 const KEPT_MS = 2_000;
 /** About what the search for one id leaves behind. It lives too long for a collection of young objects. */
@@ -29,25 +28,35 @@ export const SEARCH_MS_MAX = 15_000;
 
 export class FailureLookUps {
   readonly #sources: EndSources;
-  readonly #rounds = new StatusRounds((topic, ids) => this.#search(topic, ids), ROUND_PAUSE_MS);
+  readonly #rounds = new StatusRounds((topic, ids) => this.#beginSearch(topic, ids), ROUND_PAUSE_MS);
   /** By `IndexedTask.key`. */
-  readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(10 * AHEAD_MAX);
-  /** By the topic of the failed tasks: the last call of each partition that waits for the next search. */
-  readonly #asking = new Map<string, Map<PartitionId, number>>();
-  /** By the same topics: how many calls have come since the last search. */
-  readonly #calls = new Map<string, number>();
+  readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(5 * AHEAD_MAX);
+  /** By the topic of the failed tasks. */
+  readonly #lookAheads = new Map<string, CallLookAhead>();
+  /** By the same topics: the search that is running. Never rejects. */
+  readonly #running = new Map<string, Promise<unknown>>();
 
   constructor(sources: EndSources) {
     this.#sources = sources;
   }
 
   async find(failed: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
-    const { topic, id, position } = failed;
-    this.#calls.set(topic, (this.#calls.get(topic) ?? 0) + 1);
-    const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
-    // The failure's own row shows that the answer is not from before the failure.
-    if (kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position)) return kept;
-    this.#asking.getOrInsertComputed(topic, () => new Map()).set(call.partitionId, call.offset);
+    const { topic, position } = failed;
+    const lookAhead = this.#lookAheads.getOrInsertComputed(
+      topic,
+      () => new CallLookAhead((each) => this.#recordAt(each) !== null),
+    );
+    let kept = this.#findKeptFor(failed);
+    if (kept === undefined && this.#running.has(topic)) {
+      await this.#running.get(topic);
+      kept = this.#findKeptFor(failed);
+    }
+    if (kept !== undefined) {
+      // If this search fails, the next calls search for themselves, and meet the error.
+      if (lookAhead.answered(call)) this.#rounds.ask(topic, [], 0).catch(() => undefined);
+      return kept;
+    }
+    lookAhead.missed(call);
     for (let round = 1; ; round++) {
       const found = await this.findAnew(failed);
       const awaitsRow = found.gap === "journal" || (found.record?.position === position && !found.record.isEntry);
@@ -60,9 +69,21 @@ export class FailureLookUps {
     return (await this.#rounds.ask(topic, [id], 0)).get(id)!;
   }
 
+  #findKeptFor({ topic, id, position }: FailedRecordFacts): FoundEnd | undefined {
+    const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
+    // The failure's own row shows that the answer is not from before the failure.
+    return kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position) ? kept : undefined;
+  }
+
   #findKept(key: string): FoundEnd | undefined {
     const kept = this.#kept.get(key);
     return kept !== undefined && this.#sources.node.now() < kept.until ? kept : undefined;
+  }
+
+  #beginSearch(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
+    const found = this.#search(topic, ids).finally(() => this.#running.delete(topic));
+    this.#running.set(topic, Promise.allSettled([found]));
+    return found;
   }
 
   async #search(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
@@ -80,16 +101,13 @@ export class FailureLookUps {
   }
 
   *#takeNextIds(topic: string): Generator<string> {
-    const asking = [...(this.#asking.get(topic) ?? [])];
-    const ahead = Math.min(AHEAD_MAX, AHEAD_PER_CALL * (this.#calls.get(topic) ?? 0));
-    this.#asking.delete(topic);
-    this.#calls.delete(topic);
-    for (const [partitionId, last] of asking)
-      for (let offset = last + 1; offset <= last + Math.ceil(ahead / asking.length); offset++) {
-        const call = this.#sources.node.parts.consumption.record(partitionId, offset);
-        if (call === null) break;
-        const failed = readFailedRecordFacts(call);
-        if (failed.topic === topic && !failed.isRefused) yield failed.id;
-      }
+    for (const call of this.#lookAheads.get(topic)?.take() ?? []) {
+      const failed = readFailedRecordFacts(this.#recordAt(call)!);
+      if (failed.topic === topic && !failed.isRefused) yield failed.id;
+    }
+  }
+
+  #recordAt({ partitionId, offset }: RecordPosition): TaskRecord | null {
+    return this.#sources.node.parts.consumption.record(partitionId, offset);
   }
 }
