@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import {
   ASKED_ACTIONS,
   type AskedAction,
+  BY_ON_FAILED,
   type Decision,
   type DecisionAction,
 } from "../../src/core/protocol/decisions.ts";
@@ -309,6 +310,35 @@ test("J14: a node writes each row of a close once, never runs it, and commits it
   expect([member.stateOf(0), member.partition.committable]).toEqual([LocalTaskState.doubtful, 0]);
   tell(member, ClaimVerdict.committed);
   expect([member.started, member.partition.committable]).toEqual([[], 1]);
+});
+
+test("J14: a dismissal is committed when the journal has acknowledged its result, and not before", () => {
+  const member = withDecision(decisionOf("dismiss"));
+  tell(member, ClaimVerdict.announce);
+  member.journalAnswers = false;
+  tell(member, ClaimVerdict.counts);
+  expect([member.stateOf(0), member.partition.committable]).toEqual([LocalTaskState.doubtful, 0]);
+  member.step(member.journal.take(member.last("write-rows"), member.now));
+  member.commitAll();
+  expect(rowsOf(member).map(({ ends }) => ends[0])).toEqual([JournalOutcome.decided, JournalOutcome.dismissed]);
+  expect([member.started, member.partition.committable]).toEqual([[], 1]);
+  expect(member.partition.commits.journalEnd.end).toBe(member.journal.end);
+});
+
+test("J14: the dismissal of onFailed is asked about again after an interval, however many nudges come", () => {
+  const member = withDecision({ ...decisionOf("dismiss"), by: BY_ON_FAILED });
+  const { doubtIntervalMs } = member.core.member.state.ctx.settings;
+  const questions = () => member.reports.flatMap(({ doubts }) => doubts).filter(({ ids }) => ids[0] === ID).length;
+  const sinceMs = member.now;
+  tell(member, ClaimVerdict.announce);
+  const before = questions();
+  while (questions() === before && member.now < sinceMs + 2 * doubtIntervalMs) {
+    member.say({ kind: "nudge", epoch: member.epoch, partitionIds: [0] });
+    member.acknowledge();
+    member.tick(10);
+  }
+  expect(questions()).toBe(before + 1);
+  expect(member.now - sinceMs).toBeWithin(doubtIntervalMs / 2, 1.6 * doubtIntervalMs);
 });
 
 test('J14: a node asks again at once, and only once, if a nudge has overtaken the verdict "wait"', () => {

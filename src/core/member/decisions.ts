@@ -14,7 +14,7 @@
  * A verdict *gives* a task if it grants it, or lets this node adopt it: the node then asks the user's check first. A
  * task in the state `recorded` is final, and needs no further row.
  */
-import { type Decision, endsRequeuedRecords, isAnnouncement, isRerun } from "../protocol/decisions.ts";
+import { type Decision, endsRequeuedRecords, isAnnouncement, isAwaited, isRerun } from "../protocol/decisions.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../protocol/outcomes.ts";
 import { partitionOf } from "../protocol/identity.ts";
 import { givesTask, ClaimVerdict } from "../protocol/messages.ts";
@@ -74,13 +74,12 @@ export function takeDecisionVerdict(
       state.rows.endedAs([partition.taskAt(offset)], outcome, decision);
     }
     // A nudge is the leader's message "something has changed, ask again".
-    doubt.askAgain(doubt.wasNudged ? now : now + settings.doubtIntervalMs);
+    if (isAwaited(decision)) doubt.askAgain(doubt.wasNudged ? now : now + settings.doubtIntervalMs);
+    else doubt.askWithBatch(now, settings.doubtIntervalMs);
     return true;
   }
   if (verdict === ClaimVerdict.committed) {
-    state.settleDoubt(partition, offset, "committed");
-    partition.finish(offset, LocalTaskState.recorded);
-    state.unreported.ended(partition.partitionId, offset, LocalTaskState.recorded);
+    state.finishDecision(partition, offset);
     return true;
   }
   // Somebody may have done the work by hand since the task failed. So even a rerun without doubt asks the check. Such a

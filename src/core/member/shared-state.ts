@@ -58,6 +58,7 @@ export interface SharedState {
   ended(partitionId: PartitionId, offset: number, outcome: JournalOutcome, runMs: number, hasId: boolean): void;
   /** Ends tasks that an operator has cancelled, once the journal has their rows. */
   cancelled(partition: PartitionState, offsets: Offsets): void;
+  finishDecision(partition: PartitionState, offset: number): void;
   doubt(partition: PartitionState, offset: number, why: WhyDoubtful): void;
   endDoubt(partition: PartitionState, offset: number): void;
   /** Like `doubtCount`, without the doubts of stopped partitions and paused topics. */

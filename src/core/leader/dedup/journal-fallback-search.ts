@@ -88,19 +88,22 @@ export class JournalFallbackSearch {
    * searches.
    */
   findAll(partitionId: PartitionId, hash: Hash, since: number, asker: string): readonly IndexedRow[] | null {
-    const topic = topicIndexOf(partitionId);
     const task = this.#watch(hash.hi, hash.lo);
-    const indexed = this.#leader.replica.ids.find(hash.hi, hash.lo, topic);
+    if (since < task.searchedFrom) this.#fillFromIndex(task, topicIndexOf(partitionId), hash, since);
+    return this.#searchedFor(partitionId, hash, since, asker)?.rows ?? null;
+  }
+
+  /** Does nothing unless the index has all rows of the task from `since` on. */
+  #fillFromIndex(task: Watched, topic: number, { hi, lo }: Hash, since: number): void {
+    const indexed = this.#leader.replica.ids.find(hi, lo, topic);
     const newer = indexed.filter(({ offset }) => offset >= since);
     // The index keeps a limited number of rows per task and kind. If a class has that many, some may be missing.
     const mayHideOthers = (row: IndexedRow): boolean =>
       indexed.filter(({ outcomeClass }) => outcomeClass === row.outcomeClass).length >= ROWS_PER_KIND_MAX;
-    if (since < task.searchedFrom && this.#dedupWindowStart(topic) <= since && !newer.some(mayHideOthers)) {
-      for (const row of newer) this.#add(hash.hi, hash.lo, row);
-      task.searchedFrom = since;
-      task.logStart = 0;
-    }
-    return this.#searchedFor(partitionId, hash, since, asker)?.rows ?? null;
+    if (this.#dedupWindowStart(topic) > since || newer.some(mayHideOthers)) return;
+    for (const row of newer) this.#add(hi, lo, row);
+    task.searchedFrom = since;
+    task.logStart = 0;
   }
 
   #searchedFor(partitionId: PartitionId, hash: Hash, since: number, asker: string): Watched | null {

@@ -158,12 +158,14 @@ function findIn(entry: CachedRecord, { partitionId, hash, id, decided, listsRows
     const isAborted = rows.aborted?.[i] === 1;
     if (listsRows || isDecisionRow(outcome))
       listed.push({
-        ...position,
+        partitionId: position.partitionId,
+        offset: position.offset,
         journalOffset: entry.offset,
         outcome,
         decision: rows.decision,
         isAborted,
-        ...payloadOf(rows, i),
+        payloadHi: rows.payloads[2 * i] ?? 0,
+        payloadLo: rows.payloads[2 * i + 1] ?? 0,
       });
     if (listsRows || (isDecisionRow(outcome) && outcome !== JournalOutcome.happened)) continue;
     const isDecided = position.partitionId === decided?.partitionId && position.offset === decided.offset;

@@ -44,8 +44,8 @@ export class Doubt {
   readonly #askTimes: AskTimes;
   /** The attempt has just failed here, so the leader's first answer begins the wait of `effectSettleMs`. */
   #beginsToSettle = false;
-  /** See `giveWayUntil`. */
-  #givesWayUntil = 0;
+  /** See `giveWayUntil` and `askWithBatch`. */
+  #ignoresNudgesUntil = 0;
   pendingQuestion = 0; // number of the question that the leader has not answered yet; 0 if there is none
   /** The leader has answered "wait" at least once. */
   waited = false;
@@ -153,13 +153,23 @@ export class Doubt {
    * they are meant for the duplicate, and this task would take the grant again.
    */
   giveWayUntil(at: number): void {
-    this.#givesWayUntil = at;
+    this.#ignoresNudgesUntil = at;
     this.askAgain(at + GIVES_WAY_MS);
+  }
+
+  /**
+   * For a decision that nobody waits for. Each row of any decision nudges all the others, so in a flood each would be
+   * asked about again and again. Instead they are asked about together, at the multiples of `intervalMs`. At least half
+   * an interval passes first, in which the leader usually reads the row.
+   */
+  askWithBatch(now: number, intervalMs: number): void {
+    this.#ignoresNudgesUntil = Math.round(now / intervalMs + 1) * intervalMs;
+    this.askAgain(this.#ignoresNudgesUntil);
   }
 
   nudge(now: number): void {
     this.wasNudged = true;
-    this.askAgain(Math.min(this.askAt, Math.max(now, this.#givesWayUntil)));
+    this.askAgain(Math.min(this.askAt, Math.max(now, this.#ignoresNudgesUntil)));
   }
 
   answered(verdict: ClaimVerdict, now: number): void {

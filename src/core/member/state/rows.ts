@@ -87,8 +87,11 @@ interface Writing {
   againAt: number; // when a failed write is repeated; Infinity while it is in flight
 }
 
+/** The rows of one partition in one write. They are many if each is that of a decision. */
 interface Written {
-  readonly rows: JournalRows;
+  readonly partitionId: PartitionId;
+  readonly rows: JournalRows[];
+  readonly hasId: boolean;
   readonly at: RowsEnd;
   readonly ownership: number;
 }
@@ -279,7 +282,11 @@ export class Rows {
     if (this.roomForCancels <= 0) for (const partition of this.#state.partitions.values()) partition.touch();
     for (const rows of writing.rows) {
       if (rows.decision?.isMark) this.#cancelsUnwritten -= rows.offsets.count;
-      this.#written.push({ rows, at, ownership: writing.ownership });
+      const { partitionId } = rows;
+      const hasId = rows.ids.length > 0;
+      const last = this.#written.at(-1);
+      if (last?.at === at && last.partitionId === partitionId && last.hasId === hasId) last.rows.push(rows);
+      else this.#written.push({ partitionId, rows: [rows], hasId, at, ownership: writing.ownership });
     }
     this.#applyWritten();
     return writing.rows;
@@ -294,19 +301,22 @@ export class Rows {
     const { ctx, ids } = this.#state;
     const lacking = new Map<PartitionId, RowsEnd>();
     for (const written of this.#written.splice(0)) {
-      const { rows, at, ownership } = written;
-      const partition = this.#state.partitions.get(rows.partitionId);
+      const { partitionId, hasId, at, ownership } = written;
+      const partition = this.#state.partitions.get(partitionId);
       if (partition?.ownership !== ownership) continue;
-      const hasId = rows.ids.length > 0;
       if (!hasId || ids.hasRead(partition.commits.journalEnd)) {
         partition.touch();
-        takeWritten(partition, rows, hasId ? at : NO_ROWS);
-        if (rows.decision?.isMark) this.#state.cancelled(partition, rows.offsets);
+        for (const rows of written.rows) {
+          takeWritten(partition, rows, hasId ? at : NO_ROWS);
+          if (rows.decision?.isMark) this.#state.cancelled(partition, rows.offsets);
+          // A dismissal has no effect on its id, so the leader need not have read its result (J14).
+          else if (rows.ends[0] === JournalOutcome.dismissed) this.#state.finishDecision(partition, rows.offsets.base);
+        }
         continue;
       }
       this.#written.push(written);
       // The node has read past that record without finding it.
-      if (partition.commits.journalEnd.end <= ids.readTo) lacking.set(rows.partitionId, partition.commits.journalEnd);
+      if (partition.commits.journalEnd.end <= ids.readTo) lacking.set(partitionId, partition.commits.journalEnd);
     }
     for (const partitionId of this.#lackingSince.keys()) {
       if (lacking.has(partitionId)) continue;

@@ -402,6 +402,14 @@ export class MemberState implements SharedState {
     if (this.doubtCount > settings.doubtfulMax) this.ctx.countLimitHit("doubtfulMax");
   }
 
+  /** The record of a decision has its result in the journal, and needs only its commit (J14). */
+  finishDecision(partition: PartitionState, offset: number): void {
+    if (!partition.doubts.has(offset)) return;
+    this.settleDoubt(partition, offset, "committed");
+    partition.finish(offset, LocalTaskState.recorded);
+    this.unreported.ended(partition.partitionId, offset, LocalTaskState.recorded);
+  }
+
   /** Like `endDoubt`, and counts for the metrics how the doubt was settled. */
   settleDoubt(partition: PartitionState, offset: number, how: keyof DoubtsSettled): void {
     this.ctx.doubtSettled(how);
