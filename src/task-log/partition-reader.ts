@@ -28,12 +28,14 @@ export interface PartitionReaderOptions {
    * expects.
    */
   readonly mayEndEarly?: boolean;
+  /** An estimate of a record's size, by which the reads of a range are sized. */
+  readonly recordBytes?: number;
 }
 
 const TRIES = 10;
 /** Each retry waits this long for records. A new leader hides them until its followers have fetched from it. */
 const RETRY_WAIT_MS = 250;
-const BACKGROUND_BYTES_MAX = 256 * 1024;
+const RANGE_BYTES_MAX = 256 * 1024;
 /** An estimate of a record's size, so that a background read fetches little more than it needs. */
 const RECORD_BYTES = 2 * 1024;
 
@@ -80,7 +82,7 @@ export class PartitionReader {
   ): AsyncGenerator<(readonly [offset: number, record: TaskRecord | null])[]> {
     for (let i = 0; i < offsets.length;) {
       const first = offsets[i]!;
-      const last = offsets[lowerBound(offsets, offsets.length, first + BACKGROUND_BYTES_MAX / RECORD_BYTES) - 1]!;
+      const last = offsets[lowerBound(offsets, offsets.length, first + RANGE_BYTES_MAX / RECORD_BYTES) - 1]!;
       const { records, next } = await this.read(first, this.#bytesFor(last + 1 - first));
       if (next === first) return;
       const found = new Map(records.map((record) => [record.offset, record]));
@@ -91,7 +93,8 @@ export class PartitionReader {
   }
 
   #bytesFor(records: number): number | undefined {
-    return this.#options.inBackground ? Math.min(BACKGROUND_BYTES_MAX, records * RECORD_BYTES) : undefined;
+    const { inBackground, recordBytes = inBackground ? RECORD_BYTES : undefined } = this.#options;
+    return recordBytes && Math.min(RANGE_BYTES_MAX, records * recordBytes);
   }
 }
 

@@ -3,24 +3,33 @@
  * of reads, with a pause after each, so that they do not crowd out the node's own work.
  */
 import { PartitionReader } from "../../task-log/partition-reader.ts";
-import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
-import { readJournalRecord } from "../../wire/journal-record.ts";
+import type { LogPart, DirectTopic, TaskRecord } from "../../task-log/task-log.ts";
+import type { DecodedRecord } from "../../wire/journal-record.ts";
 import type { Chunk, OffsetRange } from "./journal-times.ts";
+import { RecordDecoder } from "./record-decoder.ts";
 
 /** The pause after each read, in which the node does its own work. */
 const PAUSE_MS = 1;
 const FIRST_STEP_RECORDS = 64;
 
+/** One read of the journal, whose records are decoded only if they are asked for. */
+export interface LazyChunk extends OffsetRange {
+  /** Returns null unless the record is of this cell's consumer group. */
+  recordAt(offset: number): DecodedRecord | null;
+}
+
 export class JournalReader {
   bytesRead = 0;
   readonly #reader: PartitionReader;
   readonly #group: string;
+  readonly #decoder: RecordDecoder;
   #reading: Promise<unknown> = Promise.resolve();
   /** The calls of `chunkWith` that the next pass serves, by offset. */
-  readonly #wanted = new Map<number, PromiseWithResolvers<Chunk>>();
+  readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
   #lastPass: Promise<void> = Promise.resolve();
 
-  constructor(topic: DirectTopic, group: string) {
+  constructor(topic: DirectTopic, group: string, decoder: RecordDecoder = new RecordDecoder()) {
+    this.#decoder = decoder;
     this.#reader = new PartitionReader({ name: "the journal", topic }, 0, { mayEndEarly: true });
     this.#group = group;
   }
@@ -31,19 +40,31 @@ export class JournalReader {
    */
   async read(from: number): Promise<Chunk> {
     const { records, next } = await this.#enqueueRead(from);
-    const found = records.flatMap(({ offset, value }) => {
-      this.bytesRead += value?.length ?? 0;
-      const record = readJournalRecord(value);
-      return record?.group === this.#group ? [{ offset, record }] : [];
+    const found = records.flatMap((each) => {
+      const record = this.#decode(each);
+      return record === null ? [] : [{ offset: each.offset, record }];
     });
     return { from, to: next, records: found };
+  }
+
+  async #readLazily(from: number): Promise<LazyChunk> {
+    const { records, next } = await this.#enqueueRead(from);
+    const decoded = new Map<number, DecodedRecord | null>();
+    const decodeAt = (offset: number): DecodedRecord | null =>
+      this.#decode(records.find((record) => record.offset === offset));
+    return { from, to: next, recordAt: (offset) => decoded.getOrInsertComputed(offset, decodeAt) };
+  }
+
+  #decode(stored: TaskRecord | undefined): DecodedRecord | null {
+    const record = stored && this.#decoder.decode(stored);
+    return record?.group === this.#group ? record : null;
   }
 
   /**
    * Returns a chunk that covers this offset. Concurrent calls share one pass over the journal: a cancel looks up
    * hundreds of tasks at once, whose rows lie close together.
    */
-  chunkWith(offset: number): Promise<Chunk> {
+  chunkWith(offset: number): Promise<LazyChunk> {
     if (this.#wanted.size === 0) this.#lastPass = this.#lastPass.then(() => this.#readWanted());
     return this.#wanted.getOrInsertComputed(offset, () => Promise.withResolvers()).promise;
   }
@@ -51,10 +72,10 @@ export class JournalReader {
   async #readWanted(): Promise<void> {
     const wanted = [...this.#wanted].sort(([a], [b]) => a - b);
     this.#wanted.clear();
-    let chunk: Chunk | null = null;
+    let chunk: LazyChunk | null = null;
     for (const [offset, { resolve, reject }] of wanted)
       try {
-        if (chunk === null || offset >= chunk.to) chunk = await this.read(offset);
+        if (chunk === null || offset >= chunk.to) chunk = await this.#readLazily(offset);
         resolve(chunk);
       } catch (error) {
         reject(error);
@@ -89,12 +110,13 @@ export class JournalReader {
     }
   }
 
-  #enqueueRead(position: number): Promise<LogPart> {
+  async #enqueueRead(position: number): Promise<LogPart> {
     const part = this.#reading.then(() => this.#reader.read(position));
     this.#reading = part.then(
       () => Bun.sleep(PAUSE_MS),
       () => undefined,
     );
+    for (const { value } of (await part).records) this.bytesRead += value?.length ?? 0;
     return part;
   }
 }

@@ -5,7 +5,7 @@
  * A row records how one task ended. Rows are stored in columns, with two numbers per task in `hashes`. A note has
  * further details of a row for operators, such as the follow-up tasks that its handler sent.
  */
-import { toIncarnation, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import { toIncarnation, type PartitionId, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
@@ -84,18 +84,50 @@ export class RowTranslator {
     const partitionId = names.idOf(rows.topic, rows.partition);
     if (partitionId === null) this.skipped.add(rows.topic);
     if (partitionId === null || rows.hashes.length === 0) return [];
-    const { offsets, ends, attempts, runMs, agoMs, payloads, firsts, runs, aborted, reranAfterUnknown, decision } =
-      rows;
-    const columns = { partitionId, offsets, ends, attempts, runMs, agoMs, hashes: rows.hashes, payloads, firsts };
-    const isPlain = (decision ?? runs ?? aborted ?? reranAfterUnknown) === undefined;
-    const known = isPlain ? columns : { ...columns, runs, aborted, reranAfterUnknown, decision };
-    // `rows.ids` is a getter, and most readers need only the hashes. So it is passed on without being called.
-    if (hashing === head.hashing)
-      return [Object.defineProperty(known, "ids", { get: () => rows.ids }) as unknown as JournalRows];
+    if (hashing === head.hashing) return [new CoreRows(partitionId, rows, rows)];
     // The writer hashed in another way than this node, so hash the ids again.
     const ids = head.hashing.endsWith(HASHED_SUFFIX) ? rows.ids.map(hashedTaskId) : rows.ids;
     const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(partitionId), id)]));
-    return [{ ...known, hashes, ids }];
+    return [new CoreRows(partitionId, rows, { hashes, ids })];
+  }
+}
+
+/** Reads `ids` only on demand, because that splits their text, and most readers need only the hashes. */
+class CoreRows implements JournalRows {
+  readonly partitionId: PartitionId;
+  readonly offsets: JournalRows["offsets"];
+  readonly ends: Uint8Array;
+  readonly attempts: Uint8Array;
+  readonly runMs: Uint32Array;
+  readonly agoMs: Uint32Array;
+  readonly hashes: Uint32Array;
+  readonly payloads: Uint32Array;
+  readonly firsts: Float64Array;
+  readonly runs: Uint32Array | undefined;
+  readonly aborted: Uint8Array | undefined;
+  readonly reranAfterUnknown: Uint32Array | undefined;
+  readonly decision: JournalRows["decision"];
+  readonly #tasks: Pick<NamedRows, "ids">;
+
+  constructor(partitionId: PartitionId, rows: NamedRows, tasks: Pick<NamedRows, "hashes" | "ids">) {
+    this.partitionId = partitionId;
+    this.offsets = rows.offsets;
+    this.ends = rows.ends;
+    this.attempts = rows.attempts;
+    this.runMs = rows.runMs;
+    this.agoMs = rows.agoMs;
+    this.hashes = tasks.hashes;
+    this.payloads = rows.payloads;
+    this.firsts = rows.firsts;
+    this.runs = rows.runs;
+    this.aborted = rows.aborted;
+    this.reranAfterUnknown = rows.reranAfterUnknown;
+    this.decision = rows.decision;
+    this.#tasks = tasks;
+  }
+
+  get ids(): readonly string[] {
+    return this.#tasks.ids;
   }
 }
 

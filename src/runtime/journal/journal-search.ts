@@ -47,10 +47,11 @@ import {
 import type { DirectTopic } from "../../task-log/task-log.ts";
 import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
 import { outcomeBit, type RowFilter, JournalBlocks, PAUSE_BIT } from "./journal-blocks.ts";
-import { JournalReader } from "./journal-reader.ts";
+import { JournalReader, type LazyChunk } from "./journal-reader.ts";
 import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";
 import { noteToDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import { noteAt } from "../../wire/journal-notes.ts";
+import type { RecordDecoder } from "./record-decoder.ts";
 import { readRowNote } from "./journal-rows.ts";
 import { effectIdOf, isReplayId, parseReplayId } from "../../records/replay-id.ts";
 import type { TaskName } from "../../records/task-id.ts";
@@ -58,6 +59,7 @@ import type { TaskName } from "../../records/task-id.ts";
 export interface JournalSearchOptions {
   readonly topic: DirectTopic;
   readonly group: string;
+  readonly decoder?: RecordDecoder;
   /** Returns the rows that a snapshot has of an old record, or null. */
   readonly oldRecordAt?: (offset: number) => Promise<DecodedRecord | null>;
   /** Returns the topic that took this topic's dead or parked tasks at that time, or "" if it is not known. */
@@ -89,7 +91,7 @@ export class JournalSearch {
 
   constructor(options: JournalSearchOptions) {
     this.#options = options;
-    this.#reader = new JournalReader(options.topic, options.group);
+    this.#reader = new JournalReader(options.topic, options.group, options.decoder);
   }
 
   /**
@@ -193,11 +195,10 @@ export class JournalSearch {
 
   /** Yields the records at these offsets. One that the retention has deleted comes from a snapshot, or is left out. */
   async *recordsAt(offsets: readonly number[]): AsyncGenerator<Chunk["records"][number]> {
-    let chunk: Chunk = { from: 0, to: 0, records: [] };
+    let chunk: LazyChunk = { from: 0, to: 0, recordAt: () => null };
     for (const offset of offsets) {
       if (offset >= 0 && (offset < chunk.from || offset >= chunk.to)) chunk = await this.#reader.chunkWith(offset);
-      const record =
-        chunk.records.find((each) => each.offset === offset)?.record ?? (await this.#options.oldRecordAt?.(offset));
+      const record = chunk.recordAt(offset) ?? (await this.#options.oldRecordAt?.(offset));
       if (record) yield { offset, record };
     }
   }

@@ -23,9 +23,12 @@ import {
   unpackRecords,
 } from "../../wire/journal-snapshot.ts";
 import type { RowTranslator } from "./journal-rows.ts";
+import type { RecordDecoder } from "./record-decoder.ts";
 
 /** Before compression. */
 const PART_BYTES = 500_000;
+/** A record of a busy node. With smaller reads, a scan beside its tasks would fall behind the journal. */
+const RECORD_BYTES = 64 * 1024;
 
 export interface RecordWithOffset {
   readonly offset: number;
@@ -36,9 +39,14 @@ export interface RecordWithOffset {
 export class CellRecordReader {
   readonly #reader: PartitionReader;
   readonly #isOurs: (record: DecodedRecord) => boolean;
+  readonly #decoder: RecordDecoder;
 
-  constructor(topic: DirectTopic, isOurs: (record: DecodedRecord) => boolean) {
-    this.#reader = new PartitionReader({ name: "the journal", topic }, 0, { mayEndEarly: true });
+  constructor(topic: DirectTopic, isOurs: (record: DecodedRecord) => boolean, decoder: RecordDecoder) {
+    this.#decoder = decoder;
+    this.#reader = new PartitionReader({ name: "the journal", topic }, 0, {
+      mayEndEarly: true,
+      recordBytes: RECORD_BYTES,
+    });
     this.#isOurs = isOurs;
   }
 
@@ -51,9 +59,9 @@ export class CellRecordReader {
   /** Leaves out what the retention has deleted. @throws VouchError if the broker leaves out records that exist */
   async *between(from: number, to: number): AsyncIterable<RecordWithOffset> {
     for await (const { records } of this.#reader.readRange(Math.max(0, from), to))
-      for (const { offset, value } of records) {
-        const record = readJournalRecord(value);
-        if (record !== null && this.#isOurs(record)) yield { offset, record };
+      for (const each of records) {
+        const record = this.#decoder.decode(each);
+        if (record !== null && this.#isOurs(record)) yield { offset: each.offset, record };
       }
   }
 }

@@ -26,7 +26,6 @@ import { partBefore } from "../../task-log/partition-reader.ts";
 import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
 import {
   type ShutdownMarker,
-  readJournalRecord,
   encodeShutdownMarker,
   encodeCheckpoint,
   encodeErrors,
@@ -51,6 +50,7 @@ import type { Remembered } from "../../core/journal/id-memory.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import type { JournalBlocks } from "./journal-blocks.ts";
 import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
+import { RecordDecoder } from "./record-decoder.ts";
 import { TailReadPacer } from "./tail-read-pacer.ts";
 
 export interface JournalOptions extends RowTranslatorOptions {
@@ -91,6 +91,7 @@ export class Journal {
   readonly stopped = new RecentMap<string, true>(1_024);
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
+  readonly #decoder = new RecordDecoder();
   readonly #rows: RowTranslator;
   readonly #checkpoints: Checkpoints;
   readonly #repair: JournalRepair;
@@ -119,9 +120,9 @@ export class Journal {
     this.#options = options;
     this.#lacksRows = options.lost !== "";
     const oldRecordAt = (offset: number): Promise<DecodedRecord | null> => this.window.readDeletedRecord(offset);
-    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt });
+    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt, decoder: this.#decoder });
     const rows = (this.#rows = new RowTranslator(options));
-    const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record));
+    const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record), this.#decoder);
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
@@ -430,8 +431,8 @@ export class Journal {
   #decodeEntries({ records }: LogPart, blocks?: JournalBlocks): JournalEntry[] {
     const entries: JournalEntry[] = [];
     for (const each of records) {
-      const { offset, value } = each;
-      const record = readJournalRecord(value);
+      const { offset } = each;
+      const record = this.#decoder.decode(each);
       if (record?.group === this.#options.head.group && blocks !== undefined) {
         blocks.add(offset, record);
         this.#countIds(offset, record);

@@ -182,7 +182,7 @@ test("300 look-ups at once read each record of the journal once", async () => {
   await topic.append(Array(300).fill(value));
   const reader = new JournalReader(topic, "vouch");
   const isFound = async (offset: number): Promise<boolean> =>
-    (await reader.chunkWith(offset)).records.some((record) => record.offset === offset);
+    (await reader.chunkWith(offset)).recordAt(offset) !== null;
   expect(await Promise.all(Array.from({ length: 300 }, (_none, i) => isFound(299 - i)))).not.toContain(false);
   expect(reader.bytesRead).toBe(300 * value!.length);
 });
