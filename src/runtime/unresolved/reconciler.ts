@@ -70,12 +70,12 @@ interface OwnedIndex {
 }
 
 /**
- * How many journal records a round has read, how many of them an earlier round had read too, and how long the reading
- * took.
+ * How many journal records a round has read, how many of them were already old in the round before, and how long the
+ * reading took.
  */
 interface RoundCost {
   entries: number;
-  repeated: number;
+  old: number;
   ms: number;
 }
 
@@ -89,8 +89,9 @@ export const NO_PROGRESS: UnresolvedTasksRecord = {
 };
 const ROUND_EVERY_MS = 2_000;
 /**
- * The pause after a round is this many times as long as the round spent on rows that were read before, but at most
- * `PAUSE_MS_MAX`. Only that work can be saved: new rows and writes cost the same however often rounds run.
+ * The pause after a round is this many times as long as the round spent on old rows, but at most `PAUSE_MS_MAX`. Only
+ * that work can be saved: new rows and writes cost the same however often rounds run. So do the rows that were new in
+ * the round before, which are read once more for the entries that it has written.
  */
 const PAUSE_FACTOR = 10;
 const PAUSE_MS_MAX = 30_000;
@@ -108,6 +109,8 @@ export class UnresolvedTaskReconciler {
   #lastSave: Promise<void> = Promise.resolve();
   /** No round has read the journal from this offset on. */
   #readTo = 0;
+  /** The value of `#readTo` when the last round began. */
+  #readBefore = 0;
 
   constructor(options: UnresolvedTaskReconcilerOptions) {
     this.#options = options;
@@ -207,11 +210,11 @@ export class UnresolvedTaskReconciler {
   async #run(): Promise<void> {
     this.#isRunning = true;
     while (this.#owned.size > 0) {
-      const cost: RoundCost = { entries: 0, repeated: 0, ms: 0 };
+      const cost: RoundCost = { entries: 0, old: 0, ms: 0 };
       const compared = [...this.indexes.keys()].map((topic) => this.#owned.get(topic)!);
       await this.#runRound(cost).catch((error: unknown) => this.#warn("compared with the journal", error));
       for (const kept of compared) if (kept.firstRound === "due") kept.firstRound = "written";
-      const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * cost.ms * cost.repeated) / (cost.entries || 1));
+      const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * cost.ms * cost.old) / (cost.entries || 1));
       await this.save();
       await this.#refreshAges().catch((error: unknown) => this.#warn("searched for its oldest tasks", error));
       if (this.#owned.size > 0) await this.#wakeUp.wait(Math.max(this.#options.everyMs ?? ROUND_EVERY_MS, pauseMs));
@@ -251,18 +254,20 @@ export class UnresolvedTaskReconciler {
     try {
       const { logEnd } = await journal.scan.ends();
       const from = Math.min(...rounds.values().map(([, round]) => round.from));
+      const oldBelow = this.#readBefore;
+      this.#readBefore = this.#readTo;
       let sinceMs = performance.now();
       for await (const entry of journal.scan.between(from, logEnd)) {
-        const full: number[] = [];
+        const full = new Set<number>();
         for (const rows of entry.rows) {
           const [index, round] = rounds.get(topicIndexOf(rows.partitionId)) ?? [];
           if (round === undefined || entry.offset < round.from) continue;
-          if (index!.collectUpdates(entry, rows)) full.push(topicIndexOf(rows.partitionId));
+          if (index!.collectUpdates(entry, rows)) full.add(topicIndexOf(rows.partitionId));
         }
         cost.entries++;
         cost.ms += performance.now() - sinceMs;
-        if (entry.offset < this.#readTo) cost.repeated++;
-        else this.#readTo = entry.offset + 1;
+        if (entry.offset < oldBelow) cost.old++;
+        this.#readTo = Math.max(this.#readTo, entry.offset + 1);
         for (const topic of full) if (rounds.has(topic)) await flush(topic);
         sinceMs = performance.now();
       }

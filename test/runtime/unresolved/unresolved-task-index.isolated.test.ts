@@ -141,6 +141,10 @@ class Owner implements AsyncDisposable {
     await this.settled();
   }
 
+  write(record: OutgoingRecord): Promise<void> {
+    return this.#log.producer().send(NAME, [record]);
+  }
+
   ended(taskId: string, end: JournalOutcome, offset = 0, payload = 0): void {
     const named = { hashes: Uint32Array.from(hashOf(taskId)), payloads: Uint32Array.of(0, payload), ids: [taskId] };
     const rows = { ...ONE_ROW, ...named, offsets: offsetsOf(offset), ends: Uint8Array.of(end) };
@@ -213,7 +217,7 @@ test("a delayed task whose id was executed is due at once, and one of another id
   expect(await owner.unresolved.list("later")).toMatchObject([{ taskId: "pay-2", origin: "orders:0:1", dueAtMs: DUE }]);
 });
 
-test("the pause after a round grows with rows that were read again, and not with new rows or writes", async () => {
+test("the pause after a round grows with old rows, and not with new rows, their entries or writes", async () => {
   await using owner = await Owner.with();
   await owner.start();
   const now = performance.now.bind(performance);
@@ -233,6 +237,11 @@ test("the pause after a round grows with rows that were read again, and not with
 
   owner.onScan = takeAMinute;
   owner.ended("card-1", JournalOutcome.dead); // its entry is compared from its row on
+  await until(() => owner.unresolved.count("dead") === 251);
+  await owner.settled();
+  expect(hasPausedLongest()).toBe(false);
+
+  await owner.write(buildRequeuedRecord("mail-1", 0, DUE, 0)); // it is compared with the whole journal
   await until(hasPausedLongest);
 });
 
