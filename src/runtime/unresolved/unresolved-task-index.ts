@@ -21,16 +21,12 @@
  * rounds (`beginRound`, `collectUpdates`, `flush`, `endRound`) and stores the progress in the coordinator.
  */
 import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
-import { type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
-import { findDecidedRecord } from "../../core/protocol/decisions.ts";
-import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { PartitionId } from "../../core/protocol/identity.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
-import { offsetAt } from "../../core/protocol/offsets.ts";
 import { mayBeOneRecord, VouchError } from "../../util/errors.ts";
 import { computeFingerprint } from "../../task-log/partition-follower.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { checkedHeader, parseCheckedHeader } from "../../records/checked-header.ts";
-import { mayHaveRun } from "../../records/decision.ts";
 import { buildTombstone, WAITING_PARTITION } from "../../records/later.ts";
 import type { CellScope } from "../../records/redrive.ts";
 import {
@@ -41,8 +37,8 @@ import {
   type TaskProducer,
   type TaskRecord,
 } from "../../task-log/task-log.ts";
-import { CLOCKS_DIFFER_MS } from "../journal/journal-times.ts";
 import { DeadLetterRows } from "./dead-letter-rows.ts";
+import { EntryMatches } from "./entry-matches.ts";
 import {
   readEntries,
   parseEntry,
@@ -53,7 +49,6 @@ import {
   rewriteEntry,
 } from "./entry-records.ts";
 import { type EntryKind, EntryTable, hashEntryKey, KEEPS_CHECKED, SETTLED } from "./entry-table.ts";
-import { changesEntry, type JournalUpdate, JOURNAL_UPDATES, classifyRow, effectiveRows } from "./journal-updates.ts";
 import { comparedJournalOffset } from "./verified-journal-offset.ts";
 
 export interface UnresolvedTaskIndexOptions extends CellScope {
@@ -90,20 +85,6 @@ export interface EntryLocations {
   readonly lastRead: { readonly offset: number; readonly fingerprint: string } | null;
   /** Changes when the partition is read from its start again. */
   readonly version: number;
-}
-
-/** A row of the journal whose task id has the same hash as an entry's. `flush` compares the full ids. */
-interface Match {
-  /** The offset of the entry in partition 0. */
-  readonly entryOffset: number;
-  readonly taskId: string;
-  readonly update: JournalUpdate;
-  /** True if the row comes from a cancel marker (J16). Such a cancel has no row that announces it. */
-  readonly isFromMarker: boolean;
-  readonly isDismissal: boolean;
-  /** Set only for the row of an operator's decision: the `origin` of the entries that the decision is about. */
-  readonly origin: string | undefined;
-  readonly row: Pick<JournalEntry, "offset" | "atMs">;
 }
 
 /** Limits the list of refused rewrites, which is stored in the coordinator. */
@@ -143,8 +124,8 @@ export class UnresolvedTaskIndex {
    */
   #newFrom = Infinity;
   #awaitsRound = false;
-  #matches: Match[] = [];
-  #delayedMatches = 0;
+  /** The rows that may change entries at the next `flush`. */
+  readonly #matches: EntryMatches;
   /** The rows of dead and parked tasks for which the next `flush` writes entries. */
   readonly #deadLetterRows: DeadLetterRows;
   /** The keys of the entries of dead and parked tasks that this node has written, but not read back yet. */
@@ -153,6 +134,7 @@ export class UnresolvedTaskIndex {
   constructor(options: UnresolvedTaskIndexOptions) {
     this.#options = options;
     this.requestRound = options.requestRound;
+    this.#matches = new EntryMatches(options);
     this.#deadLetterRows = new DeadLetterRows(options.formatPosition);
   }
 
@@ -348,8 +330,7 @@ export class UnresolvedTaskIndex {
     const from = Math.min(checkedTo, listedTo, this.#newFrom);
     if (from === journalEnd && checkedBelow >= this.#position) return null;
     this.#newFrom = Infinity;
-    this.#matches = [];
-    this.#delayedMatches = 0;
+    this.#matches.clear();
     this.#deadLetterRows.beginRound(this.hasUnread);
     return { from, end: this.#position, table: this.#table };
   }
@@ -364,43 +345,10 @@ export class UnresolvedTaskIndex {
    * existing entries. `row` is the journal record that has the rows. Returns whether it is time for a `flush`.
    */
   collectUpdates(row: JournalEntry, rows: JournalRows): boolean {
-    // `ends` has each row's `JournalOutcome`, and is empty if all tasks were executed.
-    const { partitionId, hashes, ends, offsets } = rows;
-    const { listedTo, checkedBelow, checkedTo } = this.#stored!;
-    const table = this.#table;
-    if (row.offset >= listedTo) this.#deadLetterRows.add(row, rows);
-    const seen = new Set<string>();
-    for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
-      const update = table.has(hashes[2 * i]!, hashes[2 * i + 1]!)
-        ? classifyRow(ends[i] ?? JournalOutcome.executed)
-        : null;
-      if (update === null) continue;
-      // For the row of an operator's decision: the partition and the offset of the record that it is about.
-      const answers = rows.decision && findDecidedRecord(rows.decision, partitionId, offsetAt(offsets, i));
-      const origin =
-        answers && this.#options.formatPosition(toPartitionId(topicIndexOf(partitionId), answers[0]), answers[1]);
-      // One task id can have very many rows and very many entries, so equal updates are looked up only once.
-      const updateKey = `${update} ${origin} ${rows.ids[i]}`;
-      if (seen.has(updateKey)) continue;
-      seen.add(updateKey);
-      for (const entryOffset of table.find(hashes[2 * i]!, hashes[2 * i + 1]!)) {
-        if (!changesEntry(table.at(entryOffset)!, update)) continue;
-        // An earlier round has compared this entry with this row.
-        if (entryOffset < checkedBelow && row.offset < checkedTo) continue;
-        if (table.at(entryOffset)!.kind === "later") this.#delayedMatches++;
-        this.#matches.push({
-          entryOffset,
-          taskId: rows.ids[i] ?? "",
-          update,
-          isFromMarker: rows.decision?.isMark === true,
-          isDismissal: rows.decision?.action === "dismiss",
-          origin: update === "executed" ? undefined : origin,
-          row: { offset: row.offset, atMs: row.atMs },
-        });
-      }
-    }
-    const all = this.#deadLetterRows.size + this.#matches.length;
-    return all >= PENDING_MAX.all || this.#delayedMatches >= PENDING_MAX.delayed;
+    if (row.offset >= this.#stored!.listedTo) this.#deadLetterRows.add(row, rows);
+    this.#matches.add(row, rows, this.#table, this.#stored!);
+    const all = this.#deadLetterRows.size + this.#matches.size;
+    return all >= PENDING_MAX.all || this.#matches.delayed >= PENDING_MAX.delayed;
   }
 
   /**
@@ -409,8 +357,7 @@ export class UnresolvedTaskIndex {
    */
   async flush(round: Round): Promise<void> {
     const { name, dedupEpoch } = this.#options;
-    const matches = Map.groupBy(this.#matches.splice(0), ({ entryOffset: entry }) => entry);
-    this.#delayedMatches = 0;
+    const matches = this.#matches.take();
     const rows = await this.#deadLetterRows.take((ids) => {
       const offsets = new Set(ids.flatMap((id) => this.#table.find(...this.#options.hashOf(id))));
       const open = [...offsets].filter((offset) => (this.#table.at(offset)!.flags & SETTLED) === 0);
@@ -422,13 +369,10 @@ export class UnresolvedTaskIndex {
     const revisions = new Map<number, OutgoingRecord>();
     for (const entry of await this.#read([...matches.keys()].sort((a, b) => a - b))) {
       const { key, offset } = entry.record;
-      const about = matches.get(offset)!.filter((match) => this.#concerns(match, entry));
-      const own = effectiveRows(about, computeFlags(entry));
-      const update = JOURNAL_UPDATES.find((each) => own.some((match) => match.update === each));
-      if (update === undefined || this.#isReplaced(entry)) continue;
+      const change = this.#matches.findChange(entry, matches.get(offset)!);
+      if (change === null || this.#isReplaced(entry)) continue;
+      const { update, checkedTo } = change;
       revisedOffsets.push(offset);
-      // A rewritten entry points at the first row that concerns it, so that the leader's search finds that row.
-      const checkedTo = (computeFlags(entry) & KEEPS_CHECKED) === 0 ? own[0]!.row.offset : (entry.checkedTo ?? 0);
       if (entry.kind !== "later" || update === "cancelled" || update === "decided")
         tombstones.push(buildTombstone(key!, WAITING_PARTITION, offset));
       // A delayed task is rewritten, not deleted, even if its id was executed. Only the leader may drop it: it may be a
@@ -478,15 +422,6 @@ export class UnresolvedTaskIndex {
       if (revisions.length > 1) for (const revision of revisions) await this.#revise([revision]);
       else this.#stored = { ...this.#stored!, refused: [...new Set(refused).add(revisions[0]![0])] };
     }
-  }
-
-  /** True if the row is really about this entry's task, and is not older than the entry's `vouch-checked`. */
-  #concerns({ taskId, origin, isDismissal, row }: Match, { checkedTo, record, ...entry }: UnresolvedEntry): boolean {
-    if (taskId !== this.#options.storedId(entry.taskId) || (origin ?? entry.origin) !== entry.origin) return false;
-    // After a crash, a record that has died can end once more, in doubt, before the dismissal of its death is announced.
-    if (isDismissal && mayHaveRun(entry.reason)) return false;
-    // An entry without `vouch-checked` is compared by time instead.
-    return checkedTo === null ? row.atMs >= record.timestampMs - CLOCKS_DIFFER_MS : row.offset >= checkedTo;
   }
 
   /**
