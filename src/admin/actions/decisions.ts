@@ -287,7 +287,7 @@ export class Decisions {
         request,
         tally,
         journal: parts.journal,
-        duePartitions: parts.topics.handlers([]).find((each) => each.topic === topic)?.laterPartitions ?? 1,
+        duePartitions: parts.topics.find(topic)?.laterPartitions ?? 1,
         // A topic with limits or order by key needs co-partitions (R28). If this node lacks the definition, it uses
         // them too, because that is correct for every topic.
         usesCoPartitions: options.tasks.every((task) => task.topic !== topic || usesKeys(task)),

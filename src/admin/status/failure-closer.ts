@@ -59,8 +59,9 @@ export class FailureCloser {
     if (failure?.isFinal !== true) failure = await this.#awaitFailure(failed, attempt);
     if (failure === null) return attempt.log.warn(NOT_FOUND, { taskId: failed.id });
     if (mayHaveRun(failure.reason)) return attempt.log.warn(STAYS_OPEN, { taskId: failed.id });
-    attempt.signal.throwIfAborted();
-    await Promise.race([this.#store(failed.topic, failure, attempt), rejectOnAbort(attempt.signal)]);
+    const { signal } = attempt;
+    signal.throwIfAborted();
+    await Promise.race([this.#store(failed.topic, failure, attempt), rejectOnAbort(signal)]);
   }
 
   async close(): Promise<void> {
@@ -96,7 +97,7 @@ export class FailureCloser {
 
   #store(topic: string, failure: DecisionTarget, { deadlineMs }: Attempt): Promise<unknown> {
     const { options, parts, now } = this.#node;
-    const { laterTopic, laterPartitions } = parts.topics.handlers([]).find((each) => each.topic === topic)!;
+    const { laterTopic, laterPartitions } = parts.topics.find(topic)!;
     const { record } = dismissRecord(failure, {
       group: options.consumer.groupId,
       dedupEpoch: options.dedupEpoch,

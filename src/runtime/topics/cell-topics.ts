@@ -66,6 +66,10 @@ export class CellTopics {
     return this.#begun;
   }
 
+  find(topic: string): CellTopic | undefined {
+    return this.#list.topics.find((each) => each.topic === topic);
+  }
+
   /** Whether one of these nodes has a handler, for each topic. */
   handlers(nodes: readonly Incarnation[]): readonly TopicHandlers[] {
     const { topics, letterTopics = [] } = this.#list;

@@ -12,7 +12,7 @@ import { LATER_FROM } from "../../../core/protocol/identity.ts";
 import { isDonePhase } from "../../../core/replica/partition-table.ts";
 import { backgroundReader } from "../../../task-log/partition-reader.ts";
 import type { TaskLog, TaskRecord } from "../../../task-log/task-log.ts";
-import { readHeaderText } from "../../../records/headers.ts";
+import { peekHeaderText } from "../../../records/headers.ts";
 import { DueRecord, WAITING_PARTITION } from "../../../records/later.ts";
 import { DeadLetterHeader } from "../../../records/dead-letter.ts";
 import { parseEntry, type UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
@@ -252,8 +252,8 @@ export class UnfinishedRecords {
     return this.#due.backlog;
   }
 
-  #idOfLaterRecord({ headers }: TaskRecord): string {
-    return this.#view.lazyIndex.index.storedId(readHeaderText(headers, DeadLetterHeader.taskId));
+  #idOfLaterRecord(record: TaskRecord): string {
+    return this.#view.lazyIndex.index.storedId(peekHeaderText(record, DeadLetterHeader.taskId));
   }
 
   /**
