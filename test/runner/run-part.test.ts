@@ -30,6 +30,16 @@ test("a test that passes is counted, and printed only with --verbose", async () 
   expect((await run([PASSES], { isVerbose: true })).output).toContain("chatter\n(pass) passes");
 });
 
+test("a part that reaches its time limit ends together with its script [long]", async () => {
+  writeFileSync(`${folder}/hangs.ts`, "console.log(`pid ${process.pid}`); await Bun.sleep(200_000);");
+  writeFileSync(`${folder}/package.json`, JSON.stringify({ scripts: { hangs: "bun run hangs.ts" } }));
+  const part = { name: "part", argv: ["run", "--silent", `--cwd=${folder}`, "hangs"], limitMinutes: 0.25 };
+  const lines = [];
+  expect((await runPart(part, { isVerbose: true, print: (line) => lines.push(line) })).failures).toHaveLength(1);
+  const pid = Number(/^pid (\d+)$/m.exec(lines.join("\n"))[1]);
+  expect(() => process.kill(pid, 0)).toThrow("ESRCH");
+});
+
 test("each file has one time, and the slowest files are listed first", async () => {
   const { times } = await run([PASSES, 'describe("group", () => test("waits", () => Bun.sleep(100)));']);
   expect(times.map(({ file }) => file).sort()).toEqual([`${folder}/0.test.ts`, `${folder}/1.test.ts`]);

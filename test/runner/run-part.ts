@@ -9,6 +9,7 @@ import { QuietOutput } from "./quiet-output.ts";
 import { type FileTime, readFileTimes, readReport, type ReportedTest } from "./report.ts";
 
 const PROGRESS_EVERY_MS = 15_000;
+const KILL_AFTER_MS = 10_000;
 
 /** With these variables, Bun would print its results in another form than `QuietOutput` reads. */
 const PLAIN_RESULTS = { FORCE_COLOR: undefined, AGENT: "0" };
@@ -92,9 +93,11 @@ async function runProcess(part: Part, argv: readonly string[], { isVerbose, prin
     env: { ...process.env, ...PLAIN_RESULTS, ...part.tuning, ...part.environment },
     stdio: ["ignore", "pipe", "pipe"],
   });
-  const limit = setTimeout(() => {
+  let limit = setTimeout(() => {
     print(`not done after ${part.limitMinutes} minutes: ended`);
-    child.kill("SIGKILL");
+    // `bun run` passes SIGTERM on to its script, which would outlive a SIGKILL.
+    child.kill("SIGTERM");
+    limit = setTimeout(() => child.kill("SIGKILL"), KILL_AFTER_MS);
   }, part.limitMinutes * 60_000);
   const output = new QuietOutput(isVerbose ? () => undefined : print);
   const progress = setInterval(() => {
