@@ -110,6 +110,14 @@ function takeWritten(partition: PartitionState, { offsets, ends, decision }: Jou
   }
 }
 
+/**
+ * A dismissal has no effect on its id, so the leader need not have read its result (J14). A row can wait for its write
+ * beyond a rebalance, and a truncated log can have another record at its offset by then. So the decision is compared.
+ */
+function endsDismissal({ requeued }: PartitionState, { ends, offsets, decision }: JournalRows): boolean {
+  return ends[0] === JournalOutcome.dismissed && requeued.decisionAt(offsets.base) === decision;
+}
+
 function hasLazyRows({ ctx, partitions, slots }: SharedState, partitionId: PartitionId): boolean {
   const partition = partitions.get(partitionId);
   // The next task of a key can wait for a commit (R26), and so for a row.
@@ -309,8 +317,7 @@ export class Rows {
         for (const rows of written.rows) {
           takeWritten(partition, rows, hasId ? at : NO_ROWS);
           if (rows.decision?.isMark) this.#state.cancelled(partition, rows.offsets);
-          // A dismissal has no effect on its id, so the leader need not have read its result (J14).
-          else if (rows.ends[0] === JournalOutcome.dismissed) this.#state.finishDecision(partition, rows.offsets.base);
+          else if (endsDismissal(partition, rows)) this.#state.finishDecision(partition, rows.offsets.base);
         }
         continue;
       }
