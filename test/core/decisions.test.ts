@@ -325,20 +325,54 @@ test("J14: a dismissal is committed when the journal has acknowledged its result
   expect(member.partition.commits.journalEnd.end).toBe(member.journal.end);
 });
 
-test("J14: the dismissal of onFailed is asked about again after an interval, however many nudges come", () => {
-  const member = withDecision({ ...decisionOf("dismiss"), by: BY_ON_FAILED });
-  const { doubtIntervalMs } = member.core.member.state.ctx.settings;
-  const questions = () => member.reports.flatMap(({ doubts }) => doubts).filter(({ ids }) => ids[0] === ID).length;
-  const sinceMs = member.now;
+test("J14: the late result of a dismissal does not finish another record that a truncated log has at its offset", () => {
+  const member = withDecision(decisionOf("dismiss"));
+  member.journalAnswers = false;
   tell(member, ClaimVerdict.announce);
-  const before = questions();
-  while (questions() === before && member.now < sinceMs + 2 * doubtIntervalMs) {
+  const acknowledgement = member.journal.take(member.last("write-rows"), member.now);
+  tell(member, ClaimVerdict.counts); // the result waits for that write
+  member.lose();
+  member.own();
+  const dueRecords = new Map([[0, { origin: [0, 900], checkedTo: 0 }]]);
+  member.fetched(0, [0], 1, { ids: ["pay-9"], logEpoch: 1, dueRecords });
+  member.journalAnswers = true;
+  member.step(acknowledgement);
+  member.tick(100);
+  member.commitAll();
+  expect(rowsOf(member).map(({ ends }) => ends[0])).toEqual([JournalOutcome.decided, JournalOutcome.dismissed]);
+  expect([member.stateOf(0), member.partition.committable]).toEqual([LocalTaskState.doubtful, 0]);
+});
+
+/** Returns how long after the verdict a node asks about so many dismissals again, while nudges keep coming. */
+function msUntilNextQuestion(count, by, verdict) {
+  const member = new OneMember({ settings: { doubtIntervalMs: 500 } }).own();
+  const offsets = [...Array(count).keys()];
+  const record = { origin: [0, FIRST], checkedTo: 0, decision: { ...decisionOf("dismiss"), by } };
+  const dueRecords = new Map(offsets.map((offset) => [offset, record]));
+  member.fetched(0, offsets, count, { ids: offsets.map((offset) => `pay-${offset}`), dueRecords });
+  member.commitAll();
+  member.acknowledge();
+  const pages = () => member.reports.flatMap(({ doubts }) => doubts);
+  const [before, sinceMs] = [pages().length, member.now];
+  member.answerDoubts(ClaimVerdict[verdict]);
+  while (pages().length === before && member.now < sinceMs + 2_000) {
     member.say({ kind: "nudge", epoch: member.epoch, partitionIds: [0] });
     member.acknowledge();
     member.tick(10);
   }
-  expect(questions()).toBe(before + 1);
-  expect(member.now - sinceMs).toBeWithin(doubtIntervalMs / 2, 1.6 * doubtIntervalMs);
+  return member.now - sinceMs;
+}
+
+test("J14: a flood of closes by onFailed is asked about again after an interval, however many nudges come", () => {
+  expect(msUntilNextQuestion(100, BY_ON_FAILED, "announce")).toBeWithin(250, 800);
+});
+
+test.each([
+  ["a few closes by onFailed", 3, BY_ON_FAILED, "announce"],
+  ["an operator's flood of closes", 100, "ada", "announce"],
+  ["a flood of closes whose old rows the leader must fetch", 100, BY_ON_FAILED, "wait"],
+])("J14: a nudge brings the next question about %s", (_, count, by, verdict) => {
+  expect(msUntilNextQuestion(count, by, verdict)).toBeLessThan(50);
 });
 
 test('J14: a node asks again at once, and only once, if a nudge has overtaken the verdict "wait"', () => {

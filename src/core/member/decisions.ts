@@ -3,9 +3,8 @@
  *
  * - A **decision** (rerun, dismiss, cancel, reschedule, "happened") arrives as a record in `<topic>.later` (J14). The
  *   node asks the leader about it, and each verdict names a row to write into the journal: first the announcement of
- *   the decision, then its result. The record stays in doubt until the leader has read these rows. So it needs no
- *   handler slot, and a new owner simply asks again. Of two competing decisions, the one that is first in the journal
- *   counts.
+ *   the decision, then its result. The record stays in doubt until the journal has these rows. So it needs no handler
+ *   slot, and a new owner simply asks again. Of two competing decisions, the one that is first in the journal counts.
  * - A **cancel marker** is stored in the coordinator, and covers records that have not run yet (J16). Their owner
  *   writes the row "cancelled" for each.
  *
@@ -28,6 +27,8 @@ import type { MemberState } from "./state/state.ts";
 
 /** If the leader has not read an acknowledged row by then, the journal has lost it. */
 const WRITE_AGAIN_MS = 10_000;
+/** With fewer doubts in a partition, needless questions cost too little to delay a close. */
+const FLOOD_MIN = 32;
 
 const RESULTS: Partial<Record<Decision["action"], JournalOutcome>> = {
   happened: JournalOutcome.happened,
@@ -74,8 +75,10 @@ export function takeDecisionVerdict(
       state.rows.endedAs([partition.taskAt(offset)], outcome, decision);
     }
     // A nudge is the leader's message "something has changed, ask again".
-    if (isAwaited(decision)) doubt.askAgain(doubt.wasNudged ? now : now + settings.doubtIntervalMs);
-    else doubt.askWithBatch(now, settings.doubtIntervalMs);
+    // After "wait" it is needed even in a flood, because the leader fetches only a few old rows for each question.
+    const joinsBatch = outcome !== undefined && !isAwaited(decision) && partition.doubts.size >= FLOOD_MIN;
+    if (joinsBatch) doubt.askWithBatch(now, settings.doubtIntervalMs);
+    else doubt.askAgain(doubt.wasNudged ? now : now + settings.doubtIntervalMs);
     return true;
   }
   if (verdict === ClaimVerdict.committed) {
