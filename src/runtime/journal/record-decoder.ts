@@ -16,16 +16,18 @@ const KEPT_BYTES = 4 * 1024 * 1024;
 const DECISIONS_MIN = 8;
 
 export class RecordDecoder {
-  readonly #kept = new RecentMap<number, { readonly bytes: Buffer; readonly record: DecodedRecord }>(KEPT_BYTES);
+  readonly #kept = new RecentMap<number, { readonly bytes: Uint8Array; readonly record: DecodedRecord }>(KEPT_BYTES);
 
   /** Returns null if this is not a journal record. @throws NewerFormatError */
   decode({ offset, value }: Pick<TaskRecord, "offset" | "value">): DecodedRecord | null {
     if (value === null) return null;
     const kept = this.#kept.get(offset);
-    if (kept?.bytes.equals(value) === true) return kept.record;
-    const record = readJournalRecord(value);
+    if (kept !== undefined && Buffer.compare(kept.bytes, value) === 0) return kept.record;
+    // A record has views of its bytes. With those of `value`, a kept one would hold its whole fetch response.
+    const bytes = new Uint8Array(value);
+    const record = readJournalRecord(bytes);
     if (record !== null && record.rows.filter(({ decision }) => decision !== undefined).length >= DECISIONS_MIN)
-      this.#kept.set(offset, { bytes: Buffer.from(value), record }, value.length);
+      this.#kept.set(offset, { bytes, record }, bytes.length);
     return record;
   }
 }

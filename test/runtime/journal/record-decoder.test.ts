@@ -27,6 +27,14 @@ test("J10: another record at the same offset, and of the same length, is decoded
   expect(decoder.decode({ offset: 7, value: closesOf("fee") }).rows[0].ids).toEqual(["fee-0"]);
 });
 
+test("a kept record holds none of the response in which it came", () => {
+  const value = closesOf("pay");
+  const response = new Uint8Array(10 * value.length);
+  response.set(value);
+  const { rows } = new RecordDecoder().decode({ offset: 7, value: response.subarray(0, value.length) });
+  expect(rows[0].ends.buffer.byteLength).toBe(value.length);
+});
+
 test("a record of executed tasks is not kept", () => {
   const decoder = new RecordDecoder();
   const [value] = encodeJournal(HEAD, Array(100).fill({ ...ROW, ids: ["pay-1"] }));
