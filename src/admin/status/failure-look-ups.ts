@@ -17,7 +17,7 @@ import { StatusRounds } from "./rounds.ts";
 /** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
 const ROUND_PAUSE_MS = 20;
 const ROUNDS_FOR_ROW = 10;
-/** A record that is sent this shortly before a call can be missed. */
+/** A record that is sent this shortly before a call can be missed, and so can one that is sent during its search. */
 const KEPT_MS = 2_000;
 /** About what the search for one id leaves behind. It lives too long for a collection of young objects. */
 const GARBAGE_BYTES = 4_096;
@@ -33,8 +33,8 @@ export class FailureLookUps {
   readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(5 * AHEAD_MAX);
   /** By the topic of the failed tasks. */
   readonly #lookAheads = new Map<string, CallLookAhead>();
-  /** By the same topics: the search that is running. Never rejects. */
-  readonly #running = new Map<string, Promise<unknown>>();
+  /** By the same topics: the search that is running. `ended` never rejects. */
+  readonly #running = new Map<string, { readonly sinceMs: number; readonly ended: Promise<unknown> }>();
 
   constructor(sources: EndSources) {
     this.#sources = sources;
@@ -47,8 +47,10 @@ export class FailureLookUps {
       () => new CallLookAhead((each) => this.#recordAt(each) !== null),
     );
     let kept = this.#findKeptFor(failed);
-    if (kept === undefined && this.#running.has(topic)) {
-      await this.#running.get(topic);
+    const running = this.#running.get(topic);
+    // The running search may bring the answer, unless it has begun so long ago that it would be out of date.
+    if (kept === undefined && running !== undefined && this.#sources.node.now() < running.sinceMs + KEPT_MS) {
+      await running.ended;
       kept = this.#findKeptFor(failed);
     }
     if (kept !== undefined) {
@@ -82,7 +84,7 @@ export class FailureLookUps {
 
   #beginSearch(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
     const found = this.#search(topic, ids).finally(() => this.#running.delete(topic));
-    this.#running.set(topic, Promise.allSettled([found]));
+    this.#running.set(topic, { sinceMs: this.#sources.node.now(), ended: Promise.allSettled([found]) });
     return found;
   }
 
