@@ -1,8 +1,8 @@
-/** Lets a backlog of tasks die twice, each time on new servers: without and with an `onFailed` that closes them. */
+/** Lets a backlog of tasks die twice a round, each time on new servers: without and with an `onFailed` that closes them. */
 import { join } from "node:path";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { NO_DELAYS } from "../harness/network.ts";
-import { machineText, say } from "../harness/report.ts";
+import { machineText, median, say, spreadText } from "../harness/report.ts";
 import { openStage } from "../harness/stage.ts";
 import { BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
 import { cpuMs, statusOf, untilReady, VouchProcesses } from "../harness/vouch-process.ts";
@@ -15,6 +15,8 @@ interface Cost {
   readonly requests: Readonly<Record<string, number>>;
 }
 
+type Round = Readonly<Record<"open" | "closed", Cost>>;
+
 const TASKS = join(import.meta.dir, "closing-tasks.ts");
 const GROUP = "vouch";
 const DYING_MS = 600_000;
@@ -22,13 +24,19 @@ const POLL_MS = 250;
 /** Only the proxy of a delay counts requests. */
 const DELAYS = { ...NO_DELAYS, kafka: 1 };
 
-export async function compareCloses(tasks: number): Promise<Record<"open" | "closed", Cost> & { ratio: number }> {
+export async function compareCloses(tasks: number, count: number): Promise<{ rounds: Round[]; ratio: number }> {
   say(`${tasks} deaths; ${machineText}`);
-  const open = await measure(tasks, false);
-  const closed = await measure(tasks, true);
-  const ratio = closed.seconds / open.seconds;
-  say(`with a close, they take ${ratio.toFixed(2)} times as long (target: 1.5)`);
-  return { open, closed, ratio };
+  const rounds: Round[] = [];
+  while (rounds.length < count) {
+    // The two take turns to go first, so that a machine whose speed drifts favours neither.
+    const closesFirst = rounds.length % 2 === 1;
+    const first = await measure(tasks, closesFirst);
+    const second = await measure(tasks, !closesFirst);
+    rounds.push(closesFirst ? { open: second, closed: first } : { open: first, closed: second });
+  }
+  const ratios = rounds.map(({ open, closed }) => closed.seconds / open.seconds);
+  say(`with a close, they take ${spreadText(ratios, 2)} times as long (target: 1.5)`);
+  return { rounds, ratio: median(ratios) };
 }
 
 async function measure(tasks: number, closes: boolean): Promise<Cost> {

@@ -1,9 +1,11 @@
 /**
- * `bun run bench failed [--tasks 100000] [--rerun | --close] [--json FILE]`: lets tasks die on real Kafka, and measures how long the
- * command `vouch failed` takes, and the memory of the index. `--rerun` then measures `vouch rerun --all`.
+ * `bun run bench failed [--tasks 100000] [--rerun | --close [--rounds 3]] [--json FILE]`: lets tasks die on real Kafka,
+ * and measures how long the command `vouch failed` takes, and the memory of the index. `--rerun` then measures
+ * `vouch rerun --all`.
  *
  * With `--close`, it measures instead how long the tasks take to die and to get their calls of `onFailed`, and counts the
- * node's requests: once if the calls return nothing, and once if they return "close".
+ * node's requests: once if the calls return nothing, and once if they return "close". The result is the median of the
+ * ratios of the rounds, with their range.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -33,6 +35,7 @@ const { values } = parseArgs({
     tasks: { type: "string", default: "100000" },
     rerun: { type: "boolean" },
     close: { type: "boolean" },
+    rounds: { type: "string", default: "3" },
     json: { type: "string" },
   },
 });
@@ -40,7 +43,7 @@ const tasks = Number(values.tasks);
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
 if (values.close === true) {
-  const closes = { tasks, ...(await compareCloses(tasks)) };
+  const closes = { tasks, ...(await compareCloses(tasks, Number(values.rounds))) };
   await writeReport(values.json, closes);
   process.stdout.write(`${JSON.stringify({ closes })}\n`);
   process.exit(0);
