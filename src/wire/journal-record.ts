@@ -3,12 +3,7 @@
  * `src/runtime/journal` writes and replays them. docs/reference/journal-format.md describes the format for users.
  *
  * A record is one msgpack map: a `JournalHead`, and either rows or one special field (a checkpoint, a part of a
- * snapshot, a pause or a shutdown marker). Every node reads every row, so rows are stored by column, in one map per
- * batch of a partition. For example, offset 1200 of `payments` was executed, and 1201 is dead after 20 attempts:
- *
- *   { topic: "payments", partition: 3, first: 1200, count: 2, ends: <01 05>, attempts: <01 14>, ids: …, hashes: … }
- *
- * A column in which all rows have the default is left out. Here that is `plus`, because the offsets are consecutive.
+ * snapshot, a pause or a shutdown marker). `journal-columns.ts` has the form of the rows.
  *
  * Invariants:
  * - The keys are a stored and public format. Some types here are encoded as they are, so renaming one of their
@@ -18,23 +13,14 @@
  *   `readJournalRecord`, which throws for one, and not `decodeJournal`.
  */
 import { Encoder } from "@msgpack/msgpack";
-import { type Decision, parseDecision } from "../core/protocol/decisions.ts";
 import { JournalOutcome } from "../core/protocol/outcomes.ts";
 import { isRowKind } from "../core/protocol/row-kinds.ts";
-import type { JournalRows } from "../core/protocol/rows.ts";
-import { RUNS_WORDS } from "../core/protocol/runs.ts";
 import { NewerFormatError } from "../util/errors.ts";
+import { type NamedRows, type PackedRows, packRows, unpackRows } from "./journal-columns.ts";
 import { type JournalError, parseErrors } from "./journal-errors.ts";
 import { type JournalPause, parsePause } from "./journal-pause.ts";
 import { type SnapshotEnd, parseSnapshot, type SnapshotPart } from "./journal-snapshot.ts";
-import {
-  readByteColumn,
-  decodeStored,
-  readFirstsColumn,
-  isCount,
-  readSparseColumn,
-  readWordColumn,
-} from "./stored-value.ts";
+import { decodeStored, isCount, readByteColumn, readWordColumn, writeColumn } from "./stored-value.ts";
 import { truncateNotes } from "./journal-notes.ts";
 
 const JOURNAL_VERSION = 1;
@@ -48,7 +34,6 @@ const ROWS_MAX = 2 ** 20;
 const DECISION_BYTES = 256;
 /** A record that is a smaller share of its fetch response is copied. A view would keep the whole response in memory. */
 const SHARED_PART_MIN = 1 / 16;
-const ID_END = "\0";
 
 /** The fields that every record of the journal has. */
 export interface JournalHead {
@@ -96,16 +81,6 @@ export interface WindowStart {
   /** The offset of the newest `SnapshotEnd`. */
   readonly snapshot?: number;
 }
-
-/** `JournalRows` with the topic's name, because a topic's number can change. */
-export type NamedRows = Omit<JournalRows, "partitionId" | "ids"> & {
-  readonly topic: string;
-  readonly partition: number;
-  readonly ids: readonly string[];
-  readonly notes?: Uint8Array | undefined;
-  /** Only after a move to another Kafka cluster: tells these rows from older ones about the same offsets. */
-  readonly topicGeneration?: number | undefined;
-};
 
 /** A node that stops cleanly writes this as its last record. It shows that a copy of the journal is complete (J11). */
 export interface ShutdownMarker {
@@ -162,8 +137,6 @@ export interface DecodedRecord extends JournalHead {
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const encoder = new Encoder({ ignoreUndefined: true });
-const utf8 = new TextEncoder();
-const text = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Returns one or more records, each small enough for a broker. */
 export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Uint8Array[] {
@@ -173,7 +146,7 @@ export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Ui
   let part: PackedRows[] = [];
   let bytes = 0;
   for (const some of rows) {
-    const packed = pack(some);
+    const packed = packRows(some);
     const size =
       ROW_BYTES * some.offsets.count +
       (packed.ids?.length ?? 0) +
@@ -250,7 +223,7 @@ export function encodeSnapshot(head: JournalHead, snapshot: SnapshotPart | Snaps
 export function encodeOldRecord(record: JournalHead, rows: readonly NamedRows[]): Uint8Array {
   const { group, dedupEpoch, node, atMs, hashing, boot, formerOffset } = record;
   const more = { boot, formerOffset };
-  return encodeRecord({ group, dedupEpoch, node, atMs, hashing, named: 0 }, rows.map(pack), more);
+  return encodeRecord({ group, dedupEpoch, node, atMs, hashing, named: 0 }, rows.map(packRows), more);
 }
 
 export function withFormerOffset(record: Uint8Array, formerOffset: number): Uint8Array {
@@ -271,7 +244,7 @@ export function encodeErrors(head: JournalHead, errors: readonly JournalError[])
 
 export function encodeCheckpoint(head: JournalHead, { hashes, rows, contents, ...list }: Checkpoint): Uint8Array {
   return encodeRecord(head, [], {
-    list: { ...list, ...contents, hashes: column(hashes), rows: column(rows) },
+    list: { ...list, ...contents, hashes: writeColumn(hashes), rows: writeColumn(rows) },
   });
 }
 
@@ -301,46 +274,6 @@ function parseCheckpoint(value: unknown): Checkpoint | null {
   const contents = { ends, firstMs, lastMs, offsets };
   const list = { from, hashes, rows, topicId, to, toMs, contents, earlier };
   return areDetails(details, count) ? { ...list, details } : list;
-}
-
-interface PackedRows {
-  readonly topic: string;
-  readonly partition: number;
-  readonly first: number;
-  readonly count: number;
-  readonly [column: string]: unknown;
-  readonly ids: Uint8Array | undefined;
-  notes: Uint8Array | undefined;
-}
-
-function pack(rows: NamedRows): PackedRows {
-  const { topic, partition, offsets, ids, decision, notes } = rows;
-  return {
-    topic,
-    partition,
-    topicGeneration: rows.topicGeneration,
-    first: offsets.base,
-    count: offsets.count,
-    plus: column(offsets.deltas),
-    ends: column(rows.ends),
-    attempts: column(rows.attempts),
-    runMs: column(rows.runMs),
-    agoMs: column(rows.agoMs),
-    hashes: column(rows.hashes),
-    payloads: column(rows.payloads),
-    firsts: column(rows.firsts),
-    runs: column(rows.runs),
-    aborted: column(rows.aborted),
-    reranAfterUnknown: column(rows.reranAfterUnknown),
-    decision,
-    notes,
-    ids: ids.length === 0 ? undefined : utf8.encode(ids.join(ID_END)),
-  };
-}
-
-/** An empty column is left out. The encoder writes the bytes of the others. */
-function column(values: ArrayBufferView | undefined): ArrayBufferView | undefined {
-  return values?.byteLength === 0 ? undefined : values;
 }
 
 /**
@@ -373,7 +306,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
   const { group, dedupEpoch, node, at: atMs, hashing, named, tasks } = record;
   if (typeof group !== "string" || typeof dedupEpoch !== "number" || typeof node !== "string") return null;
   if (!isCount(atMs) || !isCount(named) || typeof hashing !== "string" || !Array.isArray(tasks)) return null;
-  const rows = tasks.map(unpack);
+  const rows = tasks.map(unpackRows);
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
   const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
   const list = record["list"] === undefined ? null : parseCheckpoint(record["list"]);
@@ -414,92 +347,4 @@ function isShutdownMarker(value: unknown): value is ShutdownMarker {
   if (typeof value !== "object" || value === null) return false;
   const { incarnation, others } = value as Partial<ShutdownMarker>;
   return typeof incarnation === "string" && Array.isArray(others) && others.every((other) => typeof other === "string");
-}
-
-function unpack(packed: unknown): NamedRows | null {
-  if (typeof packed !== "object" || packed === null) return null;
-  const columns = packed as Readonly<Record<string, unknown>>;
-  const { topic, partition, topicGeneration, first, count, ids } = columns;
-  if (typeof topic !== "string" || !isCount(partition) || !isCount(first) || !isCount(count)) return null;
-  const plus = readWordColumn(columns["plus"], count);
-  const ends = readByteColumn(columns["ends"], count);
-  const attempts = readByteColumn(columns["attempts"], count);
-  const runMs = readWordColumn(columns["runMs"], count);
-  const agoMs = readWordColumn(columns["agoMs"], count);
-  const hashes = readWordColumn(columns["hashes"], 2 * count);
-  const payloads = readWordColumn(columns["payloads"], 2 * count);
-  const firsts = readFirstsColumn(columns["firsts"]);
-  if (plus === null || ends === null || attempts === null || runMs === null || agoMs === null) return null;
-  if (hashes === null || payloads === null || firsts === null) return null;
-  const offsets = { base: first, count, deltas: plus };
-  const decision = columns["decision"] === undefined ? undefined : (parseDecision(columns["decision"]) ?? undefined);
-  const runs = readSparseColumn(columns["runs"], RUNS_WORDS);
-  const aborted = columns["aborted"] instanceof Uint8Array ? columns["aborted"] : undefined;
-  const notes = columns["notes"] instanceof Uint8Array ? columns["notes"] : undefined;
-  const rows = {
-    topic,
-    partition,
-    offsets,
-    ends,
-    attempts,
-    runMs,
-    agoMs,
-    hashes,
-    payloads,
-    firsts,
-    runs,
-    aborted,
-    reranAfterUnknown: readSparseColumn(columns["reranAfterUnknown"], 1),
-    decision,
-    notes,
-    topicGeneration: isCount(topicGeneration) ? topicGeneration : undefined,
-  };
-  return new LazyRows(rows, ids instanceof Uint8Array ? ids : null);
-}
-
-/** Splits the task ids only when they are used. A node that follows the journal needs only their hashes. */
-class LazyRows implements NamedRows {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offsets: NamedRows["offsets"];
-  readonly ends: Uint8Array;
-  readonly attempts: Uint8Array;
-  readonly runMs: Uint32Array;
-  readonly agoMs: Uint32Array;
-  readonly hashes: Uint32Array;
-  readonly payloads: Uint32Array;
-  readonly firsts: Float64Array;
-  readonly runs: Uint32Array | undefined;
-  readonly aborted: Uint8Array | undefined;
-  readonly reranAfterUnknown: Uint32Array | undefined;
-  readonly decision: Decision | undefined;
-  readonly notes: Uint8Array | undefined;
-  readonly topicGeneration: number | undefined;
-  readonly #packedIds: Uint8Array | null;
-  #ids: readonly string[] | null = null;
-
-  constructor(rows: Omit<NamedRows, "ids">, packedIds: Uint8Array | null) {
-    this.topic = rows.topic;
-    this.partition = rows.partition;
-    this.offsets = rows.offsets;
-    this.ends = rows.ends;
-    this.attempts = rows.attempts;
-    this.runMs = rows.runMs;
-    this.agoMs = rows.agoMs;
-    this.hashes = rows.hashes;
-    this.payloads = rows.payloads;
-    this.firsts = rows.firsts;
-    this.runs = rows.runs;
-    this.aborted = rows.aborted;
-    this.reranAfterUnknown = rows.reranAfterUnknown;
-    this.decision = rows.decision;
-    this.notes = rows.notes;
-    this.topicGeneration = rows.topicGeneration;
-    this.#packedIds = packedIds;
-  }
-
-  get ids(): readonly string[] {
-    this.#ids ??= this.#packedIds === null ? [] : text.decode(this.#packedIds).split(ID_END);
-    return this.#ids;
-  }
 }

@@ -1,5 +1,5 @@
 /**
- * Safely decodes msgpack from the journal, to which any program may have written, and reads the numeric columns in it.
+ * Safely decodes msgpack from the journal, to which any program may have written, and converts its numeric columns.
  * The library allocates whatever an array's header declares, so a few kilobytes of nested headers would take all
  * memory. Therefore the bytes are first scanned to verify that they contain all that their headers declare.
  */
@@ -65,6 +65,17 @@ const FEW_WORDS = 8;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 const NO_FIRSTS = new Float64Array(0);
+
+/** Returns the bytes of a column, which may be those of `values`. An empty column is left out. */
+export function writeColumn(values: Uint8Array | Uint32Array | Float64Array | undefined): Uint8Array | undefined {
+  if (values === undefined || values.length === 0) return undefined;
+  if (values instanceof Uint8Array) return values;
+  if (values instanceof Float64Array || values.length > FEW_WORDS)
+    return new Uint8Array(values.buffer, values.byteOffset, values.byteLength);
+  const bytes = new Uint8Array(values.byteLength);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = values[at >> 2]! >>> (8 * (at & 3));
+  return bytes;
+}
 
 /** Returns an empty array if the column is absent, and null if it does not have `length` bytes. */
 export function readByteColumn(column: unknown, length: number): Uint8Array | null {

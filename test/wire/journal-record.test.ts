@@ -4,13 +4,13 @@ import fc from "fast-check";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { FIRST_RUN_WORDS } from "../../src/core/protocol/rows.ts";
 import { boundedTaskId } from "../../src/records/task-id.ts";
+import type { NamedRows } from "../../src/wire/journal-columns.ts";
 import {
   decodeJournal,
   readJournalRecord,
   encodeCheckpoint,
   encodeJournal,
   type JournalHead,
-  type NamedRows,
 } from "../../src/wire/journal-record.ts";
 
 const head: JournalHead = {

@@ -7,7 +7,7 @@
  */
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
-import type { NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
 
 /** More can follow for the record of such a row. */
 const NOT_FINAL: ReadonlySet<number> = new Set([

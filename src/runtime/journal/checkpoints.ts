@@ -21,7 +21,8 @@ import { classOfKind, DECISION_KINDS, RowKind, rowKindAt } from "../../core/prot
 import { TIMES_MAX } from "../../core/journal/id-memory.ts";
 import { isAboutHang } from "../../core/journal/hanging-handlers.ts";
 import type { LogEnds } from "../../task-log/task-log.ts";
-import type { DecodedRecord, Checkpoint, CheckpointDetails, NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
+import type { DecodedRecord, Checkpoint, CheckpointDetails } from "../../wire/journal-record.ts";
 import { outcomeBit } from "./journal-blocks.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 

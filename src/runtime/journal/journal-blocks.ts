@@ -10,7 +10,8 @@
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { NamedPosition } from "../../http-api/task-end.ts";
 import type { LogEnds } from "../../task-log/task-log.ts";
-import type { Contents, DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
+import type { Contents, DecodedRecord } from "../../wire/journal-record.ts";
 import {
   ANY_TIME,
   findEarliestEndMs,

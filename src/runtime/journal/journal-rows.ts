@@ -9,7 +9,8 @@ import { toIncarnation, type PartitionId, partitionOf, topicIndexOf } from "../.
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
-import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
+import type { DecodedRecord } from "../../wire/journal-record.ts";
 import type { BatchHasher } from "../hashing/batch-hasher.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";

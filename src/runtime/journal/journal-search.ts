@@ -45,7 +45,8 @@ import {
   type TaskEnd,
 } from "../../http-api/task-end.ts";
 import type { DirectTopic } from "../../task-log/task-log.ts";
-import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
+import type { DecodedRecord } from "../../wire/journal-record.ts";
 import { outcomeBit, type RowFilter, JournalBlocks, PAUSE_BIT } from "./journal-blocks.ts";
 import { JournalReader, type LazyChunk } from "./journal-reader.ts";
 import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";

@@ -24,6 +24,7 @@ import { describeError, NewerFormatError, VouchError } from "../../util/errors.t
 import type { RuntimeLog } from "../../util/log.ts";
 import { partBefore } from "../../task-log/partition-reader.ts";
 import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
 import {
   type ShutdownMarker,
   encodeShutdownMarker,
@@ -33,7 +34,6 @@ import {
   encodePause,
   type DecodedRecord,
   type JournalHead,
-  type NamedRows,
 } from "../../wire/journal-record.ts";
 import type { JournalPause } from "../../wire/journal-pause.ts";
 import type { Age } from "./journal-ages.ts";

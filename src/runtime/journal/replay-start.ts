@@ -6,7 +6,8 @@
 import { endedElsewhere } from "../../core/protocol/outcomes.ts";
 import { hasFirstRun, countTaskIds } from "../../core/protocol/rows.ts";
 import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
-import { decodeJournal, type NamedRows } from "../../wire/journal-record.ts";
+import type { NamedRows } from "../../wire/journal-columns.ts";
+import { decodeJournal } from "../../wire/journal-record.ts";
 
 /** The core keeps up to 1.25 times `remember` task ids. Read more, because their count is not exact. */
 const READ_FACTOR = 2;

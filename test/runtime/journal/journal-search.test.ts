@@ -7,7 +7,8 @@ import type { TaskEnd } from "../../../src/http-api/task-end.ts";
 import { JournalReader } from "../../../src/runtime/journal/journal-reader.ts";
 import { JournalSearch } from "../../../src/runtime/journal/journal-search.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
-import { decodeJournal, encodeJournal, type NamedRows } from "../../../src/wire/journal-record.ts";
+import type { NamedRows } from "../../../src/wire/journal-columns.ts";
+import { decodeJournal, encodeJournal } from "../../../src/wire/journal-record.ts";
 import { ONE_ROW } from "../../core/support.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
 

@@ -8,12 +8,8 @@ import {
   recordMove,
 } from "../../../src/runtime/journal/journal-topic.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
-import {
-  encodeShutdownMarker,
-  encodeJournal,
-  type NamedRows,
-  withFormerOffset,
-} from "../../../src/wire/journal-record.ts";
+import type { NamedRows } from "../../../src/wire/journal-columns.ts";
+import { encodeShutdownMarker, encodeJournal, withFormerOffset } from "../../../src/wire/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
 
 const NAME = "vouch.journal";

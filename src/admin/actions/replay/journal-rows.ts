@@ -12,7 +12,7 @@ import { outcomeBit } from "../../../runtime/journal/journal-blocks.ts";
 import { readRowNote } from "../../../runtime/journal/journal-rows.ts";
 import type { RecordWithOffset } from "../../../runtime/journal/journal-snapshot.ts";
 import type { OffsetRange, Period } from "../../../runtime/journal/journal-times.ts";
-import type { NamedRows } from "../../../wire/journal-record.ts";
+import type { NamedRows } from "../../../wire/journal-columns.ts";
 import { REPLAYS_FROM } from "../../../wire/revision.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 
