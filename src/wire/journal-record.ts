@@ -12,7 +12,7 @@
  * - A node must not skip a record of a newer version, because finished tasks would run again. So the replay uses
  *   `readJournalRecord`, which throws for one, and not `decodeJournal`.
  */
-import { Encoder } from "@msgpack/msgpack";
+import { encode, Encoder } from "@msgpack/msgpack";
 import { JournalOutcome } from "../core/protocol/outcomes.ts";
 import { isRowKind } from "../core/protocol/row-kinds.ts";
 import { NewerFormatError } from "../util/errors.ts";
@@ -34,6 +34,7 @@ const ROWS_MAX = 2 ** 20;
 const DECISION_BYTES = 256;
 /** A record that is a smaller share of its fetch response is copied. A view would keep the whole response in memory. */
 const SHARED_PART_MIN = 1 / 16;
+const DECISION_KEY = encode("decision");
 
 /** The fields that every record of the journal has. */
 export interface JournalHead {
@@ -134,13 +135,23 @@ export interface DecodedRecord extends JournalHead {
   readonly errors?: readonly JournalError[];
 }
 
+/** The msgpack map of a record. */
+type Fields = Readonly<Record<string, unknown>>;
+
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 const encoder = new Encoder({ ignoreUndefined: true });
 
-/** Returns one or more records, each small enough for a broker. */
-export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Uint8Array[] {
-  const records: Uint8Array[] = [];
+/**
+ * Returns one or more records, each small enough for a broker. `onEncoded` gets each of them with what a reader would
+ * decode from it, which is much cheaper to make here.
+ */
+export function encodeJournal(
+  head: JournalHead,
+  rows: readonly NamedRows[],
+  onEncoded?: (bytes: Uint8Array, record: DecodedRecord | null) => void,
+): Uint8Array[] {
+  const records: Fields[] = [];
   // If a handler hangs, the record gets this process's boot id. Other nodes can then find out whether it has ended.
   const more = rows.some(({ ends }) => ends.includes(JournalOutcome.hanging)) ? { boot: head.boot } : {};
   let part: PackedRows[] = [];
@@ -154,15 +165,19 @@ export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Ui
       (some.reranAfterUnknown?.byteLength ?? 0) +
       estimateDecisionBytes(some);
     if (part.length > 0 && bytes + size > RECORD_BYTES_MAX) {
-      records.push(encodeRecord(head, fitNotes(part, bytes), more));
+      records.push(toFields(head, fitNotes(part, bytes), more));
       part = [];
       bytes = 0;
     }
     part.push(packed);
     bytes += size;
   }
-  if (part.length > 0) records.push(encodeRecord(head, fitNotes(part, bytes), more));
-  return records;
+  if (part.length > 0) records.push(toFields(head, fitNotes(part, bytes), more));
+  return records.map((fields) => {
+    const bytes = encoder.encode(fields);
+    onEncoded?.(bytes, parseRecord(fields));
+    return bytes;
+  });
 }
 
 /** Notes get only the room that the rows leave, so they never split a record or make it too large. */
@@ -182,13 +197,17 @@ function estimateDecisionBytes({ topic, decision }: NamedRows): number {
   return DECISION_BYTES + topic.length + 3 * (id.length + by.length + why.length);
 }
 
-function encodeRecord(
+function encodeRecord(head: JournalHead, tasks: readonly PackedRows[], more: Fields): Uint8Array {
+  return encoder.encode(toFields(head, tasks, more));
+}
+
+function toFields(
   { group, dedupEpoch, node, atMs, hashing, revision, named, newestList, window, identity }: JournalHead,
-  tasks: readonly unknown[],
-  more: Readonly<Record<string, unknown>> = {},
-): Uint8Array {
+  tasks: readonly PackedRows[],
+  more: Fields,
+): Fields {
   const start = window && packStart(window);
-  return encoder.encode({
+  return {
     vouch: JOURNAL_VERSION,
     group,
     dedupEpoch,
@@ -202,7 +221,7 @@ function encodeRecord(
     identity,
     tasks,
     ...more,
-  });
+  };
 }
 
 function packStart({ from, readOffset, readMs, snapshot }: WindowStart): number[] {
@@ -288,8 +307,13 @@ export function readJournalRecord(value: Uint8Array | null): DecodedRecord | nul
   return parseRecord(fields);
 }
 
+/** A quick test that decodes nothing. False if no row of the record has a decision. */
+export function mayHaveDecisions(value: Uint8Array): boolean {
+  return Buffer.from(value.buffer, value.byteOffset, value.length).includes(DECISION_KEY);
+}
+
 /** Decodes the msgpack map. Its columns are views of `value` if `isShared` is true, and otherwise of a copy. */
-function decodeFields(value: Uint8Array | null, isShared: boolean = false): Readonly<Record<string, unknown>> {
+function decodeFields(value: Uint8Array | null, isShared: boolean = false): Fields {
   if (value === null) return {};
   const { buffer, byteOffset, length } = value;
   const fields = decodeStored(isShared ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(value));
@@ -301,7 +325,7 @@ export function decodeJournal(value: Uint8Array | null): DecodedRecord | null {
   return parseRecord(decodeFields(value));
 }
 
-function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord | null {
+function parseRecord(record: Fields): DecodedRecord | null {
   if (record["vouch"] !== JOURNAL_VERSION) return null;
   const { group, dedupEpoch, node, at: atMs, hashing, named, tasks } = record;
   if (typeof group !== "string" || typeof dedupEpoch !== "number" || typeof node !== "string") return null;

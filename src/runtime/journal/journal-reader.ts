@@ -6,7 +6,7 @@ import { PartitionReader } from "../../task-log/partition-reader.ts";
 import type { LogPart, DirectTopic, TaskRecord } from "../../task-log/task-log.ts";
 import type { DecodedRecord } from "../../wire/journal-record.ts";
 import type { Chunk, OffsetRange } from "./journal-times.ts";
-import { RecordDecoder } from "./record-decoder.ts";
+import { RecordCodec } from "./record-codec.ts";
 
 /** The pause after each read, in which the node does its own work. */
 const PAUSE_MS = 1;
@@ -22,14 +22,14 @@ export class JournalReader {
   bytesRead = 0;
   readonly #reader: PartitionReader;
   readonly #group: string;
-  readonly #decoder: RecordDecoder;
+  readonly #codec: RecordCodec;
   #reading: Promise<unknown> = Promise.resolve();
   /** The calls of `chunkWith` that the next pass serves, by offset. */
   readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
   #lastPass: Promise<void> = Promise.resolve();
 
-  constructor(topic: DirectTopic, group: string, decoder: RecordDecoder = new RecordDecoder()) {
-    this.#decoder = decoder;
+  constructor(topic: DirectTopic, group: string, codec: RecordCodec = new RecordCodec()) {
+    this.#codec = codec;
     this.#reader = new PartitionReader({ name: "the journal", topic }, 0, { mayEndEarly: true });
     this.#group = group;
   }
@@ -56,7 +56,7 @@ export class JournalReader {
   }
 
   #decode(stored: TaskRecord | undefined): DecodedRecord | null {
-    const record = stored && this.#decoder.decode(stored);
+    const record = stored && this.#codec.decode(stored.value);
     return record?.group === this.#group ? record : null;
   }
 

@@ -52,7 +52,7 @@ import { JournalReader, type LazyChunk } from "./journal-reader.ts";
 import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";
 import { noteToDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import { noteAt } from "../../wire/journal-notes.ts";
-import type { RecordDecoder } from "./record-decoder.ts";
+import type { RecordCodec } from "./record-codec.ts";
 import { readRowNote } from "./journal-rows.ts";
 import { effectIdOf, isReplayId, parseReplayId } from "../../records/replay-id.ts";
 import type { TaskName } from "../../records/task-id.ts";
@@ -60,7 +60,7 @@ import type { TaskName } from "../../records/task-id.ts";
 export interface JournalSearchOptions {
   readonly topic: DirectTopic;
   readonly group: string;
-  readonly decoder?: RecordDecoder;
+  readonly codec?: RecordCodec;
   /** Returns the rows that a snapshot has of an old record, or null. */
   readonly oldRecordAt?: (offset: number) => Promise<DecodedRecord | null>;
   /** Returns the topic that took this topic's dead or parked tasks at that time, or "" if it is not known. */
@@ -92,7 +92,7 @@ export class JournalSearch {
 
   constructor(options: JournalSearchOptions) {
     this.#options = options;
-    this.#reader = new JournalReader(options.topic, options.group, options.decoder);
+    this.#reader = new JournalReader(options.topic, options.group, options.codec);
   }
 
   /**

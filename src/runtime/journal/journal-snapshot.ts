@@ -23,7 +23,7 @@ import {
   unpackRecords,
 } from "../../wire/journal-snapshot.ts";
 import type { RowTranslator } from "./journal-rows.ts";
-import type { RecordDecoder } from "./record-decoder.ts";
+import type { RecordCodec } from "./record-codec.ts";
 
 /** Before compression. */
 const PART_BYTES = 500_000;
@@ -39,10 +39,10 @@ export interface RecordWithOffset {
 export class CellRecordReader {
   readonly #reader: PartitionReader;
   readonly #isOurs: (record: DecodedRecord) => boolean;
-  readonly #decoder: RecordDecoder;
+  readonly #codec: RecordCodec;
 
-  constructor(topic: DirectTopic, isOurs: (record: DecodedRecord) => boolean, decoder: RecordDecoder) {
-    this.#decoder = decoder;
+  constructor(topic: DirectTopic, isOurs: (record: DecodedRecord) => boolean, codec: RecordCodec) {
+    this.#codec = codec;
     this.#reader = new PartitionReader({ name: "the journal", topic }, 0, {
       mayEndEarly: true,
       recordBytes: RECORD_BYTES,
@@ -60,7 +60,7 @@ export class CellRecordReader {
   async *between(from: number, to: number): AsyncIterable<RecordWithOffset> {
     for await (const { records } of this.#reader.readRange(Math.max(0, from), to))
       for (const each of records) {
-        const record = this.#decoder.decode(each);
+        const record = this.#codec.decode(each.value);
         if (record !== null && this.#isOurs(record)) yield { offset: each.offset, record };
       }
   }

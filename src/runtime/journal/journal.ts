@@ -30,7 +30,6 @@ import {
   encodeShutdownMarker,
   encodeCheckpoint,
   encodeErrors,
-  encodeJournal,
   encodePause,
   type DecodedRecord,
   type JournalHead,
@@ -50,7 +49,7 @@ import type { Remembered } from "../../core/journal/id-memory.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import type { JournalBlocks } from "./journal-blocks.ts";
 import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
-import { RecordDecoder } from "./record-decoder.ts";
+import { RecordCodec } from "./record-codec.ts";
 import { TailReadPacer } from "./tail-read-pacer.ts";
 
 export interface JournalOptions extends RowTranslatorOptions {
@@ -91,7 +90,7 @@ export class Journal {
   readonly stopped = new RecentMap<string, true>(1_024);
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
-  readonly #decoder = new RecordDecoder();
+  readonly #codec = new RecordCodec();
   readonly #rows: RowTranslator;
   readonly #checkpoints: Checkpoints;
   readonly #repair: JournalRepair;
@@ -120,9 +119,9 @@ export class Journal {
     this.#options = options;
     this.#lacksRows = options.lost !== "";
     const oldRecordAt = (offset: number): Promise<DecodedRecord | null> => this.window.readDeletedRecord(offset);
-    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt, decoder: this.#decoder });
+    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt, codec: this.#codec });
     const rows = (this.#rows = new RowTranslator(options));
-    const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record), this.#decoder);
+    const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record), this.#codec);
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
@@ -178,7 +177,7 @@ export class Journal {
       named ??= rows.map((some) => this.#rows.withDetails(some));
       const identity = this.#stamps.forRows(rows.map(({ partitionId }) => names.toTopicPartition(partitionId).topic));
       const head = { ...this.#head(), identity };
-      const values = encodeJournal(head, named);
+      const values = this.#codec.encode(head, named);
       const end = await topic.append(values);
       if (identity !== undefined) this.#stamps.acknowledged(identity);
       // `append` returns only the end offset.
@@ -432,7 +431,7 @@ export class Journal {
     const entries: JournalEntry[] = [];
     for (const each of records) {
       const { offset } = each;
-      const record = this.#decoder.decode(each);
+      const record = this.#codec.decode(each.value);
       if (record?.group === this.#options.head.group && blocks !== undefined) {
         blocks.add(offset, record);
         this.#countIds(offset, record);
