@@ -38,6 +38,8 @@ const RETRY_WAIT_MS = 250;
 const RANGE_BYTES_MAX = 256 * 1024;
 /** An estimate of a record's size, so that a background read fetches little more than it needs. */
 const RECORD_BYTES = 2 * 1024;
+/** To decode more unwanted records than this costs more than another request. */
+const GAP_RECORDS_MAX = 256;
 
 export class PartitionReader {
   readonly #log: NamedLog;
@@ -51,13 +53,19 @@ export class PartitionReader {
   }
 
   /** `next` is beyond `position`, unless the log ends there and `mayEndEarly` is set. @throws VouchError */
-  async read(position: number, bytesMax?: number): Promise<LogPart> {
+  async read(position: number, bytesMax?: number, recordsWanted?: number): Promise<LogPart> {
     const { name, topic } = this.#log;
     const { inBackground = false, mayEndEarly = false } = this.#options;
     for (let tries = 0; tries < TRIES; tries++) {
       // The embedded log reads synchronously, and would starve the event loop.
       if (inBackground) await yieldToEventLoop();
-      const part = await topic.read(position, tries === 0 ? 0 : RETRY_WAIT_MS, bytesMax, this.#partition);
+      const part = await topic.read(
+        position,
+        tries === 0 ? 0 : RETRY_WAIT_MS,
+        bytesMax,
+        this.#partition,
+        recordsWanted,
+      );
       if (inBackground) garbage.scanned(part.records.length);
       const next = Math.max(part.next, part.logStart);
       if (next > position) return { ...part, next };
@@ -69,7 +77,7 @@ export class PartitionReader {
   /** Yields the records from offset `from` on and below `to`, one read at a time. */
   async *readRange(from: number, to: number): AsyncGenerator<LogPart> {
     for (let position = from; position < to;) {
-      const part = await this.read(position, this.#bytesFor(to - position));
+      const part = await this.read(position, this.#bytesFor(to - position), to - position);
       if (part.next === position) return;
       yield partBefore(to, part);
       position = part.next;
@@ -80,10 +88,13 @@ export class PartitionReader {
   async *readOffsets(
     offsets: readonly number[],
   ): AsyncGenerator<(readonly [offset: number, record: TaskRecord | null])[]> {
-    for (let i = 0; i < offsets.length;) {
+    // `near`: the index of the last offset before the next large gap.
+    for (let i = 0, near = 0; i < offsets.length;) {
       const first = offsets[i]!;
       const last = offsets[lowerBound(offsets, offsets.length, first + RANGE_BYTES_MAX / RECORD_BYTES) - 1]!;
-      const { records, next } = await this.read(first, this.#bytesFor(last + 1 - first));
+      near = Math.max(near, i);
+      while ((offsets[near + 1] ?? Infinity) - offsets[near]! <= GAP_RECORDS_MAX) near++;
+      const { records, next } = await this.read(first, this.#bytesFor(last + 1 - first), offsets[near]! + 1 - first);
       if (next === first) return;
       const found = new Map(records.map((record) => [record.offset, record]));
       const covered = offsets.slice(i, lowerBound(offsets, offsets.length, next));

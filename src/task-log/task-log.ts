@@ -279,9 +279,16 @@ export interface DirectTopic {
    * Reads from `position` on. If there is no record yet, waits up to `maxWaitMs` for one. To look up one record, use
    * `maxWaitMs` 0. Such a call does not wait behind other reads, and returns only a few later records.
    * @param bytesMax reads no more than this, except that the first batch of records always comes whole
+   * @param recordsWanted the caller needs no more than so many, so the others need not be decoded. It may get more.
    * @throws VouchError
    */
-  read(position: number, maxWaitMs: number, bytesMax?: number, partition?: number): Promise<LogPart>;
+  read(
+    position: number,
+    maxWaitMs: number,
+    bytesMax?: number,
+    partition?: number,
+    recordsWanted?: number,
+  ): Promise<LogPart>;
   /**
    * Returns where the log begins and ends now. Every acknowledged record is below `logEnd`, unless the response comes
    * from a former leader of the partition that is cut off from its cluster.

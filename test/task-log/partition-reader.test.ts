@@ -32,6 +32,22 @@ test("each asked offset comes with its record, or with null if that was deleted"
   expect(found.flat().map(([, record]) => record?.offset ?? null)).toEqual([null, 3, null, 9, 9, 10]);
 });
 
+test("a read wants the records up to the end of its range, or up to a large gap between the asked offsets", async () => {
+  const ends = { logStart: 0, logEnd: 10_000 };
+  const reads = [];
+  const read = async (position, _maxWaitMs, _bytesMax, _partition, wanted) => {
+    reads.push([position, wanted]);
+    const records = Array.from({ length: Math.min(wanted, 150) }, (_, i) => ({ offset: position + i }));
+    return { ...ends, records, next: position + records.length };
+  };
+  const reader = new PartitionReader({ name: "orders", topic: { read, ends: async () => ends } });
+  await offsetsBetween(reader, 7, 10);
+  const offsets = [5, 100, 300, 310, 5_000];
+  const found = await Array.fromAsync(reader.readOffsets(offsets));
+  expect(found.flat().map(([, record]) => record.offset)).toEqual(offsets);
+  expect(reads.map(String)).toEqual(["7,3", "5,306", "300,11", "5000,1"]);
+});
+
 test.each([false, true])("a lagging leader hides no record (mayEndEarly: %p)", async (mayEndEarly) => {
   const reader = (laggingReads: number) => new PartitionReader(logWith([3, 9], laggingReads), 2, { mayEndEarly });
   expect(await offsetsBetween(reader(3), 3, 12)).toEqual([3, 9]);

@@ -77,10 +77,16 @@ export class KafkaDirectTopic implements DirectTopic {
     return end;
   }
 
-  read(position: number, maxWaitMs: number, bytesMax?: number, partition: number = PARTITION): Promise<LogPart> {
+  read(
+    position: number,
+    maxWaitMs: number,
+    bytesMax?: number,
+    partition: number = PARTITION,
+    recordsWanted: number = Infinity,
+  ): Promise<LogPart> {
     const bytes = bytesMax ?? (maxWaitMs === 0 ? LOOK_UP_BYTES_MAX : FETCH_BYTES_MAX);
     const read = { topic: this.#topic, partition, position, maxWaitMs, bytesMax: bytes };
-    return this.#untilClosed(this.#requestAtLeader(partition, (leader) => this.#fetch(leader, read)));
+    return this.#untilClosed(this.#requestAtLeader(partition, (leader) => this.#fetch(leader, read, recordsWanted)));
   }
 
   ends(partition: number = PARTITION): Promise<LogEnds> {
@@ -154,7 +160,7 @@ export class KafkaDirectTopic implements DirectTopic {
     );
   }
 
-  async #fetch({ broker, reads }: Leader, read: Read): Promise<LogPart> {
+  async #fetch({ broker, reads }: Leader, read: Read, recordsMax: number): Promise<LogPart> {
     const { partition, position } = read;
     const fetched = await (this.#skipsAborted ? reads.readWithAborted(read) : reads.read(read));
     const { errorCode, highWatermark, logStart } = fetched;
@@ -163,7 +169,7 @@ export class KafkaDirectTopic implements DirectTopic {
     if (error?.type === "OFFSET_OUT_OF_RANGE" || (error === null && highWatermark < position))
       return { ...(await this.#ends(broker, partition)), records: [], next: position };
     if (error !== null) throw error;
-    const runs = readableRuns(fetched, position);
+    const runs = readableRuns(fetched, position, recordsMax);
     const next = runs.at(-1)?.nextPosition ?? position;
     return {
       records: runs.flatMap((run) => run.records),
@@ -234,9 +240,13 @@ export class KafkaDirectTopic implements DirectTopic {
 }
 
 /** If a batch is damaged, returns the records before it. The next read begins at the damage, and throws. */
-function readableRuns({ records, aborted }: FetchedPartition, position: number): readonly RecordRun[] {
+function readableRuns(
+  { records, aborted }: FetchedPartition,
+  position: number,
+  recordsMax: number,
+): readonly RecordRun[] {
   try {
-    return decodeRecordBatches(records, position, aborted);
+    return decodeRecordBatches(records, position, aborted, Infinity, recordsMax);
   } catch (error) {
     if (error instanceof UnreadableBatch && error.offset > position) return error.readable;
     throw error;

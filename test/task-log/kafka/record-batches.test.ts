@@ -352,6 +352,23 @@ test("the memory of headers counts towards the limit of one call [long]", () => 
   expect(endOf(bytes, 0)).toBe(17);
 });
 
+test.each(["none", "zstd"])("%s: a read of a few records at a time skips none and repeats none", (compression) => {
+  const bytes = bytesOf(
+    ...[0, 10, 20].map((baseOffset) => ({ baseOffset, deltas: [0, 1, 4, 5], lastDelta: 9, compression })),
+  );
+  const whole = offsetsOf(bytes, 1);
+  for (let recordsMax = 1; recordsMax <= whole.length; recordsMax++) {
+    const parts = [];
+    for (let position = 1; position < 30;) {
+      const [run] = decodeRecordBatches(bytes, position, [], Infinity, recordsMax);
+      parts.push(run.records.map(({ offset }) => offset));
+      position = run.nextPosition;
+    }
+    expect(parts[0]).toHaveLength(recordsMax);
+    expect(parts.flat()).toEqual(whole);
+  }
+});
+
 test.each(["none", ...COMPRESSIONS] as const)(
   "%s: batches that exceed the room come in parts, which keep only their own bytes",
   (compression) => {

@@ -59,8 +59,9 @@ const RECORDS_MAX = 2 ** 20;
 const RECORD_HEADER_BYTES = 80;
 
 /**
- * Decodes the records from `position` on. It stops, even within a batch, once the records take `room` bytes of memory,
- * and after the batch with which they reach `DECOMPRESSED_BYTES_MAX`. The next fetch brings the rest again.
+ * Decodes the records from `position` on. It stops, even within a batch, once the records take `room` bytes of memory or
+ * number `recordsMax`, and after the batch with which they reach `DECOMPRESSED_BYTES_MAX`. The next fetch brings the
+ * rest again.
  * @throws UnreadableBatch
  */
 export function decodeRecordBatches(
@@ -68,8 +69,9 @@ export function decodeRecordBatches(
   position: number,
   aborted: readonly AbortedTransaction[],
   room: number = Infinity,
+  recordsMax: number = Infinity,
 ): readonly RecordRun[] {
-  const decoder = new BatchDecoder(position, aborted, Math.max(1, room));
+  const decoder = new BatchDecoder(position, aborted, { bytes: Math.max(1, room), records: Math.max(1, recordsMax) });
   let at = 0;
   while (at + HEADER_BYTES <= records.length && !decoder.isFull) {
     const end = at + LENGTH_FIELD_ENDS_AT + records.readInt32BE(at + 8);
@@ -84,25 +86,31 @@ export function decodeRecordBatches(
   return decoder.runs;
 }
 
+/** How much may still be decoded. */
+interface Room {
+  bytes: number;
+  records: number;
+}
+
 /** The state of one call of `decodeRecordBatches`. */
 class BatchDecoder {
   readonly runs: RecordRun[] = [];
   #bytes = 0;
-  #room: number;
+  readonly #room: Room;
   readonly #position: number;
   readonly #aborted: readonly AbortedTransaction[];
   /** The producers that are within an aborted transaction at the current offset. Their batches are skipped. */
   readonly #abortedProducers = new Set<bigint>();
   #nextAborted = 0;
 
-  constructor(position: number, aborted: readonly AbortedTransaction[], room: number) {
+  constructor(position: number, aborted: readonly AbortedTransaction[], room: Room) {
     this.#position = position;
     this.#room = room;
     this.#aborted = aborted.toSorted((a, b) => a.firstOffset - b.firstOffset);
   }
 
   get isFull(): boolean {
-    return this.#room <= 0 || this.#bytes >= DECOMPRESSED_BYTES_MAX;
+    return this.#room.bytes <= 0 || this.#room.records <= 0 || this.#bytes >= DECOMPRESSED_BYTES_MAX;
   }
 
   get nextPosition(): number {
@@ -139,7 +147,8 @@ class BatchDecoder {
       run.bodies.push(body);
       const bytes = body.bytes.length + taken.length * RECORD_BYTES;
       run.bytes += bytes;
-      this.#room -= bytes;
+      this.#room.bytes -= bytes;
+      this.#room.records -= taken.length;
       this.#bytes += bytes + body.headerCount * RECORD_HEADER_BYTES;
     }
     run.fetchedBytes += end - at;
@@ -163,7 +172,7 @@ class BatchDecoder {
   }
 }
 
-function decodeBatch(batch: Buffer, position: number, room: number, into: TaskRecord[]): BatchBody {
+function decodeBatch(batch: Buffer, position: number, room: Room, into: TaskRecord[]): BatchBody {
   const baseOffset = readInt64(batch, 0);
   const attributes = batch.readInt16BE(21);
   const count = batch.readInt32BE(57);
@@ -179,7 +188,7 @@ function decodeBatch(batch: Buffer, position: number, room: number, into: TaskRe
 
   let begin = 0; // of the first record that is taken
   for (let i = 0; i < count; i++) {
-    if (reader.at - begin + into.length * RECORD_BYTES >= room) {
+    if (reader.at - begin + into.length * RECORD_BYTES >= room.bytes || into.length >= room.records) {
       body.isCut = true;
       break;
     }
