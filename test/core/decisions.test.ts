@@ -343,6 +343,38 @@ test("J14: the late result of a dismissal does not finish another record that a 
   expect([member.stateOf(0), member.partition.committable]).toEqual([LocalTaskState.doubtful, 0]);
 });
 
+test("J16: the late row of a cancel marker does not finish another record that a truncated log has at its offset", () => {
+  const member = new OneMember().own();
+  const mark = (...offsets) => {
+    const marker = { id: "m", by: "ada", since: 0, isConfirmed: true };
+    const marked = () => new Map(offsets.map((offset) => [offset, marker]));
+    const pauses = { paused: new Set(), resumedAgoMs: new Map(), registeredUntil: Infinity };
+    member.step({ type: "paused-topics", ...pauses, marked });
+  };
+  const cancel = (offset) => {
+    member.deliver(offset, 1, [`pay-${offset}`]);
+    member.answerClaim();
+    member.tick(100);
+  };
+  member.journalAnswers = false;
+  mark(0, 1);
+  cancel(0);
+  const acknowledgement = member.journal.take(member.last("write-rows"), member.now);
+  cancel(1); // its row waits for that write
+  member.lose();
+  mark();
+  member.own();
+  member.deliver(0, 2, ["pay-8", "pay-9"], { logEpoch: 1 });
+  member.journalAnswers = true;
+  member.step(acknowledgement);
+  member.tick(100);
+  expect(rowsOf(member).map(({ ids, ends }) => [ids[0], ends[0]])).toEqual([
+    ["pay-0", JournalOutcome.cancelled],
+    ["pay-1", JournalOutcome.cancelled],
+  ]);
+  expect([member.stateOf(0), member.stateOf(1)]).toEqual([LocalTaskState.asked, LocalTaskState.asked]);
+});
+
 /** Returns how long after the verdict a node asks about so many dismissals again, while nudges keep coming. */
 function msUntilNextQuestion(count, by, verdict) {
   const member = new OneMember({ settings: { doubtIntervalMs: 500 } }).own();

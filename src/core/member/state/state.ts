@@ -351,6 +351,8 @@ export class MemberState implements SharedState {
   cancelled(partition: PartitionState, offsets: Offsets): void {
     for (let i = 0; i < offsets.count; i++) {
       const offset = offsetAt(offsets, i);
+      // A row can wait for its write beyond a rebalance, and a truncated log can have another record at its offset then.
+      if (!partition.waits.cancelMarkers.written.has(offset)) continue;
       if (partition.stateOf(offset) === LocalTaskState.absent || !isUnstarted(partition.stateOf(offset))) continue;
       if (partition.doubts.has(offset)) this.settleDoubt(partition, offset, "committed");
       partition.waits.cancelMarkers.delete(offset);
