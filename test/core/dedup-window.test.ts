@@ -53,6 +53,31 @@ class Cell {
   }
 }
 
+test("groups of one row, as decisions have them, keep their topics and classes between other groups", () => {
+  const { ids } = new Cell(10_000);
+  const { dead, executed, happened, notHappened } = JournalOutcome;
+  const group = (topic, some, ...ends) => ({
+    ...ONE_ROW,
+    partitionId: toPartitionId(topic, 0),
+    hashes: Uint32Array.from(some.flatMap((id) => hashOf(topic, id))),
+    ends: Uint8Array.from(ends),
+  });
+  const rows = [
+    group(0, [1], dead),
+    group(0, [2], happened),
+    group(1, [3], notHappened),
+    group(1, [4]),
+    group(1, [], executed),
+    group(1, [5, 6], dead, executed),
+    group(0, [7], notHappened),
+  ];
+  ids.read([{ offset: 0, atMs: 0, rows }], 1);
+  const classesOf = (topic, id) => ids.find(...hashOf(topic, id), topic).map(({ outcomeClass }) => outcomeClass);
+  const { failed, unknown, executed: done } = DedupClass;
+  expect([1, 2, 7].flatMap((id) => classesOf(0, id))).toEqual([failed, done, unknown]);
+  expect([3, 4, 5, 6].flatMap((id) => classesOf(1, id))).toEqual([unknown, done, failed, done]);
+});
+
 test("13,000 clicks do not push out one payment, and the clicks get all the rest of the budget", () => {
   const cell = new Cell(10_000);
   cell.ended(0, [7]);

@@ -143,7 +143,7 @@ export class IdMemory {
     if (skipped) this.#times.clear();
     for (const entry of entries) {
       const { offset, atMs, rows, formerOffset } = entry;
-      for (const some of rows) if (some.hashes.length > 0) this.#add(entry, some);
+      for (const some of joinSingleRows(rows)) if (some.hashes.length > 0) this.#add(entry, some);
       this.hangs.read(entry);
       this.#times.set(offset, atMs);
       if (formerOffset !== undefined) this.#formerOffsets.set(`${formerOffset} ${atMs}`, true);
@@ -189,7 +189,7 @@ export class IdMemory {
   }
 
   /** `ends` has the outcome of each row. It is empty if all tasks were executed. */
-  #add({ offset, atMs }: JournalEntry, { partitionId, hashes, ends }: JournalRows): void {
+  #add({ offset, atMs }: JournalEntry, { partitionId, hashes, ends }: IndexedColumns): void {
     const rows = {
       hashes,
       areAlike: ends.length === 0,
@@ -199,6 +199,35 @@ export class IdMemory {
     };
     this.#index.add(topicIndexOf(partitionId), rows);
   }
+}
+
+type IndexedColumns = Pick<JournalRows, "partitionId" | "hashes" | "ends">;
+
+/** Each decision has a group of one row, and the index is slow for such groups. So neighbours in a partition are joined. */
+function joinSingleRows(groups: readonly JournalRows[]): IndexedColumns[] {
+  const joined: IndexedColumns[] = [];
+  for (let from = 0, to = 0; from < groups.length; from = to) {
+    const { partitionId } = groups[from]!;
+    while (groups[to]?.partitionId === partitionId && isSingleRow(groups[to]!)) to++;
+    if (to === from) {
+      joined.push(groups[to++]!);
+      continue;
+    }
+    const hashes = new Uint32Array(2 * (to - from));
+    const ends = new Uint8Array(to - from);
+    for (let i = 0; i < ends.length; i++) {
+      const group = groups[from + i]!;
+      hashes[2 * i] = group.hashes[0]!;
+      hashes[2 * i + 1] = group.hashes[1]!;
+      ends[i] = group.ends[0]!;
+    }
+    joined.push({ partitionId, hashes, ends });
+  }
+  return joined;
+}
+
+function isSingleRow({ hashes, ends }: JournalRows): boolean {
+  return hashes.length === 2 && ends.length === 1;
 }
 
 export type Remembered = Pick<IdMemory, "countBetween" | "find" | "neededFrom" | "readTo" | "windows">;

@@ -6,7 +6,7 @@
  */
 import { isLater, type PartitionId, partitionOf } from "./identity.ts";
 import { JournalOutcome } from "./outcomes.ts";
-import { type Operator, operatorOf } from "./operator.ts";
+import type { Operator } from "./operator.ts";
 
 /** Never change the order: nodes send the index. */
 export const ACTIONS = [
@@ -102,12 +102,13 @@ export function parseDecision(value: unknown): Decision | null {
   )
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65_535) return null;
-  const flags = {
-    ...(isMark === true && { isMark }),
-    ...(isCheckable === true && { isCheckable }),
-    ...(foundEffect === true && { foundEffect }),
-  };
-  return { id, action: action!, ...operatorOf({ by, why }), answers, since, ...flags };
+  // Every node parses each decision in the journal, and spreads are slow.
+  const decision: { -readonly [Key in keyof Decision]: Decision[Key] } = { id, action: action!, by, answers, since };
+  if (typeof why === "string") decision.why = why;
+  if (isMark === true) decision.isMark = true;
+  if (isCheckable === true) decision.isCheckable = true;
+  if (foundEffect === true) decision.foundEffect = true;
+  return decision;
 }
 
 /** Any safe integer is allowed, because a scheduled task has a made-up offset beyond every real one (R29). */

@@ -194,11 +194,16 @@ export class DedupLookup {
     const since = Math.min(checkedTo, ids.readTo);
     const watched = checkedTo === Infinity ? [] : this.fallbackSearch.findAll(partitionId, hash, since, asker);
     if (watched === null) return null;
-    const isWanted = (row: IndexedRow): boolean => row.outcomeClass === DedupClass.unknown || row.offset >= from;
-    const indexed = ids.find(hash.hi, hash.lo, topicIndexOf(partitionId)).filter(isWanted);
-    const wanted = [...indexed, ...(from === Infinity ? watched.filter(isWanted) : watched)];
+    const offsets: number[] = [];
+    for (const { offset, outcomeClass } of ids.find(hash.hi, hash.lo, topicIndexOf(partitionId)))
+      if (outcomeClass === DedupClass.unknown || offset >= from) offsets.push(offset);
+    for (const { offset, outcomeClass } of watched)
+      if (outcomeClass === DedupClass.unknown || from < Infinity) offsets.push(offset);
     const rows: TaskRow[] = [];
-    for (const journalOffset of [...new Set(wanted.map(({ offset }) => offset))].sort((a, b) => a - b)) {
+    let last = NaN;
+    for (const journalOffset of offsets.sort((a, b) => a - b)) {
+      if (journalOffset === last) continue;
+      last = journalOffset;
       const found = this.reader.find(journalOffset, { partitionId, hash, id, listsRows: true }, asker);
       if (found === null) return null;
       if (found === LOST) rows.push({ journalOffset, partitionId, ...LOST_ROW });

@@ -39,8 +39,7 @@ export interface Found {
   readonly isCut: boolean;
 }
 
-interface Watched {
-  readonly hi: number;
+interface Watched extends Hash {
   readonly rows: IndexedRow[];
   /** The lowest offset from which a caller needs the rows. */
   wantedFrom: number;
@@ -61,10 +60,10 @@ const NOTHING: Found = { rows: [], isCut: false };
 
 export class JournalFallbackSearch {
   readonly #leader: Needs;
-  /** By the lower half of the task's hash. New rows are collected too, because the window can forget them meanwhile. */
+  /** By `keyOf`. New rows are collected too, because the window can forget them meanwhile. */
   readonly #watched = new Map<number, Watched[]>();
-  /** The tasks that wait for a search, each with the lower half of its hash. */
-  readonly #unsearched = new Map<Watched, number>();
+  /** The tasks that wait for a search. */
+  readonly #unsearched = new Set<Watched>();
   /** By topic: the journal offset at which its dedup window begins. Null until it is needed again. */
   #windows: ReadonlyMap<number, number> | null = null;
   #search: Search | null = null;
@@ -78,7 +77,7 @@ export class JournalFallbackSearch {
   /** Returns at least those rows from offset `since` on that the index lacks, or null if `asker` must wait. */
   findForgotten(partitionId: PartitionId, hash: Hash, since: number, asker: string): Found | null {
     if (since === Infinity || this.#dedupWindowStart(topicIndexOf(partitionId)) <= since) return NOTHING;
-    const task = this.#searchedFor(partitionId, hash, since, asker);
+    const task = this.#searchedFor(this.#watch(hash), partitionId, since, asker);
     return task && { rows: task.rows.filter(({ offset }) => offset >= since), isCut: since < task.logStart };
   }
 
@@ -88,30 +87,29 @@ export class JournalFallbackSearch {
    * searches.
    */
   findAll(partitionId: PartitionId, hash: Hash, since: number, asker: string): readonly IndexedRow[] | null {
-    const task = this.#watch(hash.hi, hash.lo);
-    if (since < task.searchedFrom) this.#fillFromIndex(task, topicIndexOf(partitionId), hash, since);
-    return this.#searchedFor(partitionId, hash, since, asker)?.rows ?? null;
+    const task = this.#watch(hash);
+    if (since < task.searchedFrom) this.#fillFromIndex(task, topicIndexOf(partitionId), since);
+    return this.#searchedFor(task, partitionId, since, asker)?.rows ?? null;
   }
 
   /** Does nothing unless the index has all rows of the task from `since` on. */
-  #fillFromIndex(task: Watched, topic: number, { hi, lo }: Hash, since: number): void {
-    const indexed = this.#leader.replica.ids.find(hi, lo, topic);
+  #fillFromIndex(task: Watched, topic: number, since: number): void {
+    const indexed = this.#leader.replica.ids.find(task.hi, task.lo, topic);
     const newer = indexed.filter(({ offset }) => offset >= since);
     // The index keeps a limited number of rows per task and kind. If a class has that many, some may be missing.
     const mayHideOthers = (row: IndexedRow): boolean =>
       indexed.filter(({ outcomeClass }) => outcomeClass === row.outcomeClass).length >= ROWS_PER_KIND_MAX;
     if (this.#dedupWindowStart(topic) > since || newer.some(mayHideOthers)) return;
-    for (const row of newer) this.#add(hi, lo, row);
+    for (const row of newer) addRow(task, row);
     task.searchedFrom = since;
     task.logStart = 0;
   }
 
-  #searchedFor(partitionId: PartitionId, hash: Hash, since: number, asker: string): Watched | null {
+  #searchedFor(task: Watched, partitionId: PartitionId, since: number, asker: string): Watched | null {
     const { ctx, waiting } = this.#leader;
-    const task = this.#watch(hash.hi, hash.lo);
     task.askedAt = ctx.now;
     if (task.searchedFrom <= since) return task;
-    if (since < task.wantedFrom) this.#unsearched.set(task, hash.lo);
+    if (since < task.wantedFrom) this.#unsearched.add(task);
     task.wantedFrom = Math.min(task.wantedFrom, since);
     waiting.waitFor(SEARCH, 0, asker, partitionId);
     return null;
@@ -123,13 +121,16 @@ export class JournalFallbackSearch {
     return this.#windows.get(topic) ?? 0;
   }
 
-  #watch(hi: number, lo: number): Watched {
-    const all = this.#watched.get(lo) ?? [];
-    const known = all.find((task) => task.hi === hi);
+  #watch({ hi, lo }: Hash): Watched {
+    const known = this.#findWatched(hi, lo);
     if (known !== undefined) return known;
-    const task = { hi, rows: [], wantedFrom: Infinity, searchedFrom: Infinity, logStart: 0, askedAt: 0 };
-    this.#watched.set(lo, [...all, task]);
+    const task = { hi, lo, rows: [], wantedFrom: Infinity, searchedFrom: Infinity, logStart: 0, askedAt: 0 };
+    this.#watched.getOrInsert(keyOf(lo), []).push(task);
     return task;
+  }
+
+  #findWatched(hi: number, lo: number): Watched | undefined {
+    return this.#watched.get(keyOf(lo))?.find((task) => task.hi === hi);
   }
 
   /** One search runs at a time, for all tasks that wait. */
@@ -137,20 +138,20 @@ export class JournalFallbackSearch {
     const { ctx, replica } = this.#leader;
     if (ctx.now >= this.#sweepsAt) this.#sweep(ctx.now);
     if (this.#search !== null || this.#unsearched.size === 0 || ctx.now < this.#searchesAt) return;
-    const tasks = [...this.#unsearched.keys()];
+    const tasks = [...this.#unsearched];
     const from = tasks.reduce((lowest, { wantedFrom }) => Math.min(lowest, wantedFrom), Infinity);
     // The number is random, so that the result of a search by an earlier leader, or from before a loss, does not match.
     this.#search = { number: ctx.random(), from, tasks };
-    const lows = Uint32Array.from(this.#unsearched.values());
+    const lows = Uint32Array.from(tasks, ({ lo }) => lo);
     ctx.emit({ type: "search-rows", number: this.#search.number, lows, from, to: replica.ids.readTo });
   }
 
   #sweep(now: number): void {
     this.#sweepsAt = now + KEPT_MS;
-    for (const [lo, all] of this.#watched) {
+    for (const [key, all] of this.#watched) {
       const kept = all.filter((task) => now < task.askedAt + KEPT_MS || this.#unsearched.has(task));
-      if (kept.length === 0) this.#watched.delete(lo);
-      else this.#watched.set(lo, kept);
+      if (kept.length === 0) this.#watched.delete(key);
+      else this.#watched.set(key, kept);
     }
   }
 
@@ -163,7 +164,10 @@ export class JournalFallbackSearch {
       this.#searchesAt = this.#leader.ctx.now + AGAIN_MS;
       return;
     }
-    for (const { hi, lo, offset, outcomeClass } of found.rows) this.#add(hi, lo, { offset, outcomeClass });
+    for (const { hi, lo, offset, outcomeClass } of found.rows) {
+      const task = this.#findWatched(hi, lo);
+      if (task !== undefined) addRow(task, { offset, outcomeClass });
+    }
     for (const task of search.tasks) {
       task.searchedFrom = search.from;
       task.logStart = found.logStart;
@@ -178,15 +182,10 @@ export class JournalFallbackSearch {
     if (this.#watched.size === 0) return;
     for (const { offset, rows } of entries)
       for (const { hashes, ends } of rows)
-        for (let i = 0; 2 * i < hashes.length; i++)
-          if (this.#watched.has(hashes[2 * i + 1]!))
-            this.#add(hashes[2 * i]!, hashes[2 * i + 1]!, { offset, outcomeClass: dedupClassAt(ends, i) });
-  }
-
-  #add(hi: number, lo: number, row: IndexedRow): void {
-    const rows = this.#watched.get(lo)?.find((task) => task.hi === hi)?.rows;
-    if (rows?.some(({ offset, outcomeClass }) => offset === row.offset && outcomeClass === row.outcomeClass) === false)
-      rows.push(row);
+        for (let i = 0; 2 * i < hashes.length; i++) {
+          const task = this.#findWatched(hashes[2 * i]!, hashes[2 * i + 1]!);
+          if (task !== undefined) addRow(task, { offset, outcomeClass: dedupClassAt(ends, i) });
+        }
   }
 
   /** The journal lost records, or this node has not read some. */
@@ -196,4 +195,14 @@ export class JournalFallbackSearch {
     this.#unsearched.clear();
     this.#search = null;
   }
+}
+
+/** The lower half of a hash, signed: the engine treats larger numbers as floating point, which is slower. */
+function keyOf(lo: number): number {
+  return lo | 0;
+}
+
+function addRow({ rows }: Watched, row: IndexedRow): void {
+  if (!rows.some(({ offset, outcomeClass }) => offset === row.offset && outcomeClass === row.outcomeClass))
+    rows.push(row);
 }

@@ -156,6 +156,7 @@ function findIn(entry: CachedRecord, { partitionId, hash, id, decided, listsRows
     const position = { partitionId: rows.partitionId, offset: offsetAt(rows.offsets, i) };
     const outcome = rows.ends[i] ?? JournalOutcome.executed;
     const isAborted = rows.aborted?.[i] === 1;
+    const { payloadHi, payloadLo } = payloadOf(rows, i);
     if (listsRows || isDecisionRow(outcome))
       listed.push({
         partitionId: position.partitionId,
@@ -164,8 +165,8 @@ function findIn(entry: CachedRecord, { partitionId, hash, id, decided, listsRows
         outcome,
         decision: rows.decision,
         isAborted,
-        payloadHi: rows.payloads[2 * i] ?? 0,
-        payloadLo: rows.payloads[2 * i + 1] ?? 0,
+        payloadHi,
+        payloadLo,
       });
     if (listsRows || (isDecisionRow(outcome) && outcome !== JournalOutcome.happened)) continue;
     const isDecided = position.partitionId === decided?.partitionId && position.offset === decided.offset;

@@ -175,9 +175,9 @@ export class PendingClaims {
     if (!this.hasDueDoubts) return pages;
     const perPartition: { readonly partition: PartitionState; readonly due: Doubt[] }[] = [];
     for (const partition of active) {
-      const due = [...partition.doubts.values()].filter(
-        (each) => each.askAt <= ctx.now && this.#isAskable(partition, each),
-      );
+      const due: Doubt[] = [];
+      for (const doubt of partition.doubts.values())
+        if (doubt.askAt <= ctx.now && this.#isAskable(partition, doubt)) due.push(doubt);
       // The decisions of operators get their own pages, because a leader of an older release must not answer them
       // (J14).
       const isDecision = ({ offset }: Doubt): boolean => partition.requeued.decisionAt(offset) !== undefined;
@@ -202,12 +202,15 @@ export class PendingClaims {
     const question = this.#ask(partition, packOffsets(offsets, 0, offsets.length), true);
     for (const doubt of doubts) doubt.ask(question.number);
     const tasks = offsets.map((offset) => partition.taskAt(offset));
-    const words = partition.payloads.length === 0 ? [] : tasks.flatMap((task) => [task.payloadHi, task.payloadLo]);
-    const payloads = new Uint32Array(words);
+    const payloads = new Uint32Array(partition.payloads.length === 0 ? 0 : 2 * tasks.length);
+    for (let i = 0; 2 * i < payloads.length; i++) {
+      payloads[2 * i] = tasks[i]!.payloadHi;
+      payloads[2 * i + 1] = tasks[i]!.payloadLo;
+    }
     // `ids` has "" for a task without an id of its own. `openRuns` says how each task's last run here ended, if it may
     // have had an effect.
     const ids = tasks.map(({ id }) => id ?? "");
-    const openRuns = Uint8Array.from(doubts, ({ openRun }) => openRun);
+    const openRuns = new Uint8Array(doubts.map(({ openRun }) => openRun));
     const { dueRecords, earlierDeadLetters: deadLetters } = partition.requeued;
     // The position of each task's original record. A task without an id of its own has it in the id that it got in a
     // side topic. But if only the original record is from an earlier dedup epoch, another task may be there now.
@@ -224,7 +227,7 @@ export class PendingClaims {
         ? NO_BYTES
         : Uint8Array.from(offsets, (offset) => encodeEarlierRun(deadLetters.get(offset)));
     // How many runs of each task may have killed a process.
-    const unknownRuns = Uint8Array.from(offsets, (offset) => partition.commits.unknownRuns.get(offset) ?? 0);
+    const unknownRuns = new Uint8Array(offsets.map((offset) => partition.commits.unknownRuns.get(offset) ?? 0));
     const counted = unknownRuns.some((count) => count > 0) && { unknownRuns };
     const { originalMatches } = partition.requeued;
     const compared = originalMatches.size > 0 && {
@@ -234,20 +237,22 @@ export class PendingClaims {
     // The other columns are for records that have come back from `<topic>.later`. `answers` is the position of the
     // record that an operator's decision is about.
     if (dueRecords.size === 0) return page;
-    const decisions = doubts.flatMap(({ offset }) => partition.requeued.decisionAt(offset) ?? []);
+    // Either all records of a page are decisions, or none is.
+    const decisions = offsets
+      .map((offset) => partition.requeued.decisionAt(offset))
+      .filter((each) => each !== undefined);
     const { hasCheck } = this.#state.ctx.topic(partition.partitionId);
-    const actions = doubts.flatMap(({ offset, hasPassedCancelCheck }): AskedAction | [] => {
-      const decision = partition.requeued.decisionAt(offset);
-      if (decision?.action !== "cancel" || !decision.isCheckable || !hasCheck) return decision?.action ?? [];
-      return hasPassedCancelCheck ? "checked-cancel" : "unchecked-cancel";
+    const actions = decisions.map(({ action, isCheckable }, i): AskedAction => {
+      if (action !== "cancel" || !isCheckable || !hasCheck) return action;
+      return doubts[i]!.hasPassedCancelCheck ? "checked-cancel" : "unchecked-cancel";
     });
     return {
       ...page,
-      checkedTo: Float64Array.from(offsets, (offset) => dueRecords.get(offset)?.checkedTo ?? BEYOND),
+      checkedTo: new Float64Array(offsets.map((offset) => dueRecords.get(offset)?.checkedTo ?? BEYOND)),
       requeued: {
         origins: packPositions(tasks, ({ offset }) => dueRecords.get(offset)?.origin ?? null),
-        actions: Uint8Array.from(actions, (action) => ASKED_ACTIONS.indexOf(action)),
-        answers: Float64Array.from(decisions.flatMap(({ answers }) => answers)),
+        actions: new Uint8Array(actions.map((action) => ASKED_ACTIONS.indexOf(action))),
+        answers: toColumn(decisions.map(({ answers }) => answers)),
       },
     };
   }
@@ -300,8 +305,18 @@ function packPositions(
   tasks: readonly PositionedTask[],
   findPosition: (task: PositionedTask) => PositionInTopic | null,
 ): Float64Array {
-  if (tasks.every((task) => findPosition(task) === null)) return NO_NUMBERS;
-  return Float64Array.from(tasks.flatMap((task) => findPosition(task) ?? [partitionOf(task.partitionId), task.offset]));
+  const found = tasks.map(findPosition);
+  if (found.every((position) => position === null)) return NO_NUMBERS;
+  return toColumn(tasks.map(({ partitionId, offset }, i) => found[i] ?? [partitionOf(partitionId), offset]));
+}
+
+function toColumn(positions: readonly PositionInTopic[]): Float64Array {
+  const column = new Float64Array(2 * positions.length);
+  for (let i = 0; i < positions.length; i++) {
+    column[2 * i] = positions[i]![0];
+    column[2 * i + 1] = positions[i]![1];
+  }
+  return column;
 }
 
 /** The first of these doubts, as many as fit into the report. Uses up their room. */

@@ -220,6 +220,13 @@ export class Rows {
   endedAs(all: readonly PositionedTask[], outcome: JournalOutcome, decision?: Decision): void {
     for (let from = 0; from < all.length; from += ROWS_MAX) {
       const tasks = all.slice(from, from + ROWS_MAX);
+      const hashes = new Uint32Array(2 * tasks.length);
+      const payloads = new Uint32Array(2 * tasks.length);
+      for (let i = 0; i < tasks.length; i++) {
+        const task = tasks[i]!;
+        setPair(hashes, i, task.hashHi, task.hashLo);
+        if (decision?.isMark) setPair(payloads, i, task.payloadHi, task.payloadLo);
+      }
       this.#others.push({
         partitionId: tasks[0]!.partitionId,
         offsets: packAnyOrder(tasks.map(({ offset }) => offset)),
@@ -227,13 +234,11 @@ export class Rows {
         attempts: NO_BYTES,
         runMs: NO_WORDS,
         agoMs: NO_WORDS,
-        hashes: Uint32Array.from(tasks.flatMap(({ hashHi, hashLo }) => [hashHi, hashLo])),
-        payloads: decision?.isMark
-          ? Uint32Array.from(tasks.flatMap(({ payloadHi, payloadLo }) => [payloadHi, payloadLo]))
-          : new Uint32Array(2 * tasks.length),
+        hashes,
+        payloads,
         ids: tasks.map(({ id }) => id),
         firsts: NO_NUMBERS,
-        ...(decision && { decision }),
+        decision,
       });
     }
     this.#count += all.length;
@@ -400,8 +405,8 @@ export class Rows {
         copyPair(partition!.hashes, partition!.slot(offset), hashes, i);
         if (partition!.payloads.length > 0) copyPair(partition!.payloads, partition!.slot(offset), payloads, i);
       } else {
-        hashes.set([kept.hashHi, kept.hashLo], 2 * i);
-        payloads.set([kept.payloadHi, kept.payloadLo], 2 * i);
+        setPair(hashes, i, kept.hashHi, kept.hashLo);
+        setPair(payloads, i, kept.payloadHi, kept.payloadLo);
       }
     }
   }
@@ -450,6 +455,10 @@ function successesAt(ends: Uint8Array, i: number): number {
 }
 
 function copyPair(source: Uint32Array, from: number, target: Uint32Array, to: number): void {
-  target[2 * to] = source[2 * from]!;
-  target[2 * to + 1] = source[2 * from + 1]!;
+  setPair(target, to, source[2 * from]!, source[2 * from + 1]!);
+}
+
+function setPair(pairs: Uint32Array, index: number, hi: number, lo: number): void {
+  pairs[2 * index] = hi;
+  pairs[2 * index + 1] = lo;
 }
