@@ -20,6 +20,7 @@ import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
+import { wholeNumber } from "../harness/options.ts";
 import { machineText, median, writeReport } from "../harness/report.ts";
 import { BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
 import { megabytesOf, statusOf, VouchProcesses } from "../harness/vouch-process.ts";
@@ -32,18 +33,18 @@ const DYING_MS = 600_000;
 
 const { values } = parseArgs({
   options: {
-    tasks: { type: "string", default: "100000" },
+    tasks: { type: "string" },
     rerun: { type: "boolean" },
     close: { type: "boolean" },
-    rounds: { type: "string", default: "3" },
+    rounds: { type: "string" },
     json: { type: "string" },
   },
 });
-const tasks = Number(values.tasks);
+const tasks = wholeNumber("tasks", values.tasks, 100_000);
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
 if (values.close === true) {
-  const closes = { tasks, ...(await compareCloses(tasks, Number(values.rounds))) };
+  const closes = { tasks, ...(await compareCloses(tasks, wholeNumber("rounds", values.rounds, 3))) };
   await writeReport(values.json, closes);
   process.stdout.write(`${JSON.stringify({ closes })}\n`);
   process.exit(0);
