@@ -5607,14 +5607,14 @@ class SendQueue {
     return this.#send(topic, tasks, { timeoutMs, isBulk: true });
   }
   async#send(topic, tasks, limit) {
-    const parts = split(tasks, estimateRecordBytes, WRITE_LIMITS).map((own) => ({
-      tasks: own,
-      bytes: totalBytes(own)
-    }));
+    const slices = tasks.length === 1 ? [tasks] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
+    const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
       throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
     const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
+    if (ends.length === 1 && "ids" in ends[0])
+      return ends[0].ids;
     const failed = ends.find((end) => ("error" in end));
     if (failed === undefined)
       return ends.flatMap((end) => ("ids" in end) ? end.ids : []);
@@ -5650,8 +5650,17 @@ class SendQueue {
   }
   #add(topic, { tasks, bytes }, limit) {
     return new Promise((resolve) => {
-      const state = { mayBeStored: false, isBeingWritten: false, hasEnded: false };
-      const part = { tasks, bytes, ...limit, queuedAtMs: performance.now(), resolve, ...state };
+      const part = {
+        tasks,
+        bytes,
+        timeoutMs: limit.timeoutMs,
+        isBulk: limit.isBulk,
+        queuedAtMs: performance.now(),
+        resolve,
+        mayBeStored: false,
+        isBeingWritten: false,
+        hasEnded: false
+      };
       this.#bytes += bytes;
       if (this.#unfinishedParts++ === 0)
         this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
@@ -7160,13 +7169,10 @@ function parseRedriveHeaders(headers, topic) {
   const taskId = findHeader(headers, DeadLetterHeader.taskId);
   const group = text(DeadLetterHeader.group);
   const decision = text(DeadLetterHeader.decision);
-  if (taskId === undefined && group + decision + text(DeadLetterHeader.origin) === "")
+  const named = text(DeadLetterHeader.origin);
+  if (taskId === undefined && group + decision + named === "")
     return null;
-  const candidates = [
-    text(DeadLetterHeader.origin),
-    ["topic", "partition", "offset"].map((n) => text(CONNECT_PREFIX + n)).join(":")
-  ];
-  const originText = candidates.find((each) => POSITION.test(each));
+  const originText = POSITION.test(named) ? named : POSITION.exec(CONNECT_ORIGIN.map(text).join(":"))?.[0];
   const origin = parsePosition(originText ?? DEFAULT_ID.exec(text(DeadLetterHeader.taskId))?.slice(1).join("") ?? "", topic);
   if (origin === null && originText !== undefined)
     return null;
@@ -7185,13 +7191,14 @@ function parseRedriveHeaders(headers, topic) {
   };
 }
 function parsePosition(text, topic) {
-  const [, name, partition, offset] = POSITION.exec(text) ?? [];
-  return name === topic && Number(partition) < LATER_FROM ? [Number(partition), Number(offset)] : null;
+  const position = parseAnyPosition(text, topic);
+  return position !== null && position[0] < LATER_FROM ? position : null;
 }
 function parseAnyPosition(text, topic) {
-  const name = POSITION.exec(text)?.[1] ?? topic;
-  const position = parsePosition(text, name);
-  return position === null || name === topic ? position : [LATER_FROM + position[0], position[1]];
+  const match = POSITION.exec(text);
+  if (match === null || Number(match[2]) >= LATER_FROM)
+    return null;
+  return [(match[1] === topic ? 0 : LATER_FROM) + Number(match[2]), Number(match[3])];
 }
 function headersForUserCode(record, topic) {
   if (isPlainRecord(record))
@@ -7201,12 +7208,13 @@ function headersForUserCode(record, topic) {
     return headers;
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !HIDDEN.has(name.toLowerCase())));
 }
-var POSITION, DEFAULT_ID, MAY_HAVE_RUN_REASONS, HIDDEN;
+var CONNECT_ORIGIN, POSITION, DEFAULT_ID, MAY_HAVE_RUN_REASONS, HIDDEN;
 var init_redrive = __esm(() => {
   init_own_record();
   init_identity();
   init_headers2();
   init_dead_letter();
+  CONNECT_ORIGIN = ["topic", "partition", "offset"].map((name) => CONNECT_PREFIX + name);
   POSITION = /^(.+):(\d{1,5}):(\d{1,15})$/;
   DEFAULT_ID = /^([^@]+)@[^:]+(:\d+:\d+)$/;
   MAY_HAVE_RUN_REASONS = new Set([
@@ -7324,11 +7332,6 @@ var init_outcomes = __esm(() => {
   };
 });
 
-// src/core/protocol/operator.ts
-function operatorOf({ by, why }) {
-  return typeof why === "string" ? { by, why } : { by };
-}
-
 // src/core/protocol/decisions.ts
 function isRerun(action) {
   return action === "rerun" || action === "rerun-did-not-happen";
@@ -7342,12 +7345,16 @@ function parseDecision(value) {
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65535)
     return null;
-  const flags = {
-    ...isMark === true && { isMark },
-    ...isCheckable === true && { isCheckable },
-    ...foundEffect === true && { foundEffect }
-  };
-  return { id, action, ...operatorOf({ by, why }), answers, since, ...flags };
+  const decision = { id, action, by, answers, since };
+  if (typeof why === "string")
+    decision.why = why;
+  if (isMark === true)
+    decision.isMark = true;
+  if (isCheckable === true)
+    decision.isCheckable = true;
+  if (foundEffect === true)
+    decision.foundEffect = true;
+  return decision;
 }
 function isCount(value) {
   return Number.isSafeInteger(value) && value >= 0;
@@ -7436,7 +7443,7 @@ class DueRecord {
     this.dueAtMs = dueAtMs;
     this.#record = record;
     this.offset = record.offset;
-    this.headers = Object.fromEntries(restoreUserHeaders(Object.entries(record.headers)));
+    this.headers = hasUserHeaders(record) ? Object.fromEntries(restoreUserHeaders(Object.entries(record.headers))) : {};
     this.laterHeaders = record.headers;
     this.timestampMs = Number(readHeaderText(record.headers, DeadLetterHeader.timestamp) || record.timestampMs);
     this.origin = { partition, offset };
@@ -7505,7 +7512,7 @@ class DueRecord {
 function restoreUserHeaders(headers) {
   return headers.filter(([name]) => !isBookkeepingHeader(name)).map(([name, value]) => [name.startsWith(KEPT_PREFIX) ? name.slice(KEPT_PREFIX.length) : name, value]);
 }
-var LATER_VERSION = 1, KEPT_PREFIX = "vouch-kept-", MILLISECONDS;
+var LATER_VERSION = 1, KEPT_PREFIX = "vouch-kept-", MILLISECONDS, hasUserHeaders;
 var init_later = __esm(() => {
   init_decisions();
   init_runs();
@@ -7519,6 +7526,7 @@ var init_later = __esm(() => {
   init_dead_letter();
   init_redrive();
   MILLISECONDS = /^\d{12,14}$/;
+  hasUserHeaders = memoizeByHeaderNames((names) => !names.every(isBookkeepingHeader));
 });
 
 // src/records/replay-id.ts
@@ -7579,7 +7587,6 @@ var init_replay = __esm(() => {
   init_later();
   init_replay_id();
 });
-
 // src/records/tick.ts
 function tickId(name, tickMs) {
   return `${name}:${tickTimeText(tickMs)}`;
@@ -7792,10 +7799,10 @@ function fromBytes(bytes, where, findDamage = findDamageInGivenId) {
 }
 function taskIdReader(rule, topic) {
   const read = ruleReader(rule);
-  return (record) => (isPlainRecord(record) ? null : readCarriedId(record.laterHeaders ?? record.headers, topic)) ?? read(record);
+  return (record) => (isPlainRecord(record) ? null : readCarriedId(record, topic)) ?? read(record);
 }
-function readCarriedId(headers, topic) {
-  const id = parseRedriveHeaders(headers, topic)?.taskId;
+function readCarriedId(record, topic) {
+  const id = record.laterHeaders ? findHeader(record.laterHeaders, DeadLetterHeader.taskId) : parseRedriveHeaders(record.headers, topic)?.taskId;
   if (id === undefined)
     return null;
   const text = toReadableText(id);

@@ -105,14 +105,13 @@ export class SendQueue<Task extends Identified> {
   }
 
   async #send(topic: string, tasks: readonly Task[], limit: TimeLimit): Promise<readonly string[]> {
-    const parts = split(tasks, estimateRecordBytes, WRITE_LIMITS).map((own) => ({
-      tasks: own,
-      bytes: totalBytes(own),
-    }));
+    const slices = tasks.length === 1 ? [tasks] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
+    const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
       throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
     const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
+    if (ends.length === 1 && "ids" in ends[0]!) return ends[0].ids;
     const failed = ends.find((end) => "error" in end);
     if (failed === undefined) return ends.flatMap((end) => ("ids" in end ? end.ids : []));
     const mayBeStored = ends.some((end) => "ids" in end || end.mayBeStored);
@@ -153,8 +152,17 @@ export class SendQueue<Task extends Identified> {
 
   #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, limit: TimeLimit): Promise<PartResult> {
     return new Promise((resolve) => {
-      const state = { mayBeStored: false, isBeingWritten: false, hasEnded: false };
-      const part = { tasks, bytes, ...limit, queuedAtMs: performance.now(), resolve, ...state };
+      const part: Part<Task> = {
+        tasks,
+        bytes,
+        timeoutMs: limit.timeoutMs,
+        isBulk: limit.isBulk,
+        queuedAtMs: performance.now(),
+        resolve,
+        mayBeStored: false,
+        isBeingWritten: false,
+        hasEnded: false,
+      };
       this.#bytes += bytes;
       if (this.#unfinishedParts++ === 0) this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
       const queue = this.#queues.get(topic);

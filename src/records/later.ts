@@ -36,7 +36,7 @@ import {
 } from "../task-log/task-log.ts";
 import { DUE_PARTITIONS_MIN, spreadOf } from "../task-log/later-layout.ts";
 import { parseDecisionKey } from "./decision-key.ts";
-import { RUN_AT, findHeader, isPlainRecord, peekHeaderText, readHeaderText } from "./headers.ts";
+import { RUN_AT, findHeader, isPlainRecord, memoizeByHeaderNames, peekHeaderText, readHeaderText } from "./headers.ts";
 import {
   listHeaders,
   isBookkeepingHeader,
@@ -384,7 +384,7 @@ export class DueRecord implements TaskRecord {
     this.dueAtMs = dueAtMs;
     this.#record = record;
     this.offset = record.offset;
-    this.headers = Object.fromEntries(restoreUserHeaders(Object.entries(record.headers)));
+    this.headers = hasUserHeaders(record) ? Object.fromEntries(restoreUserHeaders(Object.entries(record.headers))) : {};
     this.laterHeaders = record.headers;
     this.timestampMs = Number(readHeaderText(record.headers, DeadLetterHeader.timestamp) || record.timestampMs);
     this.origin = { partition, offset };
@@ -482,6 +482,8 @@ export class DueRecord implements TaskRecord {
     return restoreUserHeaders(listHeaders(this.#record));
   }
 }
+
+const hasUserHeaders = memoizeByHeaderNames((names) => !names.every(isBookkeepingHeader));
 
 /** Undoes what `toWaitingRecord` did to the headers: drops Vouch's own, and removes one `vouch-kept-` prefix. */
 function restoreUserHeaders<Value>(headers: readonly (readonly [string, Value])[]): (readonly [string, Value])[] {

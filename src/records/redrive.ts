@@ -49,6 +49,7 @@ export interface CellScope {
   readonly dedupEpoch: number;
 }
 
+const CONNECT_ORIGIN = ["topic", "partition", "offset"].map((name) => CONNECT_PREFIX + name);
 const POSITION = /^(.+):(\d{1,5}):(\d{1,15})$/;
 /** Matches the id of a task without an id of its own, `topic@identity:partition:offset`, which contains its origin. */
 const DEFAULT_ID = /^([^@]+)@[^:]+(:\d+:\d+)$/;
@@ -60,13 +61,10 @@ export function parseRedriveHeaders(headers: Headers, topic: string): RedriveHea
   const taskId = findHeader(headers, DeadLetterHeader.taskId);
   const group = text(DeadLetterHeader.group);
   const decision = text(DeadLetterHeader.decision);
-  if (taskId === undefined && group + decision + text(DeadLetterHeader.origin) === "") return null;
+  const named = text(DeadLetterHeader.origin);
+  if (taskId === undefined && group + decision + named === "") return null;
   // The origin comes from `vouch-origin`, or else from Kafka Connect's three headers, or else from a default task id.
-  const candidates = [
-    text(DeadLetterHeader.origin),
-    ["topic", "partition", "offset"].map((n) => text(CONNECT_PREFIX + n)).join(":"),
-  ];
-  const originText = candidates.find((each) => POSITION.test(each));
+  const originText = POSITION.test(named) ? named : POSITION.exec(CONNECT_ORIGIN.map(text).join(":"))?.[0];
   const origin = parsePosition(
     originText ?? DEFAULT_ID.exec(text(DeadLetterHeader.taskId))?.slice(1).join("") ?? "",
     topic,
@@ -89,8 +87,8 @@ export function parseRedriveHeaders(headers: Headers, topic: string): RedriveHea
 
 /** Reads `topic:partition:offset`. Returns null if the text names no record of `topic`. */
 export function parsePosition(text: string, topic: string): PositionInTopic | null {
-  const [, name, partition, offset] = POSITION.exec(text) ?? [];
-  return name === topic && Number(partition) < LATER_FROM ? [Number(partition), Number(offset)] : null;
+  const position = parseAnyPosition(text, topic);
+  return position !== null && position[0] < LATER_FROM ? position : null;
 }
 
 /**
@@ -98,9 +96,9 @@ export function parsePosition(text: string, topic: string): PositionInTopic | nu
  * name is taken to mean it. Its partitions get the core's numbers, from `LATER_FROM` on.
  */
 export function parseAnyPosition(text: string, topic: string): PositionInTopic | null {
-  const name = POSITION.exec(text)?.[1] ?? topic;
-  const position = parsePosition(text, name);
-  return position === null || name === topic ? position : [LATER_FROM + position[0], position[1]];
+  const match = POSITION.exec(text);
+  if (match === null || Number(match[2]) >= LATER_FROM) return null;
+  return [(match[1] === topic ? 0 : LATER_FROM) + Number(match[2]), Number(match[3])];
 }
 
 /** Dead letters of older releases name no group. They are for every group. */

@@ -162,15 +162,17 @@ function fromBytes(bytes: Uint8Array, where: string, findDamage = findDamageInGi
 export function taskIdReader(rule: TaskIdRule | undefined, topic: string): (record: TaskRecord) => TaskIdFound {
   // A plain record has neither a `vouch-` header nor `run-at`, and is not requeued. So it carries no earlier id.
   const read = ruleReader(rule);
-  return (record) =>
-    (isPlainRecord(record) ? null : readCarriedId(record.laterHeaders ?? record.headers, topic)) ?? read(record);
+  return (record) => (isPlainRecord(record) ? null : readCarriedId(record, topic)) ?? read(record);
 }
 
 /**
- * Returns null if these are not the headers of a dead letter of `topic`. In another topic, the id is another task's.
+ * Returns null unless the record is requeued, or a dead letter of `topic`. In another topic, a dead letter's id is another
+ * task's.
  */
-function readCarriedId(headers: TaskRecord["headers"], topic: string): string | TaskIdProblem | null {
-  const id = parseRedriveHeaders(headers, topic)?.taskId;
+function readCarriedId(record: TaskRecord, topic: string): string | TaskIdProblem | null {
+  const id = record.laterHeaders
+    ? findHeader(record.laterHeaders, DeadLetterHeader.taskId)
+    : parseRedriveHeaders(record.headers, topic)?.taskId;
   if (id === undefined) return null;
   const text = toReadableText(id);
   // The cell knows the task by this id, so it is not examined for damage.

@@ -93,12 +93,9 @@ export class OffsetTable<Name extends string> {
    */
   save(names: readonly Name[] = Object.keys(this.columns) as Name[]): ArrayBuffer[] {
     const runs = this.#findRuns();
-    const saved = [this.#offsets, ...names.map((name) => this.columns[name])].map((column) => {
-      const copy = column.slice(0, this.#length);
-      for (let i = 0, to = 0; i < runs.length; to += runs[i + 1]! - runs[i]!, i += 2)
-        copy.copyWithin(to, runs[i]!, runs[i + 1]!);
-      return resized(copy, this.size).buffer;
-    });
+    const saved = [this.#offsets, ...names.map((name) => this.columns[name])].map(
+      (column) => resized(joinRuns(column.slice(0, this.#length), runs), this.size).buffer,
+    );
     const distances = new Float64Array(saved[0]!);
     for (let row = distances.length - 1; row > 0; row--) distances[row]! -= distances[row - 1]!;
     return saved;
@@ -132,11 +129,8 @@ export class OffsetTable<Name extends string> {
 
   #compact(): void {
     const capacity = ROWS_MIN + Math.ceil(this.size * SPARE_ROOM);
-    const compacted = <T extends Column>(column: T): T => {
-      if (this.#removed > 0)
-        for (let row = this.#first, to = 0; row < this.#length; row++) if (this.has(row)) column[to++] = column[row]!;
-      return resized(column, capacity);
-    };
+    const runs = this.#findRuns();
+    const compacted = <T extends Column>(column: T): T => resized(joinRuns(column, runs), capacity);
     for (const name in this.columns) this.columns[name] = compacted(this.columns[name]);
     this.#offsets = compacted(this.#offsets);
     this.#length = this.size;
@@ -144,4 +138,11 @@ export class OffsetTable<Name extends string> {
     this.#first = 0;
     this.#onRenumbered?.(capacity);
   }
+}
+
+/** Moves these runs of rows to the start of the column, and returns it. */
+function joinRuns<T extends Column>(column: T, runs: readonly number[]): T {
+  for (let i = 0, to = 0; i < runs.length; to += runs[i + 1]! - runs[i]!, i += 2)
+    column.copyWithin(to, runs[i]!, runs[i + 1]!);
+  return column;
 }

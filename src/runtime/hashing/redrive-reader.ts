@@ -71,28 +71,28 @@ export class RedriveReader {
     const { laterHeaders, origin } = record;
     if (laterHeaders !== undefined) {
       // A record of `<topic>.later` has the same headers as a dead letter. They are newer than those of a redriven dead
-      // letter from which the record may have been made.
-      const earlier = findEarlierDeadLetter(parseRedriveHeaders(laterHeaders, this.#topic), cell);
-      const read = {
-        id,
-        secondId: this.#secondId(record, deadLetter, id),
-        earlier,
-        decided: findRunDecision(deadLetter, cell),
-      };
-      if (origin === undefined) return read;
+      // letter from which the record may have been made. A dismissal has none about earlier runs.
+      const decision = record instanceof DueRecord ? record.decision : null;
+      const own = decision?.action === "dismiss" ? null : parseRedriveHeaders(laterHeaders, this.#topic);
+      const earlier = findEarlierDeadLetter(own, cell);
+      const secondId = this.#secondId(record, deadLetter, id);
+      const decided = findRunDecision(deadLetter, cell);
+      if (origin === undefined) return { id, secondId, earlier, decided };
       // No row of the journal below this offset forbids a run. Null if the header is missing, or of another dedup
       // epoch.
       const checkedTo = parseCheckedHeader(laterHeaders, cell.dedupEpoch);
       const first = record instanceof DueRecord ? record.originalPosition(this.#topic) : null;
-      const dueRecord: DueRequeuedRecord = { origin: first ?? [origin.partition, origin.offset], checkedTo };
-      const decision = record instanceof DueRecord ? record.decision : null;
-      if (decision === null) return { ...read, dueRecord };
-      if (checkedTo !== null && typeof id === "string") return { ...read, dueRecord: { ...dueRecord, decision } };
+      const original: PositionInTopic = first ?? [origin.partition, origin.offset];
+      const dueRecord = { origin: original, checkedTo };
+      if (decision === null) return { id, secondId, earlier, decided, dueRecord };
+      if (checkedTo !== null && typeof id === "string")
+        return { id, secondId, earlier, decided, dueRecord: { origin: original, checkedTo, decision } };
       // The decision is from an earlier dedup epoch, and no longer counts. But a rerun or a rescheduled task may have
       // begun in that epoch, so it is in doubt.
       if (!carriesTask(decision.action)) return "skipped";
       return {
-        ...read,
+        id,
+        secondId,
         decided: null,
         earlier: { origin: null, older: "dead-letter", ...earlier, isUnknown: true },
         dueRecord,

@@ -41,10 +41,11 @@ export class DeadLetterRows {
   }
 
   add({ offset, atMs }: JournalEntry, rows: JournalRows): void {
-    for (const [i, end] of rows.ends.entries()) {
-      const taskId = rows.ids[i];
+    for (let i = 0; i < rows.ends.length; i++) {
+      const end = rows.ends[i]!;
       const resolves = end === JournalOutcome.decided && rows.decision?.action !== "dismiss";
-      if (!taskId || !(resolves || isDeadOrParked(end))) continue;
+      const taskId = (resolves || isDeadOrParked(end)) && rows.ids[i];
+      if (!taskId) continue;
       const position = this.#formatPosition(rows.partitionId, offsetAt(rows.offsets, i));
       const payload = rows.payloads.subarray(2 * i, 2 * i + 2).join("-");
       const isParkedWithoutRun =

@@ -68,20 +68,20 @@ export class EntryMatches {
   add(row: JournalEntry, rows: JournalRows, table: EntryTable, { checkedBelow, checkedTo }: Progress): void {
     // `ends` has each row's `JournalOutcome`, and is empty if all tasks were executed.
     const { partitionId, hashes, ends, offsets } = rows;
-    const seen = new Set<string>();
+    // One task id can have very many rows and very many entries, so equal updates are looked up only once.
+    const seen = offsets.count > 1 ? new Set<string>() : null;
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
-      const update = table.has(hashes[2 * i]!, hashes[2 * i + 1]!)
-        ? classifyRow(ends[i] ?? JournalOutcome.executed)
-        : null;
-      if (update === null) continue;
+      const update = classifyRow(ends[i] ?? JournalOutcome.executed);
+      if (update === null || !table.has(hashes[2 * i]!, hashes[2 * i + 1]!)) continue;
       // For the row of an operator's decision: the partition and the offset of the record that it is about.
       const answers = rows.decision && findDecidedRecord(rows.decision, partitionId, offsetAt(offsets, i));
       const origin =
         answers && this.#options.formatPosition(toPartitionId(topicIndexOf(partitionId), answers[0]), answers[1]);
-      // One task id can have very many rows and very many entries, so equal updates are looked up only once.
-      const updateKey = `${update} ${origin} ${rows.ids[i]}`;
-      if (seen.has(updateKey)) continue;
-      seen.add(updateKey);
+      if (seen !== null) {
+        const updateKey = `${update} ${origin} ${rows.ids[i]}`;
+        if (seen.has(updateKey)) continue;
+        seen.add(updateKey);
+      }
       for (const entryOffset of table.find(hashes[2 * i]!, hashes[2 * i + 1]!)) {
         const entry = table.at(entryOffset)!;
         if (!changesEntry(entry, update)) continue;
