@@ -343,7 +343,8 @@ test("J14: the late result of a dismissal does not finish another record that a 
   expect([member.stateOf(0), member.partition.committable]).toEqual([LocalTaskState.doubtful, 0]);
 });
 
-test("J16: the late row of a cancel marker does not finish another record that a truncated log has at its offset", () => {
+/** The row of a cancel marker is acknowledged when a truncated log has another record at its offset, which is 1. */
+function afterLateCancelRow(isOtherMarked) {
   const member = new OneMember().own();
   const mark = (...offsets) => {
     const marker = { id: "m", by: "ada", since: 0, isConfirmed: true };
@@ -362,17 +363,30 @@ test("J16: the late row of a cancel marker does not finish another record that a
   const acknowledgement = member.journal.take(member.last("write-rows"), member.now);
   cancel(1); // its row waits for that write
   member.lose();
-  mark();
+  if (!isOtherMarked) mark();
   member.own();
-  member.deliver(0, 2, ["pay-8", "pay-9"], { logEpoch: 1 });
-  member.journalAnswers = true;
   member.step(acknowledgement);
   member.tick(100);
-  expect(rowsOf(member).map(({ ids, ends }) => [ids[0], ends[0]])).toEqual([
-    ["pay-0", JournalOutcome.cancelled],
-    ["pay-1", JournalOutcome.cancelled],
-  ]);
-  expect([member.stateOf(0), member.stateOf(1)]).toEqual([LocalTaskState.asked, LocalTaskState.asked]);
+  const lateWrite = member.last("write-rows");
+  expect(lateWrite.rows.map(({ ids }) => ids)).toEqual([["pay-1"]]);
+  member.deliver(0, 2, ["pay-8", "pay-9"], { logEpoch: 1 });
+  if (isOtherMarked) member.answerClaim();
+  member.tick(100);
+  member.step(member.journal.take(lateWrite, member.now));
+  member.tick(100);
+  return member;
+}
+
+test("J16: the late row of a cancel marker does not finish another record that a truncated log has at its offset", () => {
+  expect(afterLateCancelRow(false).stateOf(1)).toBe(LocalTaskState.asked);
+});
+
+test("J16: if that record is cancelled too, it waits for its own row", () => {
+  const member = afterLateCancelRow(true);
+  expect(member.stateOf(1)).toBe(LocalTaskState.granted);
+  member.step(member.journal.take(member.last("write-rows"), member.now));
+  member.step(member.journal.readFrom(0));
+  expect(member.stateOf(1)).toBe(LocalTaskState.recorded);
 });
 
 /** Returns how long after the verdict a node asks about so many dismissals again, while nudges keep coming. */

@@ -177,7 +177,6 @@ export function cancelsConflict(state: MemberState, partition: PartitionState, o
 
 function writeCancelled(state: MemberState, partition: PartitionState, offsets: readonly number[]): void {
   const { byOffset, written } = partition.waits.cancelMarkers;
-  for (const offset of offsets) written.add(offset);
   const { dueRecords } = partition.requeued;
   // Tasks with the same marker share one decision. A record that has come back from `<topic>.later` (`dueRecords`) gets
   // its own, because `answers`, the position of the record that the decision is about, must name its original record.
@@ -187,6 +186,7 @@ function writeCancelled(state: MemberState, partition: PartitionState, offsets: 
     const answers = dueRecords.get(some[0]!)?.origin ?? [partitionOf(partition.partitionId), some[0]!];
     const tasks = some.map((offset) => partition.taskAt(offset));
     const decision: Decision = { id, action: "cancel", ...operatorOf(marker), answers, since, isMark: true };
+    for (const offset of some) written.set(offset, decision);
     state.rows.endedAs(tasks, JournalOutcome.cancelled, decision);
   }
 }

@@ -7,7 +7,7 @@
  */
 import type { Context } from "../context.ts";
 import type { PartitionId } from "../protocol/identity.ts";
-import type { Offsets } from "../protocol/offsets.ts";
+import type { JournalRows } from "../protocol/rows.ts";
 import type { JournalOutcome } from "../protocol/outcomes.ts";
 import type { IdMemory } from "../journal/id-memory.ts";
 import type { WhyDoubtful } from "./partition/doubt.ts";
@@ -57,7 +57,7 @@ export interface SharedState {
   /** Queues a task's journal row, and its outcome for the leader. */
   ended(partitionId: PartitionId, offset: number, outcome: JournalOutcome, runMs: number, hasId: boolean): void;
   /** Ends tasks that an operator has cancelled, once the journal has their rows. */
-  cancelled(partition: PartitionState, offsets: Offsets): void;
+  cancelled(partition: PartitionState, rows: JournalRows): void;
   finishDecision(partition: PartitionState, offset: number): void;
   doubt(partition: PartitionState, offset: number, why: WhyDoubtful): void;
   endDoubt(partition: PartitionState, offset: number): void;

@@ -4,14 +4,15 @@
  * A marker is the operator's request, stored in the coordinator. To claim a task is to ask the leader for its grant,
  * the permission to run it.
  */
+import type { Decision } from "../../protocol/decisions.ts";
 import type { CancelMarkerInfo } from "../../protocol/events.ts";
 
 export class CancelMarkers {
   readonly byOffset = new Map<number, CancelMarkerInfo>();
   /** The offsets of those that have got their grant, which proves that they have not run. Their rows come next. */
   readonly granted = new Set<number>();
-  /** The offsets of those whose rows are on their way to the journal. */
-  readonly written = new Set<number>();
+  /** Those whose rows are on their way to the journal, each with the decision in its row. */
+  readonly written = new Map<number, Decision>();
   /** The newest markers are not yet applied to the unclaimed tasks from this offset on (`marker-scan.ts`). */
   scannedTo = Infinity;
 

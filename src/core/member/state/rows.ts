@@ -321,7 +321,7 @@ export class Rows {
         partition.touch();
         for (const rows of written.rows) {
           takeWritten(partition, rows, hasId ? at : NO_ROWS);
-          if (rows.decision?.isMark) this.#state.cancelled(partition, rows.offsets);
+          if (rows.decision?.isMark) this.#state.cancelled(partition, rows);
           else if (endsDismissal(partition, rows)) this.#state.finishDecision(partition, rows.offsets.base);
         }
         continue;

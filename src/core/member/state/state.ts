@@ -23,7 +23,8 @@ import { JournalOutcome, endedElsewhere, isDeadOrParked, sideTopicForOutcome } f
 import type { FirstRun } from "../../protocol/rows.ts";
 import { type CommitReport, LastRunEnd, type PartitionReport } from "../../protocol/messages.ts";
 import type { FrameBudget } from "../../protocol/message-size.ts";
-import { offsetAt, type Offsets } from "../../protocol/offsets.ts";
+import { offsetAt } from "../../protocol/offsets.ts";
+import type { JournalRows } from "../../protocol/rows.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { IdMemory } from "../../journal/id-memory.ts";
@@ -347,12 +348,14 @@ export class MemberState implements SharedState {
     this.#reportNoRun(partition, offset, "filtered");
   }
 
-  /** Ends tasks with a cancel marker. The journal has their rows "cancelled" now (J16). */
-  cancelled(partition: PartitionState, offsets: Offsets): void {
+  /**
+   * Ends tasks with a cancel marker. The journal has their rows "cancelled" now (J16). A row can wait for its write beyond
+   * a rebalance, and a truncated log can have another record at its offset by then. So the decision is compared.
+   */
+  cancelled(partition: PartitionState, { offsets, decision }: JournalRows): void {
     for (let i = 0; i < offsets.count; i++) {
       const offset = offsetAt(offsets, i);
-      // A row can wait for its write beyond a rebalance, and a truncated log can have another record at its offset then.
-      if (!partition.waits.cancelMarkers.written.has(offset)) continue;
+      if (partition.waits.cancelMarkers.written.get(offset) !== decision) continue;
       if (partition.stateOf(offset) === LocalTaskState.absent || !isUnstarted(partition.stateOf(offset))) continue;
       if (partition.doubts.has(offset)) this.settleDoubt(partition, offset, "committed");
       partition.waits.cancelMarkers.delete(offset);
