@@ -38,8 +38,6 @@ const RETRY_WAIT_MS = 250;
 const RANGE_BYTES_MAX = 256 * 1024;
 /** An estimate of a record's size, so that a background read fetches little more than it needs. */
 const RECORD_BYTES = 2 * 1024;
-/** To decode more unwanted records than this costs more than another request. */
-const GAP_RECORDS_MAX = 256;
 
 export class PartitionReader {
   readonly #log: NamedLog;
@@ -88,13 +86,11 @@ export class PartitionReader {
   async *readOffsets(
     offsets: readonly number[],
   ): AsyncGenerator<(readonly [offset: number, record: TaskRecord | null])[]> {
-    // `near`: the index of the last offset before the next large gap.
-    for (let i = 0, near = 0; i < offsets.length;) {
+    for (let i = 0; i < offsets.length;) {
       const first = offsets[i]!;
       const last = offsets[lowerBound(offsets, offsets.length, first + RANGE_BYTES_MAX / RECORD_BYTES) - 1]!;
-      near = Math.max(near, i);
-      while ((offsets[near + 1] ?? Infinity) - offsets[near]! <= GAP_RECORDS_MAX) near++;
-      const { records, next } = await this.read(first, this.#bytesFor(last + 1 - first), offsets[near]! + 1 - first);
+      // To stop at a gap would save decoding, but a large batch would be fetched again for each of its offsets.
+      const { records, next } = await this.read(first, this.#bytesFor(last + 1 - first), offsets.at(-1)! + 1 - first);
       if (next === first) return;
       const found = new Map(records.map((record) => [record.offset, record]));
       const covered = offsets.slice(i, lowerBound(offsets, offsets.length, next));

@@ -279,7 +279,7 @@ export interface DirectTopic {
    * Reads from `position` on. If there is no record yet, waits up to `maxWaitMs` for one. To look up one record, use
    * `maxWaitMs` 0. Such a call does not wait behind other reads, and returns only a few later records.
    * @param bytesMax reads no more than this, except that the first batch of records always comes whole
-   * @param recordsWanted the caller needs no more than so many, so the others need not be decoded. It may get more.
+   * @param recordsWanted a hint that spares decoding: the read may end after so many records, and `next` with it
    * @throws VouchError
    */
   read(

@@ -32,7 +32,7 @@ test("each asked offset comes with its record, or with null if that was deleted"
   expect(found.flat().map(([, record]) => record?.offset ?? null)).toEqual([null, 3, null, 9, 9, 10]);
 });
 
-test("a read wants the records up to the end of its range, or up to a large gap between the asked offsets", async () => {
+test("a read wants the records up to the end of its range, or up to the last asked offset", async () => {
   const ends = { logStart: 0, logEnd: 10_000 };
   const reads = [];
   const read = async (position, _maxWaitMs, _bytesMax, _partition, wanted) => {
@@ -45,7 +45,7 @@ test("a read wants the records up to the end of its range, or up to a large gap 
   const offsets = [5, 100, 300, 310, 5_000];
   const found = await Array.fromAsync(reader.readOffsets(offsets));
   expect(found.flat().map(([, record]) => record.offset)).toEqual(offsets);
-  expect(reads.map(String)).toEqual(["7,3", "5,306", "300,11", "5000,1"]);
+  expect(reads.map(String)).toEqual(["7,3", "5,4996", "300,4701", "5000,1"]);
 });
 
 test.each([false, true])("a lagging leader hides no record (mayEndEarly: %p)", async (mayEndEarly) => {

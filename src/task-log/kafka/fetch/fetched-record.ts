@@ -15,7 +15,7 @@ const BYTE_ORDER_MARK = 0xfeff;
 export class BatchBody {
   bytes: Buffer;
   headerCount = 0;
-  /** True if decoding stopped before the batch's last record, because the consumer's memory limit was reached. */
+  /** True if decoding stopped before the batch's last record, at a limit of memory or of records. */
   isCut = false;
   /** The size of a decompression buffer that `keepOnly` has left to the garbage collector. */
   garbageBytes = 0;
