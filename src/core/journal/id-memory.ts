@@ -203,7 +203,7 @@ export class IdMemory {
 
 type IndexedColumns = Pick<JournalRows, "partitionId" | "hashes" | "ends">;
 
-/** Each decision has a group of one row, and the index is slow for such groups. So neighbours in a partition are joined. */
+/** A flood of closes or reruns has many groups of one row, which the index takes slowly. So neighbours are joined. */
 function joinSingleRows(groups: readonly JournalRows[]): IndexedColumns[] {
   const joined: IndexedColumns[] = [];
   for (let from = 0, to = 0; from < groups.length; from = to) {

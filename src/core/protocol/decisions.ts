@@ -103,8 +103,10 @@ export function parseDecision(value: unknown): Decision | null {
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65_535) return null;
   // Every node parses each decision in the journal, and spreads are slow.
-  const decision: { -readonly [Key in keyof Decision]: Decision[Key] } = { id, action: action!, by, answers, since };
-  if (typeof why === "string") decision.why = why;
+  const decision: { -readonly [Key in keyof Decision]: Decision[Key] } =
+    typeof why === "string"
+      ? { id, action: action!, by, why, answers, since }
+      : { id, action: action!, by, answers, since };
   if (isMark === true) decision.isMark = true;
   if (isCheckable === true) decision.isCheckable = true;
   if (foundEffect === true) decision.foundEffect = true;

@@ -1,11 +1,11 @@
 /**
- * Encodes a node's rows and decodes the journal's records for all its readers, and spares them the costly records. Most
- * are cheap, because they have one group of rows for each partition. But each decision has a group of its own. In a
- * flood of closes or reruns, the node that writes these groups would decode them when it follows the journal, and again
- * for the index of unresolved tasks and the searches by id.
+ * Encodes a node's rows, and decodes the journal's records for all its readers. It keeps those that are costly to decode.
+ * Most are cheap, because they have one group of rows for each partition. But each decision has a group of its own. In
+ * a flood of closes or reruns, the node that writes these groups would decode them when it follows the journal, and
+ * again for the index of unresolved tasks and the searches by id.
  *
- * Invariant: the result depends on the bytes alone. So a record is kept by its bytes, and not by its offset, where a
- * journal that lost records can have another one (J10).
+ * Invariant: a kept record is used only for equal bytes. Its offset would not do, because a journal that lost records
+ * has others at their offsets (J10).
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { NamedRows } from "../../wire/journal-columns.ts";
@@ -17,17 +17,17 @@ import {
   readJournalRecord,
 } from "../../wire/journal-record.ts";
 
-/** Of encoded records. */
+/** Of encoded records. Decoded, they take about five times as much. */
 const KEPT_BYTES = 4 * 1024 * 1024;
+const DECISIONS_MIN = 8;
 
 export class RecordCodec {
   /** By the hash of the bytes. */
   readonly #kept = new RecentMap<number, { readonly bytes: Uint8Array; readonly record: DecodedRecord }>(KEPT_BYTES);
 
-  /** Returns one or more records. Neither they nor the columns of `rows` may change afterwards. */
+  /** Returns one or more records. They can be kept, so neither they nor any part of the arguments may change. */
   encode(head: JournalHead, rows: readonly NamedRows[]): Uint8Array[] {
-    const hasDecisions = rows.some(({ decision }) => decision !== undefined);
-    return encodeJournal(head, rows, hasDecisions ? (bytes, record) => this.#keep(bytes, record) : undefined);
+    return encodeJournal(head, rows, isCostly(rows) ? (bytes, record) => this.#keep(bytes, record) : undefined);
   }
 
   /** Returns null if this is not a journal record. @throws NewerFormatError */
@@ -43,6 +43,11 @@ export class RecordCodec {
   }
 
   #keep(bytes: Uint8Array, record: DecodedRecord | null): void {
-    if (record !== null) this.#kept.set(Bun.hash.xxHash32(bytes), { bytes, record }, bytes.length);
+    if (record !== null && isCostly(record.rows))
+      this.#kept.set(Bun.hash.xxHash32(bytes), { bytes, record }, bytes.length);
   }
+}
+
+function isCostly(rows: readonly NamedRows[]): boolean {
+  return rows.filter(({ decision }) => decision !== undefined).length >= DECISIONS_MIN;
 }

@@ -8,10 +8,10 @@ import { ONE_ROW } from "../../core/support.ts";
 const HEAD = { group: "vouch", dedupEpoch: 0, node: "n1", atMs: 1, hashing: "", named: 0 };
 const ROW = { ...ONE_ROW, topic: "orders", partition: 0, hashes: Uint32Array.of(1, 2), payloads: Uint32Array.of(0, 0) };
 
-function closesOf(prefix) {
+function closesOf(prefix, length = 100) {
   const decision = { id: "d", action: "dismiss", by: "onFailed", answers: [0, 0], since: 0 };
   const ends = Uint8Array.of(JournalOutcome.decided);
-  const rows = Array.from({ length: 100 }, (_, i) => ({ ...ROW, ends, decision, ids: [`${prefix}-${i}`] }));
+  const rows = Array.from({ length }, (_, i) => ({ ...ROW, ends, decision, ids: [`${prefix}-${i}`] }));
   return encodeJournal(HEAD, rows)[0];
 }
 
@@ -36,6 +36,11 @@ test("a kept record holds none of the response in which it came", () => {
   expect(rows[0].ends.buffer.byteLength).toBe(value.length);
 });
 
+test("a record with one decision is not kept", () => {
+  const codec = new RecordCodec();
+  expect(codec.decode(closesOf("pay", 1))).not.toBe(codec.decode(closesOf("pay", 1)));
+});
+
 test("a record of executed tasks is not kept", () => {
   const codec = new RecordCodec();
   const [value] = encodeJournal(HEAD, Array(100).fill({ ...ROW, ids: ["pay-1"] }));
@@ -48,6 +53,7 @@ test("the writer of decisions gets what any other node decodes, without decoding
   const decision = { id: "d", action: "dismiss", by: "onFailed", why: "größer", answers: [3, 2 ** 40], since: 5 };
   const ends = Uint8Array.of(JournalOutcome.dismissed);
   const close = { ...ROW, ends, decision, hashes: Uint32Array.of(2 ** 32 - 1, 0x01020304), ids: ["zahlung-ä"] };
+  const closes = Array(10).fill(close);
   const deaths = (count) => ({
     ...ROW,
     offsets: { base: 7, count, deltas: Uint32Array.from({ length: count }, (_, i) => 2 * i) },
@@ -60,7 +66,7 @@ test("the writer of decisions gets what any other node decodes, without decoding
   const head = { ...HEAD, revision: 3, newestList: 2, window: { from: 1, readOffset: 2, readMs: 3 } };
   const codec = new RecordCodec();
   // Two records, whose notes are cut.
-  const values = codec.encode(head, [close, deaths(2_048), deaths(2_048), close, deaths(1)]);
+  const values = codec.encode(head, [...closes, deaths(2_048), deaths(2_048), ...closes, deaths(1)]);
   expect(values).toHaveLength(2);
   const withIds = (record) => ({ ...record, rows: record.rows.map((rows) => ({ ...rows, ids: rows.ids })) });
   for (const value of values) {
