@@ -5607,7 +5607,7 @@ class SendQueue {
     return this.#send(topic, tasks, { timeoutMs, isBulk: true });
   }
   async#send(topic, tasks, limit) {
-    const slices = tasks.length === 1 ? [tasks] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
+    const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
     const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
@@ -7345,9 +7345,7 @@ function parseDecision(value) {
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65535)
     return null;
-  const decision = { id, action, by, answers, since };
-  if (typeof why === "string")
-    decision.why = why;
+  const decision = typeof why === "string" ? { id, action, by, why, answers, since } : { id, action, by, answers, since };
   if (isMark === true)
     decision.isMark = true;
   if (isCheckable === true)

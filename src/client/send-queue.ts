@@ -105,7 +105,7 @@ export class SendQueue<Task extends Identified> {
   }
 
   async #send(topic: string, tasks: readonly Task[], limit: TimeLimit): Promise<readonly string[]> {
-    const slices = tasks.length === 1 ? [tasks] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
+    const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
     const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
