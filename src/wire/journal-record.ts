@@ -12,7 +12,7 @@
  * - A node must not skip a record of a newer version, because finished tasks would run again. So the replay uses
  *   `readJournalRecord`, which throws for one, and not `decodeJournal`.
  */
-import { encode, Encoder } from "@msgpack/msgpack";
+import { Encoder } from "@msgpack/msgpack";
 import { JournalOutcome } from "../core/protocol/outcomes.ts";
 import { isRowKind } from "../core/protocol/row-kinds.ts";
 import { NewerFormatError } from "../util/errors.ts";
@@ -34,7 +34,6 @@ const ROWS_MAX = 2 ** 20;
 const DECISION_BYTES = 256;
 /** A record that is a smaller share of its fetch response is copied. A view would keep the whole response in memory. */
 const SHARED_PART_MIN = 1 / 16;
-const DECISION_KEY = encode("decision");
 
 /** The fields that every record of the journal has. */
 export interface JournalHead {
@@ -305,11 +304,6 @@ export function readJournalRecord(value: Uint8Array | null): DecodedRecord | nul
   if (isCount(version) && version > JOURNAL_VERSION)
     throw new NewerFormatError("a record of the journal", version, JOURNAL_VERSION);
   return parseRecord(fields);
-}
-
-/** A quick test that decodes nothing. False if no row of the record has a decision. */
-export function mayHaveDecisions(value: Uint8Array): boolean {
-  return Buffer.from(value.buffer, value.byteOffset, value.length).includes(DECISION_KEY);
 }
 
 /** Decodes the msgpack map. Its columns are views of `value` if `isShared` is true, and otherwise of a copy. */

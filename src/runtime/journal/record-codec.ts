@@ -9,13 +9,7 @@
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { NamedRows } from "../../wire/journal-columns.ts";
-import {
-  type DecodedRecord,
-  encodeJournal,
-  type JournalHead,
-  mayHaveDecisions,
-  readJournalRecord,
-} from "../../wire/journal-record.ts";
+import { type DecodedRecord, encodeJournal, type JournalHead, readJournalRecord } from "../../wire/journal-record.ts";
 
 /** Of encoded records. Decoded, they take about five times as much. */
 const KEPT_BYTES = 4 * 1024 * 1024;
@@ -32,10 +26,11 @@ export class RecordCodec {
 
   /** Returns null if this is not a journal record. @throws NewerFormatError */
   decode(value: Uint8Array | null): DecodedRecord | null {
-    if (value === null || !mayHaveDecisions(value)) return readJournalRecord(value);
+    if (value === null) return null;
     const kept = this.#kept.get(Bun.hash.xxHash32(value));
     if (kept !== undefined && Buffer.compare(kept.bytes, value) === 0) return kept.record;
-    // A record has views of its bytes. With those of `value`, a kept one would hold its whole fetch response.
+    // A record has views of its bytes. With those of `value`, it would hold its whole fetch response for as long as it
+    // is kept, here or in the leader's cache.
     const bytes = new Uint8Array(value);
     const record = readJournalRecord(bytes);
     this.#keep(bytes, record);
