@@ -32,8 +32,6 @@ const ROW_BYTES = 60;
 const ROWS_MAX = 2 ** 20;
 /** An upper estimate of a decision's size, without the topic's name, the operator's words and the decision's id. */
 const DECISION_BYTES = 256;
-/** A record that is a smaller share of its fetch response is copied. A view would keep the whole response in memory. */
-const SHARED_PART_MIN = 1 / 16;
 
 /** The fields that every record of the journal has. */
 export interface JournalHead {
@@ -295,11 +293,12 @@ function parseCheckpoint(value: unknown): Checkpoint | null {
 }
 
 /**
- * Returns null if this is not a journal record. The result may share the bytes of `value`, which must not change.
+ * Returns null if this is not a journal record. If `value` fills its buffer, the result shares its bytes, which must
+ * not change. Otherwise they are copied, because a view would keep the whole fetch response in memory.
  * @throws NewerFormatError for a record of a later version. Without its rows, finished tasks would run again.
  */
 export function readJournalRecord(value: Uint8Array | null): DecodedRecord | null {
-  const fields = decodeFields(value, value !== null && value.length >= SHARED_PART_MIN * value.buffer.byteLength);
+  const fields = decodeFields(value, value?.length === value?.buffer.byteLength);
   const version = fields["vouch"];
   if (isCount(version) && version > JOURNAL_VERSION)
     throw new NewerFormatError("a record of the journal", version, JOURNAL_VERSION);
@@ -309,8 +308,7 @@ export function readJournalRecord(value: Uint8Array | null): DecodedRecord | nul
 /** Decodes the msgpack map. Its columns are views of `value` if `isShared` is true, and otherwise of a copy. */
 function decodeFields(value: Uint8Array | null, isShared: boolean = false): Fields {
   if (value === null) return {};
-  const { buffer, byteOffset, length } = value;
-  const fields = decodeStored(isShared ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(value));
+  const fields = decodeStored(isShared ? new Uint8Array(value.buffer) : new Uint8Array(value));
   return typeof fields === "object" && fields !== null ? (fields as Record<string, unknown>) : {};
 }
 

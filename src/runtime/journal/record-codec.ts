@@ -29,8 +29,7 @@ export class RecordCodec {
     if (value === null) return null;
     const kept = this.#kept.get(Bun.hash.xxHash32(value));
     if (kept !== undefined && Buffer.compare(kept.bytes, value) === 0) return kept.record;
-    // A record has views of its bytes. With those of `value`, it would hold its whole fetch response for as long as it
-    // is kept, here or in the leader's cache.
+    // The record and the cache share one copy. With `value` itself, they would hold its whole fetch response.
     const bytes = new Uint8Array(value);
     const record = readJournalRecord(bytes);
     this.#keep(bytes, record);
