@@ -71,7 +71,8 @@ export class RedriveReader {
     const { laterHeaders, origin } = record;
     if (laterHeaders !== undefined) {
       // A record of `<topic>.later` has the same headers as a dead letter. They are newer than those of a redriven dead
-      // letter from which the record may have been made. A dismissal's headers say nothing about earlier runs.
+      // letter from which the record may have been made. A dismissal names no earlier run, and comes in floods, so its
+      // headers are not parsed.
       const decision = record instanceof DueRecord ? record.decision : null;
       const own = decision?.action === "dismiss" ? null : parseRedriveHeaders(laterHeaders, this.#topic);
       const earlier = findEarlierDeadLetter(own, cell);
