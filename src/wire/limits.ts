@@ -28,8 +28,9 @@ export const PROTOCOL_VERSION = 5;
  *     J14).
  * 12. Release 0.8.0.
  * 13. Release 0.9.0. Replays (J17).
+ * 14. Release 0.10.0.
  */
-export const PROTOCOL_REVISION = 13;
+export const PROTOCOL_REVISION = 14;
 
 export const CONTROL_BYTES_MAX = 64 * 1024;
 export const BULK_BYTES_MAX = LIMITS.frameBytesMax;
