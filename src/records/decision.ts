@@ -75,11 +75,15 @@ export function rerunRecord(
     readonly orderedAtMs?: number | undefined;
     /** Whether only the check's "not-executed" lets the task run. By default, that follows from its failure. */
     readonly isInDoubt?: boolean;
+    /** The headers of an earlier dead letter, if only that one has the task's error. */
+    readonly errorHeaders?: TaskRecord["headers"] | undefined;
   },
 ): DecisionRecord {
   if (parseOutcomeName(entry.reason) === JournalOutcome.conflict || !hasTaskId(deadLetter))
     throw new VouchError("usage", `the record at ${entry.origin} can run only as a new record with a new task id`);
   const { didNotHappen, dedupEpoch, orderedAtMs = Date.now(), isInDoubt = mayHaveRun(entry.reason) } = sender;
+  const { errorHeaders = deadLetter.headers } = sender;
+  const stack = findHeader(errorHeaders, STACK_HEADER);
   const copied = (...names: string[]): OutgoingHeader[] =>
     listHeaders(deadLetter).filter(([name]) => names.includes(name));
   // The operator's "did not happen" travels with the task, in the same headers as on a dead letter that was redriven by
@@ -97,7 +101,7 @@ export function rerunRecord(
   const kept = [
     ...copied(DeadLetterHeader.taskId, DeadLetterHeader.origin, DeadLetterHeader.overruled),
     ...overruling,
-    stampHeader(deadLetter, orderedAtMs, parseOutcomeName(entry.reason)),
+    stampHeader(errorHeaders, orderedAtMs, parseOutcomeName(entry.reason)),
   ];
   const headers: OutgoingHeader[] = [
     ...userHeaders.map(([name, value]): OutgoingHeader => [
@@ -110,8 +114,8 @@ export function rerunRecord(
       DeadLetterHeader.rescheduled,
       DeadLetterHeader.dedupEpoch,
       DeadLetterHeader.firstEpoch,
-      STACK_HEADER,
     ),
+    ...(stack === undefined ? [] : [[STACK_HEADER, stack] as const]),
     // "later-unclear" marks a task that may have run, so that it is not simply run again.
     [DeadLetterHeader.reason, isInDoubt && !didNotHappen ? "later-unclear" : "later"],
     timestampHeader(deadLetter),

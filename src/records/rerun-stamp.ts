@@ -1,5 +1,6 @@
 /**
- * What a rerun carries so that it can be taken back (J16): when it was ordered, and how its task had failed.
+ * What a rerun carries: when it was ordered, and how its task had failed. The task returns to that failure if the rerun
+ * is taken back (J16), or is parked again without a run (J14).
  *
  * All reruns of a task have the same origin, so a cancel marker can tell them apart only by that time. The stamp is a
  * kept header (`later.ts`). So every release copies it to the rerun's retries, and leaves it out of a dead letter.
@@ -22,7 +23,7 @@ export interface RerunStamp {
   readonly error: TaskError | null;
 }
 
-export function stampHeader({ headers }: TaskRecord, orderedAtMs: number, outcome: number): OutgoingHeader {
+export function stampHeader(headers: TaskRecord["headers"], orderedAtMs: number, outcome: number): OutgoingHeader {
   const attempts = Number(readHeaderText(headers, DeadLetterHeader.attempts)) || 0;
   const error = readHeaderText(headers, DeadLetterHeader.error);
   const cause = readHeaderText(headers, DeadLetterHeader.cause);

@@ -50,9 +50,8 @@ test("failed waits until the node has read everything, and prints what to do abo
   run all again: vouch rerun webhooks --group g1
 
 14 parked in payments (unknown), from 2 h ago to 3 min ago
-  no error is stored, as after a crash, a restart or a move, or for a duplicate
-  or a rerun that did not run: look at the task, or search the nodes' logs for
-  its id
+  no error is stored, as after a crash, a restart or a move, or for a duplicate:
+  search the nodes' logs for the id
   look at one:    vouch task 'pay 77' --topic payments
   list them:      vouch failed payments --group g2
   if it happened: vouch close payments 'pay 77' --happened

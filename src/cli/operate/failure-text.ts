@@ -98,19 +98,12 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
 }
 
 /**
- * Explains why a failed task has no error: only the process that ran it had the error, and another one has ended it. Or
- * the record was parked without a run, and the error is in the time line of an earlier one.
+ * Explains why a failed task has no error: only the process that ran it had the error, and another one has ended it.
  */
 function lostErrorLines({ reason, error }: Pick<OpenTask, "reason" | "error">): string[] {
   if (error !== "" || (reason !== "unknown" && reason !== "attempts")) return [];
-  const why = "as after a crash, a restart or a move, or for a duplicate or a rerun that did not run";
-  return [
-    wrap(
-      `  no error is stored, ${why}: look at the task, or search the nodes' logs for its id`,
-      TERMINAL_COLUMNS,
-      "  ",
-    ),
-  ];
+  const why = "as after a crash, a restart or a move, or for a duplicate";
+  return [wrap(`  no error is stored, ${why}: search the nodes' logs for the id`, TERMINAL_COLUMNS, "  ")];
 }
 
 type Step = readonly [label: string, command: string];

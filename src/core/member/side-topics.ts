@@ -47,7 +47,7 @@ function emitWrite(state: SharedState, partition: PartitionState, offset: number
       ...(uncounted.isKeyDown && { isKeyDown: uncounted.isKeyDown }),
     },
   };
-  const runs = kind === "later" ? partition.waits.runs.get(offset) : undefined;
+  const runs = kind === "dead" ? undefined : partition.waits.runs.get(offset);
   const attempts = partition.attemptsOf(offset);
   const reason = reasonForOutcome(sideWrite.keepsDoubt ? JournalOutcome.postponedUnclear : outcome);
   const marker = kind === "later" ? undefined : partition.waits.cancelMarkers.byOffset.get(offset);

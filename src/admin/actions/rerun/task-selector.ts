@@ -302,7 +302,8 @@ export class TaskSelector {
     return `it may have run, and no check can tell: if you know that it did not, add --did-not-happen${elsewhere}`;
   }
 
-  #decisionBuilder(request: SelectionRequest, { unresolved, deadLetter }: LoadedEntry): SelectedTask["decide"] {
+  #decisionBuilder(request: SelectionRequest, loaded: LoadedEntry): SelectedTask["decide"] {
+    const { unresolved, deadLetter, errorHeaders } = loaded;
     // Here `group` is the consumer group.
     const { group, dedupEpoch } = this.#options;
     // The leader looks at the journal's rows from `checkedTo` on, to find out whether the decision is stale.
@@ -317,6 +318,11 @@ export class TaskSelector {
     return (partition) =>
       request.action === "close"
         ? closeRecord(entry, { ...sender, partition, happened: request.happened })
-        : rerunRecord(entry, deadLetter!, { ...sender, partition, didNotHappen: request.didNotHappen === true });
+        : rerunRecord(entry, deadLetter!, {
+            ...sender,
+            partition,
+            errorHeaders,
+            didNotHappen: request.didNotHappen === true,
+          });
   }
 }
