@@ -63,6 +63,11 @@ export function timeText(at: string | number): string {
   return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
 }
 
+/** With milliseconds, for the end of a task: as the bound of a period, the text then includes that task. */
+export function exactTimeText(at: string | number): string {
+  return `${new Date(at).toISOString().slice(0, 23).replace("T", " ")} UTC`;
+}
+
 /** "10 per second and 5 at a time"; "" if there is neither value. */
 export function limitText({
   perSecond,

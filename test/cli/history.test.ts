@@ -72,7 +72,7 @@ test("a pause is one line among the tasks, also if the journal has it twice, and
   const node = serve([ended(0), ended(1), ended(2)], [], Infinity, [pause]);
   const lines = async (...argv: string[]) => (await history(node, ...argv)).out.trimEnd().split("\n");
   const text = await lines();
-  expect([text.length, text[1]!.slice(25)]).toEqual([4, "payments  paused by ann: bank\\ndown"]);
+  expect([text.length, text[1]!.slice(29)]).toEqual([4, "payments  paused by ann: bank\\ndown"]);
   expect((await lines("--json")).map((line) => JSON.parse(line).offset)).toEqual([0, 1, 2]);
   expect(JSON.parse((await lines("--json", "--pauses"))[1]!)).toEqual(pause);
 });
@@ -83,7 +83,7 @@ test("tasks are listed oldest first, with one line or one JSON object for each",
   const node = serve(tasks, asked);
   const text = await history(node, "payments", "--since", "2h", "--until", "5m", "--outcome", "dead,executed");
   expect(text).toMatchObject({ code: 0, err: expect.stringMatching(/^a task has also had its effect .*\n$/) });
-  expect(text.out.split("\n").map((line) => line.slice(25))).toEqual([
+  expect(text.out.split("\n").map((line) => line.slice(29))).toEqual([
     ...tasks.map(({ offset }) => `payments:0:${offset}  executed by n1 in 5 ms`),
     "",
   ]);

@@ -384,7 +384,7 @@ test.each([
   ["expected --key only with --waiting", ["cancel", "bulk", "a", "--key", "k"]],
   ["--key", ["cancel", "bulk", "--waiting", "--key", ""]],
   ["expected --run-at or --now, got neither", ["reschedule", "bulk", "a"]],
-  ["expected a time with its zone", ["reschedule", "bulk", "a", "--run-at", "2031-01-01T08:00"]],
+  ["--run-at: expected now, a span such as 15m, or a time", ["reschedule", "bulk", "a", "--run-at", "01/02/2031"]],
   ['expected a schedule of bulk (this node has yearly), got "daily"', ["trigger", "bulk", "daily"]],
 ])("a wrong command is refused: %s", async (message, argv) => {
   const { code, err } = await vouch(...argv);

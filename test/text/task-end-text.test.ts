@@ -60,7 +60,7 @@ test("E3: a finished task is reported with its time, node, duration and attempt"
 test("a duplicate, a conflict and a dead task are reported with what an operator needs next", () => {
   const first = { partition: 0, offset: 4, at: "2026-12-22T08:00:00.000Z" };
   expect(historyLine(ended("duplicate", { first }))).toBe(
-    "2026-12-23 21:40:03 UTC  payments:3:17 (task payment-7)  " +
+    "2026-12-23 21:40:03.120 UTC  payments:3:17 (task payment-7)  " +
       "duplicate: payments:0:4 was executed at 2026-12-22 08:00:00 UTC with the same task id, so n1 did not run it",
   );
   const conflict = ended("conflict", { first: { ...first, at: null }, letterTopic: "payments.parked" });
@@ -68,7 +68,7 @@ test("a duplicate, a conflict and a dead task are reported with what an operator
     "parked by n1: payments:0:4 was executed with the same task id and another payload, or may have been; its record is in payments.parked",
   );
   expect(historyLine(ended("dead", { taskId: "payments@x:3:17", letterTopic: "company-dlq" }))).toBe(
-    "2026-12-23 21:40:03 UTC  payments:3:17  " +
+    "2026-12-23 21:40:03.120 UTC  payments:3:17  " +
       "dead after 2 failed attempts, the last one on n1; its record is in company-dlq, with the error",
   );
 });

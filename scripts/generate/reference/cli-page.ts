@@ -193,7 +193,10 @@ _Written by \`npm run generate\` from the commands in \`src/cli\`; do not edit i
 \`vouch --version\` prints the version, and each command's \`--help\` says more about it.
 All commands read flags, variables, \`--env-file FILE\` and \`--config FILE\` [as a node does](configuration.md).
 
-An option without a variable is a flag only. Times are in UTC. Arguments that begin with a dash go last, after \`--\`.
+An option without a variable is a flag only. Arguments that begin with a dash go last, after \`--\`.
+
+Every command reads [a time](configuration.md#values) alike: \`now\`, a span such as \`15m\`, or a date, which is in UTC unless it
+has a zone. A period includes both of its ends, to the millisecond, as \`history\` and \`list\` print them.
 
 A task that has waited ends in \`<topic>.later\`, and the output calls it so even if \`laterTopic\` gives it another name. In JSON, \`topic\` stays
 your topic, and the \`partition\` 32768 + n is partition n of \`<topic>.later\`.

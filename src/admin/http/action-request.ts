@@ -162,7 +162,7 @@ export function findReplayViolations(request: Omit<Extract<Action, { action: "re
     violations.push(`expected task ids or a period (since and until), got ${named === undefined ? "neither" : "both"}`);
   else if ((since === undefined) !== (until === undefined))
     violations.push(`expected a period with since and until, got only ${since === undefined ? "until" : "since"}`);
-  else if (since !== undefined && parseZonedTime(since) >= parseZonedTime(until!))
+  else if (since !== undefined && parseZonedTime(since) > parseZonedTime(until!))
     violations.push(`since: expected a time before until, ${until}, got ${since}`);
   if (again === true && didNotHappen === true)
     violations.push("expected a second effect (again) or the first (did not happen), got both");

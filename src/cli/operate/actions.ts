@@ -6,11 +6,10 @@ import { option, switchFlag } from "../../config/option.ts";
 import { decimalPerSecond, integer, perSecond } from "../../config/option-types.ts";
 import { findReplayViolations, RATE_MAX } from "../../admin/http/action-request.ts";
 import { LIMIT_MAX } from "../../http-api/actions.ts";
-import { escapedJson } from "../../util/escape.ts";
-import { parseTime } from "../../records/later.ts";
 import type { Command } from "../command.ts";
 import { actionCommand } from "./act/act.ts";
 import { ACTION, parseSelection, selectionOptions, textFlag, WHICH, why } from "./act/options.ts";
+import { timeFlag, TimeReader } from "./act/times.ts";
 
 const rateOption = option({
   type: perSecond(RATE_MAX),
@@ -47,8 +46,8 @@ const replay = actionCommand({
   details: "The check is asked first. A repeated command counts once.",
   positionals: ["<topic>", "[id…]"],
   options: {
-    since: textFlag(WHICH, "those that ended from this time on, such as 2027-01-31T14:00:00Z"),
-    until: textFlag(WHICH, "and up to this one"),
+    since: timeFlag(WHICH, "those that ended from this time on, such as 15m or 2027-01-31T14:00:00Z"),
+    until: timeFlag(WHICH, "and up to this one, such as now"),
     dryRun: selectionOptions.dryRun,
     didNotHappen: switchFlag(ACTION, "you know that the tasks had no effect"),
     again: switchFlag(ACTION, "a second effect on purpose, under a new reference"),
@@ -56,11 +55,17 @@ const replay = actionCommand({
     why,
   },
   action({ since, until, dryRun, didNotHappen, again, rate }, ids, violations) {
+    const times = new TimeReader(violations);
+    if (again || didNotHappen) {
+      const danger = `${again ? "--again" : "--did-not-happen"} asks no check, and a period that moves takes in more tasks`;
+      times.requireFixed("--since", since, danger);
+      times.requireFixed("--until", until, danger);
+    }
     const action = {
       action: "replay",
       ...(ids.length > 0 && { ids }),
-      ...(since && { since: toIsoTime("--since", since, violations) }),
-      ...(until && { until: toIsoTime("--until", until, violations) }),
+      ...(since && { since: times.toIsoTime("--since", since, "past") }),
+      ...(until && { until: times.toIsoTime("--until", until, "past") }),
       ...(rate > 0 && { rate }),
       dryRun,
       didNotHappen,
@@ -148,13 +153,14 @@ const reschedule = actionCommand({
   details: "Each runs once: at the old time or the new one, and at the new one if the command says so.",
   positionals: ["<topic>", "<id>", "[id…]"],
   options: {
-    runAt: textFlag(ACTION, "the new time with its zone, such as 2027-01-31T08:00:00Z"),
+    runAt: timeFlag(ACTION, "the new time, such as 15m (from now) or 2027-01-31T08:00:00Z"),
     now: switchFlag(ACTION, "the tasks are due at once"),
     why,
   },
   action({ runAt, now }, ids, violations) {
     if (now === (runAt !== "")) violations.push(`expected --run-at or --now, got ${now ? "both" : "neither"}`);
-    return { action: "reschedule", ids, runAt: now || runAt === "" ? "now" : toIsoTime("--run-at", runAt, violations) };
+    if (now || runAt === "" || runAt === "now") return { action: "reschedule", ids, runAt: "now" };
+    return { action: "reschedule", ids, runAt: new TimeReader(violations).toIsoTime("--run-at", runAt, "future") };
   },
 });
 
@@ -164,7 +170,7 @@ const trigger = actionCommand({
   details: "The schedule's own ticks stay as they are. The command ends when the tick is stored, and prints its id.",
   positionals: ["<topic>", "<schedule>"],
   options: {
-    at: textFlag(
+    at: timeFlag(
       ACTION,
       "runs the regular tick of this past time, such as 2027-01-31T03:00:00Z, unless it has succeeded",
     ),
@@ -174,7 +180,7 @@ const trigger = actionCommand({
   action: ({ at, dryRun }, [schedule = ""], violations) => ({
     action: "trigger",
     schedule,
-    ...(at && { at: toIsoTime("--at", at, violations) }),
+    ...(at && { at: new TimeReader(violations).toIsoTime("--at", at, "past") }),
     ...(dryRun && { dryRun }),
   }),
 });
@@ -226,13 +232,6 @@ const limit = actionCommand({
     return { action: "limit", clear, ...(rate > 0 && { perSecond: rate }), ...(concurrency > 0 && { concurrency }) };
   },
 });
-
-function toIsoTime(flag: string, text: string, violations: string[]): string {
-  const ms = parseTime(text);
-  if (!Number.isNaN(ms)) return new Date(ms).toISOString();
-  violations.push(`${flag}: expected a time with its zone, such as 2027-01-31T08:00:00Z, got ${escapedJson(text)}`);
-  return text;
-}
 
 export const actionCommands: readonly Command[] = [
   rerun,

@@ -10,7 +10,7 @@ import { memberUrl } from "../../http-api/node-request.ts";
 import { byTime, FIRST_PAGE } from "../../http-api/history.ts";
 import { DISPLAY_OUTCOMES } from "../../http-api/task-end.ts";
 import { historyLine, pauseLine } from "../../text/task-end-text.ts";
-import { timeText } from "../../text/words.ts";
+import { exactTimeText } from "../../text/words.ts";
 import { storedHistory } from "../stored/stored-cell.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
@@ -27,9 +27,9 @@ const options = {
     type: moment,
     default: "1h",
     group: GROUP,
-    description: "tasks that ended after this; for example 15m, 7d or 2026-12-23T21:40 (UTC)",
+    description: "tasks that ended from this time on; for example 15m, 7d or 2026-12-23T21:40 (UTC)",
   }),
-  until: option({ type: moment, default: "now", group: GROUP, description: "tasks that ended before this" }),
+  until: option({ type: moment, default: "now", group: GROUP, description: "and up to this one" }),
   outcome: option({
     type: choices(DISPLAY_OUTCOMES),
     default: [],
@@ -95,7 +95,7 @@ async function history(context: CliContext): Promise<ExitCode> {
   }
   if (!found && topic !== "" && !reader.topics.includes(topic))
     throw new VouchError("usage", `no topic "${topic}" in this cell (it has ${reader.topics.join(", ")})`);
-  if (!found) err(`no such task ended between ${timeText(sinceMs)} and ${timeText(untilMs)}\n`);
+  if (!found) err(`no such task ended between ${exactTimeText(sinceMs)} and ${exactTimeText(untilMs)}\n`);
   if (values.outcome.includes("executed") && !(values.outcome.includes("checked") && values.outcome.includes("closed")))
     err(OTHER_EFFECTS_HINT);
   return ExitCode.done;

@@ -18,7 +18,7 @@ import { progressBarText } from "../../text/activity-text.ts";
 import { callColumn } from "../../text/call-text.ts";
 import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
-import { counted, timeText } from "../../text/words.ts";
+import { counted, exactTimeText } from "../../text/words.ts";
 import { escapedJson, escapeText, idText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -167,7 +167,7 @@ function formatLine(
   state: string,
   { at, topic, id, failedTask, key, text, progress }: Omit<ListedTask, "attempts">,
 ): string {
-  const time = at === null ? "-".padEnd(timeText(0).length) : timeText(at);
+  const time = at === null ? "-".padEnd(exactTimeText(0).length) : exactTimeText(at);
   const bar = progress === undefined ? "" : `  ${progressBarText(progress)}`;
   return escapeText(
     `${state}  ${time}  ${topic}  ${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${text}${bar}`,

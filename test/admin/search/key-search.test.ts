@@ -128,7 +128,7 @@ test("pages of one task, from changing nodes, have each task of the key once, th
 
 test("the command lists a key's tasks with what became of each, and says how far back it has looked", async () => {
   const { code, out, err } = await vouch("list", "mails", "--key", INES);
-  expect(out.split("\n").map((line) => line.replace(/ .{19} UTC /, ""))).toEqual([
+  expect(out.split("\n").map((line) => line.replace(/ .{23} UTC /, ""))).toEqual([
     expect.stringMatching(/^duplicate +mails +welcome +duplicate: mails:2:0 was executed/),
     expect.stringMatching(/^delayed +mails +reminder +waits for its time, \d{4}-/),
     expect.stringMatching(/^parked +mails +unclear +parked by [ab]/),

@@ -108,7 +108,8 @@ test("a missed night runs once, with its own id and timestamp, and the schedule 
     const at = (time: string): Output => reports.act("trigger", "nightly", "--at", time);
     expectRefusal(at("2023-11-16T04:00:00Z"), `such as ${night(16)} or ${night(17)}, got 2023-11-16T04:00:00Z`);
     expectRefusal(at("2023-11-16T03:00:00.001Z"), "expected a time of the schedule");
-    expectRefusal(at("2023-11-16T03:00:00"), "expected a time with its zone");
+    expectRefusal(at("2023-11-16T04:00:00"), "got 2023-11-16T04:00:00Z");
+    expectRefusal(at("2023-11-16 03:00 CST"), "--at: expected");
     expectRefusal(at("1969-11-16T03:00:00Z"), "expected a time after 1970");
     expectRefusal(at(""), "--at: expected");
     expectRefusal(at(night(18)), "has passed");

@@ -35,7 +35,7 @@ test("bad input is refused with what was expected, and nothing runs", async () =
     [["pay", "--since", at(-1), "--until", at(0)], /^2: .*got both/],
     [["--since", at(-1)], /^2: .*got only since/],
     [["--since", at(0), "--until", at(-HOUR_MS)], /^2: .*since: expected a time before until/],
-    [["--since", "2027-01-31T14:00", "--until", at(0)], /^2: .*--since: expected a time with its zone/],
+    [["--since", "01/02/2027", "--until", at(0)], /^2: .*--since: expected now, a span such as 15m, or a time/],
     [["pay", "--again", "--did-not-happen"], /^2: .*got both/],
     [["--since", at(-1_000), "--until", at(HOUR_MS)], /^2: .*until: expected a time up to now/],
     [["--since", at(-HOUR_MS), "--until", at(0)], /^2: .*since: expected a time from \S+ on, where the journal begins/],
