@@ -28,6 +28,7 @@ export const RELEASES = [
   "97e5ecfb",
   "fb77264e",
   "adf35ac9",
+  "61217003",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -66,6 +67,11 @@ export function hasFormat9(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("adf35ac9");
 }
 
+/** Whether the release can run `format-10-tasks.ts`. */
+export function hasFormat10(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("61217003");
+}
+
 export const TODAY = join(import.meta.dir, "../..");
 export const PARTITIONS = 2;
 const WAIT_MS = 90_000;
@@ -80,6 +86,8 @@ export interface NewPayment extends Payment {
   readonly id?: string;
   readonly key?: string;
   readonly runAt?: number;
+  /** Makes the record large. */
+  readonly padding?: string;
 }
 
 export function namesOf(payments: readonly Payment[]): string[] {
@@ -138,6 +146,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat8 = false;
   /** The nodes also run `format-9-tasks.ts`. */
   hasFormat9 = false;
+  /** The nodes also run `format-10-tasks.ts`. */
+  hasFormat10 = false;
   /** The coordinator of a cell with servers. */
   coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
@@ -224,6 +234,7 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.hasFormat7 ? ["format-7-tasks.ts"] : []),
       ...(this.hasFormat8 ? ["format-8-tasks.ts"] : []),
       ...(this.hasFormat9 ? ["format-9-tasks.ts"] : []),
+      ...(this.hasFormat10 ? ["format-10-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
     const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
     const env = {
@@ -309,6 +320,14 @@ export class PaymentCell implements AsyncDisposable {
 
   waitForPayments(payments: readonly Payment[]): Promise<void> {
     return this.waitFor("the payments", () => namesOf(payments).every((name) => namesOf(this.paid()).includes(name)));
+  }
+
+  async stateOf(topic: string, id: string): Promise<string> {
+    return (await this.command(["task", id, "--topic", topic, "--json"]).nothrow().json()).state;
+  }
+
+  waitForState(topic: string, id: string, state: string): Promise<void> {
+    return this.waitFor(`${id} is ${state}`, async () => (await this.stateOf(topic, id)) === state);
   }
 
   /** Waits until the topic is committed to its end, and the ledger has these payments. */

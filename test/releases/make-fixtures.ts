@@ -9,6 +9,7 @@ import { isLater, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
 import { checkOut } from "../support/check-out.ts";
 import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../support/cluster-servers.ts";
+import { adminOf } from "../support/foreign-client.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import {
   hasFormat4,
@@ -25,10 +26,14 @@ import {
 import {
   ABORTED,
   ABORTED_HANGING,
+  AFTER_RECOVERY,
+  AFTER_SNAPSHOT,
   BACKLOG,
+  BEFORE_RECOVERY,
   CANCELLED,
   CANCELLED_RETRY,
   CLOSED,
+  CLOSED_BY_CALLS,
   DECIDED,
   DELAYED,
   ENQUEUED,
@@ -39,11 +44,14 @@ import {
   IMPORTED,
   IN_DOUBT,
   IN_FLIGHT,
+  IN_SNAPSHOT,
+  LARGE,
   LIMITED,
   MISSPELLED,
   openCellOf,
   OPERATOR_LIMIT,
   ORDERED,
+  PAID_BY_HAND,
   pathOf,
   PAUSED,
   PLANNED,
@@ -51,6 +59,10 @@ import {
   REFUNDED,
   RELAYED,
   REMINDERS,
+  REPEATED,
+  REPLAYED,
+  REPLAYED_LATER,
+  REPLAYS_IN_FLIGHT,
   RERUN,
   RETRIED,
   RETRIED_PARTITIONS,
@@ -61,6 +73,7 @@ import {
   STEADY_BACKLOG,
   STEADY_IN_FLIGHT,
   STRETCHED,
+  THROUGH_RECOVERY,
   TRIGGERED,
   WAITING,
 } from "./stored.ts";
@@ -81,6 +94,7 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
   await using cell = await openCellOf(fixture, servers);
   if (existsSync(pathOf(cell))) return;
   const old = { cell, root };
+  if (cell.hasFormat10) await useFormat10(old);
   await produce(old, FINISHED);
   if (cell.hasFeatures) {
     await produce(old, ORDERED.slice(0, 2), "-ordered");
@@ -111,6 +125,7 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
   if (cell.hasFeatures) await useFeatures(old);
   if (cell.hasFormat5) await useOutbox(old);
   if (hasFormat4(release)) await useFormat4(old);
+  if (cell.hasFormat10 && end === "killed") await replayUntilHanging(old);
   if (cell.hasFormat6 && end === "killed") await abortHangingHandler(old);
   if (hasFormat4(release) && end === "drained") await earnHeadroom(old);
   if (end === "killed") {
@@ -136,6 +151,11 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
   console.log(
     `saved ${cell.name} ${servers === null ? "embedded" : "on servers"}; paid: ${namesOf(cell.paid()).join(" ")}`,
   );
+}
+
+/** For tasks that are sent long before the others. */
+function delayedLonger(payment: NewPayment): NewPayment {
+  return { ...payment, runAt: Date.now() + 2 * DELAY_MS };
 }
 
 function delayed(payment: NewPayment): NewPayment {
@@ -229,14 +249,21 @@ async function useFormat8({ cell, root }: OldCell): Promise<void> {
   await cell.command(["cancel", `${cell.name}-retried`, CANCELLED_RETRY.name], root);
 }
 
-async function useFormat9({ cell, root }: OldCell): Promise<void> {
-  const topic = `${cell.name}-stopped`;
-  // The exit code of an action that is too late, or that waits for the pause, is not 0.
-  const act = async (answer: string, command: string, ...argv: string[]): Promise<void> => {
-    const { stdout, stderr } = await cell.command([command, topic, ...argv], root).nothrow();
+/** Runs a command, and expects a text in its answer. An action that is too late, or waits for a pause, does not exit with 0. */
+type Act = (answer: string, command: string, ...argv: string[]) => Promise<void>;
+
+function actIn({ cell, root }: OldCell, suffix: string): Act {
+  return async (answer, command, ...argv) => {
+    const { stdout, stderr } = await cell.command([command, cell.name + suffix, ...argv], root).nothrow();
     const text = `${stdout.toString()}${stderr.toString()}`.replaceAll(/\s+/g, " ");
     if (!text.includes(answer)) throw new Error(`${command} ${argv.join(" ")}: expected "${answer}", got: ${text}`);
   };
+}
+
+async function useFormat9(old: OldCell): Promise<void> {
+  const { cell, root } = old;
+  const topic = `${cell.name}-stopped`;
+  const act = actIn(old, "-stopped");
   await committed(cell, "-stopped", IN_DOUBT.length + RERUN.length + 1 + REMINDERS.length);
   await act("1 closed", "close", CLOSED.name, "--happened", "--why", REASONS.close);
   await act("1 triggered", "trigger", "leap", "--at", TRIGGERED[0], "--why", REASONS.trigger);
@@ -247,6 +274,90 @@ async function useFormat9({ cell, root }: OldCell): Promise<void> {
   await act("", "rerun", ...namesOf(RERUN));
   await act("dead again", "cancel", RERUN[0]!.name, "--force", "--why", REASONS.cancel);
   await act("1 triggered", "trigger", "leap", "--at", TRIGGERED[1], "--why", REASONS.trigger);
+}
+
+const FORMAT_10_MODULE = join(import.meta.dir, "format-10-tasks.ts");
+
+/** The nodes run only this module here, and are stopped afterwards. So the delays of the other modules begin later. */
+async function useFormat10(old: OldCell): Promise<void> {
+  const { cell, root } = old;
+  const setting = { root, stage: "release", module: FORMAT_10_MODULE, options: { startAt: "earliest" } } as const;
+  const replayed = [...REPLAYED, ...REPLAYS_IN_FLIGHT, REPEATED];
+  await produce(old, [...replayed, PAID_BY_HAND], "-replayed");
+  await produce(old, REPLAYED_LATER, "-replayed-later");
+  await produce(old, CLOSED_BY_CALLS, "-closed");
+  await produce(old, IN_SNAPSHOT.map(delayedLonger), "-snapshot");
+  await produce(old, [...BEFORE_RECOVERY, ...THROUGH_RECOVERY.map(delayedLonger)], "-recovered");
+  cell.startTwo({ ...setting, variables: { BAD_DEPLOY: "1" } });
+  await committed(cell, "-replayed", 2 * replayed.length + 1 + REPLAYED_LATER.length);
+  await committed(cell, "-replayed-later", REPLAYED_LATER.length);
+  await committed(cell, "-closed.dead", CLOSED_BY_CALLS.length);
+  await committed(cell, "-snapshot", IN_SNAPSHOT.length);
+  await committed(cell, "-recovered", BEFORE_RECOVERY.length + THROUGH_RECOVERY.length);
+  await cell.stop("SIGTERM");
+
+  if (cell.servers !== null) await recreateAndRecover(old, cell.servers);
+  await produce(old, AFTER_RECOVERY, "-recovered");
+  cell.startTwo(setting);
+  await cell.waitForPayments(AFTER_RECOVERY);
+  await replay(old);
+  await actIn(old, "-closed")("closed", "cancel", CLOSED_BY_CALLS[2]!.name, "--force", "--close-dead");
+  if (cell.servers === null) await earnSnapshot(old);
+  await produce(old, [delayedLonger(AFTER_SNAPSHOT)], "-snapshot");
+  await actIn(old, "-snapshot")("1 cancelled", "cancel", IN_SNAPSHOT[0]!.name);
+  await cell.stop("SIGTERM");
+}
+
+async function recreateAndRecover({ cell, root }: OldCell, servers: ClusterServers): Promise<void> {
+  const topic = `${cell.name}-recovered`;
+  await using admin = await adminOf(servers);
+  await admin.deleteTopics({ topics: [topic] });
+  await cell.waitFor("the deletion", async () => {
+    const withCommits = (await cell.admin.groupCommits(cell.name)).map((commit) => commit.topic);
+    return ![...(await admin.listTopics()), ...withCommits].includes(topic);
+  });
+  await cell.admin.createTopic(topic, PARTITIONS);
+  const argv = ["recover", "--yes", "--config", join(cell.folder, "n1.json")];
+  const answer = await Bun.$`${vouchIn(root)} ${argv}`.cwd(root).text();
+  if (!answer.includes("Done.")) throw new Error(`recover: expected "Done.", got: ${answer}`);
+}
+
+async function replay(old: OldCell): Promise<void> {
+  const act = actIn(old, "-replayed");
+  await act("1 closed", "close", PAID_BY_HAND.name, "--happened");
+  const [succeeds, dies, unclear] = namesOf(REPLAYED);
+  await act('"executed"', "replay", succeeds!, "--json");
+  await act('"failed"', "replay", dies!, "--json");
+  await act('"failed"', "replay", unclear!, "--json");
+  await act('"executed"', "replay", REPEATED.name, "--again", "--json");
+
+  const actInPause = actIn(old, "-replayed-later");
+  const [takenBack, waits, paid, paidTwice] = namesOf(REPLAYED_LATER);
+  await actInPause("", "pause", "--why", "an outage");
+  await actInPause('"pending"', "replay", takenBack!, "--json");
+  await actInPause("1 taken back", "cancel", "--reruns");
+  await actInPause('"pending"', "replay", waits!, paid!, "--json");
+  await actInPause('"pending"', "replay", paidTwice!, "--again", "--json");
+}
+
+async function earnSnapshot(old: OldCell): Promise<void> {
+  const { cell } = old;
+  const padding = " ".repeat(800_000);
+  const large = LARGE.map((payment) => ({ ...payment, padding, runAt: Date.parse(FAR_OFF) }));
+  await produce(old, large, "-snapshot");
+  await committed(cell, "-snapshot", IN_SNAPSHOT.length + LARGE.length);
+  // Nothing reports a snapshot, but the coordinator's file gets a pointer with this field.
+  const hasPointer = async () => (await Bun.$`grep -rq beginAt ${cell.dataDir}`.nothrow()).exitCode === 0;
+  await cell.waitFor("the snapshot", hasPointer);
+}
+
+async function replayUntilHanging({ cell, root }: OldCell): Promise<void> {
+  // The answer would wait for the handlers.
+  void cell
+    .command(["replay", `${cell.name}-replayed`, ...namesOf(REPLAYS_IN_FLIGHT)], root)
+    .nothrow()
+    .text();
+  await waitForHanging(cell, REPLAYS_IN_FLIGHT);
 }
 
 /** Do this shortly before the kill: a node with a hanging handler stops by itself when another one waits for it. */
@@ -278,8 +389,13 @@ function waitForHanging(cell: PaymentCell, payments: readonly NewPayment[]): Pro
 
 async function produce({ cell, root }: OldCell, payments: readonly NewPayment[], suffix = ""): Promise<void> {
   const lines = payments.map((payment, index) => {
-    const { name, fault, key } = payment;
-    const record = { key, value: { name, fault }, headers: headersOf(payment), partition: partitionOf(payment, index) };
+    const { name, fault, key, padding } = payment;
+    const record = {
+      key,
+      value: { name, fault, padding },
+      headers: headersOf(payment),
+      partition: partitionOf(payment, index),
+    };
     return `${JSON.stringify(record)}\n`;
   });
   const place = cell.servers === null ? ["--data-dir", cell.dataDir] : ["--kafka-brokers", cell.servers.kafka.brokers];

@@ -4,6 +4,7 @@ import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import type { ClusterServers } from "../support/cluster-servers.ts";
 import { readTopicOf } from "../support/read-topic.ts";
 import { hasFormat4, namesOf, type PaymentCell, RELEASES } from "./cell.ts";
+import { expectFormat10GoesOn } from "./opens-format-10.ts";
 import {
   ABORTED,
   ABORTED_HANGING,
@@ -194,14 +195,6 @@ async function expectStretchedWaitsEnd(cell: PaymentCell): Promise<string[]> {
   return namesOf(payments);
 }
 
-async function stateOf(cell: PaymentCell, topic: string, id: string): Promise<string> {
-  return (await cell.command(["task", id, "--topic", topic, "--json"]).nothrow().json()).state;
-}
-
-function waitForState(cell: PaymentCell, topic: string, id: string, state: string): Promise<void> {
-  return cell.waitFor(`${id} is ${state}`, async () => (await stateOf(cell, topic, id)) === state);
-}
-
 /** Waiting retries keep their count of attempts, their doubt and their cancel. Returns the names to pay. */
 async function expectRetriesGoOn(cell: PaymentCell): Promise<string[]> {
   const topic = `${cell.name}-retried`;
@@ -210,8 +203,8 @@ async function expectRetriesGoOn(cell: PaymentCell): Promise<string[]> {
     ...PLANNED.map(({ name }) => ({ name: `${name} in attempt 1` })),
   ];
   await cell.waitForPayments(payments);
-  await waitForState(cell, topic, "lost-answer-4", "checked");
-  expect(await stateOf(cell, topic, CANCELLED_RETRY.name)).toBe("cancelled");
+  await cell.waitForState(topic, "lost-answer-4", "checked");
+  expect(await cell.stateOf(topic, CANCELLED_RETRY.name)).toBe("cancelled");
   expect(await cell.offsets(`${topic}.later`)).toHaveLength(RETRIED_PARTITIONS + 2);
   return namesOf(payments);
 }
@@ -228,11 +221,11 @@ async function expectOperatorsActionsHold(cell: PaymentCell): Promise<string[]> 
   await cell.command(["resume", topic]);
   const names = [stoppedSent!, notStopped!, notTakenBack!, stayed!, "interest", "interest"];
   await cell.settled(names, topic);
-  await waitForState(cell, topic, stoppedUnsent!, "cancelled");
-  await waitForState(cell, topic, stoppedSent!, "checked");
-  await waitForState(cell, topic, left!, "cancelled");
-  await waitForState(cell, topic, takenBack!, "dead");
-  await waitForState(cell, topic, ticks[1]!, "executed");
+  await cell.waitForState(topic, stoppedUnsent!, "cancelled");
+  await cell.waitForState(topic, stoppedSent!, "checked");
+  await cell.waitForState(topic, left!, "cancelled");
+  await cell.waitForState(topic, takenBack!, "dead");
+  await cell.waitForState(topic, ticks[1]!, "executed");
   expect(await cell.command(["trigger", topic, "leap", "--at", TRIGGERED[0]]).nothrow().text()).toContain(
     "done already",
   );
@@ -272,6 +265,7 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   if (cell.hasFormat7) names.push(...(await expectCallsGoOn(cell)), ...(await expectStretchedWaitsEnd(cell)));
   if (cell.hasFormat8) names.push(...(await expectRetriesGoOn(cell)));
   if (cell.hasFormat9) names.push(...(await expectOperatorsActionsHold(cell)));
+  if (cell.hasFormat10) names.push(...(await expectFormat10GoesOn(cell, fixture)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {

@@ -21,6 +21,7 @@ import {
   hasFormat7,
   hasFormat8,
   hasFormat9,
+  hasFormat10,
   type NewPayment,
   PaymentCell,
   type Release,
@@ -180,6 +181,57 @@ export const TRIGGERED = ["2024-02-29T03:00:00Z", "2020-02-29T03:00:00Z"] as con
 /** What the operator gave as `--why`. */
 export const REASONS = { cancel: "the customer has left", close: "paid by hand: 42 €", trigger: "a missed night" };
 
+function withOwnId(name: string, fault?: NewPayment["fault"]): NewPayment {
+  return { name, id: name, ...(fault && { fault }) };
+}
+
+/** A bad deploy skipped these payments, but sent their receipts. Their replays succeeded, died and were parked. */
+export const REPLAYED: readonly NewPayment[] = [
+  withOwnId("skipped-1"),
+  withOwnId("skipped-2", "dies"),
+  withOwnId("skipped-3", "unclear"),
+];
+/** The replays of these ran when the nodes were killed. In a drained cell, they were not replayed. */
+export const REPLAYS_IN_FLIGHT: readonly NewPayment[] = [
+  withOwnId("skipped-sent", "hangs-after"),
+  withOwnId("skipped-unsent", "hangs-before"),
+];
+/** This task was paid, and `--again` has paid it once more. */
+export const REPEATED: NewPayment = withOwnId("repeated");
+/** This task died, and an operator closed it as happened. */
+export const PAID_BY_HAND: NewPayment = withOwnId("paid-by-hand");
+/** These were replayed in a pause. The first replay was taken back, and the last has `--again`. */
+export const REPLAYED_LATER: readonly NewPayment[] = ["skipped-taken-back", "skipped-waits", "paid", "paid-twice"].map(
+  (name) => withOwnId(name),
+);
+/** These died. `onFailed` has closed the first, and waits to close the second. `closeDead` has closed the third. */
+export const CLOSED_BY_CALLS: readonly NewPayment[] = ["close-ends", "close-waits", "has-left", "stays-open"].map(
+  (name) => withOwnId(name, "dies"),
+);
+/** These delayed tasks are in the snapshot. After it, the first was cancelled. */
+export const IN_SNAPSHOT: readonly NewPayment[] = [
+  withOwnId("saved-cancelled"),
+  withOwnId("saved-1"),
+  { name: "saved-2" },
+];
+/**
+ * These tasks wait for the year 2100, and are together worth a snapshot. Only the embedded log has them: on Kafka, a
+ * restored topic has a new id, so its snapshot would not be used.
+ */
+export const LARGE: readonly NewPayment[] = Array.from({ length: 44 }, (_, index) => withOwnId(`large-${index}`));
+export const AFTER_SNAPSHOT: NewPayment = withOwnId("not-saved");
+/** These tasks ended before their topic was created again and recovered. The embedded log has kept the topic. */
+export const BEFORE_RECOVERY: readonly NewPayment[] = [
+  withOwnId("before-1"),
+  { name: "before-2" },
+  withOwnId("before-3", "dies"),
+  { name: "before-4", fault: "dies" },
+];
+/** These delayed tasks have waited through the recovery. */
+export const THROUGH_RECOVERY: readonly NewPayment[] = [withOwnId("through-1"), { name: "through-2" }];
+/** The release finished these tasks, at offsets that the old topic has used too. */
+export const AFTER_RECOVERY: readonly NewPayment[] = [{ name: "after-1" }, { name: "after-2" }];
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -216,6 +268,7 @@ export async function openCellOf(fixture: Fixture, servers: ClusterServers | nul
   cell.hasFormat7 = hasFormat7(fixture.release);
   cell.hasFormat8 = hasFormat8(fixture.release);
   cell.hasFormat9 = hasFormat9(fixture.release);
+  cell.hasFormat10 = hasFormat10(fixture.release);
   if (fixture.isKafkaAlone) cell.coordinator = "kafka";
   return cell;
 }
@@ -256,6 +309,7 @@ export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServe
     ...(cell.hasFormat7 ? ["-refunded", "-stretched"] : []),
     ...(cell.hasFormat8 ? ["-retried"] : []),
     ...(cell.hasFormat9 ? ["-stopped"] : []),
+    ...(cell.hasFormat10 ? ["-replayed", "-replayed-later", "-closed", "-snapshot", "-recovered"] : []),
   ];
   const ofCalls = [".dead.later", ".dead.failed", ".parked.later", ".parked.failed"];
   const names = suffixes.flatMap((topic) =>

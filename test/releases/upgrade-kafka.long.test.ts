@@ -47,6 +47,8 @@ test.each([
   ["fb77264e", "kafka"],
   ["adf35ac9", "zookeeper"],
   ["adf35ac9", "kafka"],
+  ["61217003", "zookeeper"],
+  ["61217003", "kafka"],
 ] as const)(
   "a cell of %s on %s is upgraded node by node under load, and old nodes read what new ones stored",
   async (release, coordinator) => {
