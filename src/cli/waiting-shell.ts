@@ -1,0 +1,68 @@
+/**
+ * Warns if a shell stands between a node and its supervisor. npm and pnpm start `"start": "vouch run …"` like this:
+ *
+ *     npm start                 gets SIGTERM, and passes it on
+ *       sh -c "vouch run …"     dash waits for its command, and dies of the signal without passing it on
+ *         the node              never drains, and is killed with its container while tasks run
+ *
+ * A shell that has replaced itself with the node (by `exec`, or as bash does for a last command) is no longer among the
+ * node's ancestors. The ancestors are read from /proc, so only Linux gets the warning.
+ */
+import { readFileSync } from "node:fs";
+import { basename } from "node:path";
+import { codeOf } from "../util/errors.ts";
+
+const SHELLS = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
+/** SIGTERM is signal 15, and the masks in /proc begin with signal 1. */
+const SIGTERM_BIT = 1n << 14n;
+/** The `&` that starts a command in the background; not that of `&&`, `2>&1` or `&>`. */
+const BACKGROUND = /(?<![&<>])&(?![&>])/;
+const STARTS_NODE = /\bvouch\s+run\b/;
+
+interface Ancestor {
+  readonly pid: number;
+  readonly argv: readonly string[];
+  readonly handlesSigterm: boolean;
+}
+
+/** `packageScript` is the text of the script in package.json below which this process runs, or "". */
+export function waitingShellWarning(packageScript: string): string | null {
+  const shell = listAncestors().find((ancestor, index) => keepsSigterm(ancestor, index === 0, packageScript));
+  if (shell === undefined) return null;
+  return (
+    `this node was started through a shell (${basename(shell.argv[0]!)}, process ${shell.pid}), which does not pass SIGTERM on. ` +
+    "A stop of the shell or of its package manager does not drain the node, and leaves its running tasks in doubt; " +
+    'to do: start the node directly, or with exec, as in "start": "exec vouch run …"'
+  );
+}
+
+function keepsSigterm({ argv, handlesSigterm }: Ancestor, isParent: boolean, packageScript: string): boolean {
+  const [program = "", ...given] = argv;
+  // A shell with a `trap` for the signal is taken to pass it on.
+  if (!SHELLS.includes(basename(program)) || handlesSigterm) return false;
+  const command = given.find((_, index) => /^-[a-z]*c[a-z]*$/.test(given[index - 1] ?? ""));
+  // Without `-c`, the shell runs a script file, or is interactive and has only flags.
+  if (command === undefined) return isParent && packageScript !== "" && given.some((each) => !each.startsWith("-"));
+  // A program such as dotenv may stand between the script's shell and the node. But a script like "bun test" does not
+  // start the node itself: the program that does also stops it.
+  if (packageScript !== "" && command.startsWith(packageScript)) return isParent || STARTS_NODE.test(command);
+  // Whoever starts a node in the background stops it by its own process id.
+  return isParent && !BACKGROUND.test(command);
+}
+
+/** The parent comes first. The list ends at the first process that cannot be read. */
+function listAncestors(): readonly Ancestor[] {
+  const ancestors: Ancestor[] = [];
+  try {
+    for (let pid = process.ppid; pid > 0;) {
+      const status = readFileSync(`/proc/${pid}/status`, "latin1");
+      const field = (name: string): string => new RegExp(`^${name}:\\s*(\\w+)`, "m").exec(status)?.[1] ?? "0";
+      const argv = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(0, -1);
+      ancestors.push({ pid, argv, handlesSigterm: (BigInt(`0x${field("SigCgt")}`) & SIGTERM_BIT) !== 0n });
+      pid = Number(field("PPid"));
+    }
+  } catch (error) {
+    if (codeOf(error) === "") throw error;
+  }
+  return ancestors;
+}
