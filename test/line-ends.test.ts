@@ -10,6 +10,6 @@ test("a checkout with core.autocrlf has scripts that the shell can run", async (
     .cwd(folder.path)
     .env({ PATH: process.env["PATH"] })
     .quiet();
-  for (const name of ["bun", "vouch"])
+  for (const name of ["bun", "vouch", "vouch.bin"])
     expect(await Bun.file(join(folder.path, "out/bin", name)).text()).not.toContain("\r");
 });

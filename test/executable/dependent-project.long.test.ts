@@ -10,7 +10,13 @@ import { CREATE_TOPIC, shortRun, shortTasks } from "./short-run.ts";
 const PROJECT = join(import.meta.dir, "../..");
 const INSTALL_MS = 240_000;
 const NPM_INSTALL = ["npm", "install", "--prefer-offline", "--no-audit", "--no-fund"];
-const TOOLS = ["pnpm@12.30.1", "publint@0.3.25", "@arethetypeswrong/cli@0.18.5", "@types/node@18.19.130"];
+const TOOLS = [
+  "@yarnpkg/cli-dist@4.19.0",
+  "pnpm@12.30.1",
+  "publint@0.3.25",
+  "@arethetypeswrong/cli@0.18.5",
+  "@types/node@18.19.130",
+];
 const NODE = process.env["TEST_NODE"] ?? Bun.which("node")!;
 /** A machine without Bun. */
 const PATH = process.env["PATH"]!.split(":")
@@ -214,6 +220,19 @@ for (const [manager, add] of Object.entries(MANAGERS)) {
     });
   });
 }
+
+test("Yarn 4 with the linker node-modules starts the command, and passes SIGTERM on to the node", async () => {
+  const yarn = await inTools(".bin/yarn");
+  const folder = await installed("yarn", ["touch", "yarn.lock"]);
+  const registry = (await done(["npm", "config", "get", "registry"], folder)).trim();
+  const settings = { nodeLinker: "node-modules", npmRegistryServer: registry, enableTelemetry: false };
+  writeFileSync(join(folder, ".yarnrc.yml"), JSON.stringify(settings));
+  writeFileSync(join(folder, "tasks.ts"), TASKS);
+  await done([yarn, "add", `vouch@file:${tarball}`], folder);
+  for (const command of [[yarn, "vouch"], [join(folder, "node_modules/vouch/bin/vouch")]])
+    expect(await done([...command, "--version"], folder)).toMatch(/^\d+\.\d+\.\d+\n$/);
+  expect(await work([yarn, "vouch"], "tasks.ts", folder)).toBe("task-0\n");
+});
 
 test("with the types of Node.js and without those of the browser, a record's bytes are a Buffer", async () => {
   const buffer = "export const text = (record: TaskRecord) => record.value?.toString('hex');";
