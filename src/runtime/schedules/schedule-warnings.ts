@@ -3,6 +3,7 @@
  */
 import type { TaskType } from "../../api/task-type.ts";
 import { runtimeZone } from "../../api/schedules/cron.ts";
+import { describeDayMistake } from "../../api/schedules/day-mistakes.ts";
 import { weekdayInQuartz } from "../../api/schedules/dialects.ts";
 import { systemZone } from "./system-zone.ts";
 
@@ -15,13 +16,19 @@ export function scheduleWarnings(
   zoneFolder: string = process.env["TZDIR"] || "/usr/share/zoneinfo",
 ): string[] {
   const all = tasks.flatMap(({ topic, schedules = [] }) => schedules.map((schedule) => ({ topic, ...schedule })));
-  const weekdays = all.flatMap(({ topic, name, cron }) => {
-    const weekday = weekdayInQuartz(cron);
-    if (weekday === null) return [];
-    return `topic ${topic}: in the schedule ${name} (${cron}), weekday 1 is Monday. In Quartz and AWS it is Sunday: if the text is from there, write ${weekday}`;
-  });
+  const days = all.flatMap(({ topic, name, cron }) =>
+    [quartzWarning(cron), describeDayMistake(cron)]
+      .filter((text) => text !== null)
+      .map((text) => `topic ${topic}: in the schedule ${name} (${cron}), ${text}`),
+  );
   const zones = new Set(all.map(({ timeZone }) => timeZone));
-  return [...weekdays, ...[...zones].flatMap((zone) => zoneWarning(zone, nowMs, zoneFolder) ?? [])];
+  return [...days, ...[...zones].flatMap((zone) => zoneWarning(zone, nowMs, zoneFolder) ?? [])];
+}
+
+function quartzWarning(cron: string): string | null {
+  const weekday = weekdayInQuartz(cron);
+  if (weekday === null) return null;
+  return `weekday 1 is Monday. In Quartz and AWS it is Sunday: if the text is from there, write ${weekday}`;
 }
 
 /** Warns if Bun's rules for the zone and the system's give different offsets from UTC within the next year. */

@@ -40,3 +40,24 @@ test("only a weekday that Quartz reads otherwise gets a warning", () => {
   expect(warningsOf("0 0 9 ? * 2-6")).toEqual([expect.stringContaining("write MON-FRI")]);
   for (const cron of ["0 0 9 ? * FRI#2", "0 9 * * 2", "0 0 9 ? * 0-4", "@daily"]) expect(warningsOf(cron)).toEqual([]);
 });
+
+test.each([
+  ["0 9 1-7 * SAT", "write * as the day, and SAT#1 as the weekday", "0 9 * * SAT#1"],
+  ["0 0 9 8,9,10,11,12,13,14 * 2", "and 2#2 as", "0 0 9 * * 2#2"],
+  ["0 9 1-7,15-21 * MON", "and MON#1,MON#3 as", "0 9 * * MON#1,MON#3"],
+  ["0 9 22-28 11 THU", "and THU#4 as", "0 9 * 11 THU#4"],
+  ["0 9 25-31 * FRI", "and FRI#L as", "0 9 * * FRI#L"],
+  ["0 9 1-31 * MON", "For the weekday alone, write * as the day", "0 9 * * MON"],
+  ["0 0 31 * *", "day 31 is skipped in 5 of its 12 months. For the last day of each month, write L", "0 0 L * *"],
+  ["0 0 15,30 * *", "day 30 is skipped in 1 of its 12 months", "0 0 15,L * *"],
+  ["0 0 0 31 3,6,9,12 ?", "day 31 is skipped in 2 of its 4 months", "0 0 0 L 3,6,9,12 ?"],
+])("the days of %p get a warning, and what it suggests gets none", (cron, warning, meant) => {
+  expect(warningsOf(cron)).toEqual([expect.stringContaining(warning)]);
+  expect(warningsOf(meant)).toEqual([]);
+});
+
+test("days that look intended get no warning", () => {
+  const withWeekday = ["0 0 1 * MON", "0 0 1,15 * MON", "0 9 1-7 * *", "0 9 1-7 * ?", "0 9 1-7 * +SAT"];
+  const late = ["0 0 31 12 *", "0 0 29 2 *", "0 0 28-31 * *", "0 0 */5 * *", "0 0 30 6,9 *", "0 0 30,L * *"];
+  expect([...withWeekday, ...late, "31 0 * * *", "@monthly"].flatMap((cron) => warningsOf(cron))).toEqual([]);
+});
