@@ -8,7 +8,7 @@ import { JsonScanner, JsonSyntaxError, type ScannedValue } from "../../util/json
 import { LineError, NotUtf8Error, TextFileDecoder } from "../../util/files/text-file.ts";
 import type { OutgoingRecord } from "../../task-log/task-log.ts";
 import { type CsvOptions, CsvTable } from "./csv-table.ts";
-import { parsePlainObject, parseTaskLine, quoted } from "./task-object.ts";
+import { formatNames, parsePlainObject, parseTaskLine, quoted } from "./task-object.ts";
 
 export interface InputOptions extends CsvOptions {
   readonly encoding: string;
@@ -18,6 +18,11 @@ export interface InputOptions extends CsvOptions {
 }
 
 type Reader = Pick<JsonScanner, "scan" | "end">;
+
+interface ScannedPiece {
+  readonly values: Iterable<ScannedValue>;
+  readonly isCsv: boolean;
+}
 
 /** The header of CSV must end within so many characters. */
 const HEAD_LENGTH = 262_144;
@@ -37,10 +42,17 @@ export async function* parseTasks(
   options: InputOptions,
 ): AsyncGenerator<OutgoingRecord> {
   const { idField, partitions, check } = options;
+  let hasWarned = false;
   try {
-    for await (const values of scanValues(decodeText(chunks, options.encoding), options)) {
+    for await (const { values, isCsv } of scanValues(decodeText(chunks, options.encoding), options)) {
       for (const { text, line } of values) {
-        const task = idField === "" ? parseTaskLine(text, partitions) : parsePlainObject(text, options);
+        const onTaskKeys = (keys: readonly string[]): void => {
+          // CSV always needs --id, and "value" or "text" is an ordinary name for a column.
+          if (hasWarned || (isCsv && !keys.includes("runAt"))) return;
+          hasWarned = true;
+          options.warn(`${name}, line ${line}: ${taskKeysWarning(keys)}`);
+        };
+        const task = idField === "" ? parseTaskLine(text, partitions) : parsePlainObject(text, options, onTaskKeys);
         if (typeof task === "string") throw new LineError(line, task);
         const wrong = check(task, line);
         if (wrong !== "") throw new LineError(line, wrong);
@@ -50,6 +62,11 @@ export async function* parseTasks(
   } catch (error) {
     throw error instanceof LineError ? new VouchError("usage", `${name}, ${faultText(error)}`) : error;
   }
+}
+
+function taskKeysWarning(keys: readonly string[]): string {
+  const delay = keys.includes("runAt") ? ', and "runAt" does not delay it' : "";
+  return `this looks like a task (${formatNames(keys)}), but with --id all of it is the payload${delay}; to send tasks, give JSON objects without --id`;
 }
 
 function faultText(error: LineError): string {
@@ -74,20 +91,21 @@ async function* decodeText(chunks: AsyncIterable<Buffer>, encoding: string): Asy
   yield* decoder.decode(null);
 }
 
-async function* scanValues(pieces: AsyncIterable<string>, options: CsvOptions): AsyncGenerator<Iterable<ScannedValue>> {
+async function* scanValues(pieces: AsyncIterable<string>, options: CsvOptions): AsyncGenerator<ScannedPiece> {
   // Collect text in `head` until it shows the format.
   let head = "";
   let reader: Reader | null = null;
+  const scanned = (values: Iterable<ScannedValue>): ScannedPiece => ({ values, isCsv: reader instanceof CsvTable });
   for await (const piece of pieces) {
-    if (reader !== null) yield reader.scan(piece);
+    if (reader !== null) yield scanned(reader.scan(piece));
     else {
       head += piece;
       reader = chooseReader(head, head.length >= HEAD_LENGTH, options);
-      if (reader !== null) yield reader.scan(head);
+      if (reader !== null) yield scanned(reader.scan(head));
     }
   }
-  if (reader === null) yield (reader = chooseReader(head, true, options)!).scan(head);
-  yield reader.end();
+  if (reader === null) yield scanned((reader = chooseReader(head, true, options)!).scan(head));
+  yield scanned(reader.end());
 }
 
 /** Chooses the parser by the first character after white space and comments. Returns null if more text is needed. */

@@ -45,8 +45,15 @@ export function parseTaskLine(line: string, partitions: number = PARTITIONS_MAX)
   });
 }
 
-/** Parses an object that is the payload itself, and takes the id and the key from its fields. */
-export function parsePlainObject(text: string, { idField, keyField }: FieldNames): OutgoingRecord | string {
+/**
+ * Parses an object that is the payload itself, and takes the id and the key from its fields. If all its other fields
+ * are keys of a task, as in `{"id": …, "runAt": …, "value": …}`, it was probably meant as one. `onTaskKeys` gets them.
+ */
+export function parsePlainObject(
+  text: string,
+  { idField, keyField }: FieldNames,
+  onTaskKeys?: (names: readonly string[]) => void,
+): OutgoingRecord | string {
   return parseObject(text, (entry) => {
     const lacks = (field: string, flag: string): string =>
       `expected the field ${quoted(field)} (${flag}), got ${formatNames(Object.keys(entry))}`;
@@ -56,6 +63,8 @@ export function parsePlainObject(text: string, { idField, keyField }: FieldNames
     if (key === undefined) return lacks(keyField, "--key");
     // A task without a key would not be subject to the ordering and the limits per key.
     if (keyField !== "" && (key ?? "") === "") return `${quoted(keyField)}: expected a key, got ${shown(key)}`;
+    const others = Object.keys(entry).filter((name) => name !== "id" && name !== idField && name !== keyField);
+    if (others.length > 0 && others.every((name) => KEYS.has(name))) onTaskKeys?.(others);
     const label: FieldLabel = (field) => quoted(field === "id" ? idField : keyField);
     return { value: JSON.stringify(entry), ...keyAndHeaders({ id, key }, label) };
   });

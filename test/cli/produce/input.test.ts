@@ -256,3 +256,32 @@ test("a missing file and a folder are errors with the path", () => {
   for (const path of [join(import.meta.dir, "missing"), import.meta.dir])
     expect(Array.fromAsync(readTasks(path, DEFAULTS))).rejects.toThrow(`${path} cannot be read`);
 });
+
+describe("--id with the keys of a task", () => {
+  const RUN_AT = '"runAt":"2031-01-01T00:00:00Z"';
+
+  /** The warnings and the tasks, in the order in which they come. */
+  async function eventsOf(content: string, idField: string): Promise<string[]> {
+    const events: string[] = [];
+    async function* chunks(): AsyncGenerator<Buffer> {
+      yield Buffer.from(content);
+    }
+    const options = { ...DEFAULTS, idField, warn: (text: string) => void events.push(text) };
+    for await (const _ of parseTasks(chunks(), "f", options)) events.push("task");
+    return events;
+  }
+
+  test.each([
+    [`{"id":"a",${RUN_AT},"value":1}{"id":"b",${RUN_AT},"value":2}`, "id", /"runAt" does not delay it/],
+    [`[{${RUN_AT},"value":{"order":"a"}},{"value":{"order":"b"}}]`, "value.order", /\("runAt", "value"\)/],
+    ['{"order":"a","key":"k","text":"x"}{"order":"b","text":"y"}', "order", /is the payload; .* without --id/],
+    ["id,runAt,value\na,2031-01-01,x\nb,2031-01-01,y\n", "id", /^f, line 2: .*does not delay/],
+  ])("%p gets one warning, before its first task", async (content, idField, warning) => {
+    expect(await eventsOf(content, idField)).toEqual([expect.stringMatching(warning), "task", "task"]);
+  });
+
+  test.each(['{"id":"a"}', '{"id":"a","value":5,"account":"anna"}', "id,text\na,hello\n"])(
+    "%p gets none",
+    async (content) => expect(await eventsOf(content, "id")).toEqual(["task"]),
+  );
+});
