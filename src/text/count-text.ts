@@ -1,5 +1,6 @@
 /** The words of a count of tasks, for `vouch list --count` and the dashboard. */
 import { COUNTED_STATES, type CountedState, type TaskCount, type Totals } from "../http-api/task-count.ts";
+import { quotedSearch } from "../util/escape.ts";
 import { counted } from "./words.ts";
 
 /** The totals of one topic's tasks, or of its replays. */
@@ -23,6 +24,8 @@ export function countLines({ topics, complete }: TaskCount): CountLine[] {
     .filter(({ states }) => states.length > 0);
 }
 
-export function noMatchText({ complete }: TaskCount): string {
-  return complete ? "no task matches" : "no task was found, but the count is incomplete";
+export function noMatchText({ complete }: TaskCount, prefix: string): string {
+  const wanted = prefix === "" ? "" : ` the prefix ${quotedSearch(prefix)}`;
+  if (complete) return `no task matches${wanted}`;
+  return `no task was found${wanted && ` with${wanted}`}, but the count is incomplete`;
 }

@@ -6,7 +6,11 @@ const SHORT: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t"
 
 /** Writes control characters as JSON does: `\n`, `\u001b`. */
 export function escapeText(text: string): string {
-  return text.replace(CONTROLS, (found) => SHORT[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return text.replace(CONTROLS, (found) => SHORT[found] ?? escapeCodeUnits(found));
+}
+
+function escapeCodeUnits(text: string): string {
+  return text.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /**
@@ -14,6 +18,11 @@ export function escapeText(text: string): string {
  */
 export function escapedJson(value: unknown): string {
   return escapeText(JSON.stringify(value));
+}
+
+/** Quotes a text that was searched for in vain. It also escapes what a paste can add unseen, such as a no-break space. */
+export function quotedSearch(text: string): string {
+  return escapedJson(text).replace(/(?! )[\p{Cf}\p{Zs}]/gu, escapeCodeUnits);
 }
 
 /** Returns a task id as it is, or as a JSON text if a reader could take it for another id. */

@@ -19,7 +19,7 @@ import { callColumn } from "../../text/call-text.ts";
 import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
 import { counted, exactTimeText } from "../../text/words.ts";
-import { escapedJson, escapeText, idText } from "../../util/escape.ts";
+import { escapedJson, escapeText, idText, quotedSearch } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
@@ -103,6 +103,7 @@ async function list(context: CliContext): Promise<ExitCode> {
   const url = await cell.pickNode({ topic, mustAct: false, needs: "/list" });
   const ask = (query: string): Promise<ListPage> => cell.getList<ListPage>(url, `/list?${query}`, "tasks");
   const troubles = new Set<string>();
+  let isEmpty = true;
   using progress = new ProgressLine(context);
   for (const state of states) {
     let count = 0;
@@ -114,6 +115,7 @@ async function list(context: CliContext): Promise<ExitCode> {
       );
       if (lines.length > 0) await stream(lines.join(""));
       count += lines.length;
+      isEmpty &&= count === 0;
       for (const problem of page.troubles) {
         if (!troubles.has(problem)) err(`${escapeText(problem)}\n`);
         troubles.add(problem);
@@ -124,6 +126,7 @@ async function list(context: CliContext): Promise<ExitCode> {
       else progress.show(summary);
     }
   }
+  if (isEmpty && prefix !== "") err(`no task was found with the prefix ${quotedSearch(prefix)}\n`);
   return troubles.size === 0 ? ExitCode.done : ExitCode.partly;
 }
 
@@ -159,6 +162,11 @@ async function listByKey(
   for (const problem of found.troubles) context.err(`${escapeText(problem)}\n`);
   const flag = found.tasks.length >= limit ? "--limit" : "--records-max";
   context.err(`${summary(found)}${found.next === null ? "" : `; to look further, raise ${flag}`}\n`);
+  const hasEscapes = quotedSearch(key) !== `"${key}"`;
+  if (found.tasks.length === 0 && (prefix !== "" || hasEscapes)) {
+    const withPrefix = prefix === "" ? "" : ` and the prefix ${quotedSearch(prefix)}`;
+    context.err(`no task was found with the key ${quotedSearch(key)}${withPrefix}\n`);
+  }
   for (const line of sampleKeyLines(found.sampleKeys ?? [])) context.err(`${escapeText(line)}\n`);
   return found.troubles.length === 0 ? ExitCode.done : ExitCode.partly;
 }

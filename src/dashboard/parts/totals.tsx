@@ -30,12 +30,12 @@ export function Totals(request: CountRequest): VNode {
   return (
     <Section title="Totals">
       <RequestStatus asked={asked} />
-      {asked.response !== null && <Counted count={asked.response.count} />}
+      {asked.response !== null && <Counted count={asked.response.count} prefix={request.prefix} />}
     </Section>
   );
 }
 
-function Counted({ count }: { readonly count: TaskCount }): VNode {
+function Counted({ count, prefix }: { readonly count: TaskCount; readonly prefix: string }): VNode {
   const lines = countLines(count);
   const reach = <Text of={`Searched ${count.searched}.`} />;
   return (
@@ -43,7 +43,7 @@ function Counted({ count }: { readonly count: TaskCount }): VNode {
       <Notices tone="warning" of={count.troubles} />
       {lines.length === 0 ? (
         <Empty>
-          <Text of={noMatchText(count).replace(/^n/, "N")} />. {reach}
+          <Text of={noMatchText(count, prefix).replace(/^n/, "N")} />. {reach}
         </Empty>
       ) : (
         <div class="card totals">

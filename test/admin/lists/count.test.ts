@@ -77,8 +77,17 @@ test("a prefix with odd characters is taken literally", async () => {
   expect(await tasksIn("mails", "--prefix", ODD)).toEqual(totals({ executed: 2 }));
   expect(await vouch(cell, "list", "mails", "--prefix", ".*", "--count")).toMatchObject({
     code: ExitCode.done,
-    out: "no task matches\n",
+    out: 'no task matches the prefix ".*"\n',
   });
+});
+
+test.each([
+  ["jan-\r", '"jan-\\r"'],
+  ["\ufeffjan-\u00a0 ", '"\\ufeffjan-\\u00a0 "'],
+])("if the pasted text %j finds nothing, the answer shows it as %s", async (pasted, shown) => {
+  expect((await vouch(cell, "list", "--prefix", pasted, "--count")).out).toBe(`no task matches the prefix ${shown}\n`);
+  expect((await vouch(cell, "list", "--prefix", pasted)).err).toEndWith(`found with the prefix ${shown}\n`);
+  expect((await vouch(cell, "list", "--key", pasted)).err).toContain(`found with the key ${shown}\n`);
 });
 
 test("running, waiting and cancelled tasks of a backlog count once, also those without an id", async () => {
