@@ -69,6 +69,13 @@ function countPartitions(
   tasks: readonly string[],
   partitionsOf: (topic: string) => number,
 ): Finding {
+  // Most of Vouch's own topics get as many partitions as their task topic.
+  if (tasks.some((name) => partitionsOf(name) === 0))
+    return topicFinding(
+      "unchecked",
+      "how many partitions the cell needs, because that depends on task topics that are missing or not visible",
+      "run vouch doctor again when it can see them, before the first node starts",
+    );
   const sumOf = (topics: readonly OwnTopic[]): number =>
     topics.reduce((sum, { name, partitions }) => sum + (partitionsOf(name) || partitions), 0);
   const all = tasks.reduce((sum, name) => sum + partitionsOf(name), sumOf(own));

@@ -119,6 +119,29 @@ test.each([
   expect(await describeTopic(topic)).toMatchObject(expected);
 });
 
+test("the doctor gives no number of partitions until all task topics exist, and then the number that a start makes", async () => {
+  await using cell = await openCell("counted");
+  const module = join(cell.here.path, "tasks.ts");
+  const definitions = ["counted", "counted-late"].map(
+    (topic) => `{ topic: "${topic}", onUnknown: "park", execute() {}, onFailed() {} }`,
+  );
+  await Bun.write(module, `export default [${definitions.join()}];`);
+  const before = await cell.vouch("doctor", module);
+  expect(before).not.toMatch(/needs \d+ partitions/);
+  expect(before).toContain("how many partitions the cell needs, because that depends on task topics");
+
+  await createTopics(company, [{ topic: "counted-late", numPartitions: 12 }]);
+  const report = await cell.vouch("doctor", module);
+  await cell.here.start(tasksOf(...(await import(module)).default), {
+    coordinator: "kafka",
+    kafkaBrokers: [kafka.brokers],
+    kafkaGroupId: "counted",
+    isolationGraceMs: 12_000,
+  });
+  const made = (await company.fetchTopicMetadata()).topics.filter(({ name }) => name.startsWith("counted"));
+  expect(report).toContain(`needs ${made.flatMap(({ partitions }) => partitions).length} partitions`);
+});
+
 test("with 90 days, 2 partitions and segments from 50 MiB, a cell runs a delayed task, and names its limits", async () => {
   const name = "days90-parts2-segment50";
   await using cell = await openCell(name);
