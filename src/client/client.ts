@@ -7,11 +7,10 @@ import type { PolledStatus } from "../http-api/polled-status.ts";
 import type { TaskResult } from "../http-api/task-answer.ts";
 import type { TaskStory } from "../http-api/task-story.ts";
 import { VouchError } from "../util/errors.ts";
-import { shown } from "../util/values.ts";
 import { RUN_AT } from "../records/headers.ts";
 import { throughKafka, throughNodes } from "./destinations.ts";
 import { Nodes } from "./nodes.ts";
-import { type ClientOptions, type ClientSettings, clientSettings, TIMEOUT } from "./options.ts";
+import { type ClientOptions, type ClientSettings, clientSettings } from "./options.ts";
 import { SendQueue } from "./send-queue.ts";
 import { checkedId, checkedTopic, type OutgoingTask, outgoingTask, SEND_OPTIONS } from "./outgoing-task.ts";
 import {
@@ -23,11 +22,11 @@ import {
   Changes,
   type Rescheduling,
 } from "./task-actions.ts";
-import { badInput, checkAll, knownFields } from "./send-error.ts";
+import { checkAll, knownFields } from "./send-error.ts";
 import { StatusCalls } from "./status-calls.ts";
 import { parseRunAtOption } from "./task-fields.ts";
 import { withTrace } from "./trace-headers.ts";
-import { Waits } from "./waits.ts";
+import { checkedWaitTimeout, Waits } from "./waits.ts";
 import type { TaskName } from "../records/task-id.ts";
 
 export interface NewTask<Payload = unknown> extends SendOptions {
@@ -209,9 +208,8 @@ class ClientState {
   }
 
   wait(topic: unknown, id: unknown, given: unknown = this.#timeoutMs): Promise<TaskResult> {
-    const timeout = TIMEOUT.type.parse(given);
-    if (!timeout.ok) throw badInput("timeoutMs", timeout.expected, shown(given));
-    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeout.value));
+    const timeoutMs = checkedWaitTimeout(given);
+    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
   }
 
   async close(): Promise<void> {

@@ -7,12 +7,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { idForUrl } from "../http-api/id-for-url.ts";
 import type { TaskResult } from "../http-api/task-answer.ts";
 import { VouchError } from "../util/errors.ts";
+import { shown } from "../util/values.ts";
 import { WakeUp } from "../util/waiting.ts";
 import { split } from "../task-log/split.ts";
 import type { Nodes } from "./nodes.ts";
+import { TIMEOUT } from "./options.ts";
+import { badInput } from "./send-error.ts";
 
 /** With these, a request stays below a node's limit of 1 MiB. */
-const REQUEST_LIMITS = { countMax: 2_000, bytesMax: 900_000 };
+export const REQUEST_LIMITS: { readonly countMax: number; readonly bytesMax: number } = {
+  countMax: 2_000,
+  bytesMax: 900_000,
+};
 /** A wait begins in the first group, and moves to the next when it is older than `ageMaxMs`. */
 const PACES = [
   { pauseMs: 25, ageMaxMs: 300 },
@@ -33,7 +39,7 @@ interface Wait {
   knownEnd?: TaskResult | null | undefined;
 }
 
-interface Answer {
+interface ResultsAnswer {
   readonly results: readonly (TaskResult | null)[];
   readonly knownEnds?: readonly (TaskResult | null)[];
   /** For how long each known end will stand, unless someone acts. Nodes before 0.8.0 do not say. */
@@ -68,11 +74,7 @@ export class Waits {
         if (how instanceof Error) reject(how);
         else resolve(how);
       };
-      const timer = setTimeout(() => {
-        const why = wait.lastError === "" ? "" : ` (the last request: ${wait.lastError})`;
-        const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
-        end(wait.knownEnd ?? new VouchError("unavailable", message));
-      }, timeoutMs);
+      const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
       const group = this.#groupFor(topic, 0);
       const sinceMs = performance.now();
       const untilMs = sinceMs + timeoutMs;
@@ -129,14 +131,7 @@ export class Waits {
   /** Returns what went wrong, or "". */
   async #fetchResults(topic: string, waits: readonly Wait[]): Promise<string> {
     try {
-      const found = await this.#nodes.requestOnce({
-        path: "tasks/results?knownEnds",
-        body: { topic, ids: waits.map(({ id }) => id) },
-        read: ({ results, knownEnds, dueInMs }) =>
-          Array.isArray(results) && results.length === waits.length
-            ? ({ results, knownEnds, dueInMs } as Answer)
-            : undefined,
-      });
+      const found = await fetchResults(this.#nodes, topic, waits);
       for (const [index, result] of found.results.entries()) {
         const wait = waits[index]!;
         wait.knownEnd = found.knownEnds?.[index];
@@ -153,6 +148,29 @@ export class Waits {
   }
 }
 
-function bytesOf({ id }: Wait): number {
+/** One request. The ids are those of `idForUrl`, and within `REQUEST_LIMITS`. @throws VouchError */
+export function fetchResults(nodes: Nodes, topic: string, tasks: readonly Pick<Wait, "id">[]): Promise<ResultsAnswer> {
+  return nodes.requestOnce({
+    path: "tasks/results?knownEnds",
+    body: { topic, ids: tasks.map(({ id }) => id) },
+    read: ({ results, knownEnds, dueInMs }) =>
+      Array.isArray(results) && results.length === tasks.length
+        ? ({ results, knownEnds, dueInMs } as ResultsAnswer)
+        : undefined,
+  });
+}
+
+export function checkedWaitTimeout(given: unknown): number {
+  const timeout = TIMEOUT.type.parse(given);
+  if (!timeout.ok) throw badInput("timeoutMs", timeout.expected, shown(given));
+  return timeout.value;
+}
+
+export function timeoutError(timeoutMs: number, lastError: string = ""): VouchError {
+  const why = lastError === "" ? "" : ` (the last request: ${lastError})`;
+  return new VouchError("unavailable", `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`);
+}
+
+export function bytesOf({ id }: Pick<Wait, "id">): number {
   return Buffer.byteLength(JSON.stringify(id));
 }

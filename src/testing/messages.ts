@@ -6,6 +6,8 @@ import type { OwnRecord } from "../api/own-record.ts";
 import type { Change, ChangeResult } from "../client/task-actions.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import type { PolledStatus } from "../http-api/polled-status.ts";
+import type { TaskResult } from "../http-api/task-answer.ts";
+import type { TaskStory } from "../http-api/task-story.ts";
 import type { TaskName } from "../records/task-id.ts";
 import type { TaskOutcome } from "./outcome.ts";
 
@@ -107,6 +109,9 @@ export interface NodeCalls {
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
   change(change: Change): Promise<ChangeResult>;
   status(name: TaskName): Promise<PolledStatus>;
+  task(name: TaskName): Promise<TaskStory>;
+  /** `timeoutMs` counts skipped time too. */
+  wait(name: TaskName, timeoutMs: number | null): Promise<TaskResult>;
   /** Waits for the end of the tick. Without `at`, it is an extra tick. */
   trigger(request: TickRequest): Promise<End>;
   endOf(topic: string, offset: number): Promise<End>;

@@ -11,6 +11,7 @@ import { idByRule } from "../client/rule-id.ts";
 import { badInput, checkAll, knownFields } from "../client/send-error.ts";
 import { type Cancellation, readCancelOptions, type Rescheduling } from "../client/task-actions.ts";
 import { parseRunAtOption } from "../client/task-fields.ts";
+import { checkedWaitTimeout } from "../client/waits.ts";
 import type { TaskName } from "../records/task-id.ts";
 import { shown } from "../util/values.ts";
 import { endsWithin } from "../util/waiting.ts";
@@ -48,9 +49,8 @@ export interface TestSendOptions extends SendOptions {
 }
 
 /**
- * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
- * are those of a client. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have
- * them.
+ * The functions do not use `this`, so they can be destructured. The cell has all functions of a client, so it can stand
+ * in for one. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have them.
  */
 export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
   /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -74,6 +74,13 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
   readonly reschedule?: Client<Tasks>["reschedule"];
   /** The task's state and progress now. It lets no time pass: call `skip` first. */
   readonly status?: NonNullable<Client<Tasks>["status"]>;
+  /** What the cell knows of a task now. */
+  readonly task?: Client<Tasks>["task"];
+  /**
+   * Waits for the end of an id, and skips time as `run` does. Its `timeoutMs` counts the skipped time too. Without that
+   * option, any time may be skipped.
+   */
+  readonly wait?: Client<Tasks>["wait"];
   /**
    * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
    * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
@@ -195,6 +202,17 @@ export async function startTestCell<const Tasks extends AnyTasks>(
       const name = nameOf(topic, id);
       const status = await cell.call("status", name);
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    },
+    async task(id, more = {}) {
+      const { topic } = knownFields("options", more, ["topic"]);
+      return cell.call(
+        "task",
+        topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic as string, id),
+      );
+    },
+    async wait(topic, id, more = {}) {
+      const given = knownFields("options", more, ["timeoutMs"])["timeoutMs"];
+      return cell.call("wait", nameOf(topic, id), given === undefined ? null : checkedWaitTimeout(given));
     },
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);

@@ -6,15 +6,26 @@
 import { Nodes } from "../../client/nodes.ts";
 import { type ClientSettings, clientSettings } from "../../client/options.ts";
 import { StatusCalls } from "../../client/status-calls.ts";
-import { type Change, type ChangeResult, Changes } from "../../client/task-actions.ts";
+import { type Change, type ChangeResult, Changes, fetchStory } from "../../client/task-actions.ts";
+import { bytesOf, fetchResults, REQUEST_LIMITS } from "../../client/waits.ts";
 import type { ActionProgress, ActionRequest, TaskActionResult } from "../../http-api/actions.ts";
+import { idForUrl } from "../../http-api/id-for-url.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
+import type { TaskResult } from "../../http-api/task-answer.ts";
+import type { TaskStory } from "../../http-api/task-story.ts";
 import type { TaskName } from "../../records/task-id.ts";
+import { split } from "../../task-log/split.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { TickRequest } from "../messages.ts";
 
 /** A longer timer would fire at once. */
 const TIMEOUT_MS_MAX = 2_000_000_000;
+
+export interface FoundResult {
+  readonly result: TaskResult | null;
+  /** The answer at a timeout, if the id's last try has ended and another of its records is delayed. */
+  readonly knownEnd: TaskResult | null;
+}
 
 export class NodeClient {
   readonly #settings: ClientSettings;
@@ -50,5 +61,23 @@ export class NodeClient {
 
   status(name: TaskName): Promise<PolledStatus> {
     return this.#statuses.ask(name);
+  }
+
+  task(name: TaskName): Promise<TaskStory> {
+    return fetchStory(this.#nodes, name, performance.now() + this.#settings.timeoutMs);
+  }
+
+  /** Answers in the order of `names`. */
+  async results(names: readonly TaskName[]): Promise<readonly FoundResult[]> {
+    const found: FoundResult[] = [];
+    const asked = names.map(({ topic, id }, index) => ({ topic, id: idForUrl(id), index }));
+    for (const [topic, all] of Map.groupBy(asked, ({ topic }) => topic)) {
+      for (const some of split(all, bytesOf, REQUEST_LIMITS)) {
+        const { results, knownEnds } = await fetchResults(this.#nodes, topic, some);
+        for (const [at, { index }] of some.entries())
+          found[index] = { result: results[at] ?? null, knownEnd: knownEnds?.[at] ?? null };
+      }
+    }
+    return found;
   }
 }

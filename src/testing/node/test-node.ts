@@ -10,12 +10,15 @@ import type { TaskType } from "../../api/task-type.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import { Cron } from "../../api/schedules/cron.ts";
 import type { Change, ChangeResult } from "../../client/task-actions.ts";
+import { timeoutError } from "../../client/waits.ts";
 import { nodeConfig } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { openEmbeddedCoordinator } from "../../coordinator/embedded/embedded-coordinator.ts";
 import { NodeCore } from "../../core/node.ts";
 import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
+import type { TaskResult } from "../../http-api/task-answer.ts";
+import type { TaskStory } from "../../http-api/task-story.ts";
 import { loggerTo } from "../../util/log.ts";
 import { ownIdentity, readProcess } from "../../runtime/membership/process-identity.ts";
 import type { RuntimeOptions } from "../../node/options.ts";
@@ -42,6 +45,7 @@ import type { SkippingClock } from "./clock.ts";
 import { NodeClient } from "./node-client.ts";
 import { TaskTracker } from "./task-tracker.ts";
 import { callBlocking, RemoteTasks } from "./remote-tasks.ts";
+import { type ResultWait, ResultWaits } from "./result-waits.ts";
 import { TriggeredSchedules } from "./triggered-schedules.ts";
 import { listTaskWaits } from "./waits.ts";
 
@@ -72,8 +76,9 @@ export class TestNode implements NodeCalls {
   readonly #folder: string;
   readonly #clock: SkippingClock;
   readonly #test: () => Channel<TestCalls>;
-  /** The times up to which calls of `skip` go. No jump passes one. */
+  /** The times up to which calls of `skip` and `wait` go. No jump passes one. */
   readonly #stops = new Set<{ readonly atMs: number }>();
+  readonly #resultWaits: ResultWaits;
   #settings!: CellSettings;
   #tasks!: RemoteTasks;
   #types: readonly TaskType[] = [];
@@ -93,6 +98,7 @@ export class TestNode implements NodeCalls {
     this.#folder = folder;
     this.#clock = clock;
     this.#test = test;
+    this.#resultWaits = new ResultWaits(clock, (names) => this.#callClient(() => this.#client.results(names)));
   }
 
   async start(settings: CellSettings): Promise<void> {
@@ -188,6 +194,28 @@ export class TestNode implements NodeCalls {
     return this.#callClient(() => this.#client.status(name));
   }
 
+  task(name: TaskName): Promise<TaskStory> {
+    return this.#callClient(() => this.#client.task(name));
+  }
+
+  async wait(name: TaskName, timeoutMs: number | null): Promise<TaskResult> {
+    const wait: ResultWait = { ...name, atMs: Date.now() + (timeoutMs ?? Infinity) };
+    // In a cell without work, no jump can bring the end nearer, and the test may be about to send the task.
+    const skips = (): boolean =>
+      this.#settings.skipWaits && this.#tracker.unfinished.size > 0 && !this.#resultWaits.hasUnreadRows;
+    this.#stops.add(wait);
+    this.#resultWaits.add(wait);
+    try {
+      await this.#until(() => wait.answer !== undefined, skips, `no end of ${name.topic}/${name.id} is known: `);
+    } finally {
+      this.#stops.delete(wait);
+      this.#resultWaits.delete(wait);
+    }
+    if (wait.answer instanceof Error) throw wait.answer;
+    if (!wait.answer) throw timeoutError(timeoutMs!);
+    return wait.answer;
+  }
+
   async trigger(request: TickRequest): Promise<End> {
     const { topic } = request;
     const send = async (): Promise<{ readonly id: string; readonly offset: number | null }> => {
@@ -280,6 +308,7 @@ export class TestNode implements NodeCalls {
       step: (event, at, more) => {
         // Handlers cannot block this process, so only a jump looks like a stall.
         const effects = core.step(event.type === "loop-stalled" ? { type: "timer" } : event, at, more);
+        this.#resultWaits.observe(event, effects);
         for (const effect of effects) {
           if (effect.type !== "write-rows") continue;
           for (const rows of effect.rows) {
@@ -292,7 +321,7 @@ export class TestNode implements NodeCalls {
     };
   }
 
-  async #until(isDone: () => boolean, skips: boolean): Promise<void> {
+  async #until(isDone: () => boolean, skips: boolean | (() => boolean), errorPrefix: string = ""): Promise<void> {
     const { timeoutMs, timeoutMsMax } = this.#settings;
     const beganAtMs = this.#clock.realMs();
     let limitMs = timeoutMs;
@@ -302,9 +331,11 @@ export class TestNode implements NodeCalls {
       const waitedMs = Math.floor(this.#clock.realMs() - beganAtMs);
       if (retries < this.#tasks.countedRetries) limitMs = Math.min(waitedMs + timeoutMs, timeoutMsMax);
       retries = this.#tasks.countedRetries;
-      if (waitedMs >= limitMs) throw new VouchError("unavailable", this.#whyNotDone(limitMs));
+      if (waitedMs >= limitMs) throw new VouchError("unavailable", errorPrefix + this.#whyNotDone(limitMs));
+      this.#resultWaits.askIfDue();
+      const maySkip = this.#clientCalls === 0 && (typeof skips === "boolean" ? skips : skips());
       const stops = [...this.#stops].map(({ atMs }) => atMs - Date.now());
-      const ms = skips && this.#clientCalls === 0 ? Math.min(this.#idleMs(), JUMP_MAX_MS, ...stops) : 0;
+      const ms = maySkip ? Math.min(this.#idleMs(), JUMP_MAX_MS, ...stops) : 0;
       if (ms > 0) this.#clock.skip(ms);
       await this.#clock.realPause(1);
     }
