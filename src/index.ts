@@ -39,7 +39,8 @@ export interface StartNodeOptions extends NodeOptions {
  *   runs on while the node is cut off. Any other handler that hangs only keeps its slot, until the node stops.
  * - **You handle the signals.** On SIGTERM, call `stop()` and wait for it before you end the process.
  * - **You handle the uncaught errors.** Call `node.blame(error)` in `process.on("uncaughtException")`. It returns true
- *   if a handler threw the error. Then the node has dealt with the error.
+ *   if a handler threw the error. Then the node has dealt with the error. Listen for "error" on `process.stdout` and
+ *   `process.stderr` too, or a full disk leaves the tasks that print in doubt.
  *
  * @throws ConfigurationError with every violation; VouchError "task-module" if a definition is not usable, "closed" if
  * the signal is aborted before the node has started
