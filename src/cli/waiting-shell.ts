@@ -17,6 +17,10 @@ const SHELLS = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 const SIGTERM_BIT = 1n << 14n;
 /** The `&` that starts a command in the background; not that of `&&`, `2>&1` or `&>`. */
 const BACKGROUND = /(?<![&<>])&(?![&>])/;
+const FLAG = /^[-+]/;
+/** As in `-eo pipefail`. */
+const FLAG_WITH_VALUE = /^[-+][a-z]*o$/i;
+const COMMAND_FLAG = /^-[a-z]*c/;
 const STARTS_NODE = /\bvouch\s+run\b/;
 
 interface Ancestor {
@@ -40,9 +44,12 @@ function keepsSigterm({ argv, handlesSigterm }: Ancestor, isParent: boolean, pac
   const [program = "", ...given] = argv;
   // A shell with a `trap` for the signal is taken to pass it on.
   if (!SHELLS.includes(basename(program)) || handlesSigterm) return false;
-  const command = given.find((_, index) => /^-[a-z]*c[a-z]*$/.test(given[index - 1] ?? ""));
-  // Without `-c`, the shell runs a script file, or is interactive and has only flags.
-  if (command === undefined) return isParent && packageScript !== "" && given.some((each) => !each.startsWith("-"));
+  // The first argument after the flags is the text for `-c`, or else a script file. An interactive shell has neither.
+  const at = given.findIndex((each, index) => !FLAG.test(each) && !FLAG_WITH_VALUE.test(given[index - 1] ?? ""));
+  const command = given[at];
+  if (command === undefined) return false;
+  const isFile = !given.slice(0, at).some((flag) => COMMAND_FLAG.test(flag));
+  if (isFile) return isParent && packageScript !== "";
   // A program such as dotenv may stand between the script's shell and the node. But a script like "bun test" does not
   // start the node itself: the program that does also stops it.
   if (packageScript !== "" && command.startsWith(packageScript)) return isParent || STARTS_NODE.test(command);

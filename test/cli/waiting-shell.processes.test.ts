@@ -42,6 +42,8 @@ const STARTS: readonly [how: string, warnings: number, command: readonly string[
   ["by the script file of a package script [long]", 1, NPM_START, "exec waits"],
   ["by a script file that passes the signal on [long]", 0, NPM_START, "exec forwards"],
   ["by a program that a package script has started [long]", 0, NPM_START, "spawns; exit"],
+  ["by a bash with options that has to wait [long]", 1, ["bash", "-eo", "pipefail", "-c", `${RUN} | cat`]],
+  ["by a script file whose own arguments have -c [long]", 0, ["sh", "bin/waits", "-c", "x"]],
   ["in the background of a shell [long]", 0, ["sh", "-c", `${RUN} & wait`]],
 ];
 
