@@ -83,7 +83,10 @@ var __esm = (fn, res, err) => () => {
 
 // src/util/escape.ts
 function escapeText(text) {
-  return text.replace(CONTROLS, (found) => SHORT[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return text.replace(CONTROLS, (found) => SHORT[found] ?? escapeCodeUnits(found));
+}
+function escapeCodeUnits(text) {
+  return text.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 function escapedJson(value) {
   return escapeText(JSON.stringify(value));
@@ -6416,11 +6419,7 @@ class Waits {
         else
           resolve(how);
       };
-      const timer = setTimeout(() => {
-        const why = wait.lastError === "" ? "" : ` (the last request: ${wait.lastError})`;
-        const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
-        end(wait.knownEnd ?? new VouchError("unavailable", message));
-      }, timeoutMs);
+      const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
       const group = this.#groupFor(topic, 0);
       const sinceMs = performance.now();
       const untilMs = sinceMs + timeoutMs;
@@ -6474,11 +6473,7 @@ class Waits {
   }
   async#fetchResults(topic, waits) {
     try {
-      const found = await this.#nodes.requestOnce({
-        path: "tasks/results?knownEnds",
-        body: { topic, ids: waits.map(({ id }) => id) },
-        read: ({ results, knownEnds, dueInMs }) => Array.isArray(results) && results.length === waits.length ? { results, knownEnds, dueInMs } : undefined
-      });
+      const found = await fetchResults(this.#nodes, topic, waits);
       for (const [index, result] of found.results.entries()) {
         const wait = waits[index];
         wait.knownEnd = found.knownEnds?.[index];
@@ -6498,15 +6493,38 @@ class Waits {
     }
   }
 }
+function fetchResults(nodes, topic, tasks) {
+  return nodes.requestOnce({
+    path: "tasks/results?knownEnds",
+    body: { topic, ids: tasks.map(({ id }) => id) },
+    read: ({ results, knownEnds, dueInMs }) => Array.isArray(results) && results.length === tasks.length ? { results, knownEnds, dueInMs } : undefined
+  });
+}
+function checkedWaitTimeout(given) {
+  const timeout = TIMEOUT.type.parse(given);
+  if (!timeout.ok)
+    throw badInput("timeoutMs", timeout.expected, shown(given));
+  return timeout.value;
+}
+function timeoutError(timeoutMs, lastError = "") {
+  const why = lastError === "" ? "" : ` (the last request: ${lastError})`;
+  return new VouchError("unavailable", `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`);
+}
 function bytesOf({ id }) {
   return Buffer.byteLength(JSON.stringify(id));
 }
 var import_promises7, REQUEST_LIMITS2, PACES;
 var init_waits = __esm(() => {
   init_errors();
+  init_values();
   init_split();
+  init_options();
+  init_send_error();
   import_promises7 = require("node:timers/promises");
-  REQUEST_LIMITS2 = { countMax: 2000, bytesMax: 900000 };
+  REQUEST_LIMITS2 = {
+    countMax: 2000,
+    bytesMax: 900000
+  };
   PACES = [
     { pauseMs: 25, ageMaxMs: 300 },
     { pauseMs: 75, ageMaxMs: 1500 },
@@ -6591,10 +6609,8 @@ class ClientState {
     return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs));
   }
   wait(topic, id, given = this.#timeoutMs) {
-    const timeout = TIMEOUT.type.parse(given);
-    if (!timeout.ok)
-      throw badInput("timeoutMs", timeout.expected, shown(given));
-    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeout.value));
+    const timeoutMs = checkedWaitTimeout(given);
+    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
   }
   async close() {
     this.#waits?.close();
@@ -6624,7 +6640,6 @@ class ClientState {
 var DELAYED_REMEMBERED_MAX = 1e4, NEW_TASK_FIELDS;
 var init_client2 = __esm(() => {
   init_errors();
-  init_values();
   init_headers2();
   init_destinations();
   init_nodes();
@@ -11530,6 +11545,14 @@ async function startTestCell(tasks, options = {}) {
       const status = await cell.call("status", name);
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
     },
+    async task(id, more = {}) {
+      const { topic } = knownFields("options", more, ["topic"]);
+      return cell.call("task", topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic, id));
+    },
+    async wait(topic, id, more = {}) {
+      const given = knownFields("options", more, ["timeoutMs"])["timeoutMs"];
+      return cell.call("wait", nameOf(topic, id), given === undefined ? null : checkedWaitTimeout(given));
+    },
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);
       const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
@@ -11578,6 +11601,7 @@ var init_test_cell = __esm(() => {
   init_send_error();
   init_task_actions();
   init_task_fields();
+  init_waits();
   init_values();
   init_apps();
   init_resolve();

@@ -2285,7 +2285,8 @@ export declare interface StandardSchema<Output = unknown> {
  *   runs on while the node is cut off. Any other handler that hangs only keeps its slot, until the node stops.
  * - **You handle the signals.** On SIGTERM, call `stop()` and wait for it before you end the process.
  * - **You handle the uncaught errors.** Call `node.blame(error)` in `process.on("uncaughtException")`. It returns true
- *   if a handler threw the error. Then the node has dealt with the error.
+ *   if a handler threw the error. Then the node has dealt with the error. Listen for "error" on `process.stdout` and
+ *   `process.stderr` too, or a full disk leaves the tasks that print in doubt.
  *
  * @throws ConfigurationError with every violation; VouchError "task-module" if a definition is not usable, "closed" if
  * the signal is aborted before the node has started
@@ -2801,9 +2802,8 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
 }
 
 /**
- * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
- * are those of a client. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have
- * them.
+ * The functions do not use `this`, so they can be destructured. The cell has all functions of a client, so it can stand
+ * in for one. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have them.
  */
 export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
     /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -2818,6 +2818,13 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
     readonly reschedule?: Client<Tasks>["reschedule"];
     /** The task's state and progress now. It lets no time pass: call `skip` first. */
     readonly status?: NonNullable<Client<Tasks>["status"]>;
+    /** What the cell knows of a task now. */
+    readonly task?: Client<Tasks>["task"];
+    /**
+     * Waits for the end of an id, and skips time as `run` does. Its `timeoutMs` counts the skipped time too. Without that
+     * option, any time may be skipped.
+     */
+    readonly wait?: Client<Tasks>["wait"];
     /**
      * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
      * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
