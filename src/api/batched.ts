@@ -300,7 +300,7 @@ class Batcher<T> {
     // The list is frozen: if the user's function sorted it in place, the outcomes would go to the wrong tasks.
     const tasks = Object.freeze(runs.map(({ task }) => task));
     const beganAtMs = performance.now();
-    this.#quota.callBegins(runs.length, this.#size, beganAtMs);
+    this.#quota.callBegins(runs, this.#size, beganAtMs);
     try {
       const context = buildBatchContext(runs, signal);
       const returned = await inContextOf(runs[0]!, () => this.#handler(tasks, context));

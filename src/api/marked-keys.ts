@@ -11,8 +11,17 @@ export interface KeyedRun {
 
 /** Returns the key's bytes as a text, or null if there is no key. */
 export function readKey(task: Keyed): string | null {
+  return readKeyBytes(task)?.join() ?? null;
+}
+
+export function hasKey(task: Keyed, key: Uint8Array): boolean {
+  const own = readKeyBytes(task);
+  return own !== null && Buffer.compare(own, key) === 0;
+}
+
+export function readKeyBytes(task: Keyed): Uint8Array | null {
   try {
-    return task.key?.join() ?? null;
+    return task.key ?? null;
   } catch {
     return null; // the key is not sent to `createHandler`, whose tasks throw when it is read
   }

@@ -6,11 +6,11 @@
  * from the receiver of one task, and then the topic stands still for nothing. So the pause keeps its probes if:
  *
  * - All recent calls were small. Then a probe says nearly as much as another call.
- * - The refused call had a single key, while the topic has others.
+ * - The refused call had a single key, and other keys were in calls too, or no call has returned yet.
  * - Within a recent `Retry-After`, the service took as many rows as it had refused. No quota does that.
  * - No call has returned for minutes, although each pause was obeyed.
  */
-import { type KeyedRun, readKey } from "./marked-keys.ts";
+import { hasKey, type KeyedRun, readKey, readKeyBytes } from "./marked-keys.ts";
 
 /** The longest pause without probes. */
 export const QUOTA_PAUSE_MS_MAX = 120_000;
@@ -26,8 +26,9 @@ const ROUNDING_MS = 2_000;
 
 /** One instance serves one topic. */
 export class QuotaDetector {
-  /** The first two keys with which returned calls began. */
-  readonly #servedKeys = new Set<string | null>();
+  /** The key of every task that was in a call so far. Null once one had another key or none. */
+  #onlyKey: Uint8Array | null | undefined;
+  #hasCallReturned = false;
   /** `rows`: how many more the service must take by `untilMs` to disprove a quota. */
   #lastRefusal = { atMs: 0, untilMs: -Infinity, rows: 0 };
   #disprovedUntilMs = -Infinity;
@@ -35,8 +36,13 @@ export class QuotaDetector {
   /** The first refusal since the last call that returned. */
   #refusedSinceMs: number | null = null;
 
-  callBegins(rows: number, batchSize: number, nowMs: number): void {
-    if (rows >= Math.min(batchSize, LARGE_CALL_ROWS)) this.#largeCallAtMs = nowMs;
+  callBegins(runs: readonly KeyedRun[], batchSize: number, nowMs: number): void {
+    if (runs.length >= Math.min(batchSize, LARGE_CALL_ROWS)) this.#largeCallAtMs = nowMs;
+    if (this.#onlyKey === null) return;
+    const first = readKeyBytes(runs[0]!.task);
+    // A copy, because the key is a view of a whole fetch response.
+    const key = this.#onlyKey ?? (first && Uint8Array.from(first));
+    this.#onlyKey = key !== null && runs.every(({ task }) => hasKey(task, key)) ? key : null;
   }
 
   /** Returns whether the refusal may be that of a quota. `retryAfterMs` is 0 if the service has named no pause. */
@@ -48,12 +54,12 @@ export class QuotaDetector {
     if (now >= this.#largeCallAtMs + RECENT_MS) return false;
     if (now < this.#disprovedUntilMs || now >= this.#refusedSinceMs + STANDSTILL_MS_MAX) return false;
     const key = readKey(runs[0]!.task);
-    const isOnlyKey = this.#servedKeys.size === 1 && this.#servedKeys.has(key);
+    const isOnlyKey = this.#hasCallReturned && this.#onlyKey !== null;
     return key === null || isOnlyKey || runs.some(({ task }) => readKey(task) !== key);
   }
 
   callReturned(runs: readonly KeyedRun[], beganAtMs: number): void {
-    if (this.#servedKeys.size < 2) this.#servedKeys.add(readKey(runs[0]!.task));
+    this.#hasCallReturned = true;
     this.#refusedSinceMs = null;
     const now = performance.now();
     const refusal = this.#lastRefusal;

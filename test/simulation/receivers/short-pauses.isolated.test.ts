@@ -34,3 +34,29 @@ test.each([
   });
   expect(tally.confirmed.size).toBe((keys * seconds) / 5);
 });
+
+test.each([
+  ["in a call that has not returned", [["slow", "slow"], ["busy"]]],
+  ["second in a call that has returned", [["busy", "quick"]]],
+])("one key is refused, and the only other one was %s: a probe ends the pause", (_, calls) => {
+  const tally = new Tally();
+  const execute = batched<number>(
+    async (tasks) => {
+      await Bun.sleep(tasks[0]!.id.startsWith("slow") ? 3_000 : 20);
+      if (tasks[0]!.id === "refused") throw new NothingHappened("busy", { retryAfterMs: 60_000 });
+      tally.addEffects(tasks, { isConfirmed: true });
+    },
+    { size: 2, waitMs: 50 },
+  );
+  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", execute, check: tally.check }] }, (cell) => {
+    for (const keys of calls) {
+      for (const [i, key] of keys.entries()) cell.produce(0, `${key}-${i}`, i, { key });
+      cell.advance(500);
+    }
+    cell.produce(0, "refused", 0, { key: "busy" });
+    cell.advance(1_000);
+    cell.produce(0, "healthy", 0, { key: "other" });
+    cell.advance(6_000);
+  });
+  expect([...tally.confirmed]).toContain("healthy");
+});
