@@ -453,7 +453,7 @@ export class NodeCore {
     if (this.#drainBegan === Infinity || this.role === "stopped") return;
     const { now } = this.ctx;
     const waitedMs = now - this.#drainBegan;
-    if (this.member.state.handlersToEnd > 0 || (this.leader !== null && isNeededByDrainingPeer(this.leader.state)))
+    if (this.member.state.hasCallsToEnd || (this.leader !== null && isNeededByDrainingPeer(this.leader.state)))
       this.#idleSince = Infinity;
     else if (this.#idleSince === Infinity) this.#idleSince = now;
     // After one heartbeat the leader knows which other nodes drain too.

@@ -27,6 +27,8 @@ export interface CellPlan {
   readonly hasHttp?: boolean;
   readonly coordinator?: CoordinatorKind;
   readonly laterSnapshots?: SimulationSettings["laterSnapshots"];
+  /** Replaces settings of the simulated world. */
+  readonly world?: Partial<Pick<SimulationSettings, "spanMax" | "oneHost">>;
   /** Called before the nodes start. */
   readonly prepare?: (cell: Simulation) => void;
 }
@@ -42,13 +44,14 @@ export function inDefaultCell<T>(
     hasHttp = false,
     coordinator = "zookeeper",
     laterSnapshots,
+    world,
     prepare,
   }: CellPlan,
   use: (cell: Simulation) => T,
 ): T {
   const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
   const work = { tasks: 0, handlerMs: 0, slots: config.concurrency, partitions };
-  const base = createSettings(work);
+  const base = { ...createSettings(work), ...world };
   // The simulation shortens some times of its own accord.
   const timing = { ...base.timing };
   for (const name of Object.keys(timing) as (keyof TimingSettings)[]) timing[name] = config[name];

@@ -26,6 +26,7 @@ export class LimitedTopics {
   readonly #unreported = new Map<CellShare, Usage>();
   #needsReport = false;
   #isActive = false;
+  #isDrained = false;
   /** The number of the lease during which the clock jumped; -1 if it never has. */
   #jumpedIn = -1;
 
@@ -96,12 +97,17 @@ export class LimitedTopics {
 
   /** Whether a usage has changed so much that the leader would deal out other shares. That is worth a report. */
   get needsReport(): boolean {
-    const { ctx, lease, draining, slots } = this.#state;
+    const { ctx, lease, draining, drained, slots } = this.#state;
     const isActive = lease.valid(ctx.now) && !draining;
-    if (isActive !== this.#isActive) for (const { share } of slots.topics) share?.markChanged();
+    if (isActive !== this.#isActive || drained !== this.#isDrained)
+      for (const { share } of slots.topics) share?.markChanged();
     this.#isActive = isActive;
+    this.#isDrained = drained;
     for (const share of this.#changed) {
-      const usage = share.usage(slots.topics[share.topic]!.used, isActive);
+      // What a drained node reports stays charged for its quarantine. Only a handler that hangs is worth that, and not
+      // a check that has ignored its signal.
+      const { running, used } = slots.topics[share.topic]!;
+      const usage = share.usage(drained ? running : used, isActive);
       this.#changed.delete(share);
       this.#unreported.set(share, usage);
       this.#needsReport ||= differs(usage, this.#reported.get(share));
