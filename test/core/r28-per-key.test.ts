@@ -141,10 +141,9 @@ test("R28: if the buckets do not fit into the commit, each key that was read wai
 });
 
 test.each([
-  ["its duplicate start", ["twice", "newer"], [0]],
-  ["the tasks before its duplicate start too", ["before", "twice", "newer"], [0, 1]],
-  ["no task start if its duplicate is elsewhere", ["new", "newer"], []],
-])("R28: a pulled task that must wait lets %s", (_, ids, started) => {
+  ["at the front of the queue", ["twice", "newer"]],
+  ["behind other tasks", ["before", "twice", "newer"]],
+])("R28: a pulled task gets the grant of its duplicate %s, and starts before the newer tasks", (_, ids) => {
   const member = memberWith({ concurrency: ids.length }).own({ partitionIds: [0, CO_PARTITION] });
   const waits = new Map([[0, { attempts: 0, ms: 0, isBacklog: true }]]);
   member.fetched(0, [0], 1, { partitionId: CO_PARTITION, keys: [7], ids: ["twice"], waits });
@@ -156,7 +155,22 @@ test.each([
   member.claim();
   member.answerClaim();
   member.commitAll();
-  expect(member.started).toEqual(started);
+  expect(member.started).toEqual([]);
+  const duplicate = ids.indexOf("twice");
+  expect(member.ask(duplicate, member.partition.grantNumberOf(duplicate), false)).toBe("refused");
+  member.tick(member.core.ctx.settings.doubtIntervalMs);
+  member.claim();
+  member.answerDoubts(ClaimVerdict.granted);
+  member.commitAll();
+  expect(member.all("execute")[0]).toMatchObject({ partitionId: CO_PARTITION });
+});
+
+test("R28: a task that waits only for its key's limit keeps its grant from a duplicate", () => {
+  const member = memberWith({ concurrency: 1 }).own();
+  member.fetched(0, [0, 1], 2, { keys: [7, 7], ids: ["first", "twice"] });
+  member.claim();
+  grantAll(member);
+  expect([member.started, member.ask(1, member.partition.grantNumberOf(1), false)]).toEqual([[0], "pending"]);
 });
 
 test("R28: a clean move does not begin the wait after a crash anew", () => {

@@ -29,6 +29,11 @@ import {
 } from "./partition/task-life.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
 
+/** The time for the other record to become a circuit breaker's probe, which tries whether the service works again. */
+const PROBE_WAIT_MS = 10_000;
+/** Two records that both wait for a backlog pass the grant back and forth, at most this often. */
+const BACKLOG_WAIT_MS = 1_000;
+
 export function answerQuestion(state: MemberState, item: QuestionItem): AnswerItem {
   const partition = state.partitions.get(item.partitionId);
   if (partition !== undefined && partition.stateOf(item.offset) !== LocalTaskState.absent) {
@@ -75,35 +80,13 @@ function attestFetchedTask(state: MemberState, partition: PartitionState, item: 
   if (status !== null) return status;
   // The node has the task's grant, and has not started the task.
   const holdsUnusedGrant = current === LocalTaskState.granted || current === LocalTaskState.adopted;
-  // Another record with this task id waits for this task. With `order: "key"`, this task may in turn be queued behind
-  // that record, which would be a deadlock (R26).
-  const isBehind = partition.keys?.isBehind(offset) === true;
-  // Behind a circuit breaker most tasks give their grants back unasked, but these keep them. This node may be the only
-  // one that cannot reach the service, so the other record should get its chance (R23e).
-  const keptGrantBehindBreaker =
-    state.scheduler.keyGates(partition.partitionId).findGate(partition, offset)?.isHeldBack === true ||
-    (partition.keys?.isLimited === true && state.slots.of(partition.partitionId).health.breaker.isOpen);
-  // A task that has passed its check (`Flag.checked`) would be in doubt again without its grant. One that a commit has
-  // reserved is about to start.
-  const waitsForBreaker =
-    keptGrantBehindBreaker &&
-    current === LocalTaskState.granted &&
-    !partition.has(offset, Flag.checked) &&
-    !partition.reservedOffsets.mayStart(offset);
-  if (!item.revoke && holdsUnusedGrant && (isBehind || waitsForBreaker)) {
-    if (current === LocalTaskState.granted) partition.hold(offset);
-    state.doubt(partition, offset);
-    // The task does not ask again until it has its key, or until the other record has had time to take the grant.
-    if (isBehind) partition.doubts.get(offset)!.giveWay();
-    else partition.doubts.get(offset)!.giveWayUntil(state.ctx.now + state.ctx.settings.doubtIntervalMs);
-    return refuse(state, item);
-  }
+  if (!item.revoke && holdsUnusedGrant && giveWay(state, partition, offset)) return refuse(state, item);
   // The table can still give the task to this node although the node has no grant: the grant became void (R10), or a
   // refusal was lost with its connection. If the node will not claim the task again soon, it refuses now.
   // `gaveWay` and `givenBack` both mean that the task has given a grant back before.
   const willNotClaimSoon =
     current === LocalTaskState.held ||
-    (isBehind && doubt?.gaveWay === true) ||
+    (partition.keys?.isBehind(offset) === true && doubt?.gaveWay === true) ||
     (doubt?.pendingQuestion === 0 && partition.claims.givenBack.has(offset));
   // A stopped partition (`stopped` has the reason, else "") starts no tasks, so this node gives back unstarted tasks
   // even without a revoke.
@@ -111,6 +94,46 @@ function attestFetchedTask(state: MemberState, partition: PartitionState, item: 
   if (current === LocalTaskState.granted) partition.hold(offset);
   else if (current === LocalTaskState.adopted) state.doubt(partition, offset);
   return refuse(state, item);
+}
+
+/**
+ * Another record with this task id waits for this task, which has an unused grant. If this task must wait long itself,
+ * it becomes a doubt, and asks again only when the other record has had time to take the grant. Returns whether it did.
+ */
+function giveWay(state: MemberState, partition: PartitionState, offset: number): boolean {
+  const reason = whyGivesWay(state, partition, offset);
+  if (reason === null) return false;
+  const { now, settings } = state.ctx;
+  if (partition.stateOf(offset) === LocalTaskState.granted) partition.hold(offset);
+  state.doubt(partition, offset);
+  const doubt = partition.doubts.get(offset)!;
+  if (reason === "order") doubt.giveWay();
+  else if (reason === "breaker") doubt.giveWayUntil(now + settings.doubtIntervalMs, PROBE_WAIT_MS);
+  else doubt.giveWayUntil(now + BACKLOG_WAIT_MS, 0);
+  return true;
+}
+
+function whyGivesWay(
+  state: MemberState,
+  partition: PartitionState,
+  offset: number,
+): "order" | "breaker" | "backlog" | null {
+  const { keys, partitionId, reservedOffsets } = partition;
+  // With `order: "key"`, this task may in turn be queued behind the other record, which would be a deadlock (R26).
+  if (keys?.isBehind(offset) === true) return "order";
+  // A task that has passed its check would be in doubt again without its grant.
+  const isGranted = partition.stateOf(offset) === LocalTaskState.granted;
+  if (isGranted && partition.has(offset, Flag.checked)) return null;
+  // Behind a circuit breaker most tasks give their grants back unasked, but these keep them. This node may be the only
+  // one that cannot reach the service, so the other record should get its chance (R23e). A task that a commit has
+  // reserved is about to start.
+  const gate = state.scheduler.keyGates(partitionId).findGate(partition, offset);
+  const isBehindBreaker =
+    gate?.isHeldBack === true || (keys?.isLimited === true && state.slots.of(partitionId).health.breaker.isOpen);
+  if (isBehindBreaker && isGranted && !reservedOffsets.mayStart(offset)) return "breaker";
+  // A backlog can last for hours (R28). The other record may have come back from it, and then holds up the next pull.
+  // Or it has another key, and holds up the commit of its partition, whose read-ahead fills.
+  return gate?.isBehindBacklog(partition, state.ctx.now) === true ? "backlog" : null;
 }
 
 /** Kafka can lose the end of a partition. Then another record can have the offset that the leader asks about. */

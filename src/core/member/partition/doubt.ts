@@ -14,11 +14,6 @@ import type { CoreSettings } from "../../protocol/settings.ts";
 
 /** The longest pause between two checks, in units of `checkBackoffMs`. */
 const CHECK_PAUSES_MAX = 32;
-/**
- * A task that yields its grant to a duplicate waits this long, so that the duplicate can become a circuit breaker's
- * probe: the one task that may try whether the service works again.
- */
-const GIVES_WAY_MS = 10_000;
 
 export interface WhyDoubtful {
   /** The leader may have granted the task to this node, but the verdict never arrived. */
@@ -150,11 +145,11 @@ export class Doubt {
 
   /**
    * The task has given its grant up for a duplicate, which will ask the leader by `at`. Until then nudges are ignored:
-   * they are meant for the duplicate, and this task would take the grant again.
+   * they are meant for the duplicate, and this task would take the grant again. Without a nudge, it asks `waitMs` after that.
    */
-  giveWayUntil(at: number): void {
+  giveWayUntil(at: number, waitMs: number): void {
     this.#ignoresNudgesUntil = at;
-    this.askAgain(at + GIVES_WAY_MS);
+    this.askAgain(at + waitMs);
   }
 
   /**

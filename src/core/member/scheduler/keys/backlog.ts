@@ -9,7 +9,6 @@
  * With limits, newer tasks of the key wait meanwhile, so that they do not overtake it. Without limits, a portion can
  * come to any node, and that node makes the next pull. So as long as tasks wait there, some node owes a pull.
  */
-import { NO_OFFSET } from "../../partition/key-queues.ts";
 import { LocalTaskState } from "../../partition/task-life.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 
@@ -60,28 +59,6 @@ export class Backlog {
     const isOnItsWay = this.#isMoving || this.#awaitsVerdict;
     const waitMs = isOnItsWay ? EXPECTED_MS : this.#away > 0 ? this.#expectedMs : PULL_MS;
     return now < this.#changedAt + waitMs || this.#waiting > 0;
-  }
-
-  /**
-   * Whether the backlog waits for this queued task, which must then not wait for the backlog in turn.
-   *
-   * Example: "mail-7" comes back, and the leader makes it wait for its duplicate, which has the grant at offset 137. So
-   * 137 may pass. If "mail-7" came last, the next pull waits for it, and the key would stand still. So the tasks at 130
-   * to 136, behind which 137 is queued, may pass too.
-   */
-  awaits(queuedIn: PartitionState, queuedAt: number): boolean {
-    if (this.#last === null) return false;
-    const { partition, offset: last } = this.#last;
-    const id = queuedIn.idOf(queuedAt);
-    // `waited`: the leader has answered "wait" about this task in doubt.
-    if (id !== null && partition.doubts.values().some(({ offset, waited }) => waited && partition.idOf(offset) === id))
-      return true;
-    const lastId = this.#awaitsVerdict && partition.doubts.get(last)?.waited === true ? partition.idOf(last) : null;
-    const keys = queuedIn.keys!;
-    // Only the first of a queue can pass. A list of waiting tasks asks about all, and must not search for each.
-    if (lastId === null || keys.queue(keys.keyAt(queuedAt))?.first !== queuedAt) return false;
-    for (let at = queuedAt; at !== NO_OFFSET; at = keys.successor(at)) if (queuedIn.idOf(at) === lastId) return true;
-    return false;
   }
 
   /** Whether the backlog counts as empty. */

@@ -2,7 +2,7 @@
  * What a node knows about one key of a topic, over all its partitions. The key's tasks wait at this **gate** until its
  * order, its limits and its circuit breaker let them start. `key-gates.ts` opens and closes the gate.
  */
-import type { PartitionId } from "../../../protocol/identity.ts";
+import { isLater, type PartitionId } from "../../../protocol/identity.ts";
 import type { Limit } from "../../../protocol/settings.ts";
 import type { KeyQueue } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
@@ -78,6 +78,11 @@ export class KeyGate {
 
   retryStarted(): void {
     this.overtakenSince = Infinity;
+  }
+
+  /** Whether the key's queue in this partition waits for its older tasks in `<topic>.later` (R28). */
+  isBehindBacklog({ partitionId, keys }: PartitionState, now: number): boolean {
+    return this.backlog?.goesFirst(now) === true && keys?.isLimited === true && !isLater(partitionId);
   }
 
   openBacklog(): Backlog {

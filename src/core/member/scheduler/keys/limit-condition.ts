@@ -130,9 +130,7 @@ export class LimitCondition {
     if (lacksToken) return "rate";
     // Backlogs and rounds hold back only untried tasks, not retries or tasks in doubt.
     if (partition.stateOf(offset) !== LocalTaskState.granted || partition.waits.wasTried(offset)) return null;
-    const { backlog } = gate;
-    if (!isLater(partition.partitionId) && backlog?.goesFirst(now) === true && !backlog.awaits(partition, offset))
-      return "backlog";
+    if (gate.isBehindBacklog(partition, now)) return "backlog";
     return this.#rounds!.holdsBack(gate.key, partition, offset) ? "round" : null;
   }
 
