@@ -19,6 +19,7 @@ import { orderScenes } from "./order-scenes.ts";
 import { endsOf } from "./outcome.ts";
 import { poisonScenes } from "./poison-scenes.ts";
 import { perKeyScenes } from "./per-key-scenes.ts";
+import { refusalScenes } from "./refusal-scenes.ts";
 import { retryScenes } from "./retry-scenes.ts";
 import { ruleScenes, type Scene } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
@@ -585,6 +586,7 @@ const all = Object.entries({
   ...orderScenes,
   ...perKeyScenes,
   ...poisonScenes,
+  ...refusalScenes,
   ...retryScenes,
   ...tickScenes,
   ...operatorScenes,

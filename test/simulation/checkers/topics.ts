@@ -9,6 +9,7 @@ import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, violated } from "./checker.ts";
+import { refusedCallsOf } from "./refused-calls.ts";
 
 /**
  * After this many tasks in a row have failed at their first attempt, the node must report that the topic is failing. It
@@ -26,6 +27,7 @@ const FAILURES: ReadonlySet<number> = new Set([
 interface Topic {
   /** First attempts that began after the last success. */
   readonly firsts: Set<string>;
+  readonly index: number;
   /** Tasks whose check was asked. Their attempt follows at the pace of the checks. */
   readonly checked: Set<string>;
   /** When attempts and checks began since the topic is failing. */
@@ -51,6 +53,7 @@ function succeeded(node: SimulatedNode, topic: Topic): void {
 export function failingTopicsSlowDown(world: World): Observer {
   const topics = new Map<string, Topic>();
   const tried = new Set<string>();
+  const refusedCalls = refusedCallsOf(world);
   const topicOf = ({ incarnation }: SimulatedNode, partitionId: PartitionId): Topic => {
     const name = `${incarnation}|${topicIndexOf(partitionId)}`;
     let topic = topics.get(name);
@@ -58,6 +61,7 @@ export function failingTopicsSlowDown(world: World): Observer {
       const starts = { attempts: [], checks: [] };
       topic = {
         firsts: new Set(),
+        index: topicIndexOf(partitionId),
         checked: new Set(),
         starts,
         succeededAt: -Infinity,
@@ -114,6 +118,7 @@ export function failingTopicsSlowDown(world: World): Observer {
     // A troubled task's requeued records have its key.
     const sharesKeys = keys > 0 || (trouble !== null && trouble.scope !== "node");
     if (!topic.isFailing || (sharesKeys && topic.failedKeys.size < FAILED_MAX)) return;
+    if (refusedCalls.replacesThrottling(node.process.pid, topic.index)) return;
     const slots = Math.min(world.settings.concurrency, world.settings.topicConcurrency);
     const now = node.process.monotonicMs();
     const times = topic.starts[what];
