@@ -14,11 +14,20 @@ beforeAll(loadKeyHash);
 const { pdf, sudden, heavy, mixed, waiting } = SCENES;
 const UNHARMED = { kills: 0, parked: 0, twice: 0 };
 
-function expectNoCrashLoop(scene: Play): void {
-  const { kills, done, twice } = play(scene);
-  expect(kills).toBeLessThanOrEqual(1);
-  expect(done).toBeGreaterThan(0);
+/** docs/operate/sizing.md: without a check, a kill parks the tasks in the node's 100 slots, and a few more. */
+const PARKED_PER_KILL_MAX = 110;
+
+/** Returns how many tasks are done. */
+function expectLimitedHarm(scene: Play, killsMax: number): number {
+  const { kills, parked, done, twice } = play(scene);
   expect(twice).toBe(0);
+  expect(kills).toBeLessThanOrEqual(killsMax);
+  expect(parked).toBeLessThanOrEqual(scene.hasCheck ? 0 : PARKED_PER_KILL_MAX * kills * (scene.nodes ?? 3));
+  return done;
+}
+
+function expectNoCrashLoop(scene: Play): void {
+  expect(expectLimitedHarm(scene, 1)).toBeGreaterThan(0);
 }
 
 describe.each([
@@ -72,8 +81,7 @@ test.each<[number, string, Partial<Play>]>([
   [4, "wait for 15 s, beside a topic with one slot", { waitMs: [15_000, 16_000], singleSlotMs: 5_000 }],
   [1, "compute for a second, beside a topic with one slot", { computeMs: 1_000, singleSlotMs: 5_000 }],
 ])("in 25 minutes, a node dies at most %d times of handlers that %s [long]", (killsMax, _, change) => {
-  const { kills, done } = play({ ...pdf, ...change, nodes: 1, tasks: 5_000, seconds: 1_500 });
-  expect(kills).toBeLessThanOrEqual(killsMax);
+  const done = expectLimitedHarm({ ...pdf, ...change, nodes: 1, tasks: 5_000, seconds: 1_500 }, killsMax);
   expect(done).toBeGreaterThan(change.singleSlotMs === undefined ? 1_000 : 200);
 });
 
