@@ -84,16 +84,23 @@ test("R15a: the leader reports an attempt that threw on a former owner: the next
   expect(member.lastCommit.attempts).toEqual([0, 1]);
 });
 
-test("R15a: a failing topic gives attempts back: the next commit no longer counts them", () => {
-  const topic = { hasCheck: true, retryBackoffMs: 5_000, outageMaxMs: 60_000 };
+test.each([
+  ["all its runs may be uncounted", 3, []],
+  ["two of its three runs may be uncounted", 2, [0, 1]],
+])("R15a: a failing topic gives attempts back, and %s: the next commit counts the rest", (_, uncountedMax, left) => {
+  const topic = { hasCheck: true, retryBackoffMs: 100, attemptsMax: 5, outageMaxMs: 60_000 };
   const member = granted(1, { topic });
-  member.end(0, "failure");
-  member.tick(500);
-  member.commitAll();
-  expect(member.lastCommit.attempts).toEqual([0, 1]);
-  member.partition.waits.refundAttempts(0, 0);
+  for (let runs = 1; runs <= 3; runs++) {
+    expect(member.started).toHaveLength(runs);
+    member.end(0, "failure");
+    member.tick(500);
+    member.commitAll();
+    member.acknowledge();
+  }
+  expect(member.lastCommit.attempts).toEqual([0, 3]);
+  member.partition.waits.refundAttempts(0, 0, uncountedMax);
   member.barrier();
-  expect(member.lastCommit.attempts).toEqual([]);
+  expect(member.lastCommit.attempts).toEqual(left);
 });
 
 test("R21: where a doubt parks or drops its task, few tasks are claimed ahead", () => {
