@@ -19,8 +19,8 @@ const ALL = Array.from({ length: PARTITIONS }, (_, partition) => partition);
 
 let cell: LiveCell;
 
-beforeAll(async () => {
-  cell = await LiveCell.open({
+function openCell(checkTimeoutMs: number): Promise<LiveCell> {
+  return LiveCell.open({
     supervise: "all",
     embedded: true,
     topics: ["jobs"],
@@ -36,13 +36,16 @@ beforeAll(async () => {
       unknownMax: UNKNOWN_MAX,
       attemptsMax: ATTEMPTS_MAX,
       retryBackoffMs: BACKOFF_MS,
-      checkTimeoutMs: 400,
+      checkTimeoutMs,
       checkAttemptsMax: CHECKS_MAX,
       checkBackoffMs: 400,
       checkRetryMs: 1_000,
     },
   });
-});
+}
+
+// A check that times out on a busy machine would be asked once more than the tests expect.
+beforeAll(async () => void (cell = await openCell(60_000)));
 
 afterAll(async () => cell?.[Symbol.asyncDispose]());
 
@@ -248,17 +251,19 @@ test("R20: checks throw or answer nonsense: they are asked again, and then onUnk
 });
 
 test("R20, R21: a check hangs: it is asked again, onUnknown decides, and a restart frees its slots [long]", async () => {
-  const { restarts } = cell;
-  await cell.produce([{ partition: 3, id: "stuck", work: { handler: "says-unknown", runs: 1, check: "hangs" } }]);
-  expect((await foundAllIn("parked", ["stuck"])).get("stuck")).toMatchObject({ "vouch-reason": "unknown" });
-  expect(cell.starts("stuck")).toHaveLength(1);
-  expect(checksOf("stuck")).toBeGreaterThanOrEqual(CHECKS_MAX);
+  await using own = await openCell(400);
+  await own.produce([{ partition: 3, id: "stuck", work: { handler: "says-unknown", runs: 1, check: "hangs" } }]);
+  await own.waitFor("its parking", async () => (await own.readSideTopic("parked")).length > 0, 60_000);
+  const [parked] = await own.readSideTopic("parked");
+  expect(parked!.headers).toMatchObject({ "task-id": "stuck", "vouch-reason": "unknown" });
+  expect(own.starts("stuck")).toHaveLength(1);
+  expect(own.checks().length).toBeGreaterThanOrEqual(CHECKS_MAX);
   const areFree = async (): Promise<boolean> =>
-    (await Promise.all(cell.nodes.map((node) => node.status()))).every((status) => status?.core.checksRunning === 0);
-  await cell.waitFor("the restart", async () => cell.restarts > restarts && (await areFree()), 60_000);
-  expect(cell.output()).toContain("it ran longer than 400 ms");
-  expect(cell.output()).toMatch(/slots for checks are taken by checks that hang \(the check of jobs:3:\d+ hangs/);
-  await cell.ready();
+    (await Promise.all(own.nodes.map((node) => node.status()))).every((status) => status?.core.checksRunning === 0);
+  await own.waitFor("the restart", async () => own.restarts > 0 && (await areFree()), 60_000);
+  expect(own.output()).toContain("it ran longer than 400 ms");
+  expect(own.output()).toMatch(/slots for checks are taken by checks that hang \(the check of jobs:3:\d+ hangs/);
+  await own.ready();
 });
 
 test("R23f: a handler ignores its signal: the node goes on with all other tasks, and is restarted later [long]", async () => {

@@ -19,7 +19,6 @@ const NAMES = [
   "WIDE",
   "MANY",
   "STUCK",
-
   "OLD",
   "NEW_GROUP",
   "LOADING",
@@ -28,6 +27,14 @@ const NAMES = [
   "CREATED",
   "SUBSCRIBED",
 ] as const;
+const SUBSCRIBED = Array.from({ length: 40 }, (_, index) => `subscribed-${index}`);
+const MISSING = SUBSCRIBED.filter((_, index) => index % 2 === 0);
+/** Each has one partition. */
+const TOPICS = [
+  ..."CLOSED UNANSWERED both halfway heartbeat bootstrap login together new-group stuck free".split(" "),
+  ..."joining loading late few-replicas many-connects".split(" "),
+  ...SUBSCRIBED.filter((topic) => !MISSING.includes(topic)),
+];
 const GROUP_ID_NOT_FOUND = 69;
 const COORDINATOR_LOAD_IN_PROGRESS = 14;
 const NOT_ENOUGH_REPLICAS_AFTER_APPEND = 20;
@@ -39,8 +46,23 @@ beforeAll(async () => {
   kafka = await startKafka({ users: { vouch: "secret" }, proxied });
   await using log = open([kafka.brokers]);
   const admin = log.admin();
-  // A consumer joins anew if it fetches a partition that the broker does not serve yet, and one test counts the joins.
-  await admin.createTopic("wide", 30);
+  // On a busy machine, a new broker can take longer to serve a topic than an admin waits. A consumer joins anew if it
+  // fetches a partition that the broker does not serve yet, and one test counts the joins.
+  const create = async (topic: string, partitions: number): Promise<void> => {
+    let problem = "";
+    const isServed = async (): Promise<boolean> => {
+      try {
+        await admin.createTopic(topic, partitions);
+        await admin.logEnds(topic);
+        return true;
+      } catch (error) {
+        problem = String(error);
+        return false;
+      }
+    };
+    await waitUntil(() => `the topic ${topic} (${problem})`, isServed, 180_000, 500);
+  };
+  await Promise.all([create("wide", 30), ...TOPICS.map((topic) => create(topic, 1))]);
   // The first request for a group creates `__consumer_offsets`. Behind the topics of all tests, that can take longer
   // than an admin waits for a coordinator.
   await waitUntil("a group coordinator", () => admin.groupCommits("any").then(Boolean, () => false), 60_000);
@@ -55,10 +77,9 @@ function open(brokers: readonly string[], more: Partial<KafkaTaskLogOptions> = {
   return Object.assign(log, { [Symbol.asyncDispose]: () => log.close() });
 }
 
-async function topicWith(topic: string, ...values: string[]): Promise<void> {
+async function write(topic: string, value: string): Promise<void> {
   await using log = open([kafka.brokers]);
-  await log.admin().createTopic(topic, 1);
-  for (const value of values) await log.producer().send(topic, [{ value }]);
+  await log.producer().send(topic, [{ value }]);
 }
 
 test.concurrent.each([
@@ -66,7 +87,6 @@ test.concurrent.each([
   ["falls silent", "UNANSWERED", "silence"],
 ] as const)("the connection %s after the broker stored a write: it is stored once", async (_, name, fault) => {
   const relay = relays[name]!;
-  await topicWith(name);
   await using log = open([relay.brokers]);
   const journal = log.journal(name);
   relay.spoilNext(API.produce, fault);
@@ -80,7 +100,7 @@ test.concurrent(
   "a write fails for some seconds, and then gets no response: it is still tried again [long]",
   async () => {
     const relay = relays["BOTH"]!;
-    await topicWith("both", "first");
+    await write("both", "first");
     await using log = open([relay.brokers]);
     let firstAtMs = 0;
     let wasSilent = false;
@@ -97,7 +117,6 @@ test.concurrent(
 
 test.concurrent("a connection breaks inside a response: its bytes do not spoil the next connection", async () => {
   const relay = relays["HALFWAY"]!;
-  await topicWith("halfway");
   const warnings: string[] = [];
   await using log = open([relay.brokers], { onWarning: (warning) => warnings.push(warning) });
   const producer = log.producer();
@@ -112,7 +131,6 @@ test.concurrent(
   "the group's coordinator falls silent: the member joins again over a new connection [long]",
   async () => {
     const relay = relays["HEARTBEAT"]!;
-    await topicWith("heartbeat");
     await using log = open([relay.brokers]);
     const recorder = new Recorder();
     await log.consumer(quickOptions("heartbeat", ["heartbeat"])).start(recorder);
@@ -124,14 +142,14 @@ test.concurrent(
 );
 
 test.concurrent("the first broker of the list accepts connections and is silent: the next one is asked", async () => {
-  await topicWith("bootstrap", "hello");
+  await write("bootstrap", "hello");
   using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data: () => undefined } });
   await using log = open([`127.0.0.1:${silent.port}`, kafka.brokers]);
   expect((await log.journal("bootstrap").ends()).logEnd).toBe(1);
 });
 
 test.concurrent("a connection breaks during SASL: the consumer tries again, and reads", async () => {
-  await topicWith("login", "hello");
+  await write("login", "hello");
   using relay = new KafkaRelay();
   await relay.listen(Number(kafka.saslBrokers.split(":")[1]));
   relay.spoilNext(API.saslAuthenticate, "close");
@@ -215,7 +233,6 @@ test.concurrent(
   "40 topics share their requests and one connection, and a bad name among them fails alone",
   async () => {
     const relay = relays["CREATED"]!;
-    await topicWith("together");
     await using log = open([relay.brokers]);
     const admin = log.admin();
     const topics = Array.from({ length: 40 }, (_, index) => `together-${index}`);
@@ -236,16 +253,14 @@ test.concurrent(
   "a consumer subscribes to 40 topics with 4 requests, and reads on although 20 are missing",
   async () => {
     const relay = relays["SUBSCRIBED"]!;
-    const topics = Array.from({ length: 40 }, (_, index) => `subscribed-${index}`);
-    const missing = topics.filter((_, index) => index % 2 === 0);
-    await Promise.all(topics.filter((topic) => !missing.includes(topic)).map((topic) => topicWith(topic, "hello")));
+    await Promise.all(SUBSCRIBED.filter((topic) => !MISSING.includes(topic)).map((topic) => write(topic, "hello")));
     await using log = open([relay.brokers]);
     const requests = countRequests(relay);
     const recorder = new Recorder();
-    const consumer = log.consumer(quickOptions("subscribed", topics));
+    const consumer = log.consumer(quickOptions("subscribed", SUBSCRIBED));
     await consumer.start(recorder);
     expect(requests(API.metadata)).toBe(4);
-    expect([...consumer.missingTopics!]).toEqual(missing);
+    expect([...consumer.missingTopics!]).toEqual(MISSING);
     await recorder.until("the records", () => recorder.recordCount === 20);
   },
 );
@@ -268,7 +283,7 @@ test.concurrent("a broker answers GROUP_ID_NOT_FOUND for a new group: it has no 
   relay.onAnswer = (request, answer) => {
     if (request.readInt16BE(4) === API.offsetFetch) answer.writeInt16BE(GROUP_ID_NOT_FOUND, answer.length - 2);
   };
-  await topicWith("new-group", "hello");
+  await write("new-group", "hello");
   await using log = open([relay.brokers]);
   expect(await log.admin().groupOffsets("new-group", "new-group")).toMatchObject([{ committed: null, logEnd: 1 }]);
   expect(await log.admin().groupCommits!("new-group")).toEqual([]);
@@ -279,7 +294,6 @@ test.concurrent("a broker answers GROUP_ID_NOT_FOUND for a new group: it has no 
 
 test.concurrent("a write that gets no response does not hold up a write to another topic", async () => {
   const relay = relays["STUCK"]!;
-  await Promise.all([topicWith("stuck"), topicWith("free")]);
   await using log = open([relay.brokers]);
   const producer = log.producer();
   const send = (topic: string): Promise<string> => producer.send(topic, [{ value: "" }]).then(() => topic);
@@ -293,7 +307,6 @@ test.concurrent("a write that gets no response does not hold up a write to anoth
 });
 
 test.concurrent("a consumer that stops while its first join waits for the others leaves the group", async () => {
-  await topicWith("joining");
   const slow = { heartbeatIntervalMs: 50_000, sessionTimeoutMs: 180_000, rebalanceTimeoutMs: 180_000 };
   const options = { ...quickOptions("joining", ["joining"]), ...slow, replacesPredecessor: true };
   await using first = open([kafka.brokers], { clientId: "first" });
@@ -332,7 +345,6 @@ async function joinSilently(log: ReturnType<typeof open>, name: string) {
 
 test.concurrent("a node restarts while its group's coordinator moves: it still removes its predecessor", async () => {
   const relay = relays["LOADING"]!;
-  await topicWith("loading");
   await using predecessor = open([kafka.brokers], { clientId: clientIdOf("n1") });
   await using successor = open([relay.brokers], { clientId: clientIdOf("n1") });
   await joinSilently(predecessor, "loading");
@@ -344,7 +356,6 @@ test.concurrent("a node restarts while its group's coordinator moves: it still r
 
 test.concurrent("a removal that meets a moving coordinator does not hit a successor that joins later", async () => {
   const relay = relays["LATE"]!;
-  await topicWith("late");
   await using leader = open([relay.brokers]);
   await using successor = open([kafka.brokers], { clientId: clientIdOf("n1") });
   let isLoading = true;
@@ -365,7 +376,7 @@ test.concurrent(
   async () => {
     const relay = relays["REPLICAS"]!;
     const topic = "few-replicas";
-    await topicWith(topic, "first");
+    await write(topic, "first");
     await using log = open([relay.brokers]);
     const journal = log.journal(topic, undefined, 60_000);
     let producerIds = 0;
@@ -389,7 +400,6 @@ test.concurrent(
   async () => {
     using relay = new KafkaRelay();
     await relay.listen(Number(kafka.saslBrokers.split(":")[1]));
-    await topicWith("many-connects");
     // The broker refuses a wrong password, and the relay gives that refusal the words of Amazon MSK.
     const passwords = ["wrong", "wrong"];
     relay.onAnswer = (_, answer) => {
