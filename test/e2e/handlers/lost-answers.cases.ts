@@ -1,3 +1,4 @@
+import type { ListedTask } from "../../../src/http-api/task-list.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { defineCase } from "../harness/case.ts";
 import { firstHas, Service, type ServiceFault } from "../outside/service.ts";
@@ -6,12 +7,23 @@ const CLIENTS = ["fetch", "returned", "axios", "undici", "returns"];
 const FAULTS: readonly ServiceFault[] = ["late", "breaks", "500", "503", "429", "refuses", ""];
 const TOPICS = CLIENTS.flatMap((client) => [`${client}-check`, `${client}-none`]);
 const RESCHEDULES_MAX = 20;
+const BREAKER = /the topic is failing with unknown outcomes/;
 
 /**
  * Each task of `returns-none` is parked. The 20th would open the circuit breaker, and the rest would take 10 s each.
  */
 function countOf(topic: string, tasks: number): number {
   return topic.endsWith("returns-none") ? Math.min(19, tasks) : tasks;
+}
+
+/** The names of the tasks that are not due yet, or wait behind an open circuit breaker. */
+async function listRightlyWaiting(nodeUrl: string): Promise<string[]> {
+  const flags = ["--state", "delayed,waiting,in-doubt", "--limit", "10000", "--json", "--node", nodeUrl];
+  const lines = (await runHere(["list", ...flags])).out.split("\n").filter(Boolean);
+  return lines
+    .map((line) => JSON.parse(line) as ListedTask & { readonly state: string })
+    .filter(({ state, at, text }) => (state === "delayed" && Date.parse(at!) > Date.now()) || BREAKER.test(text))
+    .map(({ topic, id }) => `${topic}/${id}`);
 }
 
 defineCase({
@@ -63,6 +75,14 @@ defineCase({
       0,
     );
     world.note("unfinished after 3 minutes", late.length);
+    // A reschedule would also cure a lost timer. A task that is just being moved or run gets time to show its reason.
+    let unexplained = new Set(late);
+    await cell.secondsUntil(async () => {
+      const rightlyWaiting = new Set(await listRightlyWaiting(cell.alive()[0]!.url));
+      unexplained = unexplained.intersection(new Set(await unfinished())).difference(rightlyWaiting);
+      return unexplained.size === 0;
+    }, 30_000);
+    world.expectEqual("unfinished, although due and behind no circuit breaker", unexplained.size, 0);
     // Without a check, a retry that meets a 429 after 8 minutes of outage waits until minute 22, unless an operator
     // reschedules it. And if 20 tasks in a row are parked, the circuit breaker starts one in 10 s, until a success.
     for (let round = 0, left = late; round < RESCHEDULES_MAX && left.length > 0; round++, left = await unfinished()) {
