@@ -1156,8 +1156,15 @@ var init_clocked_signal = __esm(() => {
 
 // src/api/marked-keys.ts
 function readKey(task) {
+  return readKeyBytes(task)?.join() ?? null;
+}
+function hasKey(task, key) {
+  const own = readKeyBytes(task);
+  return own !== null && Buffer.compare(own, key) === 0;
+}
+function readKeyBytes(task) {
   try {
-    return task.key?.join() ?? null;
+    return task.key ?? null;
   } catch {
     return null;
   }
@@ -1228,14 +1235,20 @@ var init_failing_keys = __esm(() => {
 
 // src/api/quota-detector.ts
 class QuotaDetector {
-  #servedKeys = new Set;
+  #onlyKey;
+  #hasCallReturned = false;
   #lastRefusal = { atMs: 0, untilMs: -Infinity, rows: 0 };
   #disprovedUntilMs = -Infinity;
   #largeCallAtMs = -Infinity;
   #refusedSinceMs = null;
-  callBegins(rows, batchSize, nowMs) {
-    if (rows >= Math.min(batchSize, LARGE_CALL_ROWS))
+  callBegins(runs, batchSize, nowMs) {
+    if (runs.length >= Math.min(batchSize, LARGE_CALL_ROWS))
       this.#largeCallAtMs = nowMs;
+    if (this.#onlyKey === null)
+      return;
+    const first = readKeyBytes(runs[0].task);
+    const key = this.#onlyKey ?? (first && Uint8Array.from(first));
+    this.#onlyKey = key !== null && runs.every(({ task }) => hasKey(task, key)) ? key : null;
   }
   callRefused(runs, retryAfterMs) {
     if (retryAfterMs === 0 || retryAfterMs > QUOTA_PAUSE_MS_MAX)
@@ -1248,12 +1261,11 @@ class QuotaDetector {
     if (now < this.#disprovedUntilMs || now >= this.#refusedSinceMs + STANDSTILL_MS_MAX)
       return false;
     const key = readKey(runs[0].task);
-    const isOnlyKey = this.#servedKeys.size === 1 && this.#servedKeys.has(key);
+    const isOnlyKey = this.#hasCallReturned && this.#onlyKey !== null;
     return key === null || isOnlyKey || runs.some(({ task }) => readKey(task) !== key);
   }
   callReturned(runs, beganAtMs) {
-    if (this.#servedKeys.size < 2)
-      this.#servedKeys.add(readKey(runs[0].task));
+    this.#hasCallReturned = true;
     this.#refusedSinceMs = null;
     const now = performance.now();
     const refusal = this.#lastRefusal;
@@ -1590,7 +1602,7 @@ class Batcher {
     const { signal } = controller;
     const tasks = Object.freeze(runs.map(({ task }) => task));
     const beganAtMs = performance.now();
-    this.#quota.callBegins(runs.length, this.#size, beganAtMs);
+    this.#quota.callBegins(runs, this.#size, beganAtMs);
     try {
       const context = buildBatchContext(runs, signal);
       const returned = await inContextOf(runs[0], () => this.#handler(tasks, context));
