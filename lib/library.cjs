@@ -7367,18 +7367,23 @@ function carriesTask(action) {
   return isRerun(action) || action === "reschedule";
 }
 function parseDecision(value) {
-  const { id, action, by, why, answers, since, isMark, isCheckable, foundEffect } = value ?? {};
+  const given = value ?? {};
+  const { id, action, by, why, answers, since } = given;
   if (typeof id !== "string" || typeof by !== "string" || !ACTIONS.includes(action) || !isCount(since) || since >= 2 ** 47)
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65535)
     return null;
   const decision = typeof why === "string" ? { id, action, by, why, answers, since } : { id, action, by, answers, since };
-  if (isMark === true)
+  if (given.isMark === true)
     decision.isMark = true;
-  if (isCheckable === true)
+  if (given.isCheckable === true)
     decision.isCheckable = true;
-  if (foundEffect === true)
+  if (given.foundEffect === true)
     decision.foundEffect = true;
+  if (given.isForced === true)
+    decision.isForced = true;
+  if (given.closesDead === true)
+    decision.closesDead = true;
   return decision;
 }
 function isCount(value) {

@@ -141,11 +141,11 @@ export declare interface Cancellation {
 }
 
 export declare interface CancelOptions {
-    /** After the answer, no further attempt of the id starts, until it is sent again or rerun. */
+    /** After the answer, no further attempt of the id or its replays starts, until it is sent again or rerun. */
     readonly force?: boolean | undefined;
     /**
      * Only with `force`: also closes the id's dead letter, so that no rerun runs it. The outcome is then "cancelled". A
-     * task that may have had its effect stays open.
+     * task that may have had its effect stays open, marked as cancelled: only a rerun by its id runs it.
      */
     readonly closeDead?: boolean | undefined;
     /** The reason, for the journal: at most 1,000 characters. It can be dropped if hundreds of cancels wait in a backlog. */
@@ -489,6 +489,10 @@ export declare class FailedForGood extends Error {
     readonly [OUTCOME_MARKER] = "failed-for-good";
 }
 
+export declare interface FailedReplay extends RelatedTask {
+    readonly state: "dead" | "parked";
+}
+
 export declare interface FailedTask extends Pick<FailureGroup, "topic" | "kind" | "reason" | "rerunNeeds"> {
     readonly id: string;
     /** The `key` of the task's group. */
@@ -497,6 +501,8 @@ export declare interface FailedTask extends Pick<FailureGroup, "topic" | "kind" 
     readonly error: string;
     /** Its dead letter has expired or was deleted, so the task can only be closed. */
     readonly deadLetterGone?: true;
+    /** Who has cancelled it with `closeDead`, which could not close it. Only a rerun by its id runs it. */
+    readonly cancelled?: Operator;
     readonly attempts: number;
     /** The position of the task's original record, as topic:partition:offset. */
     readonly origin: string;
@@ -520,6 +526,8 @@ export declare interface FailureGroup {
     /** The error with placeholders for numbers and ids; "" if the tasks have no error. */
     readonly error: string;
     readonly count: number;
+    /** How many of them are marked as cancelled. Missing if none is. */
+    readonly cancelledCount?: number;
     readonly oldestAt: string;
     readonly newestAt: string;
     readonly exampleId: string;
@@ -2589,6 +2597,8 @@ export declare interface TaskEnd {
     readonly by?: string;
     readonly why?: string;
     readonly action?: DecisionAction;
+    /** Only in the row of a forced cancel that came when the task had begun or ended. It holds for the task's replays. */
+    readonly forced?: true;
     /** Only if an operator has aborted the record's last run: who that was, and the reason if one was given. */
     readonly abortedBy?: string;
     readonly abortedWhy?: string;
@@ -2795,6 +2805,8 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
     readonly followUpStates?: readonly FollowUpState[];
     /** The calls of `onFailed` about this task, at depth 1, each before its follow-ups. Missing if there are none. */
     readonly onFailed?: readonly FollowUpState[];
+    /** The task's replays that are dead or parked. Its own `state` does not show them. Missing if there are none. */
+    readonly failedReplays?: readonly FailedReplay[];
     /** At most one for each topic. */
     readonly waits?: readonly FirstWait[];
     /** One for each running attempt that has reported something. Missing if the caller may not see payloads. */

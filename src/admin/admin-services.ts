@@ -16,6 +16,7 @@ import { CellMonitor } from "./overview/cell-monitor.ts";
 import { TaskCounter } from "./lists/count/task-counter.ts";
 import { ShareTurns } from "./lists/share-turns.ts";
 import type { NodeHandle } from "./node-handle.ts";
+import { FollowUpSearch } from "./actions/replay/follow-up-search.ts";
 import { KeySearch } from "./search/key-search.ts";
 import { FailureGate } from "./status/failure-gate.ts";
 import { ResultSearch } from "./status/result-search.ts";
@@ -29,6 +30,7 @@ export class AdminServices implements AsyncDisposable {
   readonly results: ResultSearch;
   readonly statuses: StatusRounds;
   readonly failureGate: FailureGate;
+  readonly followUps: FollowUpSearch;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
   readonly counter: TaskCounter;
@@ -56,6 +58,7 @@ export class AdminServices implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
+    this.followUps = new FollowUpSearch(node.names, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);
     this.failureGate = new FailureGate(this);
     this.#stack.defer(() => this.failureGate.closer.close());

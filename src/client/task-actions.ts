@@ -33,11 +33,11 @@ export interface Cancellation {
 }
 
 export interface CancelOptions {
-  /** After the answer, no further attempt of the id starts, until it is sent again or rerun. */
+  /** After the answer, no further attempt of the id or its replays starts, until it is sent again or rerun. */
   readonly force?: boolean | undefined;
   /**
    * Only with `force`: also closes the id's dead letter, so that no rerun runs it. The outcome is then "cancelled". A
-   * task that may have had its effect stays open.
+   * task that may have had its effect stays open, marked as cancelled: only a rerun by its id runs it.
    */
   readonly closeDead?: boolean | undefined;
   /** The reason, for the journal: at most 1,000 characters. It can be dropped if hundreds of cancels wait in a backlog. */

@@ -42,6 +42,8 @@ export interface CancelMarker {
    */
   readonly reruns?: "all" | readonly string[];
   readonly rerunsUntilMs?: number;
+  /** A covered task that ends as dead or parked is marked as cancelled. Releases before 0.10.0 ignore it. */
+  readonly closesDead?: true;
   /** The positions of single tasks. The key is stored in the coordinator, so it keeps its name. */
   readonly places?: readonly (readonly [partition: number, offset: number])[];
   /** The nodes that apply the marker so far. Absent once it is confirmed. */

@@ -262,6 +262,7 @@ const isCancelMarker = isShaped<CancelMarker>({
   renewal: orAbsent(isCount),
   below: orAbsent(areCounts),
   delayed: orAbsent(isOneOf(true)),
+  closesDead: orAbsent(isOneOf(true)),
   rerunsUntilMs: orAbsent(isCount),
   reruns: orAbsent((value) => value === "all" || areTexts(value)),
   key: orAbsent(isText),

@@ -14,6 +14,8 @@ export interface DeadLetterSelection {
   readonly rerunNeeds: FailureGroup["rerunNeeds"];
   /** How many tasks the selection has beyond `count`. A rerun will refuse them. */
   readonly refused?: number;
+  /** How many of the `count` tasks are marked as cancelled. Only a rerun by id runs those. */
+  readonly cancelled?: number;
   /** The node has not read all failures yet, so the selection may include unseen tasks. This disables the button. */
   readonly isPartial?: boolean;
 }

@@ -39,8 +39,9 @@ import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { findFollowUpSource, callHeaderName } from "../records/failure-call.ts";
 import { findHeader, PARENT_HEADER } from "../records/headers.ts";
 import { followUpId, isParentImpliedById } from "../records/follow-up.ts";
-import { readReplay } from "../records/replay.ts";
-import { type HasForgotten, wasSentBefore } from "./replayed-follow-ups.ts";
+import { type EarlierFollowUps, readReplay } from "../records/replay.ts";
+import type { TaskName } from "../records/task-id.ts";
+import { type FindFollowUp, wasSentBefore } from "./replayed-follow-ups.ts";
 import type { Attempt, FollowUpLink, Parent } from "./attempt.ts";
 import { parseProducerSpan } from "./tracing/trace-context.ts";
 import type { TaskNotes } from "./task-notes.ts";
@@ -52,7 +53,7 @@ export interface FollowUpsOptions {
   readonly group: string;
   readonly notes?: TaskNotes;
   readonly now: () => number;
-  readonly hasForgotten?: HasForgotten;
+  readonly findFollowUp?: FindFollowUp;
 }
 
 /** The sends of one run. The key of a send consists of its topic, its name and its id. */
@@ -67,6 +68,8 @@ interface Run {
   readonly aborted: Promise<never>;
   /** How many sends are stored. */
   stored: number;
+  /** How many sends a replay has held back, because the first run may have made them. */
+  heldBack: number;
   /** The stored sends that had no other send beside them, and their time. */
   readonly serial: { count: number; ms: number };
 }
@@ -188,6 +191,7 @@ export class FollowUps {
       failures: new Map(),
       aborted,
       stored: 0,
+      heldBack: 0,
       serial: { count: 0, ms: 0 },
     };
     this.#runs.set(attempt, run);
@@ -222,11 +226,10 @@ export class FollowUps {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);
       }
-      const wasSent = replay?.followUps
-        ? wasSentBefore(replay.followUps, { topic, id, isFromCheck: !isHandler }, this.#options.hasForgotten)
-        : "no";
-      if (wasSent === "perhaps") attempt.log.warn(MAY_BE_SENT, { followUpTopic: topic, followUpId: id });
-      if (wasSent !== "no") return { id };
+      if (replay?.followUps && !(await this.#isMissing(run, attempt, replay.followUps, { topic, id }))) {
+        run.failures.delete(key);
+        return { id };
+      }
       const [beganMs, storedBefore] = [this.#options.now(), run.stored];
       const timeoutMs = Math.max(1, attempt.deadlineMs - beganMs - BEFORE_ABORT_MS);
       const traced = withTrace(task, parseProducerSpan(parent.record));
@@ -248,6 +251,19 @@ export class FollowUps {
       run.failures.set(key, error);
       throw error;
     }
+  }
+
+  /** For a replay: whether the first run has certainly not sent this follow-up. */
+  async #isMissing(run: Run, attempt: Attempt, earlier: EarlierFollowUps, followUp: TaskName): Promise<boolean> {
+    const { findFollowUp, notes } = this.#options;
+    const asked = wasSentBefore(earlier, { ...followUp, isFromCheck: attempt.attempt === 0 }, findFollowUp);
+    const wasSent = await Promise.race([asked, run.aborted]);
+    attempt.signal.throwIfAborted();
+    if (wasSent === "perhaps") {
+      attempt.log.warn(MAY_BE_SENT, { followUpTopic: followUp.topic, followUpId: followUp.id });
+      notes?.recordHeldBack(attempt, ++run.heldBack);
+    }
+    return wasSent === "no";
   }
 }
 

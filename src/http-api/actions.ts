@@ -44,9 +44,9 @@ export type Action =
   | {
       readonly action: "cancel";
       readonly ids: readonly string[];
-      /** No further attempt starts even if the outcome is "too-late", and reruns are taken back. */
+      /** No further attempt starts even if the outcome is "too-late", and reruns and replays are taken back. */
       readonly force?: boolean;
-      /** Only with `force`: closes the ids' dead letters, unless an attempt may have had its effect. */
+      /** Only with `force`: closes the ids' dead letters, or marks them as cancelled if they may have run. */
       readonly closeDead?: boolean;
       /** Instead of `why`: one reason for each id. */
       readonly whys?: readonly string[];

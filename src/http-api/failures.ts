@@ -2,7 +2,7 @@
  * The JSON of the routes below `/failed`: the dead and parked tasks that are unresolved, which means neither rerun nor
  * closed. Times are ISO 8601.
  */
-import type { Trigger } from "../core/protocol/operator.ts";
+import type { Operator, Trigger } from "../core/protocol/operator.ts";
 import type { RelatedTask } from "./task-runs.ts";
 
 /** `GET /failed?topic=`. Without a topic, it has all topics of the cell. */
@@ -28,6 +28,8 @@ export interface FailureGroup {
   /** The error with placeholders for numbers and ids; "" if the tasks have no error. */
   readonly error: string;
   readonly count: number;
+  /** How many of them are marked as cancelled. Missing if none is. */
+  readonly cancelledCount?: number;
   readonly oldestAt: string;
   readonly newestAt: string;
   readonly exampleId: string;
@@ -58,6 +60,8 @@ export interface FailedTask extends Pick<FailureGroup, "topic" | "kind" | "reaso
   readonly error: string;
   /** Its dead letter has expired or was deleted, so the task can only be closed. */
   readonly deadLetterGone?: true;
+  /** Who has cancelled it with `closeDead`, which could not close it. Only a rerun by its id runs it. */
+  readonly cancelled?: Operator;
   readonly attempts: number;
   /** The position of the task's original record, as topic:partition:offset. */
   readonly origin: string;

@@ -20,10 +20,16 @@ export interface TaskStory extends TaskReport, Partial<TaskDetails> {
   readonly followUpStates?: readonly FollowUpState[];
   /** The calls of `onFailed` about this task, at depth 1, each before its follow-ups. Missing if there are none. */
   readonly onFailed?: readonly FollowUpState[];
+  /** The task's replays that are dead or parked. Its own `state` does not show them. Missing if there are none. */
+  readonly failedReplays?: readonly FailedReplay[];
   /** At most one for each topic. */
   readonly waits?: readonly FirstWait[];
   /** One for each running attempt that has reported something. Missing if the caller may not see payloads. */
   readonly activity?: readonly TaskActivity[];
+}
+
+export interface FailedReplay extends RelatedTask {
+  readonly state: "dead" | "parked";
 }
 
 /** What became of a task, in one line. */

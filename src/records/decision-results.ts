@@ -24,6 +24,8 @@ export interface DecisionResult {
   /** The `JournalOutcome` in the row. It has more detail than `outcome`. */
   readonly end: number;
   readonly foundEffect?: true;
+  /** The index of the row among the rows that were given to `applyRows`. */
+  readonly index: number;
 }
 
 const RESULT_BY_OUTCOME: Partial<Record<number, DecisionResult["outcome"]>> = {
@@ -86,7 +88,7 @@ export class DecisionResults {
       this.#pending.delete(id);
       this.#idByPosition.delete(position);
       const outcome = this.#acceptedReschedules.delete(id) ? "rescheduled" : toResultOutcome(end);
-      results.push({ id, outcome, end, ...(decision?.foundEffect && { foundEffect: true }) });
+      results.push({ id, outcome, end, index: i, ...(decision?.foundEffect && { foundEffect: true }) });
     }
     return results;
   }

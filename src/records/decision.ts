@@ -175,6 +175,22 @@ export function cancelRecord(
   });
 }
 
+/**
+ * See `Decision.isForced`. `target.checkedTo` should be the journal's end, so that the leader searches no rows. The
+ * record says that its task may have run, and has nothing to give to a check. So its result is always "too late".
+ */
+export function lateCancelRecord(
+  target: Omit<DecisionTarget, "reason">,
+  sender: DecisionSender & { readonly closesDead: boolean },
+): DecisionRecord {
+  const headers: OutgoingHeader[] = [
+    [DeadLetterHeader.reason, "later-unclear"],
+    [DeadLetterHeader.dedupEpoch, String(sender.dedupEpoch)],
+  ];
+  const flags = { isForced: true as const, ...(sender.closesDead && { closesDead: true as const }) };
+  return buildDecisionRecord("cancel", target, sender, { headers, flags });
+}
+
 /** What `DueRecord` needs to restore the task, besides the user's headers. */
 const TASK_HEADERS: ReadonlySet<string> = new Set([
   ...HISTORY_HEADERS,
@@ -191,7 +207,11 @@ export function checkableCancelRecord(
   const { record } = requeued;
   const kept = listHeaders(record).filter(([name]) => TASK_HEADERS.has(name) || !isBookkeepingHeader(name));
   const headers = [...kept, timestampHeader(record)];
-  return buildDecisionRecord("cancel", requeued, sender, { headers, value: record.value, isCheckable: true });
+  return buildDecisionRecord("cancel", requeued, sender, {
+    headers,
+    value: record.value,
+    flags: { isCheckable: true },
+  });
 }
 
 function timestampHeader({ headers, timestampMs }: TaskRecord): OutgoingHeader {
@@ -233,26 +253,25 @@ export function rescheduleRecord(
 /** Adds what all decision records share: the key with the decision, the task id, the group and the journal offset. */
 function buildDecisionRecord(
   action: DecisionAction,
-  { taskId, origin, checkedTo }: DecisionTarget,
+  { taskId, origin, checkedTo }: Omit<DecisionTarget, "reason">,
   { topic, group, dedupEpoch, by, why, partition }: DecisionSender,
   content: {
     readonly headers: readonly OutgoingHeader[];
     readonly value?: Uint8Array | null;
-    readonly isCheckable?: true;
+    readonly flags?: Pick<Decision, "isCheckable" | "isForced" | "closesDead">;
   },
 ): DecisionRecord {
   // `answers` is the position of the record that the decision is about. `since` is the journal offset from which the
   // leader looks for rows that make the decision stale.
   const answers = parseAnyPosition(origin, topic);
   if (answers === null) throw new VouchError("usage", `expected a position in ${topic}, got ${JSON.stringify(origin)}`);
-  const { isCheckable } = content;
   const decision = {
     id: crypto.randomUUID(),
     action,
     ...operatorOf({ by, why }),
     answers,
     since: checkedTo ?? 0,
-    ...(isCheckable && { isCheckable }),
+    ...content.flags,
   };
   const headers: OutgoingHeader[] = [
     ...content.headers,

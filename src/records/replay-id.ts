@@ -50,6 +50,11 @@ export function nextReplayId(id: string, again: boolean): string {
   );
 }
 
+/** Returns both ids that a replay of `id` can have. */
+export function nextReplayIds(id: string): string[] {
+  return [nextReplayId(id, false), nextReplayId(id, true)];
+}
+
 /** Returns the id in the task's reference. A plain replay has that of the run that it repeats. */
 export function effectIdOf(id: string): string {
   return formatReplayId({ ...parseReplayId(id), replays: 0 });

@@ -9,6 +9,7 @@
  * The origin is made up, like that of a tick. With the real one, the leader would find another task's final entry at
  * that position, and put the replay in doubt (J6). And a cancel of one replay would cover the next.
  */
+import type { PositionInTopic } from "../core/protocol/events.ts";
 import type { RecordHeader, TaskRecord } from "../task-log/task-log.ts";
 import { isObject, parseObjectOrEmpty } from "../util/values.ts";
 import { DeadLetterHeader, isBookkeepingHeader, listHeaders } from "./dead-letter.ts";
@@ -43,6 +44,9 @@ export interface Replay extends ReplayHeader {
 /** The made-up offsets end where those of ticks begin. */
 const OFFSETS_FROM = 8e14;
 const OFFSET_COUNT = 1e14;
+
+/** A position at which no topic has a record. */
+export const NO_RECORD: PositionInTopic = [0, OFFSETS_FROM];
 
 /** True for the origin of a replay or of a tick, at which the topic has no record. */
 export function isMadeUpOffset(offset: number): boolean {

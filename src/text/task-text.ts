@@ -17,6 +17,7 @@ import type {
   TaskState,
 } from "../http-api/task-answer.ts";
 import type { LiveReport } from "../http-api/flat-fields.ts";
+import type { TaskStory } from "../http-api/task-story.ts";
 import type { TaskEnd } from "../http-api/task-end.ts";
 import { endText, nameText, operatorText } from "./task-end-text.ts";
 import type { LeaderView, OwnState, PartitionView } from "../http-api/task-view.ts";
@@ -139,11 +140,16 @@ function stateText({ records, state, text, folder }: TaskReport): string {
   return [...states].map(([topic, each]) => `${each} in ${topic}`).join(", ");
 }
 
-export function reportText(report: TaskReport): string {
+/** Follows the state of a task that has succeeded, as in "executed, but its replay is dead". "" if there is none. */
+export function failedReplayText({ failedReplays = [] }: Pick<TaskStory, "failedReplays">, topic: string = ""): string {
+  const replay = failedReplays.findLast((each) => topic === "" || each.topic === topic);
+  return replay === undefined ? "" : `, but its replay is ${replay.state}`;
+}
+
+export function reportText(report: TaskReport & Pick<TaskStory, "failedReplays">): string {
   const { id, topic, records } = report;
-  const paragraphs = [
-    wrap(`${idText(id)}${topic === "" ? "" : ` in ${topic}`}: ${stateText(report)}`, TERMINAL_COLUMNS),
-  ];
+  const state = stateText(report) + (records.length > 0 ? failedReplayText(report) : "");
+  const paragraphs = [wrap(`${idText(id)}${topic === "" ? "" : ` in ${topic}`}: ${state}`, TERMINAL_COLUMNS)];
   paragraphs.push(...records.map(recordText));
   const schedules = newestSchedules(report.nodes.flatMap(({ answer }) => answer?.schedules ?? []));
   if (records.length > 0)

@@ -58,6 +58,12 @@ export function noteAt(column: Uint8Array | undefined, row: number): RowNote | u
   return lines.find(({ rows }) => rows.some(([first, last]) => first <= row && row <= last));
 }
 
+/** Whether a note of the column may have this field. It parses nothing, so it suits a reader of all rows. */
+export function mayHaveField(column: Uint8Array | undefined, field: keyof RowNote): boolean {
+  if (column === undefined) return false;
+  return Buffer.from(column.buffer, column.byteOffset, column.length).includes(`"${field}":`);
+}
+
 /** Returns the line as a list of one, or an empty list if it is damaged. */
 function parseLine(text: string): Line[] {
   try {
@@ -66,7 +72,9 @@ function parseLine(text: string): Line[] {
     const line: Line = { ...rest, ...(isMove(moved) && { moved }), ...(trigger && { trigger: parseTrigger(trigger) }) };
     const { rows, calls = [], sent = [], abortedBy = "", abortedWhy = "" } = line;
     if (!areStrings(abortedBy, abortedWhy)) return [];
-    if ([line.takenBack, line.stopped].some((each) => each && !areStrings(each.by, each.why ?? ""))) return [];
+    const operators = [line.takenBack, line.stopped, line.cancelled];
+    if (operators.some((each) => each && !areStrings(each.by, each.why ?? "")) || !isCount(line.heldBack ?? 0))
+      return [];
     const hasRows = rows.every(([first, last]) => isCount(first) && isCount(last));
     return hasRows && calls.every(isCall) && sent.every(([to, id, name = ""]) => areStrings(to, id, name))
       ? [line]

@@ -28,7 +28,7 @@ export const PROTOCOL_VERSION = 5;
  *     J14).
  * 12. Release 0.8.0.
  * 13. Release 0.9.0. Replays (J17).
- * 14. Release 0.10.0.
+ * 14. Release 0.10.0. Late cancels, and failures that are marked as cancelled (J16).
  */
 export const PROTOCOL_REVISION = 14;
 

@@ -40,6 +40,8 @@ export const FORCED_CANCELS_FROM = 11;
 export const WIDE_MARKERS_FROM = 12;
 /** An older node would give a replay another reference, so its check would miss the first effect. */
 export const REPLAYS_FROM = 13;
+/** An older node would write the row of a late cancel like that of any cancel that came too late. */
+export const LATE_CANCELS_FROM = 14;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 

@@ -18,6 +18,8 @@ import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
 import {
   allSupportRowKinds,
   FORCED_CANCELS_FROM,
+  LATE_CANCELS_FROM,
+  olderNodesText,
   REASONS_FROM,
   REPLAYS_FROM,
   requireRevision,
@@ -38,7 +40,7 @@ import { CancelOrReschedule } from "./cancel/cancel-or-reschedule.ts";
 import { type TopicReaders, UnfinishedRecords } from "./lookup/unfinished-records.ts";
 import { type ActingNode, LocalTopicView } from "./lookup/topic-view.ts";
 import { MarkerCleaner } from "./markers/marker-cleaner.ts";
-import { wasCancelledSince } from "./rerun/open-dead-letters.ts";
+import { isMarkedCancelled, wasCancelledSince } from "./rerun/open-dead-letters.ts";
 import { MarkerWriter } from "./markers/marker-writer.ts";
 import { RunningAttempts } from "./lookup/running-attempts.ts";
 import { findStoredRecords, type StoredQuestion, type StoredRecords } from "./lookup/stored-records.ts";
@@ -47,7 +49,8 @@ import { runTrigger } from "./trigger/trigger.ts";
 import { CancelWaiting } from "./cancel/cancel-waiting.ts";
 import { stopReruns } from "./cancel/cancel-reruns.ts";
 import { newTimesById } from "./cancel/new-times.ts";
-import { ForcedCancel } from "./cancel/forced-cancel.ts";
+import { cancelWithReplays } from "./cancel/cancel-replays.ts";
+import { catchUp } from "./markers/catch-up.ts";
 import { warnOfReplays } from "./replay/known-replays.ts";
 import { Replay, requireValidReplay } from "./replay/replay.ts";
 import { RerunOrder } from "./rerun/rerun-order.ts";
@@ -77,7 +80,7 @@ export class Decisions {
   readonly #attempts: RunningAttempts;
   readonly #markerWriter: MarkerWriter;
   readonly #closing = new AbortController();
-  readonly #markerCleaner = new MarkerCleaner((topic) => this.#open(topic), this.#closing.signal);
+  readonly #markerCleaner = new MarkerCleaner((topic) => this.readersOf(topic), this.#closing.signal);
   readonly #bulkCancels = new BulkCancelQueue();
   readonly #running = new Set<Promise<ActionProgress>>();
   /** By the index of a topic, so that an entry is released when its idle index is dropped. */
@@ -122,16 +125,16 @@ export class Decisions {
   }
 
   async findStored(topic: string, question: StoredQuestion): Promise<StoredRecords> {
-    return findStoredRecords(this.#open(topic), question);
+    return findStoredRecords(this.readersOf(topic), question);
   }
 
   async findStop(topic: string, id: string): Promise<Operator | undefined> {
-    return findStop(this.#open(topic), id, this.#closing.signal);
+    return findStop(this.readersOf(topic), id, this.#closing.signal);
   }
 
   /** Returns one of these ticks that still waits or runs, or null. A schedule asks this to avoid overlapping ticks. */
   async findUnfinishedTick(topic: string, ids: readonly string[]): Promise<string | null> {
-    const { view, records } = this.#open(topic);
+    const { view, records } = this.readersOf(topic);
     using _ = view.lazyIndex.hold();
     return await records.findUnfinished(ids, this.#closing.signal);
   }
@@ -145,10 +148,10 @@ export class Decisions {
   }
 
   viewOf(topic: string): LocalTopicView {
-    return this.#open(topic).view;
+    return this.readersOf(topic).view;
   }
 
-  #open(topic: string): TopicReaders {
+  readersOf(topic: string): TopicReaders {
     const { node, failed } = this.#options;
     this.#closing.signal.throwIfAborted();
     return this.#topics.getOrInsertComputed(failed.indexOf(topic), (lazyIndex) => {
@@ -160,7 +163,7 @@ export class Decisions {
   async #act(request: DecisionRequest, tally: Tally, stop: AbortSignal, waitMs: number): Promise<void> {
     const { node, failed } = this.#options;
     const { topic, action, dryRun = false } = request;
-    const { view, records } = this.#open(topic);
+    const { view, records } = this.readersOf(topic);
     using _ = view.lazyIndex.hold();
     using order = action === "rerun" || action === "replay" ? new RerunOrder(view, tally) : undefined;
     const signal = order ? AbortSignal.any([stop, order.signal]) : stop;
@@ -222,9 +225,11 @@ export class Decisions {
           // An older node cannot take a rerun back, which could then run a task that the answer calls closed.
           if (request.closeDead) requireRevision(members, WIDE_MARKERS_FROM, "cancel --close-dead");
           const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
-          await new ForcedCancel({ ...options, request, rerunRefusal }).run(commits!);
-        } else await new CancelOrReschedule({ ...options, request }).run(commits!);
-        if (request.action === "cancel") await warnOfReplays(context, "cancel", request.ids);
+          const hasLateCancels = olderNodesText(members, LATE_CANCELS_FROM) === "";
+          return await cancelWithReplays({ ...options, request, rerunRefusal, hasLateCancels }, commits!);
+        }
+        await new CancelOrReschedule({ ...options, request }).run(commits!);
+        await warnOfReplays(context, request.action, request.ids);
         return;
       }
       case "replay": {
@@ -236,6 +241,7 @@ export class Decisions {
         return await runTrigger(context, request);
       case "rerun":
       case "close": {
+        if (request.action === "rerun" && request.ids === undefined) await catchUp(context);
         const selector = new TaskSelector({
           ...view.cell,
           request,
@@ -247,6 +253,7 @@ export class Decisions {
           topicIndex: node.names.topics.indexOf(topic),
           knowsDefinition: failed.handles(topic),
           wasCancelledSince: (entry) => wasCancelledSince(view, entry),
+          isMarkedCancelled: (entry) => isMarkedCancelled(view, entry),
           stored: () => node.parts.unresolvedTasks.stored(topic),
           signal,
         });
@@ -282,7 +289,7 @@ export class Decisions {
     signal: AbortSignal,
     waitMs: number,
   ): ActionContext["decide"] {
-    return (tasks, tally, patience) =>
+    return (tasks, tally, { patience, beforeSend } = {}) =>
       new DecisionRun({
         request,
         tally,
@@ -294,6 +301,7 @@ export class Decisions {
         send: (records) => (this.#producer ??= options.taskLog.producer()).send(lazyIndex.later.name, records),
         open: lazyIndex,
         isPaused: () => parts.pauses.has(topic),
+        beforeSend,
         patienceMs: patience?.quietMs,
         checkPatienceMs: patience?.quietMs ?? Math.max(QUIET_MS, waitMs),
         checksUntilMs: patience?.untilMs,

@@ -30,7 +30,13 @@ import { WAITING_PARTITION } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
-import { readEntries, parseEntry, type UnresolvedEntry, readSinceMs } from "../../runtime/unresolved/entry-records.ts";
+import {
+  readCancelled,
+  readEntries,
+  parseEntry,
+  type UnresolvedEntry,
+  readSinceMs,
+} from "../../runtime/unresolved/entry-records.ts";
 import { EntryTable, hashEntryKey } from "../../runtime/unresolved/entry-table.ts";
 import { DelayedKeys } from "./delayed-keys.ts";
 import { toErrorPattern } from "./error-pattern.ts";
@@ -67,6 +73,7 @@ export interface LoadedEntry {
 
 interface GroupCount {
   count: number;
+  cancelledCount: number;
   readonly firstEntry: number;
   oldestMs: number;
   newestMs: number;
@@ -86,6 +93,7 @@ const COLUMNS = {
   key: Float64Array, // a hash of what the entry and its dead letter have in common
   idKey: Float64Array, // the same without the position, for older dead letters; 0 unless the task ended in `.later`
   end: Float64Array, // the `JournalOutcome` of its row
+  isCancelled: Uint8Array,
   group: Float64Array, // the number of its group; -1 until its dead letter was looked for
   deadLetter: Float64Array, // the packed position of its dead letter (see `LetterPositions`); -1 if there is none
 };
@@ -243,8 +251,16 @@ export class FailureIndex {
       const atMs = table.columns.atMs[i]!;
       if (number < 0) continue;
       const firstEntry = table.offsetAt(i);
-      const each = (counts[number] ??= { count: 0, firstEntry, oldestMs: atMs, newestMs: atMs, asOf: 0 });
+      const each = (counts[number] ??= {
+        count: 0,
+        cancelledCount: 0,
+        firstEntry,
+        oldestMs: atMs,
+        newestMs: atMs,
+        asOf: 0,
+      });
       each.count++;
+      each.cancelledCount += table.columns.isCancelled[i]!;
       each.oldestMs = Math.min(each.oldestMs, atMs);
       each.newestMs = Math.max(each.newestMs, atMs);
       each.asOf = Math.max(each.asOf, table.columns.row[i]!);
@@ -255,10 +271,11 @@ export class FailureIndex {
     if (!this.#lacksEntries)
       for (const { taskId: id, record } of await Array.fromAsync(this.entries([...byEntry.keys()])))
         byEntry.get(record.offset)!.example = { entry: record.offset, id };
-    return found.map(({ group, count, oldestMs, newestMs, asOf }) => {
+    return found.map(({ group, count, cancelledCount, oldestMs, newestMs, asOf }) => {
       const oldestAt = new Date(oldestMs).toISOString();
       const newestAt = new Date(newestMs).toISOString();
-      return { ...group.name, count, asOf, exampleId: group.example?.id ?? "", oldestAt, newestAt };
+      const counts = { count, ...(cancelledCount > 0 && { cancelledCount }) };
+      return { ...group.name, ...counts, asOf, exampleId: group.example?.id ?? "", oldestAt, newestAt };
     });
   }
 
@@ -375,6 +392,7 @@ export class FailureIndex {
     columns.key[index] = key;
     columns.idKey[index] = idKey;
     columns.end[index] = entryOutcome(unresolved);
+    columns.isCancelled[index] = readCancelled(unresolved) === undefined ? 0 : 1;
     columns.group[index] = columns.deadLetter[index] = -1;
   }
 

@@ -9,7 +9,7 @@ import { DueRecord, isInBacklog } from "../../records/later.ts";
 import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER } from "../../records/dead-letter.ts";
 import { readTrigger } from "../../records/tick.ts";
 import { NO_HEADERS, type TaskRecord } from "../../task-log/task-log.ts";
-import { readSinceMs } from "../../runtime/unresolved/entry-records.ts";
+import { readCancelled, readSinceMs } from "../../runtime/unresolved/entry-records.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "./failure-index.ts";
 
 export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "retryDelaysMs" | "attemptsMax">>;
@@ -26,6 +26,7 @@ export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: Lo
   const runText = (name: string): string => (errorHeaders ? readHeaderText(errorHeaders, name) : text(name));
   // The group's error is "" while the dead letter has not been looked for.
   const isGone = deadLetter === null && group !== null && group.error !== "" && group.error !== DEAD_LETTER_UNREAD;
+  const cancelled = readCancelled(unresolved);
   return {
     id: unresolved.taskId,
     topic,
@@ -35,6 +36,7 @@ export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: Lo
     group: group?.key ?? "",
     error: runText(DeadLetterHeader.error),
     ...(isGone && { deadLetterGone: true }),
+    ...(cancelled && { cancelled }),
     ...(deadLetter !== null && shownCall(deadLetter, topic, [])),
     attempts: Number(runText(DeadLetterHeader.attempts)) || 0,
     origin: text(DeadLetterHeader.origin) || unresolved.origin,

@@ -1,6 +1,6 @@
 /** Finds the replays of a task for its story. The cell knows them as other tasks, under ids that follow from its own. */
 import type { TaskReport } from "../../http-api/task-answer.ts";
-import type { TaskEvent } from "../../http-api/task-story.ts";
+import type { FailedReplay, TaskEvent } from "../../http-api/task-story.ts";
 import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../records/task-id.ts";
 import { buildTimeline } from "../../reports/task-state/timeline.ts";
 import { HISTORY_HINT } from "../../util/released-texts.ts";
@@ -15,10 +15,15 @@ export interface ReplaySource {
   readonly nowMs: number;
 }
 
+export interface Replays {
+  readonly events: readonly TaskEvent[];
+  readonly failed: readonly FailedReplay[];
+}
+
 export const FIRST_RUN_FORGOTTEN = `unknown: the cell remembers its replay, but no longer its first run${HISTORY_HINT}`;
 
 /** Asks no node about a task without replays: the index in memory shows that. */
-export async function findReplayEvents(report: TaskReport, source: ReplaySource): Promise<TaskEvent[]> {
+export async function findReplays(report: TaskReport, source: ReplaySource): Promise<Replays> {
   const topics = source.topics.filter((topic) => report.topic === "" || report.topic === topic);
   const replays = topics.flatMap((topic) => {
     const view = source.viewOf(topic);
@@ -27,10 +32,14 @@ export async function findReplayEvents(report: TaskReport, source: ReplaySource)
   });
   const reports = await Promise.all(replays.map(source.ask));
   const timeOf = ({ at }: TaskEvent): number => (at === null ? source.nowMs : Date.parse(at));
-  return reports
+  const events = reports
     .flatMap((each) => buildTimeline(each, [], source.nowMs))
     .map((event) => ({ ...event, text: `replay: ${event.text.replace(/^decided: /, "")}` }))
     .sort((a, b) => timeOf(a) - timeOf(b));
+  const failed = reports.flatMap(({ state }, i) =>
+    state === "dead" || state === "parked" ? { ...replays[i]!, state } : [],
+  );
+  return { events, failed };
 }
 
 /** The report can be about a position, or about an id that the cell has forgotten while it remembers the replay. */

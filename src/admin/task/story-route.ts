@@ -21,7 +21,7 @@ import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
-import { findReplayEvents, FIRST_RUN_FORGOTTEN } from "./replay-events.ts";
+import { findReplays, FIRST_RUN_FORGOTTEN } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
@@ -58,7 +58,7 @@ export const taskStoryRoute: Route<RouteContext> = {
       completeUnresolved(report, openById, findOpen),
       lookUpRelated(report, context, signal),
       seesPayloads ? collectActivity(node, monitor.members(), report, signal) : null,
-      findReplayEvents(report, {
+      findReplays(report, {
         topics: node.names.topics,
         viewOf: (topic) => context.decisions.viewOf(topic),
         ask: (replay) => askCellPromptly(node, monitor.members(), replay, signal),
@@ -69,8 +69,12 @@ export const taskStoryRoute: Route<RouteContext> = {
     const story: TaskStory = {
       ...records,
       ...related,
-      ...(records.state === "unknown" && replays.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
-      timeline: [...buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs), ...replays],
+      ...(records.state === "unknown" && replays.events.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
+      ...(replays.failed.length > 0 && { failedReplays: replays.failed }),
+      timeline: [
+        ...buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
+        ...replays.events,
+      ],
       open: unresolved.open,
       ...(running && { activity: running.activity }),
       troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),

@@ -43,7 +43,8 @@ const rerun = actionCommand({
 const replay = actionCommand({
   name: "replay",
   summary: "runs tasks again that have succeeded",
-  details: "The check is asked first. A repeated command counts once.",
+  details:
+    "The check is asked first. A repeated command counts once. A period leaves out what was closed by hand, or cancelled with --force.",
   positionals: ["<topic>", "[id…]"],
   options: {
     since: timeFlag(WHICH, "those that ended from this time on, such as 15m or 2027-01-31T14:00:00Z"),
@@ -79,7 +80,7 @@ const replay = actionCommand({
 const close = actionCommand({
   name: "close",
   summary: "ends dead and parked tasks without running them",
-  details: 'Say whether their effect happened. `vouch replay` mends a wrong "happened".',
+  details: 'Say whether their effect happened. `vouch replay` with the id mends a wrong "happened".',
   positionals: ["<topic>", "[id…]"],
   options: {
     happened: switchFlag(ACTION, "the tasks had their effect: they count as executed"),
@@ -100,8 +101,8 @@ const cancel = actionCommand({
   details: "It waits up to 30 s for an attempt that runs. Without --force it can be too late, and its text says why.",
   positionals: ["<topic>", "[id…]"],
   options: {
-    force: switchFlag(ACTION, "with ids: no further attempt starts, until the id is sent again or rerun"),
-    closeDead: switchFlag(ACTION, "with --force: closes dead tasks that had no effect"),
+    force: switchFlag(ACTION, "with ids: no further attempt or replay starts, until the id is sent again or rerun"),
+    closeDead: switchFlag(ACTION, "with --force: closes dead tasks, and keeps parked ones out of rerun --all"),
     waiting: switchFlag(WHICH, "the backlog and the retries, but no scheduled runs"),
     delayed: switchFlag(WHICH, "with --waiting: also the tasks whose run-at lies ahead"),
     reruns: switchFlag(WHICH, "takes back all reruns so far: the tasks are dead or parked again"),

@@ -6,6 +6,7 @@ import type { FailedReport, FailedTask, FailureGroup, OpenTask } from "../../htt
 import { callColumn } from "../../text/call-text.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import { markedCancelledText } from "../../text/task-end-text.ts";
 import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
@@ -47,7 +48,7 @@ export function failedText(
 }
 
 function groupText(group: FailureGroup, next: NextCommand): string {
-  const { topic, kind, error, count, exampleId, key } = group;
+  const { topic, kind, error, count, cancelledCount = 0, exampleId, key } = group;
   const oldest = agoText(group.oldestAt);
   const newest = agoText(group.newestAt);
   const when = oldest === newest ? oldest : `from ${oldest} to ${newest}`;
@@ -58,16 +59,24 @@ function groupText(group: FailureGroup, next: NextCommand): string {
   if (count > 1) steps.push(["list them", next("failed", [topic], inGroup)]);
   // If a task may have had its effect, the operator must find that out for each task. So no command is suggested that
   // decides it for a whole group.
-  if (count > 1 && group.rerunNeeds === "nothing" && error !== DEAD_LETTER_GONE)
-    steps.push(["run all again", next("rerun", [topic], inGroup)]);
-  else steps.push(...decisionSteps({ ...group, id: exampleId }, next));
-  const head = wrap(`${numberText(count)} ${kind} in ${topic} (${reasonWord(group)}), ${when}`, TERMINAL_COLUMNS);
+  // A rerun by id would run a cancelled task, and the example can be one.
+  const mayRunAll = count > 1 && count > cancelledCount && group.rerunNeeds === "nothing" && error !== DEAD_LETTER_GONE;
+  if (mayRunAll)
+    steps.push([cancelledCount > 0 ? "run the others again" : "run all again", next("rerun", [topic], inGroup)]);
+  else if (cancelledCount === count) steps.push(...closeSteps([topic, exampleId], next));
+  else if (cancelledCount === 0) steps.push(...decisionSteps({ ...group, id: exampleId }, next));
+  const cancelled = cancelledCount === 0 ? "" : `; ${numberText(cancelledCount)} marked as cancelled`;
+  const head = wrap(
+    `${numberText(count)} ${kind} in ${topic} (${reasonWord(group)}), ${when}${cancelled}`,
+    TERMINAL_COLUMNS,
+  );
   return [head, ...quoted(error), ...lostErrorLines(group), ...stepLines(steps)].join("\n");
 }
 
 /** One line, with the id first. */
-export function failedTaskLine({ id, failedTask, key, at, attempts, error }: FailedTask): string {
-  return `${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${timeText(at)}  ${counted(attempts, "attempt")}  ${escapeText(error)}`.trimEnd();
+export function failedTaskLine({ id, failedTask, key, at, attempts, cancelled, error }: FailedTask): string {
+  const mark = cancelled === undefined ? "" : "cancelled  ";
+  return `${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${timeText(at)}  ${counted(attempts, "attempt")}  ${mark}${escapeText(error)}`.trimEnd();
 }
 
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped: boolean = false): string {
@@ -85,6 +94,11 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
   );
   // A stack usually begins with the error.
   const errorWithStack = stack.startsWith(error) ? stack : `${error}\n${stack}`;
+  const details = [head, ...quoted(errorWithStack), ...lostErrorLines(task)];
+  if (task.cancelled !== undefined) {
+    const mark = wrap(`  ${markedCancelledText(task.cancelled)}`, TERMINAL_COLUMNS, "  ");
+    return [...details, mark, ...stepLines(closeSteps([topic, task.id], next))].join("\n");
+  }
   const steps: readonly Step[] = kind === "delayed" ? delayedSteps(task, next, isStopped) : decisionSteps(task, next);
   // A rerun of a parked task asks its check, which may be what has parked it.
   const fallback =
@@ -94,7 +108,7 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
           ...stepLines(decisionSteps({ ...task, rerunNeeds: "did-not-happen" }, next)),
         ]
       : [];
-  return [head, ...quoted(errorWithStack), ...lostErrorLines(task), ...stepLines(steps), ...fallback].join("\n");
+  return [...details, ...stepLines(steps), ...fallback].join("\n");
 }
 
 /**
@@ -122,16 +136,20 @@ function decisionSteps(
   next: NextCommand,
 ): Step[] {
   const task = [topic, id];
-  if (error === DEAD_LETTER_GONE)
-    return [
-      ["if it happened", next("close", task, ["--happened"])],
-      ["if it did not", next("close", task, ["--did-not-happen"])],
-    ];
+  if (error === DEAD_LETTER_GONE) return closeSteps(task, next);
   if (rerunNeeds === "nothing") return [["run it again", next("rerun", task)]];
   if (rerunNeeds === "new-id") return [["send it with a new id, then", next("close", task, ["--did-not-happen"])]];
   return [
     ["if it happened", next("close", task, ["--happened"])],
     ["if it did not", next("rerun", task, ["--did-not-happen", "--as-of", String(asOf)])],
+  ];
+}
+
+/** `task` is a topic and an id. */
+function closeSteps(task: readonly string[], next: NextCommand): Step[] {
+  return [
+    ["if it happened", next("close", task, ["--happened"])],
+    ["if it did not", next("close", task, ["--did-not-happen"])],
   ];
 }
 

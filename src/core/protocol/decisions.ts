@@ -48,6 +48,13 @@ export interface Decision extends Operator {
   readonly isCheckable?: true;
   /** Only in the row "too late" of such a cancel: the check has answered "executed". It is only shown. */
   readonly foundEffect?: true;
+  /**
+   * Set for a **late cancel**: a forced cancel of a task that had begun or ended. It ends no record. Its row only keeps
+   * the operator's word, for the replays that are asked for later (J16).
+   */
+  readonly isForced?: true;
+  /** Only with `isForced`: the dead or parked record in `answers` is marked as cancelled. */
+  readonly closesDead?: true;
 }
 
 /** The `by` of the dismissal that a call of `onFailed` stores when it returns "close". */
@@ -92,7 +99,8 @@ export function isAnnouncement(end: number): boolean {
 
 /** Returns null unless `value` is a valid decision. It comes from a Kafka record, which anyone may have written. */
 export function parseDecision(value: unknown): Decision | null {
-  const { id, action, by, why, answers, since, isMark, isCheckable, foundEffect } = (value ?? {}) as Partial<Decision>;
+  const given = (value ?? {}) as Partial<Decision>;
+  const { id, action, by, why, answers, since } = given;
   if (
     typeof id !== "string" ||
     typeof by !== "string" ||
@@ -107,9 +115,11 @@ export function parseDecision(value: unknown): Decision | null {
     typeof why === "string"
       ? { id, action: action!, by, why, answers, since }
       : { id, action: action!, by, answers, since };
-  if (isMark === true) decision.isMark = true;
-  if (isCheckable === true) decision.isCheckable = true;
-  if (foundEffect === true) decision.foundEffect = true;
+  if (given.isMark === true) decision.isMark = true;
+  if (given.isCheckable === true) decision.isCheckable = true;
+  if (given.foundEffect === true) decision.foundEffect = true;
+  if (given.isForced === true) decision.isForced = true;
+  if (given.closesDead === true) decision.closesDead = true;
   return decision;
 }
 

@@ -40,6 +40,8 @@ export interface JournalRows {
    * cancel that is stored in the coordinator) has ended.
    */
   readonly decision?: Decision | undefined;
+  /** Only in rows that were read from the journal. The core does not look at them: see `noteAt`. */
+  readonly notes?: Uint8Array | undefined;
 }
 
 /** The executed record with the same task id as a duplicate or a conflict. */

@@ -37,10 +37,12 @@ export function DeadLetterButtons({
   readonly of: DeadLetterSelection;
   readonly isMain?: boolean;
 }): VNode {
+  const isCancelled = of.cancelled === of.count;
+  const mayRerun = of.rerunNeeds !== "new-id" && of.error !== DEAD_LETTER_GONE;
   return (
     <>
-      {of.rerunNeeds !== "new-id" && of.error !== DEAD_LETTER_GONE && (
-        <ActionButton proposal={{ ...of, action: "rerun" }} label="Run again" isMain={isMain} />
+      {mayRerun && !(isCancelled && of.selection.ids === undefined) && (
+        <ActionButton proposal={{ ...of, action: "rerun" }} label="Run again" isMain={isMain && !isCancelled} />
       )}
       <ActionButton proposal={{ ...of, action: "close" }} label={of.count === 1 ? "Close task" : "Close tasks"} />
     </>

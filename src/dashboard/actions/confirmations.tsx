@@ -78,8 +78,10 @@ function FailureCallWarning({ topic }: { readonly topic: string }): VNode | null
 }
 
 function rerun(deadLetters: DeadLetterSelection): Confirmation {
-  const { selection, kind, rerunNeeds, refused = 0 } = deadLetters;
-  const isOne = deadLetters.count === 1;
+  const { selection, kind, rerunNeeds, refused = 0, cancelled = 0 } = deadLetters;
+  const leftOut = selection.ids === undefined ? cancelled : 0;
+  const total = deadLetters.count - leftOut;
+  const isOne = total === 1;
   const didNotHappen = rerunNeeds === "did-not-happen";
   const body = (
     <>
@@ -91,6 +93,8 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
         Pressing twice, here or elsewhere, runs nothing twice.
       </p>
       <FailureCallWarning topic={deadLetters.topic} />
+      {cancelled > leftOut && <Notice tone="warning">This task was cancelled. A rerun overrules that.</Notice>}
+      {leftOut > 0 && <p>Not included: {counted(leftOut, "task")} marked as cancelled.</p>}
       {refused > 0 && <p>Not included: {counted(refused, "task")} that may have run, or whose id is taken.</p>}
       {didNotHappen && (
         <Choice type="checkbox" name="looked" value="yes">
@@ -106,9 +110,9 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
     </>
   );
   return {
-    title: `Run ${counted(deadLetters.count, `${kind} task`)} again`,
+    title: `Run ${counted(total, `${kind} task`)} again`,
     body,
-    button: isOne ? "Run it again" : `Run ${count(deadLetters.count)} again`,
+    button: isOne ? "Run it again" : `Run ${count(total)} again`,
     action: (form) => {
       const rate = readField(form, "rate");
       return { action: "rerun", ...selection, didNotHappen, ...(rate !== "" && { rate: Number(rate) }) };
@@ -120,6 +124,7 @@ function replay(id: string): Confirmation {
   const body = (
     <>
       {about(id, "The task has succeeded. Pressing twice, here or elsewhere, replays it once.")}
+      <p>This also replays a task that was closed by hand, or cancelled after it had run.</p>
       <fieldset>
         <legend>When shall its handler run again?</legend>
         <Choice type="radio" name="kind" value="check">

@@ -52,8 +52,17 @@ export function ReportNotices({ asked }: { readonly asked: Polled<FailedReport> 
  * Selects the tasks of a group for an action. `asOf` leaves out tasks that fail after the operator has seen the group.
  */
 export function selectGroup(
-  { topic, key, count, kind, error, rerunNeeds, asOf }: FailureGroup,
+  { topic, key, count, cancelledCount: cancelled = 0, kind, error, rerunNeeds, asOf }: FailureGroup,
   { complete }: FailedReport,
 ): DeadLetterSelection {
-  return { topic, selection: { all: true, group: key, asOf }, count, kind, error, rerunNeeds, isPartial: !complete };
+  return {
+    topic,
+    selection: { all: true, group: key, asOf },
+    count,
+    cancelled,
+    kind,
+    error,
+    rerunNeeds,
+    isPartial: !complete,
+  };
 }

@@ -55,12 +55,14 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
   const [shown, setShown] = useState(GROUPS_AT_ONCE);
   // "Run all" counts only the groups that can run again without a further decision.
   const ready = groups.filter(({ rerunNeeds, error }) => rerunNeeds === "nothing" && error !== DEAD_LETTER_GONE);
+  const cancelled = ready.reduce((sum, { cancelledCount = 0 }) => sum + cancelledCount, 0);
   const all: Proposal = {
     action: "rerun",
     topic,
     selection: { all: true, asOf: Math.max(...groups.map(({ asOf }) => asOf)) },
     isPartial: !report.complete,
     count: tasksIn(ready),
+    cancelled,
     refused: tasksIn(groups) - tasksIn(ready),
     kind: "failed",
     error: "",
@@ -73,7 +75,10 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
           <TopicLink topic={topic} /> <CallsBadge topic={topic} />
         </>
       }
-      aside={ready.length > 1 && <ActionButton proposal={all} label={`Run all ${count(all.count)} again`} />}
+      aside={
+        ready.length > 1 &&
+        all.count > cancelled && <ActionButton proposal={all} label={`Run all ${count(all.count - cancelled)} again`} />
+      }
     >
       <ul class="card groups">
         {groups.slice(0, shown).map((group) => (
@@ -88,6 +93,7 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
               <p class="muted">
                 {group.error !== "" && <Text of={`${reasonText(group)} · `} />}
                 newest <Ago at={group.newestAt} /> · oldest <Ago at={group.oldestAt} />
+                {group.cancelledCount !== undefined && ` · ${count(group.cancelledCount)} marked as cancelled`}
               </p>
             </div>
             <div class="buttons">

@@ -8,7 +8,7 @@ import { count } from "../format.ts";
 import { usePolling } from "../node/polling.ts";
 import { selectGroup, reasonText, ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
 import { KeyLink } from "../parts/key-link.tsx";
-import { RequestStatus, Empty, Fact, Head, Section, useTitle } from "../parts/layout.tsx";
+import { Badge, RequestStatus, Empty, Fact, Head, Section, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, Lines, ListedId, Text } from "../parts/text.tsx";
 import { linkTo, type ViewProps, withQuery } from "../route.ts";
 
@@ -87,7 +87,8 @@ function Tasks({ topic, group, from }: Readonly<Record<"topic" | "group" | "from
             {tasks.map((task) => (
               <tr key={`${task.origin} ${task.id}`}>
                 <th scope="row">
-                  <ListedId id={task.id} topic={topic} failedTask={task.failedTask} />
+                  <ListedId id={task.id} topic={topic} failedTask={task.failedTask} />{" "}
+                  {task.cancelled && <Badge tone="plain">cancelled</Badge>}
                 </th>
                 {seesKeys && (
                   <td class="key" data-name="Key">

@@ -43,6 +43,8 @@ import {
   type StoryEvent,
   waitText,
 } from "../../text/story-events.ts";
+import { operatorText } from "../../text/task-end-text.ts";
+import { failedReplayText } from "../../text/task-text.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
 import { DEAD_LETTER_GONE, HISTORY_HINT, IF_UNREAD } from "../../util/released-texts.ts";
 
@@ -245,13 +247,21 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
   const isCall = useHasCalls()(topic);
   const isFinishedCall = isCall && state === "executed";
   const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
+  const failedReplay = hasSucceeded ? failedReplayText(story, topic) : "";
   const [words, tone] = STATES[isUnheard ? "doubtful" : isFinishedCall ? "finished" : state];
   return (
     <div class="card padded summary">
       <dl class="facts">
         <Fact name="State">
-          <Badge tone={tone}>{isRunning ? "running" : record?.stopped ? "stopped" : words}</Badge>
+          <Badge tone={failedReplay === "" ? tone : "warning"}>
+            {(isRunning ? "running" : record?.stopped ? "stopped" : words) + failedReplay}
+          </Badge>
         </Fact>
+        {open?.cancelled && (
+          <Fact name="Cancelled by">
+            <Text of={operatorText(open.cancelled.by, open.cancelled.why)} />
+          </Fact>
+        )}
         {story.records.some((each) => each.topic === topic && each.end?.reranAfterUnknown) && (
           <Fact name="Runs">
             <Badge tone="warning">may have run twice</Badge>
@@ -366,13 +376,14 @@ function mainUnresolvedRecord({ open }: TaskStory, topic: string): OpenTask | un
 function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode {
   const { id, topic, kind, rerunNeeds, group, asOf, waitsForKey } = task;
   const error = task.deadLetterGone ? DEAD_LETTER_GONE : task.error;
+  const cancelled = task.cancelled === undefined ? 0 : 1;
   return (
     <div class="buttons">
       {kind === "delayed" ? (
         <WaitingButtons topic={topic} id={id} isDelayed={!waitsForKey} />
       ) : (
         <DeadLetterButtons
-          of={{ topic, selection: { ids: [id], group, asOf }, count: 1, kind, error, rerunNeeds }}
+          of={{ topic, selection: { ids: [id], group, asOf }, count: 1, cancelled, kind, error, rerunNeeds }}
           isMain
         />
       )}

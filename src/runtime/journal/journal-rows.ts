@@ -108,6 +108,7 @@ class CoreRows implements JournalRows {
   readonly aborted: Uint8Array | undefined;
   readonly reranAfterUnknown: Uint32Array | undefined;
   readonly decision: JournalRows["decision"];
+  readonly notes: Uint8Array | undefined;
   readonly #tasks: Pick<NamedRows, "ids">;
 
   constructor(partitionId: PartitionId, rows: NamedRows, tasks: Pick<NamedRows, "hashes" | "ids">) {
@@ -124,6 +125,7 @@ class CoreRows implements JournalRows {
     this.aborted = rows.aborted;
     this.reranAfterUnknown = rows.reranAfterUnknown;
     this.decision = rows.decision;
+    this.notes = rows.notes;
     this.#tasks = tasks;
   }
 

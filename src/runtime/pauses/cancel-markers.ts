@@ -50,11 +50,15 @@ export class CancelMarkers {
   /** `digests` is null for all ids. */
   readonly #reruns: (KeyedMarker & { readonly digests: ReadonlySet<string> | null })[] = [];
 
-  /** If several markers cover a record, the oldest counts, because it is confirmed first. */
+  /**
+   * If several markers cover a record, the oldest counts, because it is confirmed first. But a confirmed one with
+   * `closesDead` says more, and comes before the others.
+   */
   constructor(markers: readonly CancelMarker[]) {
     // `obeyedBy` lists the nodes that apply a marker so far. It is removed once all of them do.
     this.all = markers.map((marker) => ({ ...marker, isConfirmed: marker.obeyedBy === undefined }));
-    for (const marker of this.all.toReversed()) {
+    const rankOf = ({ closesDead, isConfirmed }: LoadedCancelMarker): number => (closesDead && isConfirmed ? 1 : 0);
+    for (const marker of this.all.toReversed().sort((a, b) => rankOf(a) - rankOf(b))) {
       for (const [partition, end] of marker.below?.entries() ??
         (marker.places ?? []).map(([partition, at]) => [partition, at + 1] as const))
         if (!isMadeUpOffset(end)) this.ends.set(partition, Math.max(end, this.ends.get(partition) ?? 0));
@@ -103,9 +107,10 @@ export class CancelMarkers {
     )?.marker;
   }
 
-  /** Whether a confirmed marker lists this position. */
-  isConfirmedAt([partition, offset]: PositionInTopic): boolean {
-    return this.#byPosition.get(partition)?.get(offset)?.isConfirmed === true;
+  /** Whether a confirmed marker lists this position, and does all that `wanted` would do. */
+  isConfirmedAt([partition, offset]: PositionInTopic, wanted: Pick<CancelMarker, "closesDead"> = {}): boolean {
+    const marker = this.#byPosition.get(partition)?.get(offset);
+    return marker?.isConfirmed === true && (marker.closesDead === true || wanted.closesDead !== true);
   }
 
   /** Returns the oldest marker with ends that fits the record's original position, key and `run-at`. */

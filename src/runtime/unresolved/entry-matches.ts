@@ -3,14 +3,14 @@
  * its task ids. So `add` matches by hash, and `findChange` compares the full ids once the entries have been read.
  */
 import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
-import { findDecidedRecord } from "../../core/protocol/decisions.ts";
+import { type Decision, findDecidedRecord } from "../../core/protocol/decisions.ts";
 import { type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { mayHaveRun } from "../../records/decision.ts";
 import { CLOCKS_DIFFER_MS } from "../journal/journal-times.ts";
-import { computeFlags, type UnresolvedEntry } from "./entry-records.ts";
+import { computeFlags, readCancelled, type UnresolvedEntry } from "./entry-records.ts";
 import { type EntryTable, KEEPS_CHECKED } from "./entry-table.ts";
 import { changesEntry, classifyRow, effectiveRows, JOURNAL_UPDATES, type JournalUpdate } from "./journal-updates.ts";
 
@@ -27,7 +27,7 @@ interface Match {
   readonly update: JournalUpdate;
   /** True if the row comes from a cancel marker (J16). Such a cancel has no row that announces it. */
   readonly isFromMarker: boolean;
-  readonly isDismissal: boolean;
+  readonly decision: Decision | undefined;
   /** Set only for the row of an operator's decision: the `origin` of the entries that the decision is about. */
   readonly origin: string | undefined;
   readonly row: Pick<JournalEntry, "offset" | "atMs">;
@@ -37,6 +37,8 @@ interface EntryChange {
   readonly update: JournalUpdate;
   /** The `vouch-checked` of the entry, if it is rewritten. */
   readonly checkedTo: number;
+  /** The decision in the row that causes the update, if it has one. */
+  readonly decision: Decision | undefined;
 }
 
 type Progress = Pick<UnresolvedTasksRecord, "checkedBelow" | "checkedTo">;
@@ -71,7 +73,7 @@ export class EntryMatches {
     // One task id can have very many rows and very many entries, so equal updates are looked up only once.
     const seen = offsets.count > 1 ? new Set<string>() : null;
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
-      const update = classifyRow(ends[i] ?? JournalOutcome.executed);
+      const update = classifyRow(ends[i] ?? JournalOutcome.executed, rows.decision);
       if (update === null || !table.has(hashes[2 * i]!, hashes[2 * i + 1]!)) continue;
       // For the row of an operator's decision: the partition and the offset of the record that it is about.
       const answers = rows.decision && findDecidedRecord(rows.decision, partitionId, offsetAt(offsets, i));
@@ -93,7 +95,7 @@ export class EntryMatches {
           taskId: rows.ids[i] ?? "",
           update,
           isFromMarker: rows.decision?.isMark === true,
-          isDismissal: rows.decision?.action === "dismiss",
+          decision: rows.decision,
           origin: update === "executed" ? undefined : origin,
           row: { offset: row.offset, atMs: row.atMs },
         });
@@ -115,16 +117,19 @@ export class EntryMatches {
     const own = effectiveRows(about, flags);
     const update = JOURNAL_UPDATES.find((each) => own.some((match) => match.update === each));
     if (update === undefined) return null;
+    const { decision } = own.find((match) => match.update === update)!;
     // A rewritten entry points at the first row that concerns it, so that the leader's search finds that row.
-    return { update, checkedTo: (flags & KEEPS_CHECKED) === 0 ? own[0]!.row.offset : (entry.checkedTo ?? 0) };
+    const checkedTo = (flags & KEEPS_CHECKED) === 0 ? own[0]!.row.offset : (entry.checkedTo ?? 0);
+    return { update, checkedTo, decision };
   }
 
   /** True if the row is really about this entry's task, and is not older than the entry's `vouch-checked`. */
-  #concerns({ taskId, origin, isDismissal, row }: Match, entry: UnresolvedEntry): boolean {
+  #concerns({ taskId, origin, update, decision, row }: Match, entry: UnresolvedEntry): boolean {
     const { checkedTo, record } = entry;
     if (taskId !== this.#options.storedId(entry.taskId) || (origin ?? entry.origin) !== entry.origin) return false;
     // After a crash, a record that has died can end once more, in doubt, before the dismissal of its death is announced.
-    if (isDismissal && mayHaveRun(entry.reason)) return false;
+    if (decision?.action === "dismiss" && mayHaveRun(entry.reason)) return false;
+    if (update === "marked" && readCancelled(entry) !== undefined) return false;
     // An entry without `vouch-checked` is compared by time instead.
     return checkedTo === null ? row.atMs >= record.timestampMs - CLOCKS_DIFFER_MS : row.offset >= checkedTo;
   }

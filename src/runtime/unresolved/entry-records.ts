@@ -7,6 +7,8 @@
  * a record with a known task id and another payload. The reason "later-unclear" means that the task may have run.
  */
 import { JournalOutcome, sideTopicForOutcome } from "../../core/protocol/outcomes.ts";
+import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
+import { parseObjectOrEmpty } from "../../util/values.ts";
 import type { PartitionReader } from "../../task-log/partition-reader.ts";
 import { checkedHeader, parseCheckedText } from "../../records/checked-header.ts";
 import { peekHeaderText } from "../../records/headers.ts";
@@ -21,6 +23,8 @@ import { type EntryKind, KEEPS_CHECKED, SETTLED, TOO_LATE, UNKNOWN } from "./ent
 const KIND_HEADER = "vouch-letter";
 /** See `readFirstPark`. Releases before 0.7.0 neither write nor read it. */
 const FIRST_PARK_HEADER = "vouch-first-park";
+/** See `readCancelled`. Releases before 0.10.0 neither write nor read it. */
+const CANCELLED_HEADER = "vouch-cancelled";
 /** A delayed task whose id was executed meanwhile gets this due time, so that the leader can drop it at once. */
 const STALE_DUE_MS = 0;
 /**
@@ -86,6 +90,28 @@ export function readFirstPark({ record, origin }: UnresolvedEntry): string {
   return peekHeaderText(record, FIRST_PARK_HEADER) || origin;
 }
 
+/** Returns who has cancelled this dead or parked task with `closeDead`, which could not close it (J16). */
+export function readCancelled({ kind, record }: Pick<UnresolvedEntry, "kind" | "record">): Operator | undefined {
+  const text = kind === "later" ? "" : peekHeaderText(record, CANCELLED_HEADER);
+  if (text === "") return undefined;
+  const { by, why } = parseObjectOrEmpty(text);
+  return operatorOf({ by: typeof by === "string" ? by : "", why });
+}
+
+/** Returns the entry of a dead or parked task, marked as cancelled. */
+export function markCancelled(
+  { record }: UnresolvedEntry,
+  operator: Operator,
+  checked: OutgoingHeader,
+): OutgoingRecord {
+  const headers = replaceHeaders(listHeaders(record), [cancelledHeader(operator), checked]);
+  return { partition: WAITING_PARTITION, key: record.key, value: record.value, headers };
+}
+
+function cancelledHeader(operator: Operator): OutgoingHeader {
+  return [CANCELLED_HEADER, JSON.stringify(operatorOf(operator))];
+}
+
 /** Derives the flags of `entry-table.ts` from an entry. */
 export function computeFlags(entry: Pick<UnresolvedEntry, "kind" | "reason" | "dueAtMs" | "record">): number {
   const { kind, reason, dueAtMs, record } = entry;
@@ -114,6 +140,8 @@ export interface DeadLetterRow {
   readonly atMs: number;
   /** See `readFirstPark`. */
   readonly firstPark?: string | undefined;
+  /** See `readCancelled`. */
+  readonly cancelled?: Operator | undefined;
 }
 
 export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: CellScope): OutgoingRecord {
@@ -129,6 +157,7 @@ export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: 
     checkedHeader(dedupEpoch, offset),
   ];
   if (firstPark !== position) headers.push([FIRST_PARK_HEADER, firstPark]);
+  if (row.cancelled !== undefined) headers.push(cancelledHeader(row.cancelled));
   // The key makes a task's newest entry replace the one before. A conflict shares its id with other tasks, so its key
   // also has the hash of its payload. The word "letter" is part of stored keys, so it must not change.
   const what = end === JournalOutcome.conflict ? `conflict-${payload}` : "letter";

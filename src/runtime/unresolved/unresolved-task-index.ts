@@ -44,6 +44,7 @@ import {
   parseEntry,
   buildDeadLetterEntry,
   computeFlags,
+  markCancelled,
   type UnresolvedEntry,
   replaceHeaders,
   rewriteEntry,
@@ -371,9 +372,11 @@ export class UnresolvedTaskIndex {
       const { key, offset } = entry.record;
       const change = this.#matches.findChange(entry, matches.get(offset)!);
       if (change === null || this.#isReplaced(entry)) continue;
-      const { update, checkedTo } = change;
+      const { update, checkedTo, decision } = change;
       revisedOffsets.push(offset);
-      if (entry.kind !== "later" || update === "cancelled" || update === "decided")
+      // It goes before the new entries, because one of them may have its key, and must replace it.
+      if (update === "marked") entries.unshift(markCancelled(entry, decision!, checkedHeader(dedupEpoch, checkedTo)));
+      else if (entry.kind !== "later" || update === "cancelled" || update === "decided")
         tombstones.push(buildTombstone(key!, WAITING_PARTITION, offset));
       // A delayed task is rewritten, not deleted, even if its id was executed. Only the leader may drop it: it may be a
       // conflict (J9), or carry an operator's decision that overrules the row (J8).

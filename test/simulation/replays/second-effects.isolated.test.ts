@@ -235,18 +235,18 @@ test.each([
   });
 });
 
-test("a cancel or rerun of the first id says that it does not reach the replay", () => {
+test("a plain cancel or a rerun of the first id says that it does not reach the replay", () => {
   inShop({ config: { journalIds: "hashed" } }, async (shop) => {
     await shop.badDeploy(() => shop.send(["pay"]));
     await shop.act({ action: "pause", why: "a test" });
     await shop.replay({ ids: ["pay"] });
     await shop.send([]);
-    const cancel = async (force: boolean) => textsOf(await shop.act({ action: "cancel", ids: ["pay"], force }))["pay"];
-    for (const force of [false, true]) expect(await cancel(force)).toContain("but its replay may run");
+    const cancel = async () => textsOf(await shop.act({ action: "cancel", ids: ["pay"] }))["pay"];
+    expect(await cancel()).toContain("but its replay may run");
     shop.before = () => Promise.reject(new FailedForGood("no such account"));
     await shop.act({ action: "resume" });
     expect(await shop.failed()).toEqual(["1 dead"]);
-    expect(await cancel(false)).not.toContain("replay");
+    expect(await cancel()).not.toContain("replay");
     expect(textsOf(await shop.act({ action: "rerun", ids: ["pay"] }))["pay"]).toContain("its replay has failed");
   });
 });

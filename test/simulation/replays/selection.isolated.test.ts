@@ -74,7 +74,8 @@ test.each([
     await shop.forget();
     shop.before = () => {};
     expect((await shop.replay({ ids: ["snoozed"] })).outcomes).toEqual({ executed: 1 });
-    expect((await shop.replay(period)).outcomes).toEqual({ executed: 4, checked: 1 });
+    expect((await shop.replay(period)).outcomes).toEqual({ executed: 3, checked: 1 });
+    expect((await shop.replay({ ids: ["closed"] })).outcomes).toEqual({ executed: 1 });
     expect(shop.paid).toEqual(["closed", "corrected", "moved up", "rerun", "snoozed"]);
     expect(shop.payments.map(({ payload }) => payload)).toEqual([100, 100, 100, 100, 100]);
   });

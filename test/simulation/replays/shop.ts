@@ -1,9 +1,11 @@
 /** A shop in virtual time whose handler can have a bad deploy: it then returns success without paying. */
 import type { Task, TaskContext, TaskDefinition } from "../../../src/api/define.ts";
 import { createClient } from "../../../src/client/client.ts";
+import type { CancelOptions } from "../../../src/client/task-actions.ts";
 import type { NodeConfig } from "../../../src/config/option-table.ts";
 import type { Action, ActionProgress } from "../../../src/http-api/actions.ts";
 import type { FailedReport } from "../../../src/http-api/failures.ts";
+import { hashedTaskId } from "../../../src/records/task-id.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
@@ -30,6 +32,7 @@ export class Shop {
   after: (task: Task<number>, context: TaskContext) => unknown = () => {};
   cannotTell = false;
   #sent = 0;
+  readonly #idsByHash = new Map<string, string>();
 
   readonly execute = async (task: Task<number>, context: TaskContext): Promise<void> => {
     await this.before(task, context);
@@ -44,8 +47,9 @@ export class Shop {
     return "executed";
   };
 
+  /** The ids as they were sent, also if the cell hashes them. */
   get paid(): string[] {
-    return this.payments.map(({ id }) => id).sort();
+    return this.payments.map(({ id }) => this.#idsByHash.get(id) ?? id).sort();
   }
 
   get client() {
@@ -54,6 +58,7 @@ export class Shop {
 
   /** Waits until the tasks have had time to run. An id of null sends a task without one. */
   async send(ids: readonly (string | null)[], extras: { key?: string; delayMs?: number; payload?: number } = {}) {
+    for (const id of ids) if (id !== null) this.#idsByHash.set(hashedTaskId(id), id);
     for (const id of ids)
       this.cell.produce(extras.key ? 0 : this.#sent++ % PARTITIONS, id, extras.payload ?? 100, extras);
     await Bun.sleep(4_000);
@@ -86,10 +91,18 @@ export class Shop {
     return this.act({ action: "replay", ...request });
   }
 
+  /** As an application does it. Returns the different outcomes. */
+  async cancel(ids: readonly string[], options: CancelOptions, topic = FIRST_TOPIC): Promise<string[]> {
+    const { client } = this;
+    const answers = await Promise.all(ids.map((id) => client.cancel(topic, id, options)));
+    return [...new Set(answers.map(({ outcome }) => outcome))];
+  }
+
   async failed(): Promise<string[]> {
     await Bun.sleep(5_000);
     const { groups } = (await (await fetch(`${nodeUrls(this.cell)[0]}/failed`, {})).json()) as FailedReport;
-    return groups.map(({ kind, count }) => `${count} ${kind}`);
+    const mark = (cancelled?: number): string => (cancelled === undefined ? "" : `, ${cancelled} cancelled`);
+    return groups.map(({ kind, count, cancelledCount }) => `${count} ${kind}${mark(cancelledCount)}`);
   }
 }
 

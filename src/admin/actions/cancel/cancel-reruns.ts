@@ -97,7 +97,10 @@ export async function stopReruns(
     const reruns = await findOpenReruns(view, covered, marker.since);
     const idOf = (storedId: string): string => reruns.get(storedId)![0]!.unresolved.taskId;
     tally.total += reruns.size;
-    if (dryRun) return reruns.keys().forEach((id) => previewTakeBack(context, idOf(id)));
+    if (dryRun) {
+      for (const id of reruns.keys().map(idOf)) tally.count(id, "pending", previewTakeBack(context, id).text);
+      return;
+    }
     tally.sent += reruns.size;
     if (tally.total === 0) tally.advice ||= STOPS_COMMAND;
     // A cancel by id is about the task, so "cancelled" would deny its earlier attempt. This one is about the reruns.
@@ -106,17 +109,18 @@ export async function stopReruns(
   };
 }
 
-export function previewTakeBack({ view, tally }: ActionContext, id: string): void {
-  if (isReplayId(id)) return tally.count(id, "pending", "the replay would be taken back");
-  tally.count(id, "pending", WOULD_TAKE_BACK);
+/** Returns the result of a dry run. */
+export function previewTakeBack({ view, tally }: ActionContext, id: string): Result {
+  if (isReplayId(id)) return { outcome: "pending", text: "the replay would be taken back" };
   const type = view.node.options.tasks.find(({ topic }) => topic === view.topic);
   if (type?.onFailed) tally.warn(id, CALLS_AGAIN);
+  return { outcome: "pending", text: WOULD_TAKE_BACK };
 }
 
 /** It covers the `known` reruns even if the clock of the node that ordered them was far ahead. */
 export function newRerunMarker(
   view: LocalTopicView,
-  which: Operator & Pick<CancelMarker, "reruns" | "key">,
+  which: Operator & Pick<CancelMarker, "reruns" | "key" | "closesDead">,
   known: readonly LaterRecord[] = [],
 ): CancelMarker {
   const stamps = known.map(({ task }) => (task === null ? 0 : readStamp(task).orderedAtMs));

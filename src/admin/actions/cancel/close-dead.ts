@@ -3,6 +3,7 @@
  *
  * It stores the decision "dismiss" for the position of each dead letter (J14). That says nothing about the effect, so
  * it cannot erase the doubt of another record with the id. A dead letter stays open while its id is in doubt.
+ * It is then marked as cancelled, by a late cancel, so that only a rerun by its id runs it.
  *
  * The list of unresolved tasks is seconds behind the journal, and this very cancel may just have made a task dead, by
  * taking its rerun back. So the list is corrected by the rows that it does not reflect yet.
@@ -14,20 +15,25 @@ import { isDeadOrParked, JournalOutcome } from "../../../core/protocol/outcomes.
 import { endName } from "../../../http-api/task-end.ts";
 import { type DecisionTarget, dismissRecord, mayHaveRun as isInDoubt } from "../../../records/decision.ts";
 import { parseAnyPosition } from "../../../records/redrive.ts";
+import { readCancelled } from "../../../runtime/unresolved/entry-records.ts";
 import { isExecuted, mayHaveRun } from "../lookup/too-late.ts";
 import type { Commits } from "../lookup/unfinished-records.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
 import { Tally } from "../progress/tally.ts";
 import { PendingDeadLetters } from "../rerun/pending-dead-letters.ts";
+import { toLateCancelDecision } from "./late-cancels.ts";
 import type { CancelOrRescheduleOptions } from "./requested-tasks.ts";
 
 /** What became of an id's dead letter. "unconfirmed": the decision has no result yet, or another one came first. */
-export type Closing = "closed" | "closed-before" | "would-close" | "unconfirmed" | "stays-open";
+export type Closing =
+  "closed" | "closed-before" | "would-close" | "marked" | "would-mark" | "unconfirmed" | "stays-open";
 
 interface DeadLetter extends DecisionTarget {
   /** The offset of its entry in partition 0 of `<topic>.later`; -1 if it has none yet. */
   readonly entry: number;
+  /** Its entry is marked as cancelled. */
+  readonly isMarked?: boolean;
 }
 
 /**
@@ -35,7 +41,7 @@ interface DeadLetter extends DecisionTarget {
  * whose records the cancel has found waiting, which spares a read of its rows.
  */
 export async function closeDeadLetters(
-  options: CancelOrRescheduleOptions,
+  options: CancelOrRescheduleOptions & { readonly hasLateCancels: boolean },
   commits: Commits,
   mayHaveEnded: (id: string) => boolean,
 ): Promise<Map<string, Closing>> {
@@ -52,9 +58,14 @@ export async function closeDeadLetters(
     if (isExecuted(rows)) continue;
     if (deadLetters.length === 0) {
       if (isDismissed(rows) && !hasOpenDoubt(rows)) closings.set(id, "closed-before");
-    } else if (hasOpenDoubt(rows) || deadLetters.some(({ reason }) => isInDoubt(reason)))
-      closings.set(id, "stays-open");
-    else if (request.dryRun === true) closings.set(id, "would-close");
+    } else if (hasOpenDoubt(rows) || deadLetters.some(({ reason }) => isInDoubt(reason))) {
+      const closing = !options.hasLateCancels ? "stays-open" : request.dryRun === true ? "would-mark" : "marked";
+      closings.set(id, closing);
+      for (const { taskId: storedId, origin, isMarked } of closing === "marked" ? deadLetters : []) {
+        const position = parseAnyPosition(origin, view.topic)!;
+        if (!isMarked) selected.push(toLateCancelDecision(options, { id, storedId, position, closesDead: true }));
+      }
+    } else if (request.dryRun === true) closings.set(id, "would-close");
     else {
       closings.set(id, "closed");
       const sender = { ...view.cell, topic: view.topic, ...operatorOf({ by: request.by, why: whyOf(id) }) };
@@ -71,7 +82,9 @@ export async function closeDeadLetters(
       }
     }
   }
-  const tally = new Tally(request, ({ id, outcome }) => outcome === "closed" || closings.set(id, "unconfirmed"));
+  const tally = new Tally(request, ({ id, outcome }) => {
+    if (outcome !== (closings.get(id) === "marked" ? "too-late" : "closed")) closings.set(id, "unconfirmed");
+  });
   await decide(selected, tally);
   return closings;
 }
@@ -106,7 +119,7 @@ async function findDeadLetters(
   for (const { task, unresolved } of listed) {
     const { origin, reason, record } = unresolved;
     if (task !== null || reason === "conflict" || recent.isDecided(parseAnyPosition(origin, topic)!)) continue;
-    byOrigin.set(origin, { ...unresolved, entry: record.offset });
+    byOrigin.set(origin, { ...unresolved, entry: record.offset, isMarked: readCancelled(unresolved) !== undefined });
   }
   return Map.groupBy(byOrigin.values(), ({ taskId }) => requestedIds.get(lazyIndex.index.storedId(taskId))!);
 }

@@ -9,10 +9,12 @@
  * check is down, so the answer is "too-late". When the task is due and the check is back, it ends as executed or as
  * cancelled, but its handler is not called.
  *
- * With `closeDead`, the dead letters of the ids are closed last (`close-dead.ts`).
+ * With `closeDead`, the dead letters of the ids are closed last (`close-dead.ts`). `cancel-replays.ts` calls this class,
+ * for the operator's ids and then for their replays.
  *
  * Each id gets one result. It is "cancelled" only if all of its records are, and "refused" if one has no marker.
  */
+import type { CancelMarker } from "../../../coordinator/pauses-record.ts";
 import type { TaskRow } from "../../../core/leader/dedup/task-rows.ts";
 import { carriesTask } from "../../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
@@ -46,6 +48,15 @@ export interface ForcedCancelOptions extends CancelOrRescheduleOptions {
   readonly request: Extract<DecisionRequest, { action: "cancel" }>;
   /** Why the cell cannot take reruns back, or null if it can. */
   readonly rerunRefusal: string | null;
+  /** False while a node is of a release that knows no late cancels. */
+  readonly hasLateCancels: boolean;
+}
+
+/** What a forced cancel has found of one id. */
+export interface CancelledId {
+  readonly result: Result;
+  /** The original records that it has stopped. */
+  readonly origins: readonly PositionInTopic[];
 }
 
 /** If the search of the backlog takes longer, the tasks in `<topic>.later` get a marker of their own meanwhile. */
@@ -81,11 +92,12 @@ export class ForcedCancel {
     this.#requestedIds = options.view.lazyIndex.index.byStoredId(options.request.ids);
   }
 
-  async run(commits: Commits): Promise<void> {
+  /** Returns a result for each id as the operator gave it, and counts none of them. */
+  async run(commits: Commits): Promise<Map<string, CancelledId>> {
     const { view, request, tally, markerCleaner } = this.#options;
     const marker = newMarker(view, { by: request.by });
     const reruns = await this.#markAll(commits, marker.since);
-    this.#limitPatience();
+    this.#options = withLimitedPatience(this.#options);
     const rerunIds = new Set(reruns.keys().map((id) => this.#requestedIds.get(id)!));
     if (request.dryRun !== true) {
       tally.sent = rerunIds.union(this.#origins).size;
@@ -101,10 +113,7 @@ export class ForcedCancel {
     const rowsOf = (id: string): TaskRow[] => view.lazyIndex.index.storedIdsOf(id).flatMap((each) => rows.get(each)!);
     const combined = new Map<string, Result>();
     for (const id of new Set(request.ids)) {
-      if (request.dryRun === true && rerunIds.has(id)) {
-        previewTakeBack(this.#options, id);
-        continue;
-      }
+      if (request.dryRun === true && rerunIds.has(id)) continue;
       combined.set(id, this.#combine(id, resultsById.get(id) ?? [], rowsOf(id)));
       if (combined.get(id)!.outcome === "cancelled" && !rerunIds.has(id))
         for (const origin of this.#origins.get(id) ?? []) markerCleaner.noteEnded(marker, origin);
@@ -112,20 +121,19 @@ export class ForcedCancel {
     const mayHaveEnded = (id: string): boolean => combined.get(id)?.outcome !== "cancelled";
     const closings = request.closeDead ? await closeDeadLetters(this.#options, commits, mayHaveEnded) : null;
     tally.activity = "";
-    for (const [id, result] of combined) {
-      const { outcome, text, ...more } = closings ? withClosing(result, closings.get(id)) : withCloseAdvice(result);
-      tally.count(id, outcome, text, more);
-    }
+    const resultOf = (id: string): Result => {
+      const result = combined.get(id);
+      if (result === undefined) return previewTakeBack(this.#options, id);
+      return closings ? withClosing(result, closings.get(id), this.#options.hasLateCancels) : withCloseAdvice(result);
+    };
+    const ids = [...new Set(request.ids)];
+    return new Map(ids.map((id) => [id, { result: resultOf(id), origins: this.#origins.get(id) ?? [] }]));
   }
 
-  /** From now on the tasks are stopped, so a check that is down must not hold up the answer. */
-  #limitPatience(): void {
-    const { waitMs, decide } = this.#options;
-    const patience: Patience = {
-      quietMs: Math.min(waitMs, QUIET_MS_MAX) + RESULTS_MS,
-      untilMs: performance.now() + waitMs + RESULTS_MS,
-    };
-    this.#options = { ...this.#options, patience, decide: (tasks, tally) => decide(tasks, tally, patience) };
+  /** What all markers of this cancel have in common. */
+  get #order(): Pick<CancelMarker, "by" | "closesDead"> {
+    const { request, hasLateCancels } = this.#options;
+    return { by: request.by, ...(request.closeDead === true && hasLateCancels && { closesDead: true }) };
   }
 
   /** No record escapes by moving: `commits` were read first, and a record is committed only after its move. */
@@ -168,12 +176,14 @@ export class ForcedCancel {
   async #markOrigins(commits: Commits): Promise<void> {
     const { view, request, whyOf } = this.#options;
     const stored = view.node.parts.pauses.markersOf(view.topic);
+    const order = this.#order;
     const unmarked = new Map<string, { readonly id: string; readonly origin: PositionInTopic }>();
     for (const [id, origins] of this.#origins)
-      for (const origin of origins) if (!stored.isConfirmedAt(origin)) unmarked.set(origin.join(), { id, origin });
+      for (const origin of origins)
+        if (!stored.isConfirmedAt(origin, order)) unmarked.set(origin.join(), { id, origin });
     if (unmarked.size === 0 || request.dryRun === true) return;
     const markers = splitByReason(
-      newMarker(view, { by: request.by }),
+      newMarker(view, order),
       [...unmarked.values()],
       ({ id }) => whyOf(id),
       (same) => ({ places: same.map(({ origin }) => origin) }),
@@ -193,7 +203,7 @@ export class ForcedCancel {
       return [id, view.lazyIndex.index.storedId(id)];
     };
     const markers = splitByReason(
-      newRerunMarker(view, { by: request.by }, found),
+      newRerunMarker(view, this.#order, found),
       found,
       (record) => whyOf(this.#idOf(record)),
       (same) => ({ reruns: [...new Set(same.flatMap(formsOf))].map(digestOfId) }),
@@ -282,4 +292,14 @@ export class ForcedCancel {
 
 function pick({ outcome, text, was }: CountedResult): Result {
   return { outcome, text, ...(was && { was }) };
+}
+
+/** For the time when the tasks are stopped: then a check that is down must not hold up the answer. */
+export function withLimitedPatience(options: ForcedCancelOptions): ForcedCancelOptions {
+  const { waitMs, decide } = options;
+  const patience: Patience = {
+    quietMs: Math.min(waitMs, QUIET_MS_MAX) + RESULTS_MS,
+    untilMs: performance.now() + waitMs + RESULTS_MS,
+  };
+  return { ...options, patience, decide: (tasks, tally) => decide(tasks, tally, { patience }) };
 }

@@ -1,5 +1,5 @@
 /** What the answer of a forced cancel says about a task's dead letter. */
-import { LATER_RERUN } from "../lookup/too-late.ts";
+import { HAS_HAPPENED, LATER_RERUN } from "../lookup/too-late.ts";
 import type { CountedResult } from "../progress/tally.ts";
 import { DEAD_AGAIN, NOT_ENDED } from "./cancel-reruns.ts";
 import type { Closing } from "./close-dead.ts";
@@ -14,7 +14,9 @@ export const STAYS_FAILED: ForcedResult = {
 const CLOSE_DEAD = "so does --close-dead (closeDead in the client), if the task is dead and had no effect";
 const CLOSED = "its dead letter is closed, so no rerun runs it";
 const STAYS_OPEN = "it stays open as dead or parked, because an attempt may have had its effect";
+const MARKED = "marked as cancelled, so only a rerun by its id runs it";
 const MAY_DIE = "if it ends dead, repeat the call to close it";
+const MAY_FAIL = `if it ends dead or parked, it is ${MARKED}; repeat the call to close a dead one`;
 const WAS_DEAD = `it had no effect, and ${CLOSED}`;
 
 /** For a cancel without `closeDead`. */
@@ -23,9 +25,13 @@ export function withCloseAdvice(result: ForcedResult): ForcedResult {
 }
 
 /** `result` is that of the id's other records, and of its death if it has no other. */
-export function withClosing(result: ForcedResult, closing: Closing | undefined): ForcedResult {
+export function withClosing(result: ForcedResult, closing: Closing | undefined, canMark: boolean): ForcedResult {
   const hasEnded = result.was === "ended" || result.outcome === "not-open" || result === DEAD_AGAIN;
   const isFinal = hasEnded || result.outcome === "cancelled";
+  const staysOpen = (consequence: string): ForcedResult =>
+    hasEnded
+      ? { outcome: "too-late", text: `${STAYS_OPEN}; ${consequence}`, was: "ended" }
+      : withText(result, `${STAYS_OPEN}; ${consequence}`);
   switch (closing) {
     case "closed":
       return hasEnded ? { outcome: "cancelled", text: WAS_DEAD } : withText(result, CLOSED);
@@ -39,11 +45,15 @@ export function withClosing(result: ForcedResult, closing: Closing | undefined):
       const text = "its dead letter is not known to be closed: repeat the call";
       return isFinal ? { outcome: "pending", text } : withText(result, text);
     }
+    case "marked":
+      return staysOpen(`it is ${MARKED}`);
+    case "would-mark":
+      return staysOpen(`it would be ${MARKED}`);
     case "stays-open":
-      return hasEnded
-        ? { outcome: "too-late", text: `${STAYS_OPEN}; ${LATER_RERUN}`, was: "ended" }
-        : withText(result, STAYS_OPEN);
+      return staysOpen(LATER_RERUN);
     case undefined:
+      if (canMark && result.outcome === "too-late" && !hasEnded && result.text !== HAS_HAPPENED)
+        return withText(result, MAY_FAIL);
       return result.isRunning || result === NOT_ENDED ? withText(result, MAY_DIE) : result;
   }
 }

@@ -76,7 +76,7 @@ export function whyTooLate(rows: readonly TaskRow[]): TooLate {
 export function lastKnownFate(rows: readonly TaskRow[]): TaskActionResult["was"] {
   const last = rows.findLast(({ outcome }) => outcome === JournalOutcome.cancelled || !isDecisionRow(outcome));
   if (mayHaveRun(rows)) return "ended";
-  if (last === undefined) return rows.length === 0 ? "unknown" : undefined;
+  if (last === undefined) return rows.every(({ decision }) => decision?.isForced) ? "unknown" : undefined;
   if (last.outcome === JournalOutcome.cancelled) return "cancelled";
   return sideTopicForOutcome(last.outcome) === "later" ? undefined : "ended";
 }

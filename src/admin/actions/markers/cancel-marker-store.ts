@@ -39,7 +39,7 @@ export interface ActionContext extends TopicReaders {
   readonly decide: (
     tasks: AsyncIterable<SelectedTask> | Iterable<SelectedTask>,
     tally: Tally,
-    patience?: Patience,
+    options?: { readonly patience?: Patience; readonly beforeSend?: () => Promise<void> },
   ) => Promise<void>;
   readonly signal: AbortSignal;
   /** Only for a forced cancel. */
@@ -86,7 +86,7 @@ export function backOff(beganAtMs: number): Promise<void> {
 
 export function newMarker(
   { node, topic, cell }: Pick<LocalTopicView, "node" | "topic" | "cell">,
-  which: Pick<CancelMarker, "by" | "why" | "below" | "key" | "places" | "delayed" | "reruns">,
+  which: Pick<CancelMarker, "by" | "why" | "below" | "key" | "places" | "delayed" | "reruns" | "closesDead">,
 ): CancelMarker {
   return {
     ...which,
@@ -214,7 +214,8 @@ export function withMarker(
       (marker) => marker.topic === added.topic && marker.places !== undefined && isOld(marker, added, answered),
     ),
   );
-  const merged = [...Map.groupBy(old, ({ by, why }) => JSON.stringify([by, why])).values()].flatMap((same) => {
+  const alike = Map.groupBy(old, ({ by, why, closesDead }) => JSON.stringify([by, why, closesDead]));
+  const merged = [...alike.values()].flatMap((same) => {
     const places = same.flatMap((marker) => marker.places!).filter(isOpen);
     return places.length === 0
       ? []

@@ -3,7 +3,7 @@ import { VouchError } from "../../../util/errors.ts";
 import { ACTION_TIMEOUT_MS, type ActionContext, backOff } from "./cancel-marker-store.ts";
 
 /** Waits until this node has read the journal up to `end`. By default, that is where it ends now. */
-export async function catchUp({ view, signal }: ActionContext, end?: number): Promise<void> {
+export async function catchUp({ view, signal }: Pick<ActionContext, "view" | "signal">, end?: number): Promise<void> {
   const { core, parts } = view.node;
   const logEnd = end ?? (await parts.journal.scan.end());
   const beganAtMs = performance.now();

@@ -74,9 +74,9 @@ function bytesOfReason(marker: CancelMarker): number {
 
 /** Markers for reruns merge only with those of their own cancel. A later time would take back later reruns too. */
 function mergeKeyOf(marker: CancelMarker): string {
-  const { topic, by, dedupEpoch, generation, renewal, rerunsUntilMs, obeyedBy } = marker;
+  const { topic, by, dedupEpoch, generation, renewal, rerunsUntilMs, closesDead, obeyedBy } = marker;
   return isById(marker)
-    ? JSON.stringify([topic, by, dedupEpoch, generation, renewal, rerunsUntilMs, obeyedBy])
+    ? JSON.stringify([topic, by, dedupEpoch, generation, renewal, rerunsUntilMs, closesDead, obeyedBy])
     : marker.id;
 }
 

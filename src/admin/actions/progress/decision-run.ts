@@ -17,7 +17,9 @@
  * The invariant: each decision whose write was acknowledged is counted exactly once, by its result or as "pending".
  */
 import { sideTopicForOutcome } from "../../../core/protocol/outcomes.ts";
-import type { JournalEntry } from "../../../core/protocol/rows.ts";
+import type { JournalEntry, JournalRows } from "../../../core/protocol/rows.ts";
+import type { RowNote } from "../../../core/protocol/runs.ts";
+import { noteAt } from "../../../wire/journal-notes.ts";
 import type { ActionOutcome } from "../../../http-api/actions.ts";
 import { describeError, mayBeOneRecord, VouchError } from "../../../util/errors.ts";
 import { type DecisionResult, DecisionResults } from "../../../records/decision-results.ts";
@@ -47,9 +49,13 @@ export interface SelectedTask {
   readonly texts?: Partial<Record<ActionOutcome, string>> | undefined;
   /** Takes over the counting of the task if another decision came first. */
   readonly onStale?: (() => void) | undefined;
-  /** Whether a cancel has taken this rerun back since the action began. */
-  readonly isTakenBack?: (() => boolean) | undefined;
+  /** Is asked right before the write. Returns what has happened since the selection that forbids it, or null. */
+  readonly whyNotSent?: (() => string | null) | undefined;
+  /** Gets the note of the row with the result, if that has one. */
+  readonly onNote?: ((note: RowNote) => void) | undefined;
 }
+
+export const RERUN_TAKEN_BACK = "its rerun was taken back";
 
 export interface DecisionRunOptions {
   readonly request: DecisionRequest;
@@ -74,6 +80,8 @@ export interface DecisionRunOptions {
     readonly index: { has(entry: number): boolean; forget(entry: number): void; find(id: string): number[] };
   };
   readonly isPaused: () => boolean;
+  /** Is called before each write, so that it can read what the tasks' `whyNotSent` need. */
+  readonly beforeSend?: (() => Promise<void>) | undefined;
   readonly signal: AbortSignal;
   /** The action ends if everything is sent, and no result has come for this long. */
   readonly patienceMs?: number | undefined;
@@ -213,10 +221,12 @@ export class DecisionRun {
       await Bun.sleep(Math.min(POLL_MS, waitMs));
     }
     this.#nextSendMs = performance.now() + (1_000 * batch.length) / this.#rate;
-    const { wanted = [], takenBack = [] } = Object.groupBy(batch, (each) =>
-      each.isTakenBack?.() ? "takenBack" : "wanted",
-    );
-    for (const { id } of takenBack) tally.count(id, "stale", "its rerun was taken back");
+    await this.#options.beforeSend?.();
+    const wanted = batch.filter(({ id, whyNotSent }) => {
+      const why = whyNotSent?.() ?? null;
+      if (why !== null) tally.count(id, "stale", why);
+      return why === null;
+    });
     for (const { decision } of wanted) this.#results.expect(decision.id);
     if (wanted.length > 0) await this.#send(wanted);
     this.#lastProgressMs = performance.now();
@@ -241,7 +251,7 @@ export class DecisionRun {
       else for (const one of batch) await this.#send([one]);
       return;
     }
-    for (const { decision, record: _, isTakenBack: __, ...sent } of batch) this.#inFlight.set(decision.id, sent);
+    for (const { decision, record: _, whyNotSent: __, ...sent } of batch) this.#inFlight.set(decision.id, sent);
     tally.sent += batch.length;
   }
 
@@ -253,7 +263,7 @@ export class DecisionRun {
     const before = this.#inFlight.size;
     if (to > from && before > 0)
       for await (const { rows } of journal.scan.between(from, to))
-        for (const some of rows) for (const result of this.#results.applyRows(some)) this.#applyResult(result);
+        for (const some of rows) for (const result of this.#results.applyRows(some)) this.#applyResult(result, some);
     this.#position = Math.max(0, to);
     const atMs = performance.now();
     const results = before - this.#inFlight.size;
@@ -265,11 +275,13 @@ export class DecisionRun {
     tally.activity = silentMs < IN_FLIGHT_MS ? "" : `no task has ended for ${Math.floor(silentMs / 1_000)} s`;
   }
 
-  #applyResult({ id, outcome, end, foundEffect }: DecisionResult): void {
+  #applyResult({ id, outcome, end, foundEffect, index }: DecisionResult, { notes }: JournalRows): void {
     const { tally, open } = this.#options;
     const sent = this.#inFlight.get(id);
     if (sent === undefined) return;
     this.#inFlight.delete(id);
+    const note = sent.onNote && noteAt(notes, index);
+    if (note) sent.onNote(note);
     if (outcome === "rescheduled") tally.count(sent.id, outcome, sent.rescheduledText);
     else if (foundEffect) tally.count(sent.id, outcome, sent.foundEffectText, { foundEffect });
     else if (outcome === "stale" && sent.onStale) sent.onStale();

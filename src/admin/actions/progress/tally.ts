@@ -10,7 +10,7 @@ import {
   TAKEN_BACK_WARNING,
   type TaskActionResult,
 } from "../../../http-api/actions.ts";
-import { numberText } from "../../../text/words.ts";
+import { counted, numberText } from "../../../text/words.ts";
 import { idText } from "../../../util/escape.ts";
 import { NOTHING_CHANGED_TEXT, SAFE_TO_REPEAT } from "../../../util/released-texts.ts";
 
@@ -30,6 +30,14 @@ export interface CountedResult extends TaskActionResult {
   readonly isTakenBack?: boolean;
   /** The attempt that a cancel has waited for has left its task dead or parked. */
   readonly hasFailed?: boolean;
+  /** Replaces the words that follow the count of its outcome. With null, the text counts the task under another id. */
+  readonly countedAs?: string | null;
+}
+
+/** The first ids of some tasks, and how many they are. */
+interface NamedTasks {
+  readonly ids: string[];
+  count: number;
 }
 
 const TASKS_MAX = 100;
@@ -89,20 +97,29 @@ export class Tally {
   activity = "";
   /** What a finished action has left alone although the operator may expect otherwise, and what to do about it. */
   advice = "";
+  /** Like `advice`, for what the operator must know about the action as a whole. */
+  readonly cautions: string[] = [];
   readonly #onResult: ((result: CountedResult) => void) | undefined;
   readonly #request: DecisionRequest;
   readonly #outcomes: Partial<Record<ActionOutcome, number>> = {};
-  /** Those of `#outcomes` that the text calls "taken back". */
-  readonly #takenBack: Partial<Record<ActionOutcome, number>> = {};
+  /** By outcome: the counts of the text, by `countedAs`. The usual words are "". */
+  readonly #counted = new Map<ActionOutcome, Map<string, number>>();
+  #countedElsewhere = 0;
   readonly #others: TaskActionResult[] = [];
   readonly #asAsked: TaskActionResult[] = [];
   #firstRefusal = "";
-  readonly #warned = new Map<Warning, { readonly ids: string[]; count: number }>();
+  readonly #warned = new Map<Warning, NamedTasks>();
+  readonly #leftOut = new Map<string, NamedTasks>();
 
   /** `onResult` gets every result, also those that are not listed. */
   constructor(request: DecisionRequest, onResult?: (result: CountedResult) => void) {
     this.#onResult = onResult;
     this.#request = request;
+  }
+
+  /** `total`, as the text has it. */
+  get taskCount(): number {
+    return this.total - this.#countedElsewhere;
   }
 
   /** Counts one task. With "" as its `id`, it is counted but not listed. */
@@ -114,12 +131,15 @@ export class Tally {
       foundEffect = false,
       isTakenBack = false,
       hasFailed = false,
+      countedAs = isTakenBack ? "taken back" : "",
       ...more
     }: Omit<CountedResult, "id" | "outcome" | "text"> = {},
   ): void {
     this.#onResult?.({ id, outcome, text, foundEffect, hasFailed, ...more });
     this.#outcomes[outcome] = (this.#outcomes[outcome] ?? 0) + 1;
-    if (isTakenBack) this.#takenBack[outcome] = (this.#takenBack[outcome] ?? 0) + 1;
+    const counts = this.#counted.getOrInsertComputed(outcome, () => new Map([["", 0]]));
+    if (countedAs === null) this.#countedElsewhere++;
+    else counts.set(countedAs, (counts.get(countedAs) ?? 0) + 1);
     if (outcome === "refused") this.#firstRefusal ||= text;
     const listed = AS_ASKED.has(outcome) || outcome === "pending" ? this.#asAsked : this.#others;
     if (id !== "" && listed.length < TASKS_MAX) listed.push({ id, outcome, text, ...more });
@@ -132,8 +152,15 @@ export class Tally {
 
   /** Call this once for an id and a warning, before or after the id is counted. */
   warn(id: string, warning: Warning): void {
-    const warned = this.#warned.getOrInsert(warning, { ids: [], count: 0 });
-    if (warned.count++ < TASKS_MAX) warned.ids.push(id);
+    addTo(this.#warned, warning, id);
+  }
+
+  /**
+   * Counts a task that the selection would have, but for an earlier decision about it. Only the text shows it: it is
+   * not in `total`, and has no outcome. `why` follows "20 tasks are left out".
+   */
+  leaveOut(id: string, why: string): void {
+    addTo(this.#leftOut, why, id);
   }
 
   takeWarnings(other: Tally): void {
@@ -141,7 +168,7 @@ export class Tally {
   }
 
   running(): ActionProgress {
-    const text = this.total === 0 ? "" : `${numberText(this.sent)} of ${numberText(this.total)} sent`;
+    const text = this.total === 0 ? "" : `${numberText(this.sent)} of ${numberText(this.taskCount)} sent`;
     return this.#progress("running", [text, this.#counts(), this.activity]);
   }
 
@@ -149,8 +176,15 @@ export class Tally {
     const { topic, action } = this.#request;
     const kind = action === "cancel-waiting" ? "waiting" : action === "replay" ? "executed" : "dead or parked";
     const what = action === "cancel-waiting" && this.#request.reruns === "only" ? "waiting rerun" : `${kind} task`;
-    if (this.total === 0) return this.#progress("done", [`no ${what} of ${topic} matches`, this.advice]);
-    return this.#progress("done", [this.#counts(), this.activity, this.advice, ...this.#warningTexts()]);
+    const leftOut = [...this.#leftOut].map(
+      ([why, tasks]) =>
+        `${counted(tasks.count, "task")} ${tasks.count === 1 ? "is" : "are"} left out ${why}: ${namesText(tasks)}`,
+    );
+    const noMatch = `no ${leftOut.length > 0 ? "other " : ""}${what} of ${topic} matches`;
+    if (this.total === 0) return this.#progress("done", [...leftOut, noMatch, this.advice]);
+    const warnings = [...this.#warned].map(([{ ofAll }, tasks]) => `${ofAll}: ${namesText(tasks)}`);
+    const notes = [this.activity, this.advice, ...this.cautions, ...leftOut, ...warnings];
+    return this.#progress("done", [this.#counts(), ...notes]);
   }
 
   failed(why: string): ActionProgress {
@@ -169,25 +203,14 @@ export class Tally {
   #counts(): string {
     const { action, dryRun } = this.#request;
     const counts = (Object.keys(TEXTS) as ActionOutcome[]).flatMap((outcome) => {
-      const takenBack = this.#takenBack[outcome] ?? 0;
-      const count = (this.#outcomes[outcome] ?? 0) - takenBack;
       const why = outcome === "refused" ? ` (first: ${this.#firstRefusal})` : "";
       const usual = action === "replay" && outcome === "failed" ? "failed" : TEXTS[outcome][0];
       const words = dryRun === true && outcome === "pending" ? `would ${WOULD_BE[action]}` : usual;
-      return [
-        ...(count > 0 ? [`${numberText(count)} ${words}${why}`] : []),
-        ...(takenBack > 0 ? [`${numberText(takenBack)} taken back`] : []),
-      ];
+      return [...(this.#counted.get(outcome) ?? [])].flatMap(([countedAs, count]) =>
+        count > 0 ? `${numberText(count)} ${countedAs || words + why}` : [],
+      );
     });
     return counts.join(", ");
-  }
-
-  #warningTexts(): string[] {
-    return [...this.#warned].map(([warning, { ids, count }]) => {
-      const names = ids.slice(0, NAMED_IDS_MAX).map((id) => idText(id));
-      const more = count > names.length ? `, and ${numberText(count - names.length)} more` : "";
-      return `${warning.ofAll}: ${names.join(", ")}${more}`;
-    });
   }
 
   #addWarning(result: TaskActionResult): TaskActionResult {
@@ -224,4 +247,14 @@ export class Tally {
     const { total, sent } = this;
     return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };
   }
+}
+
+function addTo<Key>(groups: Map<Key, NamedTasks>, key: Key, id: string): void {
+  const tasks = groups.getOrInsertComputed(key, () => ({ ids: [], count: 0 }));
+  if (tasks.count++ < TASKS_MAX) tasks.ids.push(id);
+}
+
+function namesText({ ids, count }: NamedTasks): string {
+  const names = ids.slice(0, NAMED_IDS_MAX).map((id) => idText(id));
+  return names.join(", ") + (count > names.length ? `, and ${numberText(count - names.length)} more` : "");
 }

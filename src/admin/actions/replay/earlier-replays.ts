@@ -2,27 +2,21 @@
  * Reports on replays that another command has asked for. A repeated command sends nothing for these, and gives the
  * outcome of the first: to call them all done would hide those that are dead or parked.
  */
-import { LATER_FROM } from "../../../core/protocol/identity.ts";
-import {
-  DedupClass,
-  endedElsewhere,
-  JournalOutcome,
-  sideTopicForOutcome,
-  toDedupClass,
-} from "../../../core/protocol/outcomes.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../../http-api/actions.ts";
 import { idText } from "../../../util/escape.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
-
-export type ReplayState = "none" | "unfinished" | "done" | "failed" | "delayed" | "taken back" | "id taken";
+import { deriveReplayState, type ReplayState } from "./replay-state.ts";
 
 interface Followed {
   readonly name: string;
   readonly replayId: string;
   /** The journal offset of the success that it repeats. */
   readonly from: number;
+  /** The action is also about the replay itself, so its text counts the two as one task. */
+  readonly isCountedAsReplay?: boolean;
 }
 
 /** The action waits for so many replays of other commands before it selects more tasks. */
@@ -31,25 +25,8 @@ const POLL_MS = 250;
 const PATIENCE_MS = 30_000;
 const UNFINISHED = "another command has asked for its replay, which has not ended";
 
-/** `rows` are those of the replay's id, in the order of the journal. */
-export function deriveReplayState(rows: readonly Row[]): ReplayState {
-  if (rows.length === 0) return "none";
-  // A replay begins with an announcement in `<topic>.later`.
-  if (rows[0]!.partition < LATER_FROM) return "id taken";
-  if (rows.some(({ outcome }) => toDedupClass(outcome) === DedupClass.executed)) return "done";
-  const inVain = rows.filter(({ outcome }) => outcome === JournalOutcome.stale || outcome === JournalOutcome.tooLate);
-  const counts = (row: Row): boolean =>
-    row.outcome !== JournalOutcome.doubtKept &&
-    !endedElsewhere(row.outcome) &&
-    !inVain.some(({ partition, offset }) => partition === row.partition && offset === row.offset);
-  const outcome = rows.findLast(counts)?.outcome ?? JournalOutcome.decided;
-  if (outcome === JournalOutcome.cancelled || outcome === JournalOutcome.notHappened) return "taken back";
-  if (sideTopicForOutcome(outcome) === "later") return "delayed";
-  return sideTopicForOutcome(outcome) !== undefined || outcome === JournalOutcome.dropped ? "failed" : "unfinished";
-}
-
 export function describeFailure(replayId: string): string {
-  return `its replay has failed, or nobody can say whether it ran: see \`vouch task ${idText(replayId)}\``;
+  return `its replay has failed, or nobody can say whether it ran: see \`vouch task ${idText(replayId)}\`, and rerun or close that id`;
 }
 
 export const TAKEN_BACK = "its replay was taken back";
@@ -64,6 +41,8 @@ function toResult(state: ReplayState, replayId: string): Pick<TaskActionResult, 
       return { outcome: "delayed", text: "its replay waits for its next attempt" };
     case "taken back":
       return { outcome: "cancelled", text: TAKEN_BACK };
+    case "closed":
+      return { outcome: "cancelled", text: "its replay has failed, and was closed" };
     case "id taken":
       return { outcome: "refused", text: `another task has the id of its replay, ${idText(replayId)}` };
     default:
@@ -72,6 +51,10 @@ function toResult(state: ReplayState, replayId: string): Pick<TaskActionResult, 
 }
 
 export class EarlierReplays {
+  /** The id of one replay that had succeeded before, and for which the action has done nothing. */
+  exampleOfDone: string | null = null;
+  /** How many follow-ups those replays have held back. */
+  heldBack = 0;
   readonly #context: ActionContext;
   readonly #journal: JournalRows;
   readonly #isDryRun: boolean;
@@ -83,11 +66,19 @@ export class EarlierReplays {
     this.#isDryRun = isDryRun;
   }
 
-  /** Counts the task now if its replay has an outcome, or else in `settle`. */
-  add(task: Followed, state: ReplayState): void {
+  /** Counts the task now if the `rows` of its replay show an outcome, or else in `settle`. */
+  add(task: Followed, rows: readonly Row[]): void {
     const { tally } = this.#context;
-    const result = toResult(state, task.replayId);
-    if (result !== null) tally.count(task.name, result.outcome, result.text);
+    const result = toResult(deriveReplayState(rows), task.replayId);
+    if (result?.outcome === "checked" && task.isCountedAsReplay === true)
+      tally.count(task.name, result.outcome, result.text, { countedAs: null });
+    else if (result?.outcome === "checked") {
+      const hasRun = rows.some(({ outcome }) => outcome === JournalOutcome.executed);
+      const countedAs = hasRun ? "ran in an earlier replay" : "ended in an earlier replay without a run";
+      tally.count(task.name, result.outcome, result.text, { countedAs });
+      this.exampleOfDone ??= task.replayId;
+      this.heldBack += Math.max(...rows.map(({ note }) => note?.heldBack ?? 0));
+    } else if (result !== null) tally.count(task.name, result.outcome, result.text);
     else if (this.#isDryRun) tally.count(task.name, "stale", UNFINISHED);
     else this.#unfinished.push(task);
   }
@@ -116,7 +107,7 @@ export class EarlierReplays {
         this.#unfinished.reduce((first, { from }) => Math.min(first, from), Infinity),
       );
       const tasks = this.#unfinished.splice(0);
-      for (const task of tasks) this.add(task, deriveReplayState(rows.get(task.replayId)!));
+      for (const task of tasks) this.add(task, rows.get(task.replayId)!);
       if (this.#unfinished.length < tasks.length) lastResultMs = performance.now();
       else if (view.node.parts.pauses.has(view.topic) || performance.now() > lastResultMs + PATIENCE_MS) this.giveUp();
     }

@@ -29,7 +29,10 @@ export interface FirstRun extends Success {
   readonly rows: readonly Row[];
 }
 
-/** What a row can say of a record whose task has gone on in `<topic>.later`. The last one announces a replay. */
+/**
+ * What a row can say of a record whose task has gone on in `<topic>.later`. The last two announce a replay or a rerun,
+ * and record a late cancel.
+ */
 const BEGINNINGS: readonly JournalOutcome[] = [
   JournalOutcome.postponed,
   JournalOutcome.postponedUnclear,
@@ -43,6 +46,7 @@ const BEGINNINGS: readonly JournalOutcome[] = [
   JournalOutcome.failedElsewhere,
   JournalOutcome.unclearElsewhere,
   JournalOutcome.decided,
+  JournalOutcome.tooLate,
 ];
 const RELATED_REPLAYS_MAX = 8;
 /** For clocks that differ. */

@@ -7,7 +7,7 @@ import { topicIndexOf } from "../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { RowNote } from "../../../core/protocol/runs.ts";
-import { isReplayId } from "../../../records/replay-id.ts";
+import { isReplayId, nextReplayIds, parseReplayId } from "../../../records/replay-id.ts";
 import { outcomeBit } from "../../../runtime/journal/journal-blocks.ts";
 import { readRowNote } from "../../../runtime/journal/journal-rows.ts";
 import type { RecordWithOffset } from "../../../runtime/journal/journal-snapshot.ts";
@@ -95,6 +95,24 @@ export class JournalRows {
       new Set(storedIds),
       this.#withReplays.filter((offset) => offset >= from),
     );
+  }
+
+  /**
+   * Like `ofReplays`, for all replays of these tasks, and the replays of those. Returns them by the stored id of the
+   * task that its producer sent, and then by their own. It leaves out the ids without rows.
+   */
+  async ofAllReplays(storedIds: Iterable<string>, from: number): Promise<Map<string, RowsById>> {
+    const found = new Map<string, RowsById>();
+    const asked = new Set<string>();
+    for (let ids = [...storedIds]; ids.length > 0;) {
+      const next = new Set(ids.flatMap(nextReplayIds)).difference(asked);
+      for (const id of next) asked.add(id);
+      const withRows = [...(await this.ofReplays(next, from))].filter(([, rows]) => rows.length > 0);
+      for (const [id, rows] of withRows)
+        found.getOrInsertComputed(parseReplayId(id).firstId, () => new Map()).set(id, rows);
+      ids = withRows.map(([id]) => id);
+    }
+    return found;
   }
 
   /**

@@ -7,35 +7,42 @@
  *
  * 1. `successes.ts` finds the tasks in the journal.
  * 2. `first-runs.ts` finds their records and their follow-ups.
- * 3. `earlier-replays.ts` takes those that another command has replayed.
- * 4. The others are read from the topic, and sent.
+ * 3. `closes-and-cancels.ts` leaves out of a period what people have closed or cancelled.
+ * 4. `earlier-replays.ts` takes those that another command has replayed.
+ * 5. The others are read from the topic, and sent.
  *
- * A command that comes between steps 3 and 4 does no harm. The decision carries the journal offset of step 3, so the
- * leader sees the other one, and only the first counts (J14).
+ * An equal command that comes between steps 4 and 5 does no harm. The decision carries the journal offset of step 4, so
+ * the leader sees the other one, and only the first counts (J14). The leader does not see a cancel of the task, nor a
+ * replay of the other kind, because those have other ids. So the journal is read once more before each write.
  *
  * Invariant: each task in `tally.total` is sent, or is counted with the reason why not.
  */
 import { isUserDefined } from "../../../api/task-type.ts";
 import { topicIndexOf } from "../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../core/protocol/operator.ts";
-import { hasForgottenSince } from "../../../execution/replayed-follow-ups.ts";
 import { rerunRecord } from "../../../records/decision.ts";
-import { isReplayId, nextReplayId } from "../../../records/replay-id.ts";
+import { isReplayId, nextReplayId, parseReplayId } from "../../../records/replay-id.ts";
 import { type EarlierFollowUps, toReplayLetter } from "../../../records/replay.ts";
 import type { Period } from "../../../runtime/journal/journal-times.ts";
 import { backgroundReader } from "../../../task-log/partition-reader.ts";
 import type { TaskRecord } from "../../../task-log/task-log.ts";
 import { counted } from "../../../text/words.ts";
+import { idText } from "../../../util/escape.ts";
 import { VouchError } from "../../../util/errors.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { RerunOrder } from "../rerun/rerun-order.ts";
 import type { Warning } from "../progress/tally.ts";
-import type { SelectedTask } from "../progress/decision-run.ts";
+import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
-import { deriveReplayState, describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
+import { listCautions } from "./cautions.ts";
+import { LateCancels, wasClosedByHand } from "./closes-and-cancels.ts";
+import { describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
 import { findFirstRuns, type FirstRun, isScheduled, listFollowUps } from "./first-runs.ts";
-import { JournalRows } from "./journal-rows.ts";
+import { hasForgottenSince } from "./follow-up-search.ts";
+import { JournalRows, type RowsById } from "./journal-rows.ts";
+import { findOpenReplays } from "./known-replays.ts";
+import { deriveReplayState, isFree, isOpen } from "./replay-state.ts";
 import { findBestSuccess, periodOf, type ReplayRequest, requirePeriod, type Success, Successes } from "./successes.ts";
 
 /** So many tasks are read at a time, partition by partition. With more, one node would get them all for a while. */
@@ -55,6 +62,11 @@ const REFUSALS = {
   expired: "the journal's retention has deleted its row since the command began",
   otherRecord: "the record at its position has another id now: has `taskId` changed?",
   filtered: "the definition's filter now refuses its record",
+} as const;
+
+const LEFT_OUT = {
+  closed: "as closed by hand (name the id of such a task to replay it)",
+  cancelled: "as cancelled with --force (name the id of such a task to replay it)",
 } as const;
 
 /** The replay can have had the effect itself, and then lost the receiver's answer. */
@@ -91,6 +103,10 @@ export class Replay {
   readonly #earlier: EarlierReplays;
   readonly #period: Period | null;
   readonly #needsCheck: boolean;
+  /** Later rows are left out, so the action never meets its own. */
+  #journalEnd = 0;
+  #cancels!: LateCancels;
+  #heldBack = 0;
   #refused = 0;
   readonly #unlogged: string[] = [];
 
@@ -110,21 +126,26 @@ export class Replay {
     if (type === undefined)
       throw new VouchError("refused", `this node has no handler for ${view.topic}: ask one that has`);
     if (!isUserDefined(type)) throw new VouchError("refused", "a call of onFailed cannot be replayed");
+    tally.activity = "reading the journal";
+    await catchUp(this.#context);
+    this.#journalEnd = view.node.core.ids.readTo;
+    this.#cancels = new LateCancels(this.#context, this.#journal, this.#period);
     try {
-      await decide(this.#select(), tally);
+      await decide(this.#select(), tally, { beforeSend: () => this.#cancels.update() });
       await this.#earlier.finish();
     } finally {
       this.#earlier.giveUp();
       this.#logRefused();
     }
-    if (this.#request.dryRun === true && tally.total > 0) tally.activity = `${counted(tally.total, "task")} found`;
+    if (this.#request.dryRun === true && tally.total > 0) tally.activity = `${counted(tally.taskCount, "task")} found`;
+    const { exampleOfDone, heldBack } = this.#earlier;
+    const facts = { exampleOfDone, heldBack: heldBack + this.#heldBack, nowMs: view.node.cellClock.nowMs() };
+    tally.cautions.push(...listCautions(type, this.#request, facts));
   }
 
   async *#select(): AsyncGenerator<SelectedTask> {
     const { view, tally } = this.#context;
-    tally.activity = "reading the journal";
-    await catchUp(this.#context);
-    const successes = new Successes(view, this.#journal, view.node.core.ids.readTo);
+    const successes = new Successes(view, this.#journal, this.#journalEnd);
     if (this.#period === null) {
       const { found, missing } = await successes.withIds(this.#request.ids!);
       tally.total = found.length + missing.length;
@@ -145,26 +166,22 @@ export class Replay {
 
   async *#selectAmong(successes: readonly Success[]): AsyncGenerator<SelectedTask> {
     const { view, tally } = this.#context;
-    const runs = (await findFirstRuns(view, this.#journal, successes)).filter((run) => this.#admits(run));
+    const runs = await findFirstRuns(view, this.#journal, successes);
     tally.activity = "";
     if (runs.length === 0) return;
     await this.#earlier.makeRoom();
     const { logStart } = await view.node.parts.journal.scan.ends();
-    await catchUp(this.#context);
+    await this.#cancels.update();
     const checkedTo = view.node.core.ids.readTo;
-    const replayRows = await this.#journal.ofReplays(
-      runs.flatMap((run) => this.#rivalIdsOf(run)),
+    const replays = await this.#journal.ofAllReplays(
+      runs.flatMap(({ id }) => [this.#stored(id), this.#firstIdOf(id)]),
       runs.reduce((first, { row }) => Math.min(first, row.journalOffset), Infinity),
     );
-    const wanted = runs.filter((run) => {
-      for (const replayId of this.#rivalIdsOf(run)) {
-        const state = deriveReplayState(replayRows.get(replayId)!);
-        if (state === "none" || state === "taken back") continue;
-        this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset }, state);
-        return false;
-      }
-      return true;
-    });
+    const replaysOf = ({ id }: FirstRun): RowsById => replays.get(this.#firstIdOf(id)) ?? new Map();
+    const due = runs.filter(
+      (run) => this.#isSelected(run, replaysOf(run)) && this.#admits(run) && this.#isNew(run, replaysOf(run)),
+    );
+    const wanted = await this.#withoutBlocked(due, replaysOf);
     for (let from = 0; from < wanted.length; from += READ_TASKS) {
       const some = wanted.slice(from, from + READ_TASKS);
       await this.#awaitLateEffects(Math.max(...some.map(({ row }) => row.endedMs)));
@@ -189,25 +206,76 @@ export class Replay {
     }
   }
 
+  #stored(id: string): string {
+    return this.#context.view.lazyIndex.index.storedId(id);
+  }
+
+  #firstIdOf(id: string): string {
+    return parseReplayId(this.#stored(id)).firstId;
+  }
+
   #replayIdOf({ id }: Success, again: boolean = this.#request.again === true): string {
-    return this.#context.view.lazyIndex.index.storedId(nextReplayId(id, again));
+    return this.#stored(nextReplayId(id, again));
+  }
+
+  /** Takes a task out of the total if the period is not about it after all. */
+  #isSelected(run: FirstRun, replays: RowsById): boolean {
+    if (this.#period === null) return true;
+    const { tally } = this.#context;
+    if (!this.#isCountedElsewhere(run, this.#period)) {
+      const isClosed = wasClosedByHand(run, replays, this.#replayIdOf(run));
+      if (!isClosed && !this.#cancels.holdsFor(run)) return true;
+      if (!this.#hasReplayInPeriod(run, replays)) tally.leaveOut(run.name, LEFT_OUT[isClosed ? "closed" : "cancelled"]);
+    }
+    tally.total--;
+    return false;
+  }
+
+  /** Whether the period also selects a replay of this run. */
+  #hasReplayInPeriod(run: FirstRun, replays: RowsById): boolean {
+    if (this.#period === null || !this.#needsCheck) return false;
+    const { sinceMs, untilMs } = this.#period;
+    return [true, false].some((again) => {
+      const row = findBestSuccess(replays.get(this.#replayIdOf(run, again)) ?? []);
+      return (
+        row !== undefined && row.journalOffset < this.#journalEnd && row.endedMs >= sinceMs && row.endedMs <= untilMs
+      );
+    });
   }
 
   /**
-   * Returns the replays that make this one needless. An `--again` is among them: it may have made up for the missing
-   * effect, and the check of a plain replay would not find that under the first reference.
+   * Leaves the task to `#earlier` if another replay makes this one needless. An `--again` is among those: it may have
+   * made up for the missing effect, and the check of a plain replay would not find that under the first reference.
    */
-  #rivalIdsOf(run: Success): string[] {
-    return [...new Set([this.#replayIdOf(run, true), this.#replayIdOf(run)])];
+  #isNew(run: FirstRun, replays: RowsById): boolean {
+    for (const replayId of [this.#replayIdOf(run, true), this.#replayIdOf(run)]) {
+      const rows = replays.get(replayId) ?? [];
+      if (isFree(deriveReplayState(rows))) continue;
+      const isCountedAsReplay = this.#hasReplayInPeriod(run, replays);
+      this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset, isCountedAsReplay }, rows);
+      return false;
+    }
+    return true;
+  }
+
+  /**
+   * Refuses the tasks that have any other replay which can still run. Example: a plain replay is parked, and `--again`
+   * pays the task. A later `rerun --all` asks the check about the first reference, finds nothing, and pays it too.
+   */
+  async #withoutBlocked(runs: readonly FirstRun[], replaysOf: (run: FirstRun) => RowsById): Promise<FirstRun[]> {
+    const suspectsOf = (run: FirstRun): string[] =>
+      [...replaysOf(run)].flatMap(([id, rows]) => (isOpen(deriveReplayState(rows)) ? id : []));
+    const open = await findOpenReplays(this.#context, new Set(runs.flatMap(suspectsOf)));
+    return runs.filter((run) => {
+      const blocker = suspectsOf(run).find((id) => open.has(id));
+      if (blocker !== undefined) this.#refuse(run.name, describeBlocker(blocker, replaysOf(run)));
+      return blocker === undefined;
+    });
   }
 
   /** Counts the task if it returns false. */
   #admits(run: FirstRun): boolean {
-    const { view, tally } = this.#context;
-    if (this.#isCountedElsewhere(run)) {
-      tally.total--;
-      return false;
-    }
+    const { view } = this.#context;
     const { row, origin } = run;
     const generation = view.node.parts.settings.topics[topicIndexOf(view.partitionIdOf(0))]?.topicGeneration ?? 1;
     // Older releases store no generation. Then only an id can show that the record is still the same.
@@ -225,9 +293,7 @@ export class Replay {
    * A period can have a row that repeats an earlier success. And one that reaches up to now has the replays of an
    * earlier command beside their tasks. Only a check makes it safe to replay these too.
    */
-  #isCountedElsewhere({ id, row, firstSuccessMs, rows }: FirstRun): boolean {
-    if (this.#period === null) return false;
-    const { sinceMs } = this.#period;
+  #isCountedElsewhere({ id, row, firstSuccessMs, rows }: FirstRun, { sinceMs }: Period): boolean {
     if (isReplayId(id)) return !this.#needsCheck && firstSuccessMs >= sinceMs;
     return findBestSuccess([...rows.slice(1), row])!.endedMs < sinceMs;
   }
@@ -277,16 +343,27 @@ export class Replay {
       entry: -1,
       // Without the doubt, a rerun also runs if its check cannot tell.
       decide: (due) => rerunRecord(target, letter, { ...sender, partition: due, isInDoubt: this.#needsCheck }),
-      isTakenBack: () => this.#order.isTakenBack(letter),
+      whyNotSent: () => (this.#order.isTakenBack(letter) ? RERUN_TAKEN_BACK : this.#findNewObstacle(run, checkedTo)),
       ...this.#resultHooks({ name: run.name, replayId, from: checkedTo }),
     };
   }
 
+  /** Returns what has come since the journal offset `checkedTo` that forbids the replay, or null. */
+  #findNewObstacle(run: FirstRun, checkedTo: number): string | null {
+    const cancelsFrom = this.#period === null ? this.#journalEnd : checkedTo;
+    if (this.#cancels.hasSince(run.id, cancelsFrom)) return "it was cancelled since the command began";
+    const rows = this.#context.view.locateRows(this.#replayIdOf(run, this.#request.again !== true));
+    return rows.some(({ offset }) => offset >= checkedTo)
+      ? "another command has just replayed it in another way"
+      : null;
+  }
+
   /** These stay in memory until the result has come, so they must not share a closure with the record. */
-  #resultHooks(task: Parameters<EarlierReplays["add"]>[0]): Pick<SelectedTask, "texts" | "onStale"> {
+  #resultHooks(task: Parameters<EarlierReplays["add"]>[0]): Pick<SelectedTask, "texts" | "onStale" | "onNote"> {
     return {
       texts: { failed: describeFailure(task.replayId), cancelled: TAKEN_BACK, checked: FOUND },
-      onStale: () => this.#earlier.add(task, "unfinished"),
+      onStale: () => this.#earlier.add(task, []),
+      onNote: ({ heldBack = 0 }) => (this.#heldBack += heldBack),
     };
   }
 
@@ -305,4 +382,12 @@ export class Replay {
     if (taskIds.length > 0)
       node.options.log("warn", `tasks of ${topic} cannot be replayed`, { taskIds: JSON.stringify(taskIds) });
   }
+}
+
+function describeBlocker(id: string, replays: RowsById): string {
+  const remedy =
+    deriveReplayState(replays.get(id)!) === "failed"
+      ? "has failed: end that one first, with `vouch rerun`, or with `vouch close --did-not-happen` if it had no effect"
+      : "has not ended: wait for it, or take it back with `vouch cancel --reruns`";
+  return `its earlier replay ${idText(id)} ${remedy}`;
 }

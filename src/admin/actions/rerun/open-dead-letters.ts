@@ -5,7 +5,7 @@
 import { partitionOf } from "../../../core/protocol/identity.ts";
 import { DedupClass, isDeadOrParked, JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { parseAnyPosition } from "../../../records/redrive.ts";
-import type { UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
+import { readCancelled, type UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
 import type { Warning } from "../progress/tally.ts";
 import { isExecuted } from "../lookup/too-late.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
@@ -62,4 +62,16 @@ export async function wasCancelledSince(
   const id = view.lazyIndex.index.storedId(taskId);
   const rows = await view.readRows(new Set([id]), DedupClass.unknown, (checkedTo ?? -1) + 1);
   return rows.get(id)!.some(({ outcome }) => outcome === JournalOutcome.cancelled);
+}
+
+/**
+ * Whether a cancel with `closeDead` has marked this dead or parked task (J16). Its entry says so only some seconds after
+ * the cancel has answered, so the newer rows of its id are read too. Most tasks have none.
+ */
+export async function isMarkedCancelled(view: LocalTopicView, entry: UnresolvedEntry): Promise<boolean> {
+  if (readCancelled(entry) !== undefined) return true;
+  const id = view.lazyIndex.index.storedId(entry.taskId);
+  const rows = await view.readRows(new Set([id]), DedupClass.failed, (entry.checkedTo ?? -1) + 1);
+  const position = parseAnyPosition(entry.origin, view.topic)?.join();
+  return rows.get(id)!.some(({ decision }) => decision?.closesDead === true && decision.answers.join() === position);
 }

@@ -15,6 +15,8 @@
  * - The set of tasks is fixed before the first one is yielded. So a rerun that fails again is not rerun in a loop.
  * - Each task in `tally.total` is either yielded, or counted here with the reason why it gets no decision.
  *
+ * A rerun without ids leaves out the tasks that are marked as cancelled (J16).
+ *
  * Selecting a task that was resolved meanwhile is harmless: the leader finds the decision stale (J14).
  */
 import type { UnresolvedTasksRecord } from "../../../coordinator/coordinator.ts";
@@ -30,7 +32,7 @@ import type { GroupIdentity } from "../../failed/failure-groups.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "../../failed/failure-index.ts";
 import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
 import type { Listing } from "../../failed/listing-lag.ts";
-import type { SelectedTask } from "../progress/decision-run.ts";
+import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
 import type { DecisionRequest, Tally } from "../progress/tally.ts";
 import { adviceForDelayed } from "../lookup/too-late.ts";
 import { CANCELLED_SINCE } from "./open-dead-letters.ts";
@@ -52,6 +54,7 @@ export interface TaskSelectorOptions extends CellScope {
   readonly signal: AbortSignal;
   /** Whether another record with the id of this dead or parked task was cancelled after its failure. */
   readonly wasCancelledSince?: (entry: LoadedEntry["unresolved"]) => Promise<boolean>;
+  readonly isMarkedCancelled?: (entry: LoadedEntry["unresolved"]) => Promise<boolean>;
   readonly order?: RerunOrder | undefined;
   readonly listing?: Listing;
   readonly entryWaits?: typeof ENTRY_WAITS;
@@ -67,6 +70,7 @@ const LOADED_MAX = 500;
 const ENTRY_WAITS = { usualMs: 3_000, longestMs: 40_000, lookMs: 500 };
 const NOT_LISTED =
   "it is not listed yet, because the list of unresolved tasks is behind the journal: repeat the command";
+const CANCELLED = "as cancelled (a rerun by id runs such a task, and `vouch close` ends it)";
 const RAN_AGAIN = "it is in doubt again after an earlier --did-not-happen, and may have had its effect";
 
 export class TaskSelector {
@@ -86,7 +90,7 @@ export class TaskSelector {
 
   /** Loads the tasks lazily, in batches. Tasks that fail after the selection was made are never yielded. */
   async *tasks(): AsyncGenerator<SelectedTask> {
-    const { request, tally, lazyIndex, order } = this.#options;
+    const { request, tally, lazyIndex, order, isMarkedCancelled } = this.#options;
     tally.activity = `reading the unresolved tasks of ${request.topic}`;
     await this.#catchUp();
     const named = request.ids === undefined ? null : await this.#findByIds(request, request.ids);
@@ -101,6 +105,11 @@ export class TaskSelector {
       for await (const loaded of lazyIndex.index.load([...left], { withDeadLetters: request.action === "rerun" })) {
         const { taskId: id, record } = loaded.unresolved;
         left.delete(record.offset);
+        if (request.action === "rerun" && named === null && (await isMarkedCancelled?.(loaded.unresolved))) {
+          tally.total--;
+          tally.leaveOut(id, CANCELLED);
+          continue;
+        }
         const refusal = request.action === "rerun" ? this.#whyRerunRefused(loaded, request) : null;
         const isPreview = request.action === "rerun" && request.dryRun === true && refusal === null;
         if (isPreview && (await this.#options.wasCancelledSince?.(loaded.unresolved)))
@@ -111,7 +120,7 @@ export class TaskSelector {
             id: named?.get(record.offset) ?? id,
             entry: record.offset,
             decide: this.#decisionBuilder(request, loaded),
-            isTakenBack: order && (() => order.isTakenBack(loaded.deadLetter!)),
+            whyNotSent: order && (() => (order.isTakenBack(loaded.deadLetter!) ? RERUN_TAKEN_BACK : null)),
           };
       }
       // These entries were deleted after the selection, so their tasks have been resolved in another way.

@@ -1,0 +1,94 @@
+/**
+ * Finds what people have decided about a task, so that its replay does not overrule them (J17). The check cannot know
+ * that: it sees no payment that support has made by hand, and no customer who has left.
+ *
+ * A period leaves out a task that was closed by hand, or cancelled with `force`. To name the task's id is a newer
+ * decision about it, so that replays it. But a cancel that comes while the command is at work stops it in both cases.
+ */
+import { isRerun } from "../../../core/protocol/decisions.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { isReplayId, parseReplayId } from "../../../records/replay-id.ts";
+import type { Period } from "../../../runtime/journal/journal-times.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
+import { catchUp } from "../markers/catch-up.ts";
+import type { FirstRun } from "./first-runs.ts";
+import type { JournalRows, Row, RowsById } from "./journal-rows.ts";
+import { deriveReplayState } from "./replay-state.ts";
+
+/** A late cancel is stale if its task was rescheduled before. It counts all the same. */
+const LATE_CANCEL_OUTCOMES: readonly JournalOutcome[] = [JournalOutcome.tooLate, JournalOutcome.stale];
+/** For clocks that differ, and for a run that has waited for its slot or its check. */
+const TIME_SLACK_MS = 60_000;
+
+/**
+ * `replays` are all replays of the task, and `replayId` is the one that the action would send. If that one has failed
+ * and was closed, a repeated command must not bring it back. A replay of the other kind is a new order, for which the
+ * close has made way, unless the close said that the effect has happened.
+ */
+export function wasClosedByHand({ row, rows }: FirstRun, replays: RowsById, replayId: string): boolean {
+  const isHappened = ({ outcome }: Row): boolean => outcome === JournalOutcome.happened;
+  if (rows.some((each) => isHappened(each) && each.id === row.id)) return true;
+  if (deriveReplayState(replays.get(replayId) ?? []) === "closed") return true;
+  return replays
+    .values()
+    .some((some) => some.some((each) => isHappened(each) && each.journalOffset > row.journalOffset));
+}
+
+/** Follows the journal for the late cancels of one topic: see `cancel/late-cancels.ts`. */
+export class LateCancels {
+  readonly #context: ActionContext;
+  readonly #journal: JournalRows;
+  readonly #sinceMs: number;
+  /** By the stored id of the task that its producer sent. A cancel of any of its replays counts too. */
+  readonly #rows = new Map<string, Row[]>();
+  #readTo: number;
+
+  /** Without a period, it finds only the cancels from now on. */
+  constructor(context: ActionContext, journal: JournalRows, period: Period | null) {
+    const { node, topic } = context.view;
+    // A cancel can come while its task runs, so it can be older than the period.
+    const { handlerTimeoutMs } = node.options.tasks.find((type) => type.topic === topic)!;
+    this.#context = context;
+    this.#journal = journal;
+    this.#sinceMs = period === null ? -Infinity : period.sinceMs - handlerTimeoutMs - TIME_SLACK_MS;
+    this.#readTo = period === null ? node.core.ids.readTo : 0;
+  }
+
+  /** Reads up to the journal's end. */
+  async update(): Promise<void> {
+    await catchUp(this.#context);
+    const range = { from: this.#readTo, to: this.#context.view.node.core.ids.readTo };
+    if (range.to <= range.from) return;
+    const search = { sinceMs: this.#sinceMs, outcomes: LATE_CANCEL_OUTCOMES };
+    for await (const rows of this.#journal.scan(range, search, "forwards"))
+      for (const row of rows.filter(isLateCancel)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
+    this.#readTo = range.to;
+  }
+
+  /** Whether `update` has found a cancel of this task from this journal offset on. */
+  hasSince(id: string, journalOffset: number): boolean {
+    return this.#rows.get(this.#firstIdOf(id))?.some((row) => row.journalOffset >= journalOffset) === true;
+  }
+
+  /**
+   * Whether a cancel holds for this run. One that came before the success holds only if it has stopped the very record
+   * that succeeded. Otherwise the id was sent again, or an operator has asked for the run since.
+   */
+  holdsFor({ id, row, rows, origin }: FirstRun): boolean {
+    const cancels = [...(this.#rows.get(this.#firstIdOf(id)) ?? []), ...rows.filter(isLateCancel)];
+    const orders = rows.filter(({ decision }) => decision !== undefined && isRerun(decision.action));
+    return cancels.some(({ journalOffset, decision }) => {
+      if (journalOffset >= row.journalOffset) return true;
+      if (orders.some((order) => order.journalOffset > journalOffset)) return false;
+      return isReplayId(id) || decision!.answers.join() === origin?.join();
+    });
+  }
+
+  #firstIdOf(id: string): string {
+    return parseReplayId(this.#context.view.lazyIndex.index.storedId(id)).firstId;
+  }
+}
+
+function isLateCancel({ decision }: Row): boolean {
+  return decision?.isForced === true;
+}
