@@ -10,6 +10,7 @@ import { toDisplayOutcome, type TaskEnd } from "../../src/http-api/task-end.ts";
 import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
 import { hashedTaskId } from "../../src/records/task-id.ts";
 import { runHere } from "./run-here.ts";
+import { expectFasterThan } from "../support/speed.ts";
 
 const closing: (() => unknown)[] = [];
 afterEach(() => {
@@ -161,6 +162,27 @@ test("a row whose details never come holds back a bounded number of tasks", asyn
   }, 1_000);
   const { value } = await reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }).next();
   expect([pages, value.length, value[0].end]).toEqual([20, 20_000, "executedElsewhere"]);
+});
+
+/** Exports so many tasks. Each page also repeats the row of the task that ended 99,000 tasks before. */
+async function exportOf(count: number): Promise<{ readonly lines: number; readonly cpuMs: number }> {
+  const reader = new HistoryReader(async ({ page: { from } }) => {
+    const tasks = Array.from({ length: 1_000 }, (_, i) => ended(from + i));
+    const next = from + 1_000 < count ? { from: from + 1_000, skip: 0 } : null;
+    return { topics: [], tasks: [...tasks, ended(Math.max(0, from - 99_000))], next };
+  }, 1_000);
+  const before = process.cpuUsage();
+  let lines = 0;
+  for await (const page of reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }))
+    lines += page.length;
+  return { lines, cpuMs: process.cpuUsage(before).user / 1_000 };
+}
+
+test("a long export lists each task once, and a row of it costs about as much as one of a short export", async () => {
+  const short = await exportOf(90_000);
+  const long = await exportOf(360_000);
+  expect([short.lines, long.lines]).toEqual([90_000, 360_000]);
+  expectFasterThan(long.cpuMs / long.lines, (4 * short.cpuMs) / short.lines);
 });
 
 test("--limit keeps the newest tasks of a node that reads only forwards, and looks no further back than necessary", async () => {

@@ -7,6 +7,7 @@
  * reads on in search of the full row, up to a limit.
  */
 import { VouchError } from "../../util/errors.ts";
+import { RecentMap } from "../../core/collections/recent-map.ts";
 import { JournalOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import { type RequestOptions, getJson } from "../../http-api/node-request.ts";
 import {
@@ -20,8 +21,8 @@ import {
 import { isSecondHand, recordKey, type TaskEnd } from "../../http-api/task-end.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
 
-/** How many tasks are remembered to recognise duplicates. The oldest is forgotten first. */
-const REMEMBERED_MAX = 100_000;
+/** At least the newest so many tasks are remembered to recognise duplicates, and at most twice as many. */
+const REMEMBERED = 100_000;
 /** At most this many rows are held back while a full row is awaited. It never comes if its node has died. */
 const HELD_MAX = 20_000;
 const NEWEST_MS = 60_000;
@@ -147,7 +148,7 @@ interface Line {
 /** Keeps one row for each run of a record and class of outcome: the first of the highest rank. */
 class HistoryDeduplicator {
   /** The lines seen so far, by record and class. Nearly each key has one. */
-  readonly #lines = new Map<string, Line[]>();
+  readonly #lines = new RecentMap<string, Line[]>(2 * REMEMBERED);
   /** The lines that `take` has not returned yet. */
   readonly #held = new Set<Line>();
 
@@ -160,8 +161,9 @@ class HistoryDeduplicator {
     // must be shown, so a request gets a key of its own, as does the row that can follow a result.
     const isRequest = task.end === "decided" || task.end === "cancelling";
     const kind = isRequest || task.end === "doubtKept" ? task.end : toDedupClass(JournalOutcome[task.end]);
-    const lines = this.#lines.getOrInsert(`${recordKey(task)}:${kind}`, []);
-    if (this.#lines.size > REMEMBERED_MAX) this.#lines.delete(this.#lines.keys().next().value!);
+    const key = `${recordKey(task)}:${kind}`;
+    const lines = this.#lines.get(key) ?? [];
+    if (lines.length === 0) this.#lines.set(key, lines);
     let line = lines.find(({ row }) => !areDifferentRuns(row, task));
     if (line === undefined) lines.push((line = { row: task }));
     else if (rankOf(task) > rankOf(line.row)) line.row = task;
