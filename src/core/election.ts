@@ -5,17 +5,28 @@
  *
  * A member of the last in-sync set (the nodes to which the previous leader replicated) that still has the grant table
  * (who may run which task) makes the best leader, so it competes at once. Other nodes first wait for one lease (R4).
+ *
+ * A node that still reads the journal makes a bad leader, because tasks with an id wait for it (J4). So it competes a
+ * little later than the others. If it leads all the same, it resigns once another node has read the journal.
  */
 import type { Context } from "./context.ts";
+import type { IdMemory } from "./journal/id-memory.ts";
+import { isSuccessor } from "./leader/leader-drain.ts";
+import type { LeaderState } from "./leader/leader-state.ts";
 import type { ProvenDeaths } from "./leader/replication/proven-deaths.ts";
 import type { InSyncState, NamedLeader } from "./protocol/events.ts";
 
 const COMPETE_AGAIN_MS = 500;
 const RESIGN_AGAIN_MS = 1_000;
+/** A node that still reads the journal competes so much later. If all nodes read, a failover takes so much longer. */
+const REPLAY_BACKOFF_MS = 250;
+/** Nodes that start together finish their reading within moments of each other. That is worth no election. */
+const YIELD_AFTER_MS = 1_000;
 
 export class Election {
   readonly #ctx: Context;
   readonly #deaths: ProvenDeaths;
+  readonly #ids: Pick<IdMemory, "isReplaying">;
   /** The last in-sync set, while this node waits for one of its members to compete. */
   #awaited: InSyncState | null = null;
   /** The leader that the coordinator names; null if there is none. */
@@ -31,8 +42,14 @@ export class Election {
   #resignAgainAt = 0;
   #newestEpoch = 0;
   #overlapEndsAt = -Infinity;
+  /** Since when enough nodes suspect the leader of this epoch. */
+  #replaceable = { epoch: 0, since: 0 };
+  /** Since when this node leads, although a possible successor has read the journal and it has not. */
+  #outrunSince = Infinity;
+  #hasYielded = false;
 
-  constructor(ctx: Context, deaths: ProvenDeaths) {
+  constructor(ctx: Context, deaths: ProvenDeaths, ids: Pick<IdMemory, "isReplaying">) {
+    this.#ids = ids;
     this.#ctx = ctx;
     this.#deaths = deaths;
     this.#noLeaderSince = ctx.now;
@@ -57,6 +74,10 @@ export class Election {
 
   get candidate(): boolean {
     return this.#leader === null && (this.#competing || this.#competeAt !== Infinity);
+  }
+
+  get #backoffMs(): number {
+    return this.#ids.isReplaying ? REPLAY_BACKOFF_MS : 0;
   }
 
   sessionChanged(state: "connected" | "suspended" | "lost"): void {
@@ -101,7 +122,10 @@ export class Election {
 
   /** Competes to replace the suspected leader of epoch `replaces`, whose record still exists. */
   replace(replaces: number, highestKnownEpoch: number): void {
-    if (this.#competing || !this.connected || this.#ctx.now < this.#competeNotBefore) return;
+    const { now } = this.#ctx;
+    if (this.#replaceable.epoch !== replaces) this.#replaceable = { epoch: replaces, since: now };
+    if (now < this.#replaceable.since + this.#backoffMs) return;
+    if (this.#competing || !this.connected || now < this.#competeNotBefore) return;
     this.#competing = true;
     this.#ctx.emit({ type: "compete", highestKnownEpoch, replaces });
   }
@@ -138,7 +162,7 @@ export class Election {
   advance(epoch: number): void {
     this.#resignAgainIfNamed(epoch);
     const { now } = this.#ctx;
-    if (this.#competing || now < this.#competeAt || now < this.#competeNotBefore) return;
+    if (this.#competing || now < this.#competeAt + this.#backoffMs || now < this.#competeNotBefore) return;
     if (!this.connected || !this.#knowsWhoLeads) return;
     this.#competing = true;
     this.#competeAt = Infinity;
@@ -153,6 +177,19 @@ export class Election {
     if (now < this.#resignAgainAt || !this.connected) return;
     this.#resignAgainAt = now + RESIGN_AGAIN_MS;
     this.#ctx.emit({ type: "resign", epoch: leader.epoch });
+  }
+
+  /**
+   * Whether this leader should resign now for a node that has read the journal. It does so only once: if that node cannot
+   * win, the others must not pass the leadership round.
+   */
+  yieldsTo({ active, peers }: LeaderState): boolean {
+    if (!this.#ids.isReplaying || this.#hasYielded) return false;
+    const { now } = this.#ctx;
+    const isOutrun = active && peers.values().some((peer) => isSuccessor(peer) && peer.hasReadJournal);
+    this.#outrunSince = isOutrun ? Math.min(this.#outrunSince, now) : Infinity;
+    this.#hasYielded = now - this.#outrunSince >= YIELD_AFTER_MS;
+    return this.#hasYielded;
   }
 
   won(epoch: number): void {

@@ -81,7 +81,7 @@ export class NodeCore {
     this.ctx = new Context(settings, random, now);
     this.replica = new Replica(settings.filter, settings.limits);
     this.member = new Member(this.ctx, this.replica, (message) => this.#toLeader(message));
-    this.election = new Election(this.ctx, this.#deaths);
+    this.election = new Election(this.ctx, this.#deaths, this.replica.ids);
     this.link = new LeaderLink(this.ctx, this.replica, this.member);
     this.watch = new LeaderMonitor(this.ctx);
   }
@@ -187,6 +187,10 @@ export class NodeCore {
         if (event.listed === undefined) this.replica.ids.read(event.entries, event.next, event.skipped);
         else this.replica.ids.readList(event.listed, event.next);
         this.leader?.handleJournalEvent(event);
+        return;
+      case "journal-replay":
+        if (event.isDone) this.replica.ids.endReplay();
+        else this.replica.ids.beginReplay();
         return;
       case "journal-end":
       case "rows-found":
@@ -439,6 +443,8 @@ export class NodeCore {
     // "fenced": a newer leader exists. "resign": this leader has decided to let another node lead.
     if (leader !== null && leader.over === "fenced") this.#depose(leader.overReason);
     else if (leader !== null && leader.over === "resign") this.#resign(leader.overReason);
+    else if (leader !== null && this.election.yieldsTo(leader.state))
+      this.#resign("it still reads the journal, and another node has read it");
     this.#drain();
     const role = deriveRole(this);
     if (role === this.role || this.role === "stopped") return;

@@ -11,6 +11,9 @@ export interface ReadinessCheck {
   readonly detail: string;
 }
 
+/** Scripts wait a minute for `/readyz`. So the journal keeps a node from being ready only in its first so many ms. */
+const JOURNAL_WAIT_MS = 30_000;
+
 /** `node` is null while the node is starting, and `startingOn` is then what it waits for. */
 export function readiness(node: NodeStatus | null, startingOn = ""): readonly ReadinessCheck[] {
   if (node === null) return [{ name: "started", ok: false, detail: startingText(startingOn) }];
@@ -19,6 +22,7 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Re
   const serving = core.role === "leader" || core.role === "member";
   const waiting = core.waitingFor === "" ? `${core.role}, not a member` : core.waitingFor;
   const problems = [...stoppedPartitions(node).map(({ name, why }) => `${name}: ${why}`), ...node.unreadable];
+  const reading = journalReadText(node);
   const withoutAlarm = (name: string, alarm: AlarmName): ReadinessCheck => {
     const messages = messagesOf(node, alarm);
     return check(name, messages.length === 0, messages.join("; "));
@@ -34,6 +38,12 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Re
     check("set-aside", node.setAsideTrouble === "", node.setAsideTrouble),
     withoutAlarm("nodes", "too-few-nodes"),
     withoutAlarm("starts", "stalled"),
+    // A rolling deploy must not stop the last node that has read the journal. An error of it has its own alarm.
+    check(
+      "journal",
+      reading === "" || node.uptimeMs >= JOURNAL_WAIT_MS || messagesOf(node, "journal").length > 0,
+      reading,
+    ),
   ];
 }
 
@@ -41,11 +51,16 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Re
 export function readinessNotes(node: NodeStatus | null): readonly string[] {
   if (node === null) return [];
   const standby = node.standby ? ["this node stands by, and takes over when the leader stops"] : [];
-  return [...standby, ...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
+  const reading = node.uptimeMs >= JOURNAL_WAIT_MS ? [journalReadText(node)].filter((text) => text !== "") : [];
+  return [...standby, ...reading, ...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
 }
 
 function messagesOf({ raised = [] }: NodeStatus, name: AlarmName): readonly string[] {
   return raised.filter(({ alarm }) => alarm === name).map(({ message }) => message);
+}
+
+function journalReadText({ journalReadPercent: percent }: NodeStatus): string {
+  return percent === undefined ? "" : `reading the task ids in the journal: ${percent} %`;
 }
 
 function groupText(reason: string): string {

@@ -29,6 +29,7 @@ export const PROTOCOL_VERSION = 5;
  * 12. Release 0.8.0.
  * 13. Release 0.9.0. Replays (J17).
  * 14. Release 0.10.0. Late cancels, and failures that are marked as cancelled (J16).
+ *     Reports say whether the node has read the journal (R4).
  */
 export const PROTOCOL_REVISION = 14;
 

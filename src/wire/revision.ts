@@ -32,6 +32,7 @@ const FOLLOW_UPS_BY_TASK_FROM = 11;
 const RETRY_AFTERS_FROM = 9;
 const CHECKED_CANCELS_FROM = 10;
 const ROW_KINDS_FROM = 11;
+const JOURNAL_READ_FROM = 14;
 /** An older node would write the row of a decision without its reason. */
 export const REASONS_FROM = 12;
 /** An older node removes a marker's position even if its task still waits in `<topic>.later`. */
@@ -113,7 +114,9 @@ export function forRevision(message: PeerMessage, revision: number): PeerMessage
       revision === 0 ? message.finished.map((each) => ({ ...each, delayed: undefined })) : message.finished;
     const limitNumber = revision < OPERATOR_LIMITS_FROM ? undefined : message.limitNumber;
     const retryAfters = revision < RETRY_AFTERS_FROM ? undefined : message.retryAfters;
-    return { ...message, doubts, finished, limitNumber, retryAfters, usages: usagesFor(message.usages, revision) };
+    const hasReadJournal = revision < JOURNAL_READ_FROM ? undefined : message.hasReadJournal;
+    const usages = usagesFor(message.usages, revision);
+    return { ...message, doubts, finished, limitNumber, retryAfters, hasReadJournal, usages };
   }
   if (message.kind === "verdicts" && revision < RETRY_AFTERS_FROM)
     return { ...message, batches: message.batches.map((batch) => ({ ...batch, retryAfterMs: undefined })) };

@@ -357,6 +357,7 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
       usages: field.addition(field.list(usage)),
       limitNumber: field.addition(counter),
       retryAfters: field.addition(field.list(retryAfter)),
+      hasReadJournal: field.addition(field.flag),
     },
   },
   ack: {

@@ -269,6 +269,7 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
     runsNothing: fc.boolean(),
     limitNumber,
     retryAfters: fc.option(some(fc.record({ partitionId, hi: u32, lo: u32, ms: u32 })), { nil: undefined }),
+    hasReadJournal: fc.option(fc.constant(true), { nil: undefined }),
   },
   ack: {
     number,

@@ -46,6 +46,10 @@ export class IdIndex {
     this.#filter = filter;
   }
 
+  clear(): void {
+    this.#windows.clear();
+  }
+
   get count(): number {
     return this.#windows.values().reduce((sum, { count }) => sum + count, 0);
   }

@@ -37,6 +37,8 @@ const GRANTS_PART = 1 / 4;
 export class IdMemory {
   /** The index has every row of the journal below this offset. */
   readTo = 0;
+  /** The node still reads what the journal had at its start. If it leads meanwhile, tasks with an id wait (J4). */
+  isReplaying = false;
   /** When the newest records of the journal were written, by offset. */
   readonly #times = new RecentMap<number, number>(TIMES_MAX);
   /** Records that the journal lost and has again. Each key is the record's old offset and its time. */
@@ -132,6 +134,18 @@ export class IdMemory {
   /** Without `topic`, it searches all topics. */
   find(hi: number, lo: number, topic?: number): IndexedRow[] {
     return this.#index.find(hi, lo, topic);
+  }
+
+  /** The hangs stay, because their rows may be read twice. */
+  beginReplay(): void {
+    this.isReplaying = true;
+    this.readTo = 0;
+    this.#index.clear();
+    this.#times.clear();
+  }
+
+  endReplay(): void {
+    this.isReplaying = false;
   }
 
   /**

@@ -78,9 +78,11 @@ export function mustCommitForPeers(leader: LeaderState): boolean {
   return leader.active && isNeededByDrainingPeer(leader) && leader.peers.values().every(({ draining }) => draining);
 }
 
-/** Whether another node has the whole state and does not drain, so that it could lead. */
 export function hasSuccessor({ peers }: LeaderState): boolean {
-  for (const peer of peers.values())
-    if (peer.connection !== SELF && !peer.draining && peer.standing === "synced") return true;
-  return false;
+  return peers.values().some(isSuccessor);
+}
+
+/** Whether this is another node that has the whole state and does not drain, so that it could lead. */
+export function isSuccessor({ connection, draining, standing }: Peer): boolean {
+  return connection !== SELF && !draining && standing === "synced";
 }

@@ -84,7 +84,7 @@ export class Member {
     this.#handOver = new HandOver(this.state, this.commits, send);
     this.#markerScan = new MarkerScan(this.state);
     this.limits = this.state.scheduler.limits;
-    this.reports = new Reports(this.state, send);
+    this.reports = new Reports(this.state, replica.ids, send);
     this.sweep = new Sweep(this.state, this.commits, () => this.#pass());
   }
 

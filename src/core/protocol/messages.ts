@@ -247,6 +247,8 @@ export interface ReportMessage {
   /** The newest change of the operators' limits that the node obeys. Only if new on this connection (R27a). */
   readonly limitNumber?: number | undefined;
   readonly retryAfters?: readonly RetryAfter[] | undefined; // those that are new, if any
+  /** The node has read what the journal had at its start. Only in numbered reports (R4). */
+  readonly hasReadJournal?: boolean | undefined;
 }
 
 /** Renews the lease of the node (R17). */

@@ -55,6 +55,7 @@ export function findProblems(
     ...cellTopicProblems(facts),
     ...linkProblems(census),
     ...leaderProblems(census),
+    ...journalReadProblems(census),
     ...(slowMember === undefined ? [] : [slowMember]),
     ...alarmProblems(census.answered, tasksIn, errorsOf).filter(
       ({ alarm }) => alarm !== "verdicts" || !areVerdictsExplained,
@@ -151,6 +152,14 @@ function leaderProblems(census: Census): Problem[] {
   const why = leading === undefined ? "the cell has no leader" : `the leader ${nodeId} cannot decide yet`;
   const advice = "An election takes seconds. If this lasts, look at the coordinator and at the nodes' logs.";
   return [problem("error", `No task starts: ${why}`, advice, detail)];
+}
+
+/** A leader that reads resigns for a node that has read (R4). So this lasts only while all nodes read. */
+function journalReadProblems({ answered }: Census): Problem[] {
+  const leader = answered.find(({ core }) => core.leaderStatus?.active === true);
+  if (leader?.journalReadPercent === undefined) return [];
+  const text = `Tasks with an id wait: the leader ${leader.nodeId} has read ${leader.journalReadPercent} % of the journal`;
+  return [problem("warning", text, "This ends by itself. In a deploy, wait for each node's /readyz.")];
 }
 
 /** Reports the stopped partitions that have no alarm, as on a node of an older release. */

@@ -188,6 +188,7 @@ export class Checkpoints {
   /** Finds the checkpoints that this node can read. `begin`: the offset where it begins to read the journal. */
   async find(begin: number, { logEnd, topicId = "" }: LogEnds): Promise<void> {
     this.#collector.beginAt(begin);
+    this.#next = null;
     this.#newFrom = logEnd;
     this.#topicId = topicId;
     this.#end = logEnd - TIMES_MAX;

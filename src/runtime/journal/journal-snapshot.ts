@@ -120,16 +120,27 @@ export class Snapshot {
     return newest;
   }
 
-  /** All its records in the order of the journal, one part at a time. */
-  async *parts(): AsyncIterable<readonly RecordWithOffset[]> {
-    for (const number of this.#end.parts.keys())
-      yield (await this.#part(number)).flatMap((old) => this.#decodeOldRecord(old));
+  /** Its records of the offsets [from, to) in the order of the journal, one part at a time. */
+  async *parts(from: number = -Infinity, to: number = Infinity): AsyncIterable<readonly RecordWithOffset[]> {
+    const isWanted = ([written]: OldRecord): boolean => written - this.shift >= from && written - this.shift < to;
+    for (let number = Math.max(0, this.#partWith(from)); number <= this.#partWith(to - 1); number++)
+      yield (await this.#part(number)).filter(isWanted).flatMap((old) => this.#decodeOldRecord(old));
+  }
+
+  /** About how large its records from this offset on are. */
+  bytesFrom(offset: number): number {
+    return PART_BYTES * (this.#end.parts.length - Math.max(0, this.#partWith(offset)));
+  }
+
+  /** Returns the number of the only part that can have this record; -1 if it lies before all. */
+  #partWith(offset: number): number {
+    return this.#end.parts.findLastIndex(([first]) => first <= offset + this.shift);
   }
 
   /** Returns null if the snapshot has no rows of this record. */
   async recordAt(offset: number): Promise<DecodedRecord | null> {
     const written = offset + this.shift;
-    const number = this.#end.parts.findLastIndex(([first]) => first <= written);
+    const number = this.#partWith(offset);
     const old = number < 0 ? undefined : (await this.#part(number)).find(([at]) => at === written);
     return old === undefined ? null : readJournalRecord(old[1]);
   }

@@ -6,8 +6,8 @@
  * such old rows, the leader writes them into a snapshot (`journal-snapshot.ts`).
  *
  * Example: the journal keeps 1 GiB. When 512 MiB have been written since the last snapshot, the leader writes a new
- * one, of the remembered rows in all but the newest 256 MiB. A starting node reads that snapshot, and then the records
- * from its `to` on. If the retention still deletes remembered rows, `takeRetentionLoss` reports it for an alarm.
+ * one, of the remembered rows in all but the newest 256 MiB. A starting node then needs no record before its `to`
+ * (`journal-start.ts`). If the retention still deletes remembered rows, `takeRetentionLoss` reports it for an alarm.
  *
  * The dedup window is each topic's newest task ids, by which the cell recognises duplicates. `ids` is the core's index
  * of them. It has all rows below the journal offset `readTo`, and can be rebuilt from `neededFrom` on.
@@ -93,13 +93,25 @@ export class JournalWindow {
     this.#options = options;
   }
 
-  /** Gives the snapshot's records to `take`, and returns the offset from which on the node must read the journal. */
-  async open({ offset, ends }: ReplayStart, take: (records: readonly RecordWithOffset[]) => void): Promise<number> {
+  /** The journal's end when this node started; Infinity until `open` has ended. */
+  get logEndAtStart(): number {
+    return this.#logEndAtStart;
+  }
+
+  /**
+   * Returns the offset from which on the node must read the journal. If the dedup window begins in the snapshot, at
+   * `from`, it calls `load`, which returns up to which offset it has used the snapshot.
+   */
+  async open(
+    { offset, ends }: ReplayStart,
+    load: (snapshot: Snapshot, from: number) => Promise<number>,
+  ): Promise<number> {
+    this.ages.lostFrom(0); // a node that starts over adds the same records again
     const start = await this.#lastStart(ends, offset > 0);
     this.start = start;
     const from = start === undefined ? offset : await this.#find(start, ends);
     const snapshot = this.#snapshot;
-    if (snapshot !== null && from < snapshot.to) for await (const records of snapshot.parts()) take(records);
+    const loadedTo = snapshot !== null && from < snapshot.to ? await load(snapshot, from) : (snapshot?.to ?? 0);
     // If the retention has deleted every record, none says where the window began.
     const began = start?.from ?? (ends.logStart === ends.logEnd ? 0 : Infinity);
     const count =
@@ -108,7 +120,7 @@ export class JournalWindow {
     this.logStart = this.#polledTo = ends.logStart;
     this.#logEndAtStart = ends.logEnd;
     this.#adoptsSnapshotsFrom = Math.min(this.#adoptsSnapshotsFrom, ends.logEnd);
-    return Math.max(ends.logStart, snapshot?.to ?? 0, Math.min(offset, from));
+    return Math.max(ends.logStart, loadedTo, Math.min(offset, from));
   }
 
   /**

@@ -44,7 +44,8 @@ import { RowTranslator, type RowTranslatorOptions, withoutNotes } from "./journa
 import { ErrorHandOver } from "./error-hand-over.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
 import { JournalScan } from "./journal-scan.ts";
-import { CellRecordReader, type RecordWithOffset } from "./journal-snapshot.ts";
+import { CellRecordReader } from "./journal-snapshot.ts";
+import { JournalStart } from "./journal-start.ts";
 import type { Remembered } from "../../core/journal/id-memory.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import type { JournalBlocks } from "./journal-blocks.ts";
@@ -74,11 +75,14 @@ export const TAIL_WAIT_MS = 2_000;
 const AGAIN_MS = 250;
 /** How often the node checks that the journal has not lost records. */
 const CHECK_MS = 10_000;
+/** Usually only a few records lie between two checkpoints. A read of the usual size would fetch thousands. */
+const GAP = { recordsMax: 64, bytes: 64 * 1024 };
 
 export class Journal {
   readonly search: JournalSearch;
   /** Keeps the rows of the dedup window (the remembered task ids) from the retention, by writing snapshots. */
   readonly window: JournalWindow;
+  readonly start: JournalStart;
   readonly pace = new TailReadPacer();
   /** How many journal records this node still has to read. */
   unread = 0;
@@ -124,6 +128,7 @@ export class Journal {
     const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record), this.#codec);
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
+    this.start = new JournalStart({ window: this.window, checkpoints: this.#checkpoints, rows, post: options.post });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
@@ -287,13 +292,12 @@ export class Journal {
   async #follow(): Promise<void> {
     const { topic, post } = this.#options;
     let position = await this.#findReplayStart();
-    // `skipped` tells the core that it gets no records before `next`, and `again` below that the reader went back.
-    if (position > 0) post({ type: "journal-read", entries: [], next: position, skipped: true });
     // The last record that was read. It is null if there is none yet, or if the loop has just jumped.
     let last: RecordStamp | null = null;
     let leaderEpoch = 0;
     let checkAt = 0;
     while (!this.#closed) {
+      this.start.advance(position);
       try {
         if (position > 0 && performance.now() >= checkAt) {
           checkAt = performance.now() + CHECK_MS;
@@ -316,13 +320,21 @@ export class Journal {
           continue;
         }
         const waitMs = this.#repair.isDone && !this.pace.isAwaited ? TAIL_WAIT_MS : 1;
-        const part = partBefore(list?.from ?? Infinity, await topic.read(position, waitMs));
+        const readTo = list?.from ?? Infinity;
+        const bytesMax = readTo - position <= GAP.recordsMax ? GAP.bytes : undefined;
+        const part = partBefore(readTo, await topic.read(position, waitMs, bytesMax));
         if (part.logEnd < position) checkAt = 0;
         if (part.leaderEpoch !== undefined && part.leaderEpoch > leaderEpoch) {
           // The partition has a new leader in Kafka, which may lack records that this node has read. So check that
           // before reading on.
           leaderEpoch = part.leaderEpoch;
           checkAt = 0;
+          continue;
+        }
+        if (this.start.startsOver(part)) {
+          this.search.blocks.beginAgainAt(0);
+          position = await this.#findReplayStart();
+          last = null;
           continue;
         }
         const newest = part.records.at(-1);
@@ -341,6 +353,7 @@ export class Journal {
         const entries = this.#decodeEntries(part, this.search.blocks);
         if (next !== position) post({ type: "journal-read", entries, next, skipped: part.logStart > position });
         position = next;
+        this.start.advance(position);
         this.pace.recordRead(entries, next);
         if (this.unread > 0) continue;
         this.#repair.writeLostIfDue();
@@ -370,10 +383,6 @@ export class Journal {
   /** Posts the rows of the snapshot, if there is one, and returns the offset where the node begins to read. */
   async #findReplayStart(): Promise<number> {
     const { topic, head, remember, post } = this.#options;
-    const take = (records: readonly RecordWithOffset[]): void => {
-      const entries = records.map(({ offset, record }) => this.#rows.toEntry(offset, record));
-      post({ type: "journal-read", entries, next: 0, skipped: true });
-    };
     while (!this.#closed) {
       try {
         const replayStart = await findReplayStart(topic, head.group, remember);
@@ -386,9 +395,10 @@ export class Journal {
           this.#idCount = idCount;
           this.#countedTo = ends.logEnd - 1;
         }
-        const offset = await this.window.open(replayStart, take);
-        await this.#checkpoints.find(offset, ends);
+        const offset = await this.start.load(replayStart);
         this.search.blocks.beginAt(offset, ends);
+        // `skipped` tells the core that it gets no records before `next`.
+        if (offset > 0) post({ type: "journal-read", entries: [], next: offset, skipped: true });
         return offset;
       } catch (error) {
         this.#reportReadError(error);

@@ -12,7 +12,7 @@ export interface SeededBug {
   readonly find: string;
   readonly replace: string;
   readonly overrides?: SeedOptions["overrides"];
-  /** A file of `test/core` that must fail instead of the simulation. A comment says why seeds miss the bug. */
+  /** A test file, by its path from `test/core`, that must fail instead of the simulation. A comment says why seeds miss the bug. */
   readonly coreTest?: string;
 }
 
@@ -336,6 +336,14 @@ export const seededBugs: readonly SeededBug[] = [
     find: "each.trimTo(share, segmentIds);",
     replace: "each.trimTo(each === window ? share : 1, segmentIds);",
     overrides: { newPartitions: 2, partitions: 4, headerIds: 1, remember: 50 },
+  },
+  {
+    id: "j12-overtaken-start",
+    bug: "a starting node passes over records that the retention deletes, and over their snapshot",
+    find: "const isCut = logStart > shortcut.from;",
+    replace: "const isCut = false;",
+    // No seed's journal is long enough for a checkpoint.
+    coreTest: "../runtime/journal/journal-start",
   },
   {
     id: "j13-window-only",

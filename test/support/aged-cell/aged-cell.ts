@@ -3,7 +3,8 @@
  * `past.ts` says which tasks that are. It works on Kafka and on the embedded log.
  *
  * The cell must have run once with all its topics, with the default names for their side topics, and must be stopped.
- * The first nodes that start afterwards write the snapshots that are due, of the journal and of `<topic>.later`.
+ * The first nodes that start afterwards write the snapshots that are due, of the journal and of `<topic>.later`. For a
+ * small journal, `snapshot.ts` writes one.
  */
 import type { Coordinator } from "../../../src/coordinator/coordinator.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
@@ -127,7 +128,7 @@ async function storeProgress(cell: StoppedCell, { topics }: Past): Promise<void>
 }
 
 /** Even a cell that ran no task has the shutdown markers of its nodes. */
-async function readHead(cell: StoppedCell): Promise<CellHead> {
+export async function readHead(cell: StoppedCell): Promise<CellHead> {
   const last = await withTopic(cell, cell.journalTopic, async (topic) => {
     const { logEnd } = await topic.ends();
     return logEnd === 0 ? null : decodeJournal((await topic.read(logEnd - 1, 0)).records[0]!.value);

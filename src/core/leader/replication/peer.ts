@@ -46,6 +46,8 @@ export class Peer {
   outcomesComplete = false;
   draining = false;
   runsNothing = false;
+  /** Stays false for a node of 0.9.0 or older, which does not report it. */
+  hasReadJournal = false;
   /**
    * The topics that have cell-wide limits (R27), and a handler or a check running on that node. A handler that hangs
    * keeps its topic here even after the node has reported `runsNothing`.
@@ -82,6 +84,7 @@ export class Peer {
   reported(report: ReportMessage): void {
     this.outcomesComplete = report.outcomesComplete;
     this.runsNothing = report.runsNothing || this.runsNothing;
+    this.hasReadJournal ||= report.hasReadJournal === true;
     this.generation = report.generation;
     this.rewritten = report.rewritten;
     for (const row of report.progress) this.progress.set(row.partitionId, row);
