@@ -302,6 +302,8 @@ export class Replay {
   async *#readRecords(runs: readonly FirstRun[]): AsyncGenerator<readonly [FirstRun, TaskRecord]> {
     const { view, signal } = this.#context;
     const log = view.lazyIndex.open(view.topic);
+    // A row without a generation can be from before the topic was created again.
+    const isRenewed = view.node.parts.renewalOf(view.topic) !== undefined;
     for (const [partition, some] of Map.groupBy(runs, ({ origin }) => origin![0])) {
       const { logEnd } = await log.topic.ends(partition);
       const left = Map.groupBy(some, ({ origin }) => origin![1]);
@@ -313,7 +315,10 @@ export class Replay {
           for (const run of left.get(offset)!) {
             if (!view.isTask(record)) this.#refuse(run.name, REFUSALS.filtered);
             else if (view.idOf(record, partition) !== view.lazyIndex.index.storedId(run.firstId))
-              this.#refuse(run.name, REFUSALS.otherRecord);
+              this.#refuse(
+                run.name,
+                isRenewed && !run.row.topicGeneration ? REFUSALS.otherTopic : REFUSALS.otherRecord,
+              );
             else yield [run, record];
           }
           left.delete(offset);
