@@ -46,6 +46,11 @@ export interface CancelMarker {
   readonly closesDead?: true;
   /** The positions of single tasks. The key is stored in the coordinator, so it keeps its name. */
   readonly places?: readonly (readonly [partition: number, offset: number])[];
+  /**
+   * `below` or `places` in the topic of this `renewal`, which has been created again since. Such a marker covers only
+   * records in `<topic>.later`. Its own `below` is empty, so for a release before 0.10.0 it covers nothing.
+   */
+  readonly earlier?: Pick<CancelMarker, "below" | "places">;
   /** The nodes that apply the marker so far. Absent once it is confirmed. */
   readonly obeyedBy?: readonly string[];
 }

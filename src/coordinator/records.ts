@@ -250,6 +250,8 @@ const isLimitChange = isShaped<LimitChange>({
   number: isCount,
 });
 
+const arePositions = listOf((position) => Array.isArray(position) && position.length === 2 && areCounts(position));
+
 const isCancelMarker = isShaped<CancelMarker>({
   id: isName,
   topic: isName,
@@ -266,8 +268,9 @@ const isCancelMarker = isShaped<CancelMarker>({
   rerunsUntilMs: orAbsent(isCount),
   reruns: orAbsent((value) => value === "all" || areTexts(value)),
   key: orAbsent(isText),
-  places: orAbsent(
-    (value) => Array.isArray(value) && value.every((position) => areCounts(position) && position.length === 2),
+  places: orAbsent(arePositions),
+  earlier: orAbsent(
+    isShaped<NonNullable<CancelMarker["earlier"]>>({ below: orAbsent(areCounts), places: orAbsent(arePositions) }),
   ),
   obeyedBy: orAbsent(areTexts),
 });

@@ -49,6 +49,8 @@ export class CancelMarkers {
   readonly #ranges: KeyedMarker[] = [];
   /** `digests` is null for all ids. */
   readonly #reruns: (KeyedMarker & { readonly digests: ReadonlySet<string> | null })[] = [];
+  /** The markers from before the topic was created again, as they were then: one entry for each renewal. */
+  readonly #earlier: readonly CancelMarkers[];
 
   /**
    * If several markers cover a record, the oldest counts, because it is confirmed first. But a confirmed one with
@@ -57,8 +59,12 @@ export class CancelMarkers {
   constructor(markers: readonly CancelMarker[]) {
     // `obeyedBy` lists the nodes that apply a marker so far. It is removed once all of them do.
     this.all = markers.map((marker) => ({ ...marker, isConfirmed: marker.obeyedBy === undefined }));
+    const restored = markers.flatMap(restoreEarlier);
+    const byRenewal = Map.groupBy(restored, ({ renewal }) => renewal);
+    this.#earlier = [...byRenewal.values()].map((same) => new CancelMarkers(same));
     const rankOf = ({ closesDead, isConfirmed }: LoadedCancelMarker): number => (closesDead && isConfirmed ? 1 : 0);
     for (const marker of this.all.toReversed().sort((a, b) => rankOf(a) - rankOf(b))) {
+      if (marker.earlier !== undefined) continue;
       for (const [partition, end] of marker.below?.entries() ??
         (marker.places ?? []).map(([partition, at]) => [partition, at + 1] as const))
         if (!isMadeUpOffset(end)) this.ends.set(partition, Math.max(end, this.ends.get(partition) ?? 0));
@@ -89,6 +95,10 @@ export class CancelMarkers {
       return marker && outcome !== undefined ? { ...marker, formerOutcome: outcome } : marker;
     }
     if (record.decision !== null && record.decision.action !== "reschedule") return undefined;
+    for (const earlier of this.#earlier) {
+      const marker = earlier.findNeededMarker(record, partition);
+      if (marker !== undefined) return marker;
+    }
     const named = this.#byPosition.get(record.origin.partition)?.get(record.origin.offset);
     return named !== undefined && isOriginIn(record, named) ? named : this.findRangeMarker(record, partition);
   }
@@ -115,10 +125,9 @@ export class CancelMarkers {
 
   /** Returns the oldest marker with ends that fits the record's original position, key and `run-at`. */
   findRangeMarker(record: TaskRecord, partition: number): LoadedCancelMarker | undefined {
-    const origin = record.origin ?? { partition, offset: record.offset };
     return this.#ranges.find(
       ({ marker, key }) =>
-        origin.offset < (marker.below![origin.partition] ?? 0) &&
+        wasSentBefore(record, partition, marker) &&
         fitsKey(record, key) &&
         (marker.delayed === true || !(parseRunAt(record) > marker.atMs)),
     )?.marker;
@@ -157,6 +166,22 @@ export function isOriginIn(
   { dedupEpoch, renewal }: Pick<CancelMarker, "dedupEpoch" | "renewal">,
 ): boolean {
   return record.dedupEpoch === dedupEpoch && (record.renewal === renewal || isMadeUpOffset(record.origin.offset));
+}
+
+/**
+ * Whether the task is older than this marker with ends. Offsets tell that only within one renewal: a task that waits
+ * since offset 700 of a deleted topic is older than a marker that ends at offset 0 of the new one.
+ */
+function wasSentBefore(record: TaskRecord, partition: number, { below, renewal = 0 }: CancelMarker): boolean {
+  const origin = record.origin ?? { partition, offset: record.offset };
+  const own = record instanceof DueRecord && !isMadeUpOffset(origin.offset) ? (record.renewal ?? 0) : renewal;
+  return own === renewal ? origin.offset < (below![origin.partition] ?? 0) : own < renewal;
+}
+
+/** Returns the marker as it was before its topic was created again; nothing if it is of the present topic. */
+function restoreEarlier(marker: CancelMarker): CancelMarker[] {
+  const { earlier, below: _, ...rest } = marker;
+  return earlier === undefined ? [] : [{ ...rest, ...earlier }];
 }
 
 function fitsKey(record: TaskRecord, key: Buffer | null): boolean {

@@ -17,6 +17,7 @@ import { operatorOf } from "../../../core/protocol/operator.ts";
 import type { ActionOutcome } from "../../../http-api/actions.ts";
 import type { TaskRecord } from "../../../task-log/task-log.ts";
 import { cancelRecord, checkableCancelRecord } from "../../../records/decision.ts";
+import { DueRecord } from "../../../records/later.ts";
 import { reasonMeansMayHaveRun } from "../../../records/redrive.ts";
 import { CancelMarkers, keysOf } from "../../../runtime/pauses/cancel-markers.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
@@ -50,13 +51,18 @@ const RESULT_WITHOUT_ROW: Readonly<Record<RecordStatus, readonly [outcome: Actio
   claimed: ["pending", ACTION_TIMEOUT_MS],
 };
 
+/** The original records of tasks. After `vouch recover`, a task of each renewal can have the same position (J6). */
+class RenewalTasks {
+  /** The tasks that have no result yet. */
+  readonly withoutResult = new PositionSet();
+  /** The tasks for which a decision was written. */
+  readonly decided = new PositionSet();
+}
+
 export class CancelWaiting {
   readonly #context: ActionContext;
   readonly #request: Request;
-  /** The original records of the tasks that have no result yet. */
-  readonly #withoutResult = new PositionSet();
-  /** The original records of the tasks for which a decision was written. */
-  readonly #decided = new PositionSet();
+  readonly #byRenewal = new Map<number | undefined, RenewalTasks>();
   /** The journal offset from which rows are read next. */
   #position: number;
   /** When a task last got its result. */
@@ -93,7 +99,7 @@ export class CancelWaiting {
         ...record,
         marks: (record.marks ?? []).filter(({ id }) => !unused.has(id)),
       }));
-    for (let lookedAtMs = (this.#lastResultAtMs = performance.now()); this.#withoutResult.size > 0;) {
+    for (let lookedAtMs = (this.#lastResultAtMs = performance.now()); this.#isOpen();) {
       signal.throwIfAborted();
       await Bun.sleep(POLL_MS);
       await this.#readRows();
@@ -101,6 +107,15 @@ export class CancelWaiting {
       await this.#settleRemaining(marker);
       lookedAtMs = performance.now();
     }
+  }
+
+  #isOpen(): boolean {
+    return this.#byRenewal.values().some(({ withoutResult }) => withoutResult.size > 0);
+  }
+
+  #tasksLike(record: TaskRecord, marker: CancelMarker): RenewalTasks {
+    const { renewal } = record instanceof DueRecord ? record : marker;
+    return this.#byRenewal.getOrInsertComputed(renewal, () => new RenewalTasks());
   }
 
   /**
@@ -116,7 +131,7 @@ export class CancelWaiting {
       const other = others.findNeededMarker(record, first[0]);
       if (other !== undefined) used.add(other.id);
       if (own.findMarker(record, first[0]) === undefined) return spared.add(record, first, id);
-      if (!this.#withoutResult.add(first)) return;
+      if (!this.#tasksLike(record, marker).withoutResult.add(first)) return;
       // If an older marker covers the task too, its row may already exist. So read the journal from that marker on.
       this.#position = Math.min(this.#position, other?.since ?? Infinity);
       tally.total++;
@@ -132,12 +147,12 @@ export class CancelWaiting {
   async #readRows(): Promise<void> {
     const { view } = this.#context;
     const { logEnd } = await view.node.parts.journal.scan.ends();
-    this.#position = await readCancels(view, [this.#position, logEnd], (first, end) =>
-      this.#count(
-        first,
-        end === JournalOutcome.cancelled ? "cancelled" : end === JournalOutcome.stale ? "stale" : "too-late",
-      ),
-    );
+    this.#position = await readCancels(view, [this.#position, logEnd], (first, end) => {
+      const outcome =
+        end === JournalOutcome.cancelled ? "cancelled" : end === JournalOutcome.stale ? "stale" : "too-late";
+      // A row names no renewal. The tasks of the topic itself come first, and so do their rows.
+      for (const tasks of this.#byRenewal.values()) if (this.#count(tasks, first, outcome)) return;
+    });
   }
 
   /**
@@ -151,15 +166,17 @@ export class CancelWaiting {
     // These results go into a tally that is thrown away, because `#readRows` counts the same rows.
     await decide(this.#decisionsForDelayed(marker, commits, dueStatuses), new Tally(this.#request));
     await this.#readRows();
-    const statusOf = (first: PositionInTopic): RecordStatus =>
-      this.#decided.has(first) ? "claimed" : (dueStatuses.get(first.join()) ?? records.statusOf(first, commits));
+    const statusOf = ({ decided }: RenewalTasks, first: PositionInTopic): RecordStatus =>
+      decided.has(first) ? "claimed" : (dueStatuses.get(first.join()) ?? records.statusOf(first, commits));
     const quietMs = performance.now() - this.#lastResultAtMs;
-    if (this.#withoutResult.all().some((first) => quietMs < RESULT_WITHOUT_ROW[statusOf(first)][1])) return;
-    for (const first of this.#withoutResult.all()) {
-      const [outcome] = RESULT_WITHOUT_ROW[statusOf(first)];
-      if (outcome === "cancelled") tally.activity = "those that no node has read yet get their rows when one does";
-      this.#count(first, outcome);
-    }
+    for (const tasks of this.#byRenewal.values())
+      if (tasks.withoutResult.all().some((first) => quietMs < RESULT_WITHOUT_ROW[statusOf(tasks, first)][1])) return;
+    for (const tasks of this.#byRenewal.values())
+      for (const first of tasks.withoutResult.all()) {
+        const [outcome] = RESULT_WITHOUT_ROW[statusOf(tasks, first)];
+        if (outcome === "cancelled") tally.activity = "those that no node has read yet get their rows when one does";
+        this.#count(tasks, first, outcome);
+      }
   }
 
   /**
@@ -177,12 +194,13 @@ export class CancelWaiting {
       // `task` is null for a dead or parked task. `due` is null while the task waits in partition 0.
       if (task === null || own.findMarker(task, 0) === undefined) continue;
       const first = task.originalPosition(topic);
-      if (!this.#withoutResult.has(first)) continue;
+      const { withoutResult, decided } = this.#tasksLike(task, marker);
+      if (!withoutResult.has(first)) continue;
       if (due !== null) {
         // If a task has two requeued records, one may be running while the other is unread.
         const mayRun = reasonMeansMayHaveRun(unresolved.reason) || standings.has(first.join());
         standings.set(first.join(), mayRun ? "may-run" : records.statusOf(due, commits));
-      } else if (this.#decided.add(first)) {
+      } else if (decided.add(first)) {
         const recordOf =
           view.mayHaveCheck && reasonMeansMayHaveRun(unresolved.reason) ? checkableCancelRecord : cancelRecord;
         const decide: SelectedTask["decide"] = (partition) =>
@@ -193,10 +211,11 @@ export class CancelWaiting {
   }
 
   /**
-   * Gives a task its result, once. One that was not cancelled is listed by its position, which `vouch task` accepts.
+   * Gives a task its result, or returns false if it has one. One that was not cancelled is listed by its position, which
+   * `vouch task` accepts.
    */
-  #count(first: PositionInTopic, outcome: ActionOutcome): void {
-    if (!this.#withoutResult.delete(first)) return;
+  #count({ withoutResult }: RenewalTasks, first: PositionInTopic, outcome: ActionOutcome): boolean {
+    if (!withoutResult.delete(first)) return false;
     this.#lastResultAtMs = performance.now();
     this.#context.tally.count(
       // With "" as its id, the task is counted but not listed.
@@ -204,5 +223,6 @@ export class CancelWaiting {
       outcome,
       outcome === "too-late" ? TOO_LATE : undefined,
     );
+    return true;
   }
 }
