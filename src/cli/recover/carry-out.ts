@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { PartitionCommit } from "../../task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { Facts } from "./facts.ts";
+import { withKeptMarkers } from "./kept-markers.ts";
 import { withPauses } from "./pauses.ts";
 import type { TopicsPlan } from "./plan-topics.ts";
 import type { Plan } from "./plan.ts";
@@ -48,8 +49,11 @@ async function renewTopics(
     recovery,
   );
   const isDone = await recovery.store.visit(async (cell) => {
-    const paused = renewals.flatMap(({ entry, losesCancels }) => (losesCancels ? entry.topic : []));
-    if (paused.length > 0) await cell.changePauses((record) => withPauses(record, paused, facts));
+    for (const { entry, hasCancels, generationBefore } of renewals)
+      if (hasCancels)
+        await cell.changePauses((record) =>
+          withPauses(withKeptMarkers(record, entry.topic, generationBefore, entry.generation), [entry.topic], facts),
+        );
     // A leader without the topic's handler takes the generation from the list. Each node writes the list when it starts.
     await cell.changeTopicList((now) => {
       if (!isDeepStrictEqual(now, listBefore)) throw new VouchError("refused", STARTED_MEANWHILE);

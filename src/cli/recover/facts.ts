@@ -1,9 +1,11 @@
 /** What `vouch recover` has read from the servers (`read-facts.ts`), and decides from (`plan.ts`). */
 import type { TaskType } from "../../api/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import type { TopicList, TopicRecord } from "../../coordinator/coordinator.ts";
+import type { TopicList, TopicRecord, UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
 import type { PausesRecord } from "../../coordinator/pauses-record.ts";
+import type { RowsEnd } from "../../core/protocol/rows.ts";
 import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+import type { EndedRecords } from "./ended-records.ts";
 
 export type Facts = KeptCellFacts | LostCellFacts;
 
@@ -16,7 +18,7 @@ interface SharedFacts {
   readonly nowMs: number;
   /** All commits of the group, in any topic. */
   readonly commits: readonly PartitionCommit[];
-  /** The cell's topics, their `.later` topics and the journal, as far as they exist. */
+  /** The cell's topics, their `.later` topics, the journal, and the dead-letter topics that the plan names, if they exist. */
   readonly topics: ReadonlyMap<string, TopicFacts>;
   /** What the coordinator has now. In a lost cell, these are usually none. */
   readonly pauses: PausesRecord;
@@ -37,6 +39,8 @@ export interface KeptCellFacts extends SharedFacts {
   readonly records: ReadonlyMap<string, TopicRecord>;
   /** For each topic whose id has changed: the timestamp of the oldest record that the group has not passed. */
   readonly oldestMs: ReadonlyMap<string, number>;
+  /** By topic: what the cell last knew about its `.later`. */
+  readonly unresolved: ReadonlyMap<string, UnresolvedTasksRecord>;
 }
 
 /** The coordinator has no cell, or an empty one that a refused node has left. */
@@ -44,6 +48,8 @@ export interface LostCellFacts extends SharedFacts {
   readonly kind: "lost";
   readonly tasks: readonly DefinedTopic[];
   readonly journal: JournalSummary;
+  /** For the partitions without a commit, by `topic#partition`, except those with calls of `onFailed`. */
+  readonly progress: ReadonlyMap<string, Progress>;
   /** The UUIDs of the other cells in ZooKeeper's root, by their folders. */
   readonly neighbours: ReadonlyMap<string, string>;
   /** For a cell of which no commit and no record of the journal has the UUID. */
@@ -57,6 +63,7 @@ export type DefinedTopic = Pick<
   | "deadTopic"
   | "parkedTopic"
   | "startAt"
+  | "taskId"
   | "check"
   | "onUnknown"
   | "onConflict"
@@ -73,7 +80,10 @@ export interface JournalSummary {
   /** Kafka's id of the topic to which the newest such record was written. */
   readonly topicId?: string;
   readonly dedupEpoch?: number;
-  readonly newestMs?: number;
+  /** Its newest record. */
+  readonly end?: RowsEnd;
+  /** When its oldest record of the present dedup epoch was written, if there were records before that one. */
+  readonly sinceMs?: number;
   /** The topics with rows of the present dedup epoch. */
   readonly topics: ReadonlySet<string>;
   /** The highest generation in the rows of each topic that has had more than one. */
@@ -82,6 +92,20 @@ export interface JournalSummary {
   readonly recreated: ReadonlySet<string>;
   /** The offsets of the calls of `onFailed` that have a row, by `topic#partition`, in no order. */
   readonly calls: ReadonlyMap<string, readonly number[]>;
-  /** For partitions without a commit, by `topic#partition`: each record below this offset has a final row. */
-  readonly finishedBelow: ReadonlyMap<string, number>;
+  /** For partitions without a commit, by `topic#partition`. */
+  readonly ended: ReadonlyMap<string, EndedRecords>;
+}
+
+/** What the lost commit of a partition would say, as far as the journal shows it (`progress.ts`). */
+export interface Progress {
+  /** The first task that has not ended, or else the log's end. */
+  readonly position: number;
+  /** Bit i: the record at `position + i` has ended. */
+  readonly finals: Uint8Array;
+  /** How many records have no final row, at most. */
+  readonly inDoubt: number;
+  /** How many of them are older than the journal, so that it may have lost their rows. */
+  readonly beforeJournal: number;
+  /** A node has written rows about the very topic that Kafka has now. */
+  readonly isSameTopic: boolean;
 }

@@ -2,12 +2,13 @@
 import { isUserDefined } from "../../api/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
+import type { RowsEnd } from "../../core/protocol/rows.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
 import type { NamedRows } from "../../wire/journal-columns.ts";
 import { type DecodedRecord, readJournalRecord } from "../../wire/journal-record.ts";
 import { unpackRecords } from "../../wire/journal-snapshot.ts";
+import { EndedRecords } from "./ended-records.ts";
 import type { DefinedTopic, JournalSummary, TopicFacts } from "./facts.ts";
-import { FinishedPrefix } from "./finished-prefix.ts";
 
 export interface SummaryOptions {
   readonly group: string;
@@ -22,7 +23,7 @@ export const EMPTY_SUMMARY: JournalSummary = {
   generations: new Map(),
   recreated: new Set(),
   calls: new Map(),
-  finishedBelow: new Map(),
+  ended: new Map(),
 };
 
 const UUID = /^[0-9a-f]{32}$/;
@@ -32,9 +33,9 @@ export async function summarizeJournal(journal: NamedLog, options: SummaryOption
   const summary = new SummaryBuilder(options);
   const { logStart, logEnd } = await journal.topic.ends();
   for await (const { records } of new PartitionReader(journal).readRange(logStart, logEnd))
-    for (const { value } of records) {
+    for (const { offset, value } of records) {
       const record = readJournalRecord(value);
-      if (record?.group === options.group) summary.add(record);
+      if (record?.group === options.group) summary.add(offset, record);
     }
   return summary.build();
 }
@@ -42,12 +43,14 @@ export async function summarizeJournal(journal: NamedLog, options: SummaryOption
 class SummaryBuilder {
   readonly #options: SummaryOptions;
   readonly #tasks: ReadonlyMap<string, SummaryOptions["tasks"][number]>;
-  readonly #newest: { uuid?: string; location?: string; topicId?: string; dedupEpoch?: number; newestMs?: number } = {};
+  readonly #newest: { uuid?: string; location?: string; topicId?: string; dedupEpoch?: number; end?: RowsEnd } = {};
+  /** The first record of the present dedup epoch. */
+  #first: { readonly offset: number; readonly atMs: number } | null = null;
   readonly #topics = new Set<string>();
   readonly #generations = new Map<string, number>();
   readonly #recreated = new Set<string>();
   readonly #calls = new Map<string, number[]>();
-  readonly #prefixes = new Map<string, FinishedPrefix>();
+  readonly #ended = new Map<string, EndedRecords>();
   /** By node and topic: the topic id that the node's rows mean (`identity-stamps.ts`). */
   readonly #meantIds = new Map<string, string>();
 
@@ -56,35 +59,41 @@ class SummaryBuilder {
     this.#tasks = new Map(options.tasks.map((task) => [task.topic, task]));
   }
 
-  add(record: DecodedRecord): void {
-    const { identity, list, node, snapshot } = record;
+  add(offset: number, record: DecodedRecord): void {
+    const { identity, list, node, snapshot, atMs } = record;
     const [uuid = "", topicId = list?.topicId ?? "", ids = [], location = ""] = identity ?? [];
     if (location !== "") this.#newest.location = location;
     if (UUID.test(uuid)) this.#newest.uuid = uuid;
     if (topicId !== "") this.#newest.topicId = topicId;
     this.#newest.dedupEpoch = Math.max(this.#newest.dedupEpoch ?? 0, record.dedupEpoch);
-    this.#newest.newestMs = record.atMs;
+    this.#newest.end = { end: offset + 1, atMs };
+    if (record.dedupEpoch === this.#options.dedupEpoch) this.#first ??= { offset, atMs };
     for (const [topic, id] of ids) this.#meantIds.set(`${node}/${topic}`, id);
     for (const rows of this.#rowsOf(record)) {
       this.#noteTopic(rows);
       this.#compareIds(rows, node);
-      this.#extendPrefix(rows, node);
+      this.#noteEnds(rows, atMs, node);
     }
     // Nothing says which topic id the old rows in a snapshot mean.
     if (snapshot !== undefined && "records" in snapshot)
-      for (const [, old] of unpackRecords(snapshot.records) ?? [])
-        for (const rows of this.#rowsOf(readJournalRecord(old))) this.#noteTopic(rows);
+      for (const [, value] of unpackRecords(snapshot.records) ?? []) {
+        const old = readJournalRecord(value);
+        for (const rows of this.#rowsOf(old)) {
+          this.#noteTopic(rows);
+          this.#noteEnds(rows, old!.atMs, null);
+        }
+      }
   }
 
   build(): JournalSummary {
-    const finishedBelow = new Map(this.#prefixes.entries().map(([name, { end }]) => [name, end]));
     return {
       ...this.#newest,
+      ...(this.#first !== null && this.#first.offset > 0 && { sinceMs: this.#first.atMs }),
       topics: this.#topics,
       generations: this.#generations,
       recreated: this.#recreated,
       calls: this.#calls,
-      finishedBelow,
+      ended: this.#ended,
     };
   }
 
@@ -107,15 +116,18 @@ class SummaryBuilder {
     else this.#recreated.add(topic);
   }
 
-  /** Only rows about the very topic that Kafka has now count. Those of an earlier one would skip tasks. */
-  #extendPrefix(rows: NamedRows, node: string): void {
+  /** Rows about an earlier topic of that name would skip tasks. `node` is null if its stamps say nothing about them. */
+  #noteEnds(rows: NamedRows, atMs: number, node: string | null): void {
     const { topic, partition } = rows;
+    const task = this.#tasks.get(topic);
     const isLater = partition >= LATER_FROM;
-    const name = isLater ? (this.#tasks.get(topic)?.laterTopic ?? "") : topic;
+    if (task === undefined || !(isLater || isUserDefined(task))) return;
+    const name = isLater ? task.laterTopic : topic;
     const found = this.#options.topics.get(name);
     const offset = found?.partitions[isLater ? partition - LATER_FROM : partition];
-    if (offset?.committed !== null || found?.id === undefined || found.id !== this.#meantIds.get(`${node}/${name}`))
-      return;
-    this.#prefixes.getOrInsertComputed(`${topic}#${partition}`, () => new FinishedPrefix(offset.logStart)).add(rows);
+    const meantId = (node !== null && this.#meantIds.get(`${node}/${name}`)) || null;
+    if (offset?.committed !== null || (meantId !== null && meantId !== found!.id)) return;
+    const ended = this.#ended.getOrInsertComputed(`${topic}#${partition}`, () => new EndedRecords(offset.logEnd));
+    ended.add(rows, atMs, meantId !== null);
   }
 }

@@ -131,7 +131,8 @@ function refuseStaleCommits({ config, tasks, topics, journal }: LostCellFacts): 
   }
 }
 
-function refuseWrongClock({ nowMs, journal: { newestMs = 0 } }: LostCellFacts): void {
+function refuseWrongClock({ nowMs, journal }: LostCellFacts): void {
+  const newestMs = journal.end?.atMs ?? 0;
   const epoch = epochAt(nowMs);
   const isBehind = nowMs + CLOCK_SKEW_MAX_MS < newestMs;
   if (!isBehind && epoch > 0 && epoch <= RECOVERED_EPOCH_MAX) return;

@@ -10,18 +10,22 @@
  * (R15c), and its finished tasks would run again. With the watermark, they are in doubt. For example, a partition has
  * the offsets [100, 130), no commit, and rows up to 109. It gets the watermark 110 and the grant end 130 (R15f), so 20
  * tasks are in doubt, and those that are sent from now on are new.
+ *
+ * A watermark cannot say that 115 has ended too. Its task may be dead, closed or cancelled, and in doubt it would run,
+ * because its check finds no effect. So such a partition also gets a commit, which marks 115 as final (R15a).
  */
 import { isUserDefined } from "../../api/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
 import type { CellTopic, TopicRecord, WatermarkRecord } from "../../coordinator/coordinator.ts";
 import type { CellRecords } from "../../coordinator/record-store.ts";
+import { bitsEnd, formatMetadata } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM, RECREATED_OFFSET_STEP } from "../../core/protocol/identity.ts";
 import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
 import { Shift } from "../../runtime/failure-calls/shift.ts";
 import { JOURNAL_RECORD_NAME } from "../../runtime/journal/journal-topic.ts";
 import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
 import { carryOver, listDuePartitions, parseCommit } from "./commits.ts";
-import type { DefinedTopic, JournalSummary, LostCellFacts } from "./facts.ts";
+import type { DefinedTopic, LostCellFacts, Progress } from "./facts.ts";
 import { epochAt, refuseUnclearLoss } from "./lost-cell-checks.ts";
 import { withPauses } from "./pauses.ts";
 
@@ -38,6 +42,8 @@ export interface RestoredTopic {
   readonly task: DefinedTopic;
   /** How many records are in doubt, because neither a commit nor the journal shows them finished. */
   readonly inDoubt: number;
+  /** See `Progress.beforeJournal`. */
+  readonly beforeJournal: number;
   readonly isPaused: boolean;
 }
 
@@ -53,9 +59,12 @@ interface TopicRecords extends RestoredTopic {
 interface PartitionStart {
   /** `topic#partition`. */
   readonly name: string;
+  /** From `LATER_FROM` on in `<topic>.later`. */
+  readonly partition: number;
   readonly row: WatermarkRecord;
   /** Only without a commit: the tasks from the watermark up to here are in doubt. */
   readonly grantEnd?: number;
+  readonly progress?: Progress;
 }
 
 /** @throws VouchError "refused"; ConfigurationError if the options cannot be those of the cell */
@@ -64,6 +73,7 @@ export function planCell(facts: LostCellFacts): CellPlan {
   const [newest] = listCellCommits(facts.commits);
   const oldUuid = newest?.uuid ?? facts.journal.uuid;
   const epoch = Math.max(newest?.epoch ?? 0, epochAt(facts.nowMs));
+  const uuid = oldUuid ?? facts.spareUuid;
   const topics = facts.tasks.map((task) => planTopic(facts, task));
   const starts = topics.flatMap((topic) => topic.starts);
   const grantEnds = starts.flatMap(({ name, grantEnd }) => (grantEnd === undefined ? [] : [[name, grantEnd] as const]));
@@ -74,7 +84,7 @@ export function planCell(facts: LostCellFacts): CellPlan {
   });
   const paused = topics.flatMap(({ task, isPaused }) => (isPaused ? task.topic : []));
   const records: CellRecords = {
-    uuid: oldUuid ?? facts.spareUuid,
+    uuid,
     epoch,
     // The grant ends count only with a set of their own epoch. With an empty set, the first leader waits for the
     // quarantine before it gives out a task in doubt (R15d).
@@ -91,7 +101,7 @@ export function planCell(facts: LostCellFacts): CellPlan {
       ...topics.map(({ task, record }) => [task.topic, record] as const),
     ]),
   };
-  const commits = topics.flatMap((topic) => topic.commits);
+  const commits = topics.flatMap((topic) => [...topic.commits, ...buildCommits(facts, topic, records)]);
   return { kind: "cell", records, commits, isUuidNew: oldUuid === undefined, topics };
 }
 
@@ -117,30 +127,30 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
   // Unless a commit or a row is about this very topic, it may have been created again too. Then old positions mean
   // other tasks.
   const isKnown = ({ partition, committed }: GroupOffset): boolean =>
-    committed !== null || facts.journal.finishedBelow.has(`${topic}#${partition}`);
+    committed !== null || facts.progress.get(`${topic}#${partition}`)?.isSameTopic === true;
   const mayBeNew = isUserDefined(task) && !partitions.some(isKnown);
   const hasCommits = partitions.some(({ committed }) => committed !== null);
   const generation = Math.max(before, hasCommits ? 1 : (facts.journal.generations.get(topic) ?? 1)) + Number(mayBeNew);
 
-  const planStart = (name: string, offset: GroupOffset, rowGeneration: number): PartitionStart[] => {
+  const planStart = (partition: number, offset: GroupOffset, rowGeneration: number): PartitionStart[] => {
+    const name = `${topic}#${partition}`;
     const row = (from: number, watermark: number): WatermarkRecord => [from, watermark, dedupEpoch, -1, rowGeneration];
     const commit = parseCommit(offset);
     if (commit === null) {
-      const first = findFirstUnfinished(offset, name, facts.journal);
-      return offset.logStart === offset.logEnd
-        ? []
-        : [{ name, row: row(offset.logStart, first), grantEnd: offset.logEnd }];
+      if (offset.logStart === offset.logEnd) return [];
+      const progress = facts.progress.get(name) ?? findProgressOfCalls(offset, facts.journal.calls.get(name) ?? []);
+      return [{ name, partition, row: row(offset.logStart, progress.position), grantEnd: offset.logEnd, progress }];
     }
     // The commit says all. The watermark is for the case that it expires before a node starts.
     const { from, position } = commit;
     const isCurrent = commit.dedupEpoch === dedupEpoch && commit.topicGeneration === before;
-    return isCurrent && from >= 0 && from <= position ? [{ name, row: row(from, position) }] : [];
+    return isCurrent && from >= 0 && from <= position ? [{ name, partition, row: row(from, position) }] : [];
   };
   const starts = [
-    ...partitions.flatMap((offset) => planStart(`${topic}#${offset.partition}`, offset, generation)),
-    ...due.flatMap((offset) => planStart(`${topic}#${LATER_FROM + offset.partition}`, offset, 1)),
+    ...partitions.flatMap((offset) => planStart(offset.partition, offset, generation)),
+    ...due.flatMap((offset) => planStart(LATER_FROM + offset.partition, offset, 1)),
   ];
-  const inDoubt = starts.reduce((sum, { row: [, watermark], grantEnd = watermark }) => sum + grantEnd - watermark, 0);
+  const inDoubt = starts.reduce((sum, { progress }) => sum + (progress?.inDoubt ?? 0), 0);
 
   // Every record has a commit or a watermark now, so any `startAt` reads on from there. "latest" would skip what is sent
   // to an empty partition until a node starts, but not with an empty list of offsets.
@@ -152,6 +162,7 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
   return {
     task,
     inDoubt,
+    beforeJournal: starts.reduce((sum, { progress }) => sum + (progress?.beforeJournal ?? 0), 0),
     isPaused: isUserDefined(task) || inDoubt > 0,
     entry: {
       topic,
@@ -178,6 +189,39 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
   };
 }
 
+/** For the partitions in which records have ended above an unfinished one. Each commit reserves all the others. */
+function buildCommits(
+  { config, journal }: LostCellFacts,
+  { task, entry, starts }: TopicRecords,
+  { uuid, epoch }: CellRecords,
+): PartitionCommit[] {
+  return starts.flatMap(({ partition, row: [from], grantEnd, progress }) => {
+    if (progress === undefined || progress.finals.length === 0) return [];
+    const { position, finals } = progress;
+    const mayRun = [position, grantEnd!];
+    const metadata = formatMetadata({
+      dedupEpoch: config.dedupEpoch,
+      topicGeneration: entry.generation,
+      clusterUuid: uuid,
+      epoch,
+      position,
+      from,
+      readTo: position + bitsEnd(finals),
+      logEpoch: -1,
+      journal: journal.end!,
+      finals,
+      mayRun,
+      // As after any lost commit: `onUnknown: "drop"` spares these tasks (R20), and they may have moved (J6).
+      preReservation: mayRun,
+      attempts: [],
+      hasUnlistedSideRecords: true,
+    });
+    return partition < LATER_FROM
+      ? { topic: task.topic, partition, position, metadata }
+      : { topic: task.laterTopic, partition: partition - LATER_FROM, position, metadata };
+  });
+}
+
 /** The nodes add 10^12 to the offsets of a dead-letter topic each time that it is created again. */
 function countRecreations({ topics, journal }: LostCellFacts, topic: string): number {
   const found = topics.get(topic);
@@ -189,11 +233,10 @@ function countRecreations({ topics, journal }: LostCellFacts, topic: string): nu
   return Math.floor(Math.max(0, ...highest) / RECREATED_OFFSET_STEP);
 }
 
-function findFirstUnfinished(offset: GroupOffset, name: string, { calls, finishedBelow }: JournalSummary): number {
-  const ofCalls = calls.get(name);
-  const first = ofCalls === undefined ? finishedBelow.get(name) : findFirstOpenCall(offset, ofCalls);
-  // Rows beyond the end of the log are about records that it has lost.
-  return first === undefined || first > offset.logEnd ? offset.logStart : first;
+function findProgressOfCalls(offset: GroupOffset, calls: readonly number[]): Progress {
+  const position = findFirstOpenCall(offset, calls);
+  const inDoubt = offset.logEnd - position;
+  return { position, finals: new Uint8Array(0), inDoubt, beforeJournal: 0, isSameTopic: false };
 }
 
 /**

@@ -1,8 +1,8 @@
 /**
  * Plans the recovery of topics that were deleted and created again, in a cell whose coordinator is intact.
  *
- * Such a topic gets a new generation, as after a move to another cluster (J11). That voids its watermarks and its cancel
- * markers, and nothing else. The hash of a task id has no generation, so the cell keeps all ids, also this topic's.
+ * Such a topic gets a new generation, as after a move to another cluster (J11). That voids its watermarks, and the
+ * cancel markers for its own records (`kept-markers.ts`). The hash of a task id has no generation, so the cell keeps all ids, also this topic's.
  *
  * Example: `orders` was read up to offset 500 in generation 1. The new topic has 30 records and no commit. In generation
  * 2 the cell begins at offset 0, and drops those of the 30 whose ids it has executed.
@@ -38,8 +38,9 @@ export interface Renewal {
   readonly oldestMs: number | undefined;
   /** How many records lie before the group's offsets, and are not read. */
   readonly skipped: number;
-  /** The topic has cancel markers, which the new generation voids. So it begins paused. */
-  readonly losesCancels: boolean;
+  /** The topic has cancel markers, which do not cover the records of a restored backup. So it begins paused. */
+  readonly hasCancels: boolean;
+  readonly generationBefore: number;
 }
 
 /** @throws VouchError "refused" */
@@ -106,9 +107,8 @@ function planRenewal(facts: KeptCellFacts, old: CellTopic, before: TopicRecord):
     count,
     oldestMs: facts.oldestMs.get(topic),
     skipped: partitions.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0) - count,
-    losesCancels: (facts.pauses.marks ?? []).some(
-      (mark) => mark.topic === topic && mark.generation === before.generation,
-    ),
+    hasCancels: (facts.pauses.marks ?? []).some((mark) => mark.topic === topic && mark.generation >= before.generation),
+    generationBefore: before.generation,
   };
 }
 

@@ -1,22 +1,40 @@
 /** Reads from Kafka and the coordinator all that `plan.ts` needs. It changes no record of the cell. */
 import { randomBytes } from "node:crypto";
+import { isUserDefined } from "../../api/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
-import type { TopicRecord } from "../../coordinator/coordinator.ts";
+import type { TopicRecord, UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
 import { INITIAL_PAUSES } from "../../coordinator/records.ts";
+import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
 import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
+import { recordName } from "../../runtime/unresolved/reconciler.ts";
+import { withCode } from "../../task-log/kafka/client/kafka-errors.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { TASKS_POOL } from "../../task-log/task-log.ts";
 import { counted } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { CellStore, Servers } from "./cell-store.ts";
-import type { DefinedTopic, Facts, JournalSummary, KeptCellFacts, LostCellFacts, TopicFacts } from "./facts.ts";
+import { listDuePartitions } from "./commits.ts";
+import type {
+  DefinedTopic,
+  Facts,
+  JournalSummary,
+  KeptCellFacts,
+  LostCellFacts,
+  Progress,
+  TopicFacts,
+} from "./facts.ts";
 import { EMPTY_SUMMARY, summarizeJournal } from "./journal-summary.ts";
 import { findStart, isRecreated } from "./plan-topics.ts";
+import { findProgress } from "./progress.ts";
+import { aclRefusal } from "./refusal.ts";
+import { listSideTopics } from "./side-topic-losses.ts";
 
 /** A longer journal takes a while to read. */
 const SILENT_RECORDS_MAX = 10_000;
+
+const isForbidden = withCode("TOPIC_AUTHORIZATION_FAILED");
 
 type Shared = "config" | "operator" | "nowMs" | "commits";
 
@@ -45,11 +63,16 @@ export async function readFacts(recovery: Recovery): Promise<Facts> {
 
 async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<KeptCellFacts, Shared>> {
   const records = new Map<string, TopicRecord>();
+  const unresolved = new Map<string, UnresolvedTasksRecord>();
   const stored = await recovery.store.visit(async (cell) => {
     const topicList = await cell.readTopicList();
     for (const name of [JOURNAL_RECORD_NAME, ...topicList.topics.map(({ topic }) => topic)]) {
       const record = await cell.readTopic(name);
       if (record !== null) records.set(name, record);
+    }
+    for (const { topic } of topicList.topics) {
+      const saved = (await cell.readTopic(recordName(topic)))?.copies;
+      if (saved !== undefined) unresolved.set(topic, saved);
     }
     return { topicList, pauses: await cell.readPauses() };
   });
@@ -63,10 +86,12 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
   const oldestMs = new Map<string, number>();
   for (const [name, record] of records) {
     if (!isRecreated(record, topics.get(name))) continue;
-    const atMs = await readOldestTime(recovery, name, topics.get(name)!, record);
+    const atMs = await withAclAdvice(name, readOldestTime(recovery, name, topics.get(name)!, record));
     if (Number.isFinite(atMs)) oldestMs.set(name, atMs);
+    const sideNames = listSideTopics(stored.topicList, name).map((side) => side.name);
+    for (const [side, found] of await readTopics(recovery, sideNames)) topics.set(side, found);
   }
-  return { kind: "kept", uuid, ...stored, records, topics, oldestMs };
+  return { kind: "kept", uuid, ...stored, records, topics, oldestMs, unresolved };
 }
 
 async function refuseOthersJournal({ config, taskLog }: Servers): Promise<void> {
@@ -81,7 +106,7 @@ async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Sha
   await store.refuseRestore();
   const defined = await readTopics(
     recovery,
-    tasks.flatMap(({ topic, laterTopic }) => [topic, laterTopic]),
+    tasks.flatMap(({ topic, laterTopic, deadTopic, parkedTopic }) => [topic, laterTopic, deadTopic, parkedTopic]),
   );
   const journal = await readJournal(recovery, defined);
   const others = await readTopics(recovery, [...journal.topics.difference(defined)]);
@@ -89,6 +114,7 @@ async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Sha
     kind: "lost",
     tasks,
     journal,
+    progress: await readProgress(recovery, defined, journal),
     topics: new Map([...others, ...defined]),
     pauses: (await store.visit((cell) => cell.readPauses())) ?? INITIAL_PAUSES,
     neighbours: await store.readNeighbours(),
@@ -111,20 +137,57 @@ async function readJournal(
   return await summarizeJournal({ name, topic }, { group, dedupEpoch, tasks, topics });
 }
 
+async function readProgress(
+  { config, taskLog, tasks }: Recovery,
+  topics: ReadonlyMap<string, TopicFacts>,
+  journal: JournalSummary,
+): Promise<Map<string, Progress>> {
+  const progress = new Map<string, Progress>();
+  const shared = { group: config.kafkaGroupId, journalSinceMs: journal.sinceMs };
+  for (const task of tasks)
+    for (const name of isUserDefined(task) ? [task.topic, task.laterTopic] : [task.laterTopic]) {
+      const found = topics.get(name);
+      const isLater = name === task.laterTopic;
+      const partitions = isLater ? listDuePartitions(found) : (found?.partitions ?? []);
+      await using stack = new AsyncDisposableStack();
+      const log = { name, topic: stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close()) };
+      await mapConcurrently(partitions, async (offset) => {
+        if (offset.committed !== null) return;
+        const key = `${task.topic}#${offset.partition + (isLater ? LATER_FROM : 0)}`;
+        const rows = journal.ended.get(key);
+        const finding = findProgress({ ...shared, log, topicId: found!.id, offset, task, rows });
+        progress.set(key, await withAclAdvice(name, finding));
+      });
+    }
+  return progress;
+}
+
 /** Returns those of these topics that exist, and the journal. */
 async function readTopics(
   { config, admin, taskLog }: Servers,
   names: readonly string[],
 ): Promise<Map<string, TopicFacts>> {
   const found = new Map<string, TopicFacts>();
-  await mapConcurrently([...new Set([journalTopicOf(config), ...names])], async (name) => {
+  const read = async (name: string): Promise<void> => {
     if ((await admin.describeTopic(name)) === null) return;
     await using stack = new AsyncDisposableStack();
     const topic = stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close());
     const partitions = await admin.groupOffsets(config.kafkaGroupId, name);
     found.set(name, { id: (await topic.ends()).topicId, partitions });
-  });
+  };
+  const forbidden: string[] = [];
+  await mapConcurrently([...new Set([journalTopicOf(config), ...names])], (name) =>
+    read(name).catch((error: unknown) => {
+      if (!isForbidden(error)) throw error;
+      forbidden.push(name);
+    }),
+  );
+  if (forbidden.length > 0) throw aclRefusal(forbidden);
   return found;
+}
+
+function withAclAdvice<Result>(topic: string, reading: Promise<Result>): Promise<Result> {
+  return reading.catch((error: unknown) => Promise.reject(isForbidden(error) ? aclRefusal([topic]) : error));
 }
 
 /** The lowest timestamp among the first records that the cell will read in each partition; Infinity without any. */

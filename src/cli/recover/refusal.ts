@@ -1,4 +1,5 @@
 /** The errors with which `vouch recover` declines to act, because a person must judge what has happened. */
+import { formatAcl } from "../../task-log/acls.ts";
 import { VouchError } from "../../util/errors.ts";
 
 export const Runbook = {
@@ -17,6 +18,15 @@ export function otherJournalRefusal(journalTopic: string, sign: string): VouchEr
     `the journal ${journalTopic} is not the one that the cell wrote (${sign}). Check --kafka-brokers, ` +
       `--kafka-group-id and --journal-topic. For a mirrored cluster, see ${Runbook.otherCluster}. ` +
       `Otherwise, see ${Runbook.lostJournal}, and if the coordinator is lost too, "Restoring a cell by hand" there`,
+  );
+}
+
+/** Kafka does not even say whether such a topic exists, so it cannot be left out. */
+export function aclRefusal(topics: readonly string[]): VouchError {
+  const acls = topics.toSorted().map((name) => formatAcl({ operation: "Read", type: "topic", name }));
+  return refusal(
+    `the Kafka user lacks the ACL ${acls.join(", and ")}. The command reads each topic that the cell has had, also one ` +
+      `that is out of use or deleted. Allow that with kafka-acls.sh until the recovery is done, and repeat the command`,
   );
 }
 

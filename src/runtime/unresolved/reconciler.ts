@@ -311,6 +311,6 @@ export class UnresolvedTaskReconciler {
 }
 
 /** The name under which the coordinator stores the progress. No Kafka topic can have this name. */
-function recordName(topic: string): string {
+export function recordName(topic: string): string {
   return `${topic}@copies`;
 }

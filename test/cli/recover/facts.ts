@@ -1,5 +1,12 @@
 /** Facts for the plans of `vouch recover`, without servers. */
-import type { DefinedTopic, Facts, KeptCellFacts, LostCellFacts, TopicFacts } from "../../../src/cli/recover/facts.ts";
+import type {
+  DefinedTopic,
+  Facts,
+  KeptCellFacts,
+  LostCellFacts,
+  Progress,
+  TopicFacts,
+} from "../../../src/cli/recover/facts.ts";
 import { describePlan } from "../../../src/cli/recover/plan-text.ts";
 import { planRecovery } from "../../../src/cli/recover/plan.ts";
 import type { CellTopic } from "../../../src/coordinator/coordinator.ts";
@@ -75,8 +82,15 @@ export function keptCell(topics: Topics = {}, more: Partial<KeptCellFacts> = {})
       ids.map(([name, topicId]) => [name, { generation: 1, dedupEpoch: 0, startAt: "earliest", topicId }]),
     ),
     oldestMs: new Map(),
+    unresolved: new Map(),
     ...more,
   };
+}
+
+/** A partition whose journal has rows for all records below `position`, and none above. */
+export function progress(position: number, logEnd: number, more: Partial<Progress> = {}): Progress {
+  const inDoubt = logEnd - position;
+  return { position, finals: new Uint8Array(), inDoubt, beforeJournal: 0, isSameTopic: true, ...more };
 }
 
 export function definitions(orders: Parameters<typeof tasksOf>[0] = {}): readonly DefinedTopic[] {
@@ -92,11 +106,13 @@ export function lostCell(topics: Topics = {}, more: Partial<LostCellFacts> = {})
     generations: new Map(),
     recreated: new Set<string>(),
     calls: new Map(),
-    finishedBelow: new Map(),
+    ended: new Map(),
+    end: { end: 50, atMs: 1 },
   };
   return {
     kind: "lost",
     ...shared(topics),
+    progress: new Map(),
     tasks: definitions(),
     journal,
     neighbours: new Map(),

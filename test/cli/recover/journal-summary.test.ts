@@ -1,9 +1,12 @@
 import { expect, test } from "bun:test";
 import { summarizeJournal } from "../../../src/cli/recover/journal-summary.ts";
+import { findProgress } from "../../../src/cli/recover/progress.ts";
+import { bitAt } from "../../../src/core/member/partition/metadata.ts";
 import { packAnyOrder } from "../../../src/core/protocol/offsets.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import { IdentityStamps } from "../../../src/runtime/journal/identity-stamps.ts";
 import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
+import type { NamedLog } from "../../../src/task-log/partition-reader.ts";
 import { encodeJournal, encodeSnapshot, type JournalHead } from "../../../src/wire/journal-record.ts";
 import { packRecords } from "../../../src/wire/journal-snapshot.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
@@ -17,11 +20,12 @@ interface Rows extends Partial<JournalHead> {
   readonly partition?: number;
   readonly end?: number;
   readonly topicGeneration?: number;
+  readonly ids?: readonly string[];
 }
 
 function rows(
   offsets: number[],
-  { topic = "orders", partition = 0, end = JournalOutcome.executed, topicGeneration, ...head }: Rows = {},
+  { topic = "orders", partition = 0, end = JournalOutcome.executed, topicGeneration, ids = [], ...head }: Rows = {},
 ) {
   const words = { runMs: NO_WORDS, agoMs: NO_WORDS, hashes: NO_WORDS, payloads: NO_WORDS };
   const columns = {
@@ -30,7 +34,7 @@ function rows(
     firsts: new Float64Array(),
   };
   return encodeJournal({ ...HEAD, ...head }, [
-    { topic, partition, topicGeneration, offsets: packAnyOrder(offsets), ids: [], ...words, ...columns },
+    { topic, partition, topicGeneration, offsets: packAnyOrder(offsets), ids, ...words, ...columns },
   ])[0]!;
 }
 
@@ -45,7 +49,9 @@ async function summaryOf(...records: Uint8Array[]) {
   await log.admin().createTopic("journal", 1);
   const journal = { name: "journal", topic: log.journal("journal") };
   await journal.topic.append(records);
-  const topics = new Map(Object.entries({ orders: topic("o", { logStart: 10 }), "orders.later": topic("l", {}, {}) }));
+  const topics = new Map(
+    Object.entries({ orders: topic("o", { logStart: 10, logEnd: 100_000 }), "orders.later": topic("l", {}, {}) }),
+  );
   return await summarizeJournal(journal, {
     group: "shop",
     dedupEpoch: 0,
@@ -72,27 +78,88 @@ test("the summary has the cell's identity, and each topic and call with a row, a
     dedupEpoch: 0,
     generations: new Map([["mails", 3]]),
     recreated: new Set(),
-    newestMs: 5,
+    end: { end: 3, atMs: 5 },
     topics: new Set(["orders", "mails", "orders.dead"]),
     calls: new Map([["orders.dead#0", [4, 3]]]),
-    finishedBelow: new Map([["orders#0", 11]]),
+    ended: new Map([["orders#0", expect.anything()]]),
   });
 });
 
+/** The partition has the offsets [10, logEnd). The record at offset n has the task id `tn`, and the timestamp 3. */
+async function progressOf(journal: Uint8Array[], { logEnd = 16, gaps = [] as number[] } = {}) {
+  const summary = await summaryOf(...journal);
+  const recordAt = (offset: number) => {
+    return { offset, key: null, value: null, timestampMs: 3, headers: { "task-id": Buffer.from(`t${offset}`) } };
+  };
+  const log: NamedLog["topic"] = {
+    ends: async () => ({ logStart: 10, logEnd }),
+    async read(from) {
+      const next = Math.min(logEnd, from + 1_000);
+      const offsets = Array.from({ length: next - from }, (_, i) => from + i).filter((at) => !gaps.includes(at));
+      return { logStart: 10, logEnd, next, records: offsets.map(recordAt) };
+    },
+  };
+  const { position, finals, inDoubt, beforeJournal } = await findProgress({
+    log: { name: "orders", topic: log },
+    topicId: "o",
+    offset: { partition: 0, committed: null, metadata: "", logStart: 10, logEnd },
+    task: definitions().find(({ topic }) => topic === "orders")!,
+    group: "shop",
+    rows: summary.ended.get("orders#0"),
+    journalSinceMs: summary.sinceMs,
+  });
+  const above = Array.from({ length: 8 * finals.length }, (_, i) => position + i);
+  return { position, finals: above.filter((at) => bitAt(finals, at - position)), inDoubt, beforeJournal };
+}
+
+const DEAD = { end: JournalOutcome.dead };
+
 test.each([
-  ["rows in any order, up to a gap", [rows([9, 12, 10], OWN), rows([14, 11])], 13],
+  ["rows in any order, around a gap", [rows([9, 12, 10], OWN), rows([14, 11])], 13, [14]],
+  ["a delayed and a dead task", [rows([10], { ...OWN, end: JournalOutcome.postponed }), rows([11], DEAD)], 12, []],
   [
-    "a delayed and a dead task",
-    [rows([10], { ...OWN, end: JournalOutcome.postponed }), rows([11], { end: JournalOutcome.dead })],
+    "a handler that hangs, whose record has moved",
+    [rows([10], OWN), rows([11], { end: JournalOutcome.hanging })],
     12,
+    [],
   ],
-  ["a handler that hangs", [rows([10], OWN), rows([11], { end: JournalOutcome.hanging })], 11],
-  ["the rows of an earlier topic of that name", [rows([10, 11, 12], naming("orders", "old")), rows([10], OWN)], 11],
-  ["the rows of a node that names no topic id", [rows([10], OWN), rows([11], { node: "n2" })], 11],
-  ["the rows of another dedup epoch", [rows([10], OWN), rows([11], { dedupEpoch: 1 })], 11],
-  ["the rows in a snapshot", [rows([10], OWN), snapshotOf(rows([11]))], 11],
-])("with %s, the partition is finished as far as that proves", async (_, records, end) => {
-  expect((await summaryOf(...records)).finishedBelow.get("orders#0")).toBe(end);
+  ["a close without its result", [rows([10], OWN), rows([11], { end: JournalOutcome.decided })], 11, []],
+  ["a close as not happened", [rows([10], OWN), rows([11], { end: JournalOutcome.notHappened })], 12, []],
+  ["the rows of an earlier topic of that name", [rows([10, 11, 12], naming("orders", "old")), rows([10], OWN)], 11, []],
+  ["a dead task of an earlier topic", [rows([10], { ...DEAD, ...naming("orders", "old"), ids: ["t10"] })], 10, []],
+  ["the rows of a node that names no topic id", [rows([10], OWN), rows([11], { node: "n2" })], 11, []],
+  ["the rows of another dedup epoch", [rows([10], OWN), rows([11], { dedupEpoch: 1 })], 11, []],
+  ["an executed task in a snapshot", [rows([10], OWN), snapshotOf(rows([11]))], 11, []],
+  ["a dead task in a snapshot", [rows([10], OWN), snapshotOf(rows([12], { ...DEAD, ids: ["t12"] }))], 11, [12]],
+  ["a snapshot's row about another id", [rows([10], OWN), snapshotOf(rows([12], { ...DEAD, ids: ["x"] }))], 11, []],
+  [
+    "a snapshot's row that is older than the record",
+    [snapshotOf(rows([12], { ...DEAD, ids: ["t12"], atMs: 2 }))],
+    10,
+    [],
+  ],
+  ["a row beyond the log's end", [rows([10, 11, 16], OWN), rows([12], { ...DEAD, ids: ["t12"] })], 10, [12]],
+])("with %s, the records have ended as far as that proves", async (_, records, position, finals) => {
+  expect(await progressOf(records)).toMatchObject({ position, finals, inDoubt: 16 - position - finals.length });
+});
+
+test("an offset without a record is neither unfinished nor in doubt", async () => {
+  const journal = [rows([10, 12, 14], OWN)];
+  expect(await progressOf(journal, { gaps: [11, 15] })).toMatchObject({ position: 13, finals: [14], inDoubt: 1 });
+  expect(await progressOf(journal, { gaps: [11, 13, 15] })).toMatchObject({ position: 16, finals: [], inDoubt: 0 });
+});
+
+test("a row proves that the records beyond the read-ahead before it have ended, and fits into a commit", async () => {
+  expect(await progressOf([rows([50_000, 11], OWN)], { logEnd: 100_000 })).toMatchObject({
+    position: 29_497,
+    finals: [50_000],
+    inDoubt: 100_000 - 29_497 - 1,
+  });
+});
+
+test("the records in doubt that are older than the journal's rows are counted", async () => {
+  expect((await progressOf([rows([14], OWN)])).beforeJournal).toBe(0);
+  expect((await progressOf([rows([10], { group: "other" }), rows([14], OWN)])).beforeJournal).toBe(5);
 });
 
 test("a topic counts as created again while its newest rows are about another id", async () => {
@@ -101,14 +168,10 @@ test("a topic counts as created again while its newest rows are about another id
   expect((await summaryOf(old, rows([10], OWN))).recreated).toEqual(new Set());
 });
 
-test("a due partition needs the id of .later, and a decision without its result is not finished", async () => {
-  const due = { partition: 32_769 };
-  expect((await summaryOf(rows([0], { ...due, ...OWN }))).finishedBelow).toEqual(new Map());
-  const { finishedBelow } = await summaryOf(
-    rows([0], { ...due, ...naming("orders.later", "l") }),
-    rows([1], { ...due, end: JournalOutcome.decided }),
-  );
-  expect(finishedBelow).toEqual(new Map([["orders#32769", 1]]));
+test("the rows of a due partition are proven by the id of .later", async () => {
+  const provenBy = async (head: Rows) =>
+    (await summaryOf(rows([0], { partition: 32_769, ...head }))).ended.get("orders#32769")!.proven?.highest;
+  expect([await provenBy(OWN), await provenBy(naming("orders.later", "l"))]).toEqual([undefined, 0]);
 });
 
 test("a node names a topic's id in its rows until one such record is acknowledged", () => {

@@ -1,9 +1,10 @@
 import { expect, test } from "bun:test";
 import type { LostCellFacts } from "../../../src/cli/recover/facts.ts";
 import { planCell } from "../../../src/cli/recover/plan-cell.ts";
+import { parseMetadata } from "../../../src/core/member/partition/metadata.ts";
 import { encodeRecords } from "../../../src/coordinator/record-store.ts";
 import { decodePauses, decodeTopic, decodeTopicList, decodeWatermarks } from "../../../src/coordinator/records.ts";
-import { answerTo, committed, definitions, lostCell, NOW_MS, topic, UUID } from "./facts.ts";
+import { answerTo, committed, definitions, lostCell, NOW_MS, progress, topic, UUID } from "./facts.ts";
 
 const SECONDS_OF_2026 = 365 * 86_400;
 const NO_OFFSETS = {
@@ -49,9 +50,10 @@ test("without offsets, every record that Kafka has is in doubt, and none that is
   expect(Object.entries(decoders).filter(([name, decode]) => decode(texts.get(name)!) === null)).toEqual([]);
 });
 
-test("the journal's rows stand in for a lost commit, unless they reach beyond the log's end", () => {
-  const finishedBelow = new Map(Object.entries({ "orders#0": 110, "orders#32769": 4, "mails#0": 6 }));
-  const { records, topics } = planCell(withJournal(lostCell(NO_OFFSETS), { finishedBelow }));
+test("the journal's rows stand in for a lost commit", () => {
+  const found = { "orders#0": progress(110, 130), "orders#32769": progress(4, 4), "mails#0": progress(0, 5) };
+  const { records, topics, commits } = planCell(lostCell(NO_OFFSETS, { progress: new Map(Object.entries(found)) }));
+  expect(commits).toEqual([]);
   expect(records.watermarks.partitions).toEqual({
     "orders#0": [100, 110, 0, -1, 1],
     "orders#32769": [0, 4, 0, -1, 1],
@@ -61,6 +63,36 @@ test("the journal's rows stand in for a lost commit, unless they reach beyond th
     orders: 20,
     mails: 5,
   });
+});
+
+test("records that have ended above an unfinished one are final in a commit, which reserves all others", () => {
+  const finals = Uint8Array.of(0b110);
+  const found = { "orders#0": progress(110, 130, { finals }), "orders#32769": progress(1, 4, { finals }) };
+  const { commits } = planCell(lostCell(NO_OFFSETS, { progress: new Map(Object.entries(found)) }));
+  const shared = { finals, clusterUuid: UUID, topicGeneration: 1, journal: { end: 50 }, hasUnlistedSideRecords: true };
+  expect(
+    commits.map((each) => [each.topic, each.partition, parseMetadata(each.metadata, each.position)]),
+  ).toMatchObject([
+    ["orders", 0, { ...shared, position: 110, from: 100, mayRun: [110, 130], preReservation: [110, 130] }],
+    ["orders.later", 1, { ...shared, position: 1, from: 0, mayRun: [1, 4] }],
+  ]);
+});
+
+test("the plan warns if a check could run tasks whose rows the journal has deleted", () => {
+  const more = { progress: new Map([["orders#0", progress(100, 130, { beforeJournal: 7 })]]) };
+  const tasks = definitions({ check: () => "not-executed" });
+  expect(answerTo(lostCell(NO_OFFSETS, { ...more, tasks }))).toMatch(/not reach back to 7 records.*would RUN/);
+  expect(answerTo(lostCell(NO_OFFSETS, more))).not.toContain("would RUN");
+});
+
+test("the plan warns of a mirror if the journal does not name its own id", () => {
+  expect(answerTo(withJournal(lostCell(), { topicId: undefined }))).toMatch(/mirror, DO NOT GO ON.*moving\.md/);
+  expect(answerTo(lostCell())).not.toContain("mirror");
+});
+
+test("the plan names a side topic that is gone", () => {
+  expect(answerTo(lostCell({ "orders.later": undefined }))).toContain("orders.later does not exist: its delayed tasks");
+  expect(answerTo(lostCell())).not.toContain("orders.later does not exist");
 });
 
 test("if only one topic or one partition has lost its offsets, only its records are in doubt", () => {
@@ -77,12 +109,13 @@ test("a topic without a commit may be a new one, so it gets the next generation,
 });
 
 test("without commits, a topic gets no generation that its rows have used, unless they are about this very topic", () => {
-  const recordWith = (finishedBelow: Map<string, number>) => {
-    const journal = { ...lostCell().journal, generations: new Map([["orders", 2]]), finishedBelow };
-    return planCell(lostCell(NO_OFFSETS, { journal })).records.topics.get("orders");
+  const recordWith = (isSameTopic: boolean) => {
+    const journal = { ...lostCell().journal, generations: new Map([["orders", 2]]) };
+    const found = new Map([["orders#0", progress(100, 130, { isSameTopic })]]);
+    return planCell(lostCell(NO_OFFSETS, { journal, progress: found })).records.topics.get("orders");
   };
-  expect(recordWith(new Map())).toMatchObject({ generation: 3, renewal: 3 });
-  expect(recordWith(new Map([["orders#0", 0]]))).toMatchObject({ generation: 2, renewal: 2 });
+  expect(recordWith(false)).toMatchObject({ generation: 3, renewal: 3 });
+  expect(recordWith(true)).toMatchObject({ generation: 2, renewal: 2 });
 });
 
 test("an old position that a node has committed in a recreated topic is refused, unless it is of a later generation", () => {
@@ -105,7 +138,7 @@ test('startAt "latest" skips nothing after a recovery', () => {
 });
 
 test.each([
-  [{}, "no check, so the others are PARKED"],
+  [{}, "no check, so the others are PARKED (at most 34 tasks)"],
   [{ onUnknown: "drop" }, "no check, so the others are PARKED"],
   [{ onUnknown: "execute" }, "no check, so the others RUN AGAIN"],
   [{ check: () => "unknown" }, "Its check decides the others"],
@@ -191,7 +224,7 @@ test.each([
   ],
   [
     "a clock that is behind",
-    withJournal(lostCell(), { newestMs: NOW_MS + 3_600_000 }),
+    withJournal(lostCell(), { end: { end: 50, atMs: NOW_MS + 3_600_000 } }),
     /clock says 2027-01-01 00:00:00 UTC, but the journal/,
   ],
   ["a clock in 1970", lostCell({}, { nowMs: 0 }), /expected a year from 2026/],

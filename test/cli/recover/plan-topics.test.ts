@@ -60,12 +60,26 @@ test("after a restore of an older coordinator, the commits of a later generation
   expect(renewal!.commits.filter(({ topic }) => topic === "orders")).toEqual([]);
 });
 
-test("a topic begins paused only if it loses pending cancels", () => {
+test("a topic begins paused only if it has cancel markers", () => {
   const mark = { id: "m", topic: "orders", by: "Zoë", atMs: 1, since: 0, dedupEpoch: 0, generation: 1, places: [] };
   expect(answerTo(keptCell(RECREATED, { pauses: { ...INITIAL_PAUSES, marks: [mark] } }))).toContain(
     "vouch resume orders",
   );
   expect(answerTo(keptCell(RECREATED))).not.toContain("paused");
+});
+
+test.each([
+  ["kept", topic("l", { logEnd: 9 }), topic("d", { logEnd: 1 }), /keeps the delayed.*keeps the dead/s],
+  ["deleted", undefined, undefined, /retries are GONE.*dead tasks are GONE/s],
+  ["created again", topic("l2", { logEnd: 9 }), topic("d", {}), /retries are GONE.*orders.dead is empty/s],
+])("if .later and .dead were %s, the plan says so", (_, later, dead, answer) => {
+  const saved = { topicId: "l", end: 9, first: 0, waiting: 3, checkedBelow: 9, checkedTo: 1, listedTo: 1 };
+  const facts = keptCell(
+    { ...RECREATED, "orders.later": later, "orders.dead": dead },
+    { unresolved: new Map([["orders", saved]]) },
+  );
+  const letterTopics = [{ topic: "orders", kind: "dead", name: "orders.dead", sinceMs: 0 }] as const;
+  expect(answerTo({ ...facts, topicList: { ...facts.topicList, letterTopics } })).toMatch(answer);
 });
 
 test("a recreated dead-letter topic with calls of onFailed is left to the nodes", () => {

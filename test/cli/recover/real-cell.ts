@@ -12,7 +12,7 @@ import { PartitionReader } from "../../../src/task-log/partition-reader.ts";
 import { resolveTasks } from "../../../src/task-types/resolve.ts";
 import { createLogger } from "../../../src/util/log.ts";
 import { treeOf, valueOf, withClient } from "../../conformance/zookeeper-client.ts";
-import { sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
+import { type ClusterServers, sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
 import { LOCAL } from "../../support/embedded-cell.ts";
 import { adminOf } from "../../support/foreign-client.ts";
 import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
@@ -33,11 +33,12 @@ export interface CellOptions {
   readonly definition?: Partial<TaskDefinition>;
   readonly more?: readonly unknown[];
   readonly node?: Partial<NodeConfig>;
+  readonly servers?: ClusterServers;
 }
 
 /** The cell has the topics `orders` and `mails`. A task's payload is its name. */
 export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: CellOptions = {}) {
-  const servers = await sharedServers();
+  const servers = options.servers ?? (await sharedServers());
   const name = `recover-${crypto.randomUUID().slice(0, 8)}`;
   const [orders, mails] = [`${name}-orders`, `${name}-mails`];
   const log = openKafkaTaskLog({ brokers: [servers.kafka.brokers], clientId: "test", onWarning: () => {} });
@@ -136,6 +137,7 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
     tokens,
     logged,
     until,
+    deleteTopics,
     vouch,
     recover: (...argv: string[]) => vouch("recover", ...modules, ...argv),
     operate: (...argv: string[]) => runHere(argv, ownEnvironment),
@@ -153,8 +155,9 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
       await until("an empty group", async () => (await admin.groupMembers!(name)).clientIds.length === 0);
     },
     /** A task whose name begins with "plain" has no id. Any other has its name as its id. */
-    async send(topic: string, names: readonly string[], runAtMs?: number): Promise<void> {
+    async send(topic: string, names: readonly string[], runAtMs?: number, key?: string): Promise<void> {
       const records = names.map((task) => ({
+        key: key ?? null,
         value: JSON.stringify(task),
         headers: {
           ...(!task.startsWith("plain") && { "task-id": task }),

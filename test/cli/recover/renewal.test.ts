@@ -1,5 +1,7 @@
 /** After `vouch recover`, a task of the earlier topic and one of the new topic can wait with the same origin (J6). */
 import { expect, test } from "bun:test";
+import { withKeptMarkers } from "../../../src/cli/recover/kept-markers.ts";
+import { INITIAL_PAUSES } from "../../../src/coordinator/records.ts";
 import { buildDeadLetter } from "../../../src/records/dead-letter.ts";
 import { rescheduleRecord } from "../../../src/records/decision.ts";
 import { DueRecord, toWaitingRecord } from "../../../src/records/later.ts";
@@ -42,6 +44,40 @@ test.each([[undefined], [2], [3]])("a cancel marker of the renewal %p covers onl
   ]);
   const covered = [undefined, 2, 3].filter((renewal) => markers.findMarker(dueRecord(waitingRecord(renewal)), 0));
   expect(covered).toStrictEqual([own]);
+});
+
+const MARKER = { ...CELL, id: "m", by: "Zoë", atMs: 1, since: 0, generation: 2, renewal: 2 };
+const RENEWALS = [undefined, 2, 3];
+
+function coveredRenewals(markers: CancelMarkers): (number | undefined)[] {
+  return RENEWALS.filter((renewal) => markers.findMarker(dueRecord(waitingRecord(renewal)), 0));
+}
+
+test("a marker with ends covers all tasks of earlier renewals, whatever their offsets", () => {
+  expect(coveredRenewals(new CancelMarkers([{ ...MARKER, below: [0] }]))).toStrictEqual([undefined]);
+});
+
+test.each([
+  [{ places: [[0, 7] as const] }, [2]],
+  [{ places: [[0, 6] as const] }, []],
+  [{ below: [8] }, [undefined, 2]],
+  [{ below: [7] }, [undefined]],
+])("through two recoveries, the marker %j covers the same requeued records, and no new one", (which, covered) => {
+  const once = withKeptMarkers({ ...INITIAL_PAUSES, marks: [{ ...MARKER, ...which }] }, "pay", 2, 3);
+  const { marks } = withKeptMarkers(once, "pay", 3, 4);
+  // An older release reads only these two.
+  expect(marks!.map(({ generation, below, places }) => [generation, below, places])).toEqual([[4, [], undefined]]);
+  const markers = new CancelMarkers(marks!);
+  expect(coveredRenewals(markers)).toStrictEqual(covered);
+  expect(markers.findMarker({ offset: 7, key: null, value: null, headers: {}, timestampMs: 1 }, 0)).toBeUndefined();
+});
+
+test("a marker for reruns moves to the new generation, and another topic's marker stays", () => {
+  const marks = [{ ...MARKER, below: [], reruns: "all", rerunsUntilMs: 5 } as const, { ...MARKER, topic: "mail" }];
+  expect(withKeptMarkers({ ...INITIAL_PAUSES, marks }, "pay", 2, 3).marks).toEqual([
+    { ...marks[0]!, generation: 3 },
+    marks[1]!,
+  ]);
 });
 
 test("a rescheduled task keeps its renewal, and the handler does not see it", () => {
