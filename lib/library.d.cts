@@ -1505,6 +1505,8 @@ export declare interface NodeStatus {
     readonly uptimeMs: number;
     /** A `--single-node` that cannot link to the leader, and takes over when that node stops. */
     readonly standby?: true;
+    /** Only while the node reads what the journal had at its start: how far it is. If it leads, tasks with an id wait. */
+    readonly journalReadPercent?: number;
     readonly groupJoined: boolean;
     /**
      * Why the node is not in the consumer group; "" if no reason is known. The key is public JSON, so it keeps its name.
