@@ -5,14 +5,16 @@ import { createClient } from "../../../src/client/client.ts";
 import type { Action, ActionProgress } from "../../../src/http-api/actions.ts";
 import { readHeaderText } from "../../../src/records/headers.ts";
 import { nodeUrls, runApplication } from "../http.ts";
-import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
+import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
+import type { FollowUp } from "./follow-ups.ts";
 import { DELAY_MS, Payment, SEND_HEADER, type Shop } from "./payment.ts";
 import type { Incident, Life, Setting } from "./plans.ts";
 
 const UNFINISHED: readonly string[] = ["waiting", "delayed", "running", "retrying"];
 const REST_WITHIN_MS = 600_000;
+const FOR_ALL_EVERY_MS = 20_000;
 const OPTIONS: Readonly<Record<Setting["keys" | "retries"], Partial<TaskDefinition<number>>>> = {
   plain: {},
   spread: {},
@@ -27,13 +29,15 @@ const OPTIONS: Readonly<Record<Setting["keys" | "retries"], Partial<TaskDefiniti
 export function live(setting: Setting, lives: readonly Life[]): Payment[] {
   const byId = new Map<string, Payment>();
   const { nodes, clocksMs } = setting;
-  return inDefaultCell({ definitions: [define(setting, byId)], nodes, clocksMs, hasHttp: true }, (cell) =>
+  const definitions = [define(setting, byId), defineFollowUps(byId)];
+  return inDefaultCell({ definitions, nodes, clocksMs, hasHttp: true }, (cell) =>
     runApplication(cell, async () => {
       const shop: Shop = {
         setting,
         client: createClient({ node: nodeUrls(cell) }),
-        act: (action) => act(cell, action),
+        act: (action, topic) => act(cell, action, topic),
         now: () => cell.now,
+        forAll: commandsForAll(cell, setting, byId),
         isBankDown: false,
       };
       const payments = lives.map((life, index) => new Payment(`pay-${index}`, life, shop));
@@ -69,12 +73,35 @@ function define({ hasCheck, keys, retries }: Setting, byId: ReadonlyMap<string, 
   const definition: TaskDefinition<number> = {
     topic: TOPIC,
     onUnknown: "park",
-    execute: (task) => byId.get(task.id)?.execute(task) ?? executeSecondId(task),
+    execute: (task, context) => byId.get(task.id)?.execute(task, context) ?? executeSecondId(task),
     onFailed: ({ id, outcome }) => byId.get(id.split("~")[0]!)?.onFailed(outcome),
-    ...(hasCheck && { check: ({ id }) => byId.get(id)?.check() ?? "not-executed" }),
+    ...(hasCheck && { check: (task) => byId.get(task.id)?.check(task) ?? "not-executed" }),
     ...(!hasCheck && { onError: "retry" }),
   };
   return { ...definition, ...OPTIONS[keys], ...OPTIONS[retries] };
+}
+
+function defineFollowUps(byId: ReadonlyMap<string, Payment>): TaskDefinition<FollowUp> {
+  return {
+    topic: NEW_TOPIC,
+    onUnknown: "park",
+    execute: ({ payload }) => byId.get(payload.parentId)!.followUps!.execute(payload),
+    check: ({ payload }) => byId.get(payload.parentId)!.followUps!.check(payload),
+  };
+}
+
+/** The period is as generous as can be, so only a check makes it safe. */
+function commandsForAll(cell: Simulation, { hasCheck }: Setting, byId: ReadonlyMap<string, Payment>): Shop["forAll"] {
+  const since = new Date(Date.now()).toISOString();
+  const nextAtMs = { "rerun all": 0, period: 0 };
+  return async (step) => {
+    if (cell.now < nextAtMs[step] || (step === "period" && !hasCheck)) return;
+    nextAtMs[step] = cell.now + FOR_ALL_EVERY_MS;
+    const noteAll = (): void => byId.forEach((payment) => payment.noteCommandForAll(step));
+    noteAll();
+    if (step === "rerun all") await act(cell, { action: "rerun", all: true });
+    else await act(cell, { action: "replay", since, until: new Date(Date.now()).toISOString() }).finally(noteAll);
+  };
 }
 
 /** It is refused for a while. So it can be cancelled, and in an ordered topic the first id waits behind it. */

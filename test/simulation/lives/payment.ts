@@ -1,9 +1,11 @@
 /** One id: its application and operator take the steps of its life, and its bank counts the effects. */
-import type { Task } from "../../../src/api/define.ts";
+import type { Task, TaskContext } from "../../../src/api/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "../../../src/api/outcome-errors.ts";
 import type { createClient } from "../../../src/client/client.ts";
 import type { Action, ActionProgress } from "../../../src/http-api/actions.ts";
+import type { OpenTask } from "../../../src/http-api/failures.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
+import { FollowUps } from "./follow-ups.ts";
 import type { Fact } from "./oracle.ts";
 import type { Life, Run, Setting, Step } from "./plans.ts";
 
@@ -20,8 +22,10 @@ export interface Shop {
   readonly setting: Setting;
   readonly client: ReturnType<typeof createClient>;
   /** `POST /actions`, for what only an operator can do. */
-  readonly act: (action: Action) => Promise<ActionProgress>;
+  readonly act: (action: Action, topic?: string) => Promise<ActionProgress>;
   readonly now: () => number;
+  /** Takes a step for the whole topic, unless another life has just done so. */
+  readonly forAll: (step: "rerun all" | "period") => Promise<void>;
   isBankDown: boolean;
 }
 
@@ -30,6 +34,7 @@ export class Payment {
   readonly facts: Fact[] = [];
   /** The facts, steps and answers with their times, for the reader of a failure. */
   readonly log: string[] = [];
+  readonly followUps: FollowUps | null;
   lastCallAtMs = 0;
   readonly #shop: Shop;
   readonly #runs: Run[];
@@ -44,6 +49,7 @@ export class Payment {
     this.id = id;
     this.#runs = [...life.runs];
     this.#shop = shop;
+    this.followUps = life.hasFollowUps ? new FollowUps(this, shop) : null;
   }
 
   note(what: Fact | string): void {
@@ -60,8 +66,30 @@ export class Payment {
     return this.#has("effect");
   }
 
-  async execute(task: Task<number>): Promise<void> {
+  #isPaidUnder(wanted: string | undefined): boolean {
+    return this.facts.some((fact) => fact.type === "effect" && fact.reference === wanted);
+  }
+
+  /** Whether the run or the check that came last to the bank would find its effect. */
+  get #isLastPaid(): boolean {
+    return this.#isPaidUnder(this.facts.findLast((fact) => fact.type === "asked")?.reference);
+  }
+
+  #noteAsked({ reference }: Task<number>): void {
+    if (this.facts.findLast((fact) => fact.type === "asked")?.reference !== reference)
+      this.note({ type: "asked", reference });
+  }
+
+  /** A command for the whole topic can run this id, and `cancel --waiting` does not stop such a run. */
+  noteCommandForAll(type: "rerun all" | "period"): void {
+    this.#undelayed = [];
+    this.note({ type });
+  }
+
+  async execute(task: Task<number>, context: TaskContext): Promise<void> {
+    const { reference, payload } = task;
     const send = Number(task.header(SEND_HEADER));
+    this.#noteAsked(task);
     this.lastCallAtMs = this.#shop.now();
     this.#acceptedAtLastStart = [...this.#accepted];
     this.note({ type: "start", send });
@@ -70,21 +98,23 @@ export class Payment {
     const run = drawn === "returns without paying" && this.#has("lie") ? "pays" : drawn;
     this.note(`  the handler ${run}`);
     await Bun.sleep(run.includes("slowly") ? 4_000 : 20);
-    if (run.startsWith("pays")) this.note({ type: "effect", send, payload: task.payload });
-    if (run === "returns without paying") this.note({ type: "lie", payload: task.payload });
+    if (run.startsWith("pays")) this.note({ type: "effect", send, payload, reference });
+    if (run === "returns without paying") this.note({ type: "lie", payload });
     if (run.includes("loses")) throw new OutcomeUnknown("no answer");
     if (run === "is refused") throw new NothingHappened("the bank is busy");
     if (run === "gets a 429") throw httpError(429, { "Retry-After": "10" });
     if (run === "snoozes") throw new Snooze(10_000);
     if (run.endsWith("for good")) throw new FailedForGood("no such account");
+    await this.followUps?.send(task, context, { omitsSome: run === "returns without paying" });
     // This timer dies with the node. A kill just after a success leaves the task in doubt, and rightly so.
     setTimeout(() => this.note({ type: "success" }), 500);
   }
 
-  check(): "executed" | "not-executed" | "unknown" {
+  check(task: Task<number>): "executed" | "not-executed" | "unknown" {
+    this.#noteAsked(task);
     this.lastCallAtMs = this.#shop.now();
     if (this.#shop.isBankDown || this.#check === "check is silent") throw httpError(503);
-    return this.#check === "check cannot tell" ? "unknown" : this.#isPaid ? "executed" : "not-executed";
+    return this.#check === "check cannot tell" ? "unknown" : this.#isLastPaid ? "executed" : "not-executed";
   }
 
   onFailed(outcome: string): void {
@@ -101,7 +131,8 @@ export class Payment {
     if (typeof answer !== "string") return;
     this.note(`  ${answer}`);
     // An answer that speaks of several records must promise it of each.
-    if (answer.split("; another record").every((part) => PROMISES.test(part))) this.note({ type: "promise", sends });
+    if (answer.split("; another record").every((part) => PROMISES.test(part)) && !answer.includes("its replay may run"))
+      this.note({ type: "promise", sends });
   }
 
   readonly #steps: Readonly<Record<Step, () => Promise<unknown>>> = {
@@ -125,8 +156,16 @@ export class Payment {
     close: () => this.#decide("close"),
     replay: () => this.#replay(),
     "replay twice": () => Promise.all([this.#replay(), this.#replay()]),
-    "replay and take back": () => this.#inPause(() => this.#replay().then(() => this.#takeReplayBack())),
-    "rerun the replay": () => this.#rerunReplay(),
+    "replay and take back": () => this.#inPause(() => this.#replay().then(() => this.#force())),
+    "replay again": () => this.#replayAgain(),
+    "replay the period": () => this.#shop.forAll("period"),
+    "rerun the replay": () => this.#decideReplay("rerun"),
+    "close the replay": () => this.#decideReplay("close"),
+    "rerun all": () => this.#shop.forAll("rerun all"),
+    "pay by hand": () => this.#payByHand(),
+    "force and close dead": () => this.#force({ closeDead: true }),
+    "the bank declines": async () => void this.#runs.unshift("fails for good"),
+    "end the follow-ups": async () => this.followUps?.end(),
     "check is silent": async () => void (this.#check = "check is silent"),
     "check cannot tell": async () => void (this.#check = "check cannot tell"),
     "check works": async () => void (this.#check = "check works"),
@@ -160,11 +199,11 @@ export class Payment {
     await this.#shop.act({ action: "resume" });
   }
 
-  async #force(): Promise<void> {
+  async #force({ closeDead = false } = {}): Promise<void> {
     const sends = [...this.#accepted];
     this.note({ type: "cancel" });
-    const { outcome, text } = await this.#shop.client.cancel(TOPIC, this.id, { force: true });
-    this.note({ type: "forced", sends, outcome });
+    const { outcome, text } = await this.#shop.client.cancel(TOPIC, this.id, { force: true, closeDead });
+    this.note({ type: "forced", sends, outcome, closeDead });
     this.note(`  ${text}`);
   }
 
@@ -206,33 +245,57 @@ export class Payment {
     this.note(`  ${failure.reason}: ${(await this.#shop.act({ ...which, ...decision })).text}`);
   }
 
-  get #replayId(): string {
-    return `${this.id}~vouch-replay-1`;
-  }
-
   /** With a check, the operator replays blindly. Without one, only a task that has ended and was not paid. */
   async #replay(): Promise<void> {
     const { client, setting, act } = this.#shop;
     if (!setting.hasCheck && ((await client.status(TOPIC, this.id)).state !== "executed" || this.#isPaid)) return;
+    this.#undelayed = [];
     this.note({ type: "replay" });
     const { outcomes, text } = await act({ action: "replay", ids: [this.id], didNotHappen: !setting.hasCheck });
     this.note(`  ${text}`);
     if (outcomes.executed ?? outcomes.checked) this.note({ type: "replayed" });
   }
 
-  async #takeReplayBack(): Promise<void> {
-    const { text } = await this.#shop.client.cancel(TOPIC, this.#replayId, { force: true });
-    this.note(`  ${text}`);
-    this.note({ type: "taken back" });
+  async #replayAgain(): Promise<void> {
+    this.#undelayed = [];
+    this.note({ type: "again" });
+    this.note(`  ${(await this.#shop.act({ action: "replay", ids: [this.id], again: true })).text}`);
   }
 
-  async #rerunReplay(): Promise<void> {
-    const [failure] = (await this.#shop.client.task(this.#replayId, { topic: TOPIC })).open;
-    if (failure === undefined || failure.kind === "delayed") return;
-    const didNotHappen = failure.rerunNeeds === "did-not-happen" && !this.#isPaid;
-    this.note({ type: "replay" });
-    const { text } = await this.#shop.act({ action: "rerun", ids: [failure.id], asOf: failure.asOf, didNotHappen });
+  /** Returns the failure to which the story of the id leads an operator: that of its replay, or else its own. */
+  async #findFailure(): Promise<(OpenTask & { readonly isReplay: boolean }) | undefined> {
+    const { client } = this.#shop;
+    const story = await client.task(this.id, { topic: TOPIC });
+    const replay = story.failedReplays?.at(-1);
+    const { state, open } = replay ? await client.task(replay.id, { topic: TOPIC }) : story;
+    const failure = open.find(({ kind, reason }) => kind === state && reason !== "conflict");
+    return failure && { ...failure, isReplay: replay !== undefined };
+  }
+
+  async #decideReplay(action: "rerun" | "close"): Promise<void> {
+    const failure = await this.#findFailure();
+    if (failure?.isReplay !== true) return;
+    const which = { ids: [failure.id], asOf: failure.asOf };
+    const isPaid = this.#isLastPaid;
+    const didNotHappen = failure.rerunNeeds === "did-not-happen" && !isPaid;
+    if (action === "rerun") this.note({ type: "rerun" });
+    const decision = action === "rerun" ? { action, didNotHappen } : { action, happened: isPaid };
+    const { outcomes, text } = await this.#shop.act({ ...which, ...decision });
     this.note(`  ${text}`);
+    // After the close of an `--again`, a period can still make up for the first effect.
+    if (outcomes.closed && !this.#has("again")) this.note({ type: "given up" });
+  }
+
+  /** Support closes the failure as happened, as the manual says, and pays where the check does not look. */
+  async #payByHand(): Promise<void> {
+    const failure = await this.#findFailure();
+    if (failure === undefined || this.#isPaid) return;
+    const { id, group, asOf, kind, record } = failure;
+    this.note({ type: "close" });
+    this.note({ type: "declared", payload: Number(record?.value?.text), wasDead: kind === "dead" });
+    const { outcomes, text } = await this.#shop.act({ action: "close", ids: [id], group, asOf, happened: true });
+    this.note(`  ${text}`);
+    if (outcomes.closed) this.note({ type: "paid by hand" });
   }
 
   async askAtRest(): Promise<void> {

@@ -13,8 +13,19 @@ const CHECKS = ["check is silent", "check cannot tell", "check works"] as const;
 const SECOND_ID = ["send a second id", "cancel the second id"] as const;
 const WAITS = ["wait a moment", "wait"] as const;
 const STEPS = [WAITS, SENDS, DELAYED_SENDS, MISTAKES, CHANGES, DECISIONS, CHECKS, SECOND_ID].flat();
-const REPLAYS = ["replay", "replay twice", "replay and take back", "rerun the replay"] as const;
-export type Step = (typeof STEPS | typeof REPLAYS)[number];
+const REPLAYS = ["replay", "replay twice", "replay and take back", "replay again", "replay the period"] as const;
+/** What people do beside a replay. "rerun all" and "replay the period" hit all lives of the cell. */
+const REMEDIES = [
+  "rerun the replay",
+  "close the replay",
+  "rerun all",
+  "pay by hand",
+  "force",
+  "force and close dead",
+  "end the follow-ups",
+  "the bank declines",
+] as const;
+export type Step = (typeof STEPS | typeof REPLAYS | typeof REMEDIES)[number];
 
 const RUNS = [
   "pays",
@@ -38,6 +49,8 @@ export interface Life {
   readonly steps: readonly Step[];
   /** What the handler does in the id's first runs. All later ones pay. */
   readonly runs: readonly Run[];
+  /** A run that returns sends more follow-ups than the journal lists. */
+  readonly hasFollowUps?: boolean;
 }
 
 export interface Setting {
@@ -90,16 +103,35 @@ const lives: fc.Arbitrary<Life> = fc.record({
 
 /** Unlike `lives`, this can shrink a life that it has not drawn itself. */
 export const anyLife: fc.Arbitrary<Life> = fc.record({
-  steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS]),
+  steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS, ...REMEDIES]),
   runs: fc.array(fc.constantFrom<Run>(...RUNS, LIE), { maxLength: 9 }),
+  hasFollowUps: fc.boolean(),
 });
 
-/** Half of the lives get replays. They come after the step `at`, and the handler lies in its run `liesAt`. */
+/** After one of these, the next replay or send of an unpaid id is parked or dead. */
+const OBSTACLES: readonly Step[] = ["check cannot tell", "the bank declines"];
+const DECISIONS_ABOUT_FAILURES: readonly Step[] = ["close the replay", "pay by hand", "force and close dead"];
+
+const remedies = fc.oneof(
+  inTurn(upTo(1, WAITS), one(REPLAYS)),
+  inTurn(upTo(1, WAITS), one(REMEDIES)),
+  inTurn(
+    one(OBSTACLES),
+    one(["replay", "replay", "send"]),
+    one(["wait"]),
+    one(["check works"]),
+    one([...DECISIONS_ABOUT_FAILURES, ...DECISIONS_ABOUT_FAILURES, ...REMEDIES, ...REPLAYS]),
+  ),
+  one([...CHECKS, ...STEPS]),
+);
+
+/** Half of the lives get remedies, in any order. They come after the step `at`. The handler lies in its run `liesAt`. */
 const replays = fc.option(
   fc.record({
-    steps: inTurn(one(["wait"]), one(REPLAYS), upTo(4, [...REPLAYS, ...REPLAYS, ...REPLAYS, ...STEPS])),
+    steps: inTurn(one(["wait"]), ...Array<Steps>(6).fill(remedies)),
     at: fc.nat(STEPS_MAX),
     liesAt: fc.constantFrom(0, 0, 1, 2, null),
+    hasFollowUps: fc.constantFrom(true, false, false),
   }),
   { freq: 2 },
 );
@@ -111,8 +143,11 @@ export function drawCell(seed: number): { readonly setting: Setting; readonly li
   const cell = fc.sample(fc.record({ lives: many, setting: settings }), { seed, numRuns: 1, unbiased: true })[0]!;
   const drawn = fc.sample(replays, { seed, numRuns: LIVES_PER_CELL, unbiased: true });
   const withReplays = ({ steps, runs: own }: Life, index: number): Life => {
-    const { steps: added = [], at = 0, liesAt = null } = drawn[index] ?? {};
-    return { steps: steps.toSpliced(at + 1, 0, ...added), runs: liesAt === null ? own : own.toSpliced(liesAt, 0, LIE) };
+    const { steps: added = [], at = 0, liesAt = null, hasFollowUps = false } = drawn[index] ?? {};
+    // A command for the whole topic overrules promises to all lives, so every other cell has none.
+    const kept = added.filter((step) => seed % 2 === 1 || (step !== "rerun all" && step !== "replay the period"));
+    const withLie = liesAt === null ? own : own.toSpliced(liesAt, 0, LIE);
+    return { steps: steps.toSpliced(at + 1, 0, ...kept), runs: withLie, hasFollowUps };
   };
   return { ...cell, lives: cell.lives.map(withReplays) };
 }
