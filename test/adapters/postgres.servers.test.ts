@@ -485,7 +485,7 @@ test.each(["in a node", "under createHandler"])(
   },
 );
 
-test("a plain replay finds the task's row, and one with --again runs its handler once", async () => {
+test("a plain replay finds the task's row, --again runs its handler once, and the dry run warns of enqueue", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [{ value: "{}", headers: { "task-id": "t-1" } }]);
   const node = await cell.start(resolveTasks([{ name: "test", exported: tasksOf() }]), { httpListen: LOCAL });
@@ -502,6 +502,10 @@ test("a plain replay finds the task's row, and one with --again runs its handler
     ]);
     return [JSON.parse(out).outcomes, await effects()];
   };
+  const { out } = await runHere(["replay", "orders", "t-1", "--dry-run", "--node", `http://${node.httpAddress}`]);
+  expect(out.replaceAll(/\s+/g, " ")).toMatch(
+    /`enqueue` again. Without an id, .* a second time. With one, .* cancelled/,
+  );
   expect(await replay()).toEqual([{ checked: 1 }, ["t-1"]]);
   expect(await replay("--again")).toEqual([{ executed: 1 }, ["t-1", "t-1"]]);
   expect(await replay("--again")).toEqual([{ checked: 1 }, ["t-1", "t-1"]]);

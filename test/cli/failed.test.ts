@@ -191,3 +191,13 @@ test("a suggested command leaves out the login of --node", () => {
   expect(nextCommands(["--node", url])("failed", [])).toBe("vouch failed --node https://127.0.0.1:1/vouch");
   expect(nextCommands([`--node=${url}`])("failed", [])).toBe("vouch failed --node=https://127.0.0.1:1/vouch");
 });
+
+test("failed suggests no command that runs a task which is marked as cancelled", () => {
+  const textOf = (more: Partial<FailureGroup>) =>
+    failedText({ groups: [group({ kind: "parked", ...more })], complete: true, troubles: [] }, "", nextCommands([]));
+  expect(textOf({ count: 3, cancelledCount: 2 })).toMatch(
+    /2 marked as\s+cancelled.*the others again: vouch rerun webhooks --group g1/s,
+  );
+  expect(textOf({ count: 3, cancelledCount: 2, rerunNeeds: "did-not-happen" })).not.toContain("rerun");
+  for (const count of [1, 3]) expect(textOf({ count, cancelledCount: count })).not.toContain("rerun");
+});

@@ -330,6 +330,25 @@ test("a task that has succeeded is replayed from its page, which then shows who 
   expect(tab.actions.splice(0).at(-1)).toMatchObject({ action: "replay", ids: ["replayed"], again: true });
 });
 
+test("a task's page says that it is marked as cancelled, and later that its replay has failed", async () => {
+  const act = async (action: object) => {
+    const body = JSON.stringify({ topic: payments, ids: ["leaver"], by: "Ada", ...action });
+    const headers = { "content-type": "application/json" };
+    await (await fetch(`${cell.nodes[0]!.url}/actions`, { method: "POST", headers, body })).text();
+  };
+  await send(cell, payments, [{ id: "leaver", fails: "unknown", error: "the bank is silent", succeedsAt: 9 }]);
+  await tab.go("task", { id: "leaver", topic: payments });
+  await tab.shows("Run again");
+  await act({ action: "cancel", force: true, closeDead: true, why: "<b>has left" });
+  await tab.shows('Ada ("<b>has left")', tab.page.locator(".summary"));
+  expect(await tab.page.getByRole("button", { name: "Run again" }).getAttribute("class")).not.toBe("main");
+  await act({ action: "close", happened: true });
+  await act({ action: "replay", again: true });
+  await tab.shows("but its replay is parked", tab.page.locator(".summary"));
+  expect(await tab.problems()).toEqual([]);
+  await act({ action: "close", happened: false, ids: ["leaver~vouch-again-1"] });
+});
+
 test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.go("topic", { name: payments });
   await tab.press("Trigger");

@@ -1,4 +1,4 @@
-/** Replays beside 0.8.0, and the step of docs/operate/upgrading.md before a rollback. Needs the repository's history. */
+/** Replays beside older releases, and the step of docs/operate/upgrading-older.md before a rollback. Needs the repository's history. */
 import { expect, test } from "bun:test";
 import { namesOf } from "../../../releases/cell.ts";
 import { badDeploy, openLedgerCell, paymentsOf, startNodes, vouch } from "./ledger-cell.ts";
@@ -39,4 +39,34 @@ test("beside 0.8.0 a replay is refused, and after the manual's step a rollback r
     (await cell.offsets(`${name}.later`)).slice(1).every(({ committed, logEnd }) => (committed ?? 0) === logEnd),
   );
   expect(namesOf(cell.paid()).sort()).toEqual(expected.sort());
+}, 600_000);
+
+test("beside 0.9.0 a forced cancel stops a waiting replay, and says what it cannot promise; 0.9.0 reads its rows", async () => {
+  await using cell = await openLedgerCell("late-cancels", null);
+  const { name } = cell;
+  const old = { root: await cell.checkOut("61217003") };
+  const [[node], [older]] = await Promise.all([startNodes(cell, ["n1"]), startNodes(cell, ["n2"], old)]);
+  const bad = paymentsOf("bad", 3);
+  const period = await badDeploy(cell, () => cell.send(bad));
+  await vouch(node!, "pause", name, "--why", "a test");
+  await vouch(node!, "replay", name, "bad-0");
+  expect((await vouch(node!, "cancel", name, "bad-0", "--force")).tasks![0]!.text).toMatch(
+    /taken back.*all nodes are upgraded/,
+  );
+  await vouch(node!, "resume", name);
+
+  older!.kill("SIGTERM");
+  await older!.exited;
+  await startNodes(cell, ["n2"]);
+  await vouch(node!, "cancel", name, "bad-0", "bad-1", "--force");
+  expect((await vouch(node!, "replay", name, ...period)).outcomes).toEqual({ executed: 1 });
+  await cell.stop("SIGTERM");
+
+  const [first] = await startNodes(cell, ["n1", "n2"], old);
+  const last = paymentsOf("last", 2);
+  await cell.send([...bad, ...last]);
+  const expected = namesOf([bad[2]!, ...last]).flatMap((each) => [each, `receipt of ${each}`]);
+  await cell.settled(expected);
+  expect(namesOf(cell.paid()).sort()).toEqual(expected.sort());
+  expect((await vouch(first!, "task", "bad-1")).state as string).toBe("executed");
 }, 600_000);
