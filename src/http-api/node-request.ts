@@ -106,11 +106,13 @@ export async function fetchFromNode(
     signal,
     isDirect = false,
     body,
+    accept,
     endsAt,
-  }: RequestOptions & { readonly body?: string; readonly endsAt: number },
+  }: RequestOptions & { readonly body?: string; readonly accept?: string; readonly endsAt: number },
 ): Promise<Response> {
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined) headers.set("content-type", "application/json");
+  if (accept !== undefined) headers.set("accept", accept);
   const request: BunFetchRequestInit = { headers, signal: signal ?? null };
   if (body !== undefined) Object.assign(request, { method: "POST", body, redirect: "manual" });
   if (login !== "") headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);

@@ -2,7 +2,7 @@
  * The routes `GET /list` and `GET /list/count`, and the internal route through which a node fetches the other nodes'
  * shares of a page.
  */
-import { COUNT_PATH } from "../../http-api/task-count.ts";
+import { COUNT_PATH, COUNT_WITH_PROGRESS } from "../../http-api/task-count.ts";
 import {
   LIST_LIMIT,
   LIST_LIMIT_MAX,
@@ -71,7 +71,9 @@ export const countRoute: Route<{ readonly node: NodeWith<"names" | "cellClock">;
       throw new HttpError(400, "prefix: expected the beginning of task ids, or an empty text, got none");
     refuseUnknownTopic(topic, node.names.topics);
     const sinceMs = parseSince(call.query.get("since"), node.cellClock.nowMs());
-    return call.stream("application/json;charset=utf-8", counter.respond({ topic, prefix, sinceMs }, call.signal));
+    const withProgress = call.request.headers.get("accept") === COUNT_WITH_PROGRESS;
+    const type = withProgress ? COUNT_WITH_PROGRESS : "application/json;charset=utf-8";
+    return call.stream(type, counter.respond({ topic, prefix, sinceMs }, call.signal, withProgress));
   },
 };
 

@@ -55,6 +55,8 @@ export class CellCount {
   readonly #hasPrefix: (id: string) => boolean;
   readonly #troubles = new Set<string>();
   #searched = "a part of the unfinished tasks, and nothing of the journal";
+  /** How much of the journal's offsets the count has passed; null before it reads the journal. */
+  #journalPercent: number | null = null;
   #restedAt = performance.now();
 
   constructor(sources: CountSources, { sinceMs = -Infinity, ...request }: CountRequest) {
@@ -65,6 +67,12 @@ export class CellCount {
     this.#topics = request.topic === "" ? [...names.topics] : [request.topic];
     this.#tally = new IdTally(this.#topics, options.dedupEpoch);
     this.#hasPrefix = idMatcher(request.prefix);
+  }
+
+  /** For people: how far the count is. */
+  get progress(): string {
+    const percent = this.#journalPercent;
+    return percent === null ? "the unfinished tasks" : `${percent} % of the journal`;
   }
 
   /** Never rejects: whatever stops the count is among its troubles. */
@@ -147,7 +155,9 @@ export class CellCount {
     const matches = (id: string): boolean => this.#matches(id);
     const wanted = { topic: this.#request.topic, outcomes: OUTCOMES, sinceMs, matches };
     this.#searched = "the unfinished tasks, and nothing of the journal";
-    for await (const { records } of journal.search.backwards(wanted, Infinity)) {
+    const { logStart, logEnd } = await journal.scan.ends();
+    for await (const { from, records } of journal.search.backwards(wanted, Infinity)) {
+      this.#journalPercent = Math.floor((100 * Math.max(0, logEnd - from)) / Math.max(1, logEnd - logStart));
       await this.#rest();
       for (const { atMs, ends } of records) {
         this.#searched = `the unfinished tasks, and the journal back to ${timeText(atMs)}`;

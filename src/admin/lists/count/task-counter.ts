@@ -20,7 +20,11 @@ export class TaskCounter {
   }
 
   /** Yields the body of the response. `callerLeft` ends the count. @throws HttpError 429, before the first chunk */
-  async *respond(request: CountRequest, callerLeft: AbortSignal): AsyncGenerator<string> {
+  async *respond(
+    request: CountRequest,
+    callerLeft: AbortSignal,
+    withProgress: boolean = false,
+  ): AsyncGenerator<string> {
     if (this.#counts === COUNTS_MAX)
       throw new HttpError(429, `expected at most ${COUNTS_MAX} counts at once, got more`, { "retry-after": "1" });
     const stop = new AbortController();
@@ -31,7 +35,7 @@ export class TaskCounter {
     try {
       const reading = count.read();
       while (!signal.aborted && !(await endsWithin(reading, COUNT_HEARTBEAT_MS))) {
-        if (performance.now() < endsAt) yield "\n";
+        if (performance.now() < endsAt) yield withProgress ? `${escapedJson(count.progress)}\n` : "\n";
         else stop.abort(new Error(`the count has stopped at its limit of ${COUNT_MINUTES_MAX} minutes`));
       }
       if (!callerLeft.aborted) yield `${escapedJson(await count.result())}\n`;
