@@ -11,6 +11,7 @@ import { escapeText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localOperatorName } from "../operate/act/options.ts";
+import { ProgressLine } from "../operate/progress-line.ts";
 import { loadTasks, NO_TASKS, parseTaskSource, runOptions, TASK_POSITIONALS } from "../task-source.ts";
 import { carryOut, refuseWhileRunning } from "./carry-out.ts";
 import { openCellStore } from "./cell-store.ts";
@@ -32,7 +33,8 @@ export const recoverCommand: Command = {
   run,
 };
 
-async function run({ argv, environment, out, err }: CliContext): Promise<ExitCode> {
+async function run(context: CliContext): Promise<ExitCode> {
+  const { argv, environment, out, err } = context;
   const print = (lines: readonly string[]): void => out(lines.map((line) => `${escapeText(line)}\n`).join(""));
   const onWarning = (message: string): void => err(`${escapeText(message)}\n`);
   const loaded = loadOptions(options, { argv, environment, positionals: TASK_POSITIONALS });
@@ -47,9 +49,12 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
   await using stack = new AsyncDisposableStack();
   const taskLog = stack.adopt(openTaskLog(config, "recover", onWarning), (log) => log.close());
   const servers = { config, taskLog, admin: stack.adopt(taskLog.admin(), (admin) => admin.close()), onWarning };
-  const recovery = { ...servers, store: openCellStore(servers, stack), tasks, operator: localOperatorName() };
+  const progress = new ProgressLine(context);
+  const showProgress = (text: string): void => progress.show(text);
+  const store = openCellStore(servers, stack);
+  const recovery = { ...servers, store, tasks, operator: localOperatorName(), showProgress };
   await refuseWhileRunning(recovery);
-  const facts = await readFacts(recovery);
+  const facts = await readFacts(recovery).finally(() => progress[Symbol.dispose]());
   const plan = planRecovery(facts);
   print(describePlan(plan, facts));
   if (!hasWork(plan)) return ExitCode.done;

@@ -16,6 +16,8 @@ export interface SummaryOptions {
   readonly tasks: readonly Pick<DefinedTopic, "topic" | "laterTopic" | "failuresOf">[];
   /** Their topics and `.later` topics, as Kafka has them now. */
   readonly topics: ReadonlyMap<string, TopicFacts>;
+  /** Is called after each read, with how much of the journal has been read. */
+  readonly onRead?: (percent: number) => void;
 }
 
 export const EMPTY_SUMMARY: JournalSummary = {
@@ -32,11 +34,13 @@ const UUID = /^[0-9a-f]{32}$/;
 export async function summarizeJournal(journal: NamedLog, options: SummaryOptions): Promise<JournalSummary> {
   const summary = new SummaryBuilder(options);
   const { logStart, logEnd } = await journal.topic.ends();
-  for await (const { records } of new PartitionReader(journal).readRange(logStart, logEnd))
+  for await (const { records, next } of new PartitionReader(journal).readRange(logStart, logEnd)) {
     for (const { offset, value } of records) {
       const record = readJournalRecord(value);
       if (record?.group === options.group) summary.add(offset, record);
     }
+    options.onRead?.(Math.floor((100 * (next - logStart)) / (logEnd - logStart)));
+  }
   return summary.build();
 }
 

@@ -42,6 +42,8 @@ export interface Recovery extends Servers {
   readonly store: CellStore;
   readonly tasks: readonly DefinedTopic[];
   readonly operator: string;
+  /** Says how far a long read is. */
+  readonly showProgress: (text: string) => void;
 }
 
 /** Says where nodes are listed; empty if the cell is stopped. A node that is cut off from one is still in the other. */
@@ -123,7 +125,7 @@ async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Sha
 }
 
 async function readJournal(
-  { config, admin, taskLog, tasks, onWarning }: Recovery,
+  { config, admin, taskLog, tasks, onWarning, showProgress }: Recovery,
   topics: ReadonlyMap<string, TopicFacts>,
 ): Promise<JournalSummary> {
   const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
@@ -134,7 +136,8 @@ async function readJournal(
   const { ends } = await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
   const count = ends.logEnd - ends.logStart;
   if (count > SILENT_RECORDS_MAX) onWarning(`reading the ${counted(count, "record")} of the journal ${name}`);
-  return await summarizeJournal({ name, topic }, { group, dedupEpoch, tasks, topics });
+  const onRead = (percent: number): void => showProgress(`read ${percent} % of the journal`);
+  return await summarizeJournal({ name, topic }, { group, dedupEpoch, tasks, topics, onRead });
 }
 
 async function readProgress(

@@ -42,7 +42,11 @@ function naming(name: string, id: string): Rows {
   return { identity: [UUID, "j", [[name, id]], "kafka:default"] };
 }
 
-async function summaryOf(...records: Uint8Array[]) {
+function summaryOf(...records: Uint8Array[]) {
+  return summarize(records, () => undefined);
+}
+
+async function summarize(records: Uint8Array[], onRead: (percent: number) => void) {
   await using stack = new AsyncDisposableStack();
   const directory = stack.use(await temporaryFolder("vouch-summary")).path;
   const log = stack.adopt(openEmbeddedTaskLog({ directory }), (opened) => opened.close());
@@ -57,8 +61,17 @@ async function summaryOf(...records: Uint8Array[]) {
     dedupEpoch: 0,
     tasks: definitions({ onFailed() {} }),
     topics,
+    onRead,
   });
 }
+
+test("the read of a long journal reports its progress", async () => {
+  const percents: number[] = [];
+  const records = Array.from({ length: 20_000 }, (_, offset) => rows([offset]));
+  await summarize(records, (percent) => percents.push(percent));
+  expect(percents).toEqual(percents.toSorted((a, b) => a - b));
+  expect([percents[0]! < 100, percents.at(-1)]).toEqual([true, 100]);
+});
 
 const OWN = naming("orders", "o");
 const snapshotOf = (record: Uint8Array) =>
