@@ -2,6 +2,7 @@
 import { helpOf, refuseFolders, UsageError } from "./harness/options.ts";
 
 const benchmarks = {
+  aged: "what a start, a deploy, a kill and each command that reads cost in a cell with a long past, on real servers",
   batched: "inserts into PostgreSQL, one by one and in batches",
   bloom: "the Bloom filter alone",
   cancel: "what a cancel and a reschedule cost beside a send, on real Kafka",
