@@ -6,7 +6,7 @@ import { type ChildProcess, startProcess, waitUntil } from "../../test/support/s
 import { sum } from "../harness/report.ts";
 import { cpuMs, megabytesOf, ROOT, statusOf } from "../harness/vouch-process.ts";
 
-export const PATIENCE_MS = 600_000;
+export const PATIENCE_MS = 1_800_000;
 export const ALL = [0, 1, 2] as const;
 const SAMPLE_EVERY_MS = 100;
 

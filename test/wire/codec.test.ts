@@ -74,6 +74,12 @@ describe("codec", () => {
     }
   });
 
+  test("a node of 0.9.0 gets reports without the field about the journal", () => {
+    const report = { ...emptyReport, hasReadJournal: true };
+    expect(bytesOf(forRevision(report, 13))).toEqual(bytesOf(emptyReport));
+    expect(decodeMessage(bytesOf(forRevision(report, 14))).message).toEqual(report);
+  });
+
   test("only a report with usages has a field for them, so older nodes can read all others", () => {
     fc.assert(
       fc.property(fc.array(usage, { maxLength: 3 }), (usages) => {

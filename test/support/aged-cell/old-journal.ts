@@ -87,7 +87,8 @@ class JournalWriter {
   readonly #remember: number;
   readonly #checkpoints: Checkpoints;
   readonly #blocks = new JournalBlocks();
-  readonly #values: Uint8Array[] = [];
+  /** The records that are not sent yet, by append. A checkpoint is large, so it gets its own. */
+  #appends: Uint8Array[][] = [[]];
   /** Of the next record. */
   #offset = 0;
   #idCount = 0;
@@ -127,7 +128,7 @@ class JournalWriter {
   }
 
   get isFull(): boolean {
-    return this.#values.length >= RECORDS_PER_APPEND;
+    return this.#appends.at(-1)!.length >= RECORDS_PER_APPEND;
   }
 
   /** The tasks are neighbours in one topic. Without `end`, they were executed. Their payloads have no hash. */
@@ -160,22 +161,27 @@ class JournalWriter {
       const contents = this.#blocks.summarizeRange(due.from, due.to);
       const value = encodeCheckpoint(this.#headAt(atMs), { ...due, contents });
       this.#dueCheckpoint = null;
+      this.#appends.push([]);
       this.#push(value, decodeJournal(value)!);
+      this.#appends.push([]);
     }
     return offset;
   }
 
   /** Resolves when the records before these are stored, so that the next ones can be encoded meanwhile. */
   async send(): Promise<void> {
-    await this.sent;
-    if (this.#values.length > 0) this.sent = this.#topic.append(this.#values.splice(0));
+    for (const values of this.#appends) {
+      await this.sent;
+      if (values.length > 0) this.sent = this.#topic.append(values);
+    }
+    this.#appends = [[]];
   }
 
   #push(value: Uint8Array, record: DecodedRecord): void {
     this.#blocks.add(this.#offset, record);
     const due = this.#checkpoints.add(this.#offset, record, storedBytesOf({ value }));
     this.#dueCheckpoint ??= due;
-    this.#values.push(value);
+    this.#appends.at(-1)!.push(value);
     this.#lastMs = record.atMs;
     this.#offset++;
   }
