@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { type Client, createClient } from "../../src/client/index.ts";
 import { NAME_HEADER } from "../../src/runtime/delay/snapshot-format.ts";
-import { RECORD_OVERHEAD_BYTES, SNAPSHOT_LIMITS } from "../../src/runtime/delay/snapshot-writer.ts";
+import { SNAPSHOT_LIMITS } from "../../src/runtime/delay/snapshot-writer.ts";
 import { PartitionReader } from "../../src/task-log/partition-reader.ts";
 import type { GroupOffset, OutgoingRecord, TaskProducer } from "../../src/task-log/task-log.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
@@ -183,9 +183,9 @@ export class WaitingCell implements AsyncDisposable {
 
   /** Adds tasks until the next snapshot is nearly due. That is the worst moment for a new owner. */
   async lengthenTail(): Promise<void> {
-    const { bytesMin, bytesPerEntry } = SNAPSHOT_LIMITS;
+    const { bytesMin, bytesPerEntry, bytesPerRecord } = SNAPSHOT_LIMITS;
     const bytes = TAIL_SHARE * Math.max(bytesMin, bytesPerEntry * this.#waiting);
-    const wanted = Math.floor(bytes / (RECORD_OVERHEAD_BYTES + this.#reminders.valueBytes));
+    const wanted = Math.floor(bytes / (bytesPerRecord + this.#reminders.valueBytes));
     const name = `${this.#name}.later`;
     const topic = this.#stage.log.journal(name);
     const { logEnd } = await topic.ends();

@@ -223,7 +223,13 @@ export function drawLaterSnapshots(random: Random): SimulationSettings["laterSna
   const bytesMin = random.pick([1_024, 1_024, 8_192, undefined]);
   if (bytesMin === undefined) return undefined;
   // Only with bytes for each entry does a stopping owner renew its snapshot.
-  return { bytesMin, partBytesMax: random.pick([512, 65_536]), bytesPerEntry: random.pick([0, 0, 512]) };
+  return {
+    bytesMin,
+    partBytesMax: random.pick([512, 65_536]),
+    bytesPerEntry: random.pick([0, 0, 512]),
+    bytesPerRecord: 512,
+    restMs: 0,
+  };
 }
 
 const MIXED_SHARE = 0.25;

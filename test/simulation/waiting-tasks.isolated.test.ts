@@ -103,46 +103,32 @@ const isDraining = (cell: Simulation, name: string) => cell.nodes.get(name)!.cor
 const AS_MANY = { ...SNAPSHOT_LIMITS, bytesPerEntry: 340_000 };
 
 test.each([
-  ["many", 2, false],
-  ["many", 40, true],
-  ["few", 40, false],
-])("an owner of %s tasks that stops with %d large ones after its snapshot renews it first: %p", (size, more, renews) =>
+  ["reaches Kafka", true],
+  ["is cut off from Kafka", false],
+])("an owner of many tasks that %s drains at once, although a snapshot is nearly due", (_, reachesKafka) =>
   inCell(
     "zookeeper",
     (cell) => {
       fillWithSnapshot(cell, DAY_MS);
-      const end = fill(cell, 100, 100 + more, DAY_MS);
+      const end = fill(cell, 100, 140, DAY_MS);
       cell.advance(3_000);
       const owner = ownerIn(cell)!;
+      expect(snapshotFrom(cell)).toBeLessThan(end);
+      if (!reachesKafka) {
+        cell.fault("cut-log", owner);
+        cell.setReach(owner, "log", false);
+      }
       cell.drain(owner);
       cell.advance(10);
-      expect(isDraining(cell, owner)).toBe(!renews);
+      expect(isDraining(cell, owner)).toBe(true);
+      if (!reachesKafka) return;
       expect(cell.until(() => !cell.isAlive(owner), 2_500)).toBe(true);
       cell.advance(2_000);
-      expect([snapshotFrom(cell) >= end, countWaiting(cell)]).toEqual([renews, 100 + more]);
-    },
-    size === "many" ? AS_MANY : undefined,
-  ),
-);
-
-test("an owner that cannot renew its snapshot begins to drain after 4 s", () =>
-  inCell(
-    "zookeeper",
-    (cell) => {
-      fillWithSnapshot(cell, DAY_MS);
-      fill(cell, 100, 140, DAY_MS);
-      cell.advance(3_000);
-      const owner = ownerIn(cell)!;
-      cell.fault("cut-log", owner);
-      cell.setReach(owner, "log", false);
-      cell.drain(owner);
-      cell.advance(3_900);
-      expect(isDraining(cell, owner)).toBe(false);
-      cell.advance(200);
-      expect(isDraining(cell, owner)).toBe(true);
+      expect(countWaiting(cell)).toBe(140);
     },
     AS_MANY,
-  ));
+  ),
+);
 
 test("a cancel whose owner never answers reads the waiting tasks itself", () =>
   inCell("zookeeper", (cell) => {

@@ -174,15 +174,6 @@ export class LaterTopic {
     this.#isPaused = true;
   }
 
-  /** Call this before the node stops. Returns whether the next owner would gain from waiting for `isWritingSnapshot`. */
-  requestLastSnapshot(): boolean {
-    return this.#hasCaughtUp && this.#index.snapshotWriter?.requestLast() === true;
-  }
-
-  get isWritingSnapshot(): boolean {
-    return this.#index.snapshotWriter?.isBusy === true;
-  }
-
   async close(): Promise<void> {
     this.#closed = true;
     this.#errorLog.forget(this.#options.name);
@@ -276,7 +267,7 @@ export class LaterTopic {
   }
 
   get #readBytesMax(): number {
-    if (this.#index.followsSnapshot || this.isWritingSnapshot) return SNAPSHOT_READ_BYTES_MAX;
+    if (this.#index.followsSnapshot || this.#index.isWritingSnapshot) return SNAPSHOT_READ_BYTES_MAX;
     return this.#hasCaughtUp && this.#index.delayed.keyBacklog > 0 ? KEEP_UP_BYTES_MAX : READ_BYTES_MAX;
   }
 

@@ -26,28 +26,34 @@ import {
 import { isSnapshotStored } from "./snapshot-loader.ts";
 
 export interface SnapshotLimits {
-  /** A snapshot is due when the records after the last one have this many bytes, and `bytesPerEntry` for each entry. */
+  /** A snapshot is due when the records after the last one weigh this many bytes, and `bytesPerEntry` for each entry. */
   readonly bytesMin: number;
   readonly bytesPerEntry: number;
+  /** A record weighs its value, and this. To index a record takes as long as to fetch so many bytes. */
+  readonly bytesPerRecord: number;
+  /** After a snapshot the writer rests this long, and so long again for each `REST_BYTES` of it. */
+  readonly restMs: number;
   /** Before compression. */
   readonly partBytesMax: number;
 }
 
-/** An entry takes about 18 bytes, so snapshots add at most a fifth to what is written to the partition. */
+/**
+ * A new owner reads at most one record for every 32 entries, or 1,400. A node can take over many topics at once, so the
+ * minimum is low. An entry takes about 18 bytes, and the rest limits the snapshots of a busy topic to about 2 MB a second.
+ */
 export const SNAPSHOT_LIMITS: SnapshotLimits = {
-  bytesMin: 32 * 1024 * 1024,
+  bytesMin: 4 * 1024 * 1024,
   bytesPerEntry: 96,
+  bytesPerRecord: 3 * 1024,
+  restMs: 2_000,
   partBytesMax: 240 * 1024, // two fit into one request
 };
-/** About the key and the headers of a waiting record. */
-export const RECORD_OVERHEAD_BYTES = 512;
+const REST_BYTES = 4 * 1024 * 1024;
 const PART_BYTES_MIN = 512;
 /** By default, a step then writes about as much as a move of due tasks. */
 const PARTS_PER_STEP = 8;
 /** Offsets and times compress well. Of their parts a step takes more, but not so many that it blocks the event loop. */
 const SMALL_PARTS_PER_STEP = 32;
-/** An owner that stops renews the snapshot if the next one is due by this share. Less is read sooner than written. */
-const LAST_RENEWAL_SHARE = 1 / 8;
 /** How often the owner looks whether its snapshot has expired, and how long it rests after a failure. */
 const LOOK_EVERY_MS = 60_000;
 /** Each step follows a read up to the log's end, so a record that these steps do not find was lost. */
@@ -71,6 +77,8 @@ export interface SnapshotWriterOptions extends NamedLog {
 interface Draft extends Pick<SnapshotPointer, "id" | "keySet"> {
   readonly group: string;
   written: number;
+  /** Of its parts so far. */
+  bytes: number;
   /** The names of its records that are not read back yet. */
   readonly unread: Set<string>;
   /** Of the last one that was read back. */
@@ -94,7 +102,6 @@ export class SnapshotWriter {
   /** By `performance.now`. */
   #lookAtMs = performance.now() + LOOK_EVERY_MS;
   #restUntilMs = 0;
-  #isRequested = false;
 
   constructor(options: SnapshotWriterOptions) {
     this.#options = options;
@@ -102,24 +109,13 @@ export class SnapshotWriter {
     this.#partBytesMax = this.#limits.partBytesMax;
   }
 
-  /** Whether a snapshot is being written, or is about to be. */
+  /** Whether a snapshot is being written. */
   get isBusy(): boolean {
-    return this.#running !== null || this.#isRequested;
+    return this.#running !== null;
   }
 
   get #dueBytes(): number {
     return Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * this.#options.index.table.size);
-  }
-
-  /** Call this before the node stops. Returns whether it should wait while `isBusy`. */
-  requestLast(): boolean {
-    // With few entries, the next owner reads at most `bytesMin`. That is not worth a later stop.
-    if (this.#dueBytes <= this.#limits.bytesMin) return false;
-    this.#isRequested =
-      this.#running === null &&
-      performance.now() >= this.#restUntilMs &&
-      this.#unsavedBytes >= LAST_RENEWAL_SHARE * this.#dueBytes;
-    return this.isBusy;
   }
 
   /** Call this with each record of the partition. */
@@ -127,7 +123,7 @@ export class SnapshotWriter {
     const draft = this.#running?.draft;
     const { value } = record;
     const name = draft === undefined || value !== null ? "" : nameInSnapshot(record, draft.id);
-    if (name === "") this.#unsavedBytes += RECORD_OVERHEAD_BYTES + (value?.length ?? 0);
+    if (name === "") this.#unsavedBytes += this.#limits.bytesPerRecord + (value?.length ?? 0);
     else if (draft!.unread.delete(name)) draft!.lastOffset = record.offset;
   }
 
@@ -139,7 +135,7 @@ export class SnapshotWriter {
     const { name, pacer, log } = this.#options;
     if (performance.now() < this.#restUntilMs || (pacer?.waitMs ?? 0) > 0) return;
     try {
-      if (this.#running === null && (this.#isRequested || (await this.#isDue()))) this.#begin();
+      if (this.#running === null && (await this.#isDue())) this.#begin();
       if ((await this.#running?.steps.next())?.done === true) this.#running = null;
     } catch (error) {
       if (error instanceof VouchError && error.code === "closed") throw error;
@@ -164,8 +160,15 @@ export class SnapshotWriter {
   #begin(): void {
     const { group, index } = this.#options;
     const keySet = isSnapshotPointer(index.snapshot) && index.snapshot.keySet === 0 ? 1 : 0;
-    const draft: Draft = { group, id: crypto.randomUUID(), keySet, written: 0, unread: new Set(), lastOffset: -1 };
-    this.#isRequested = false;
+    const draft: Draft = {
+      group,
+      id: crypto.randomUUID(),
+      keySet,
+      written: 0,
+      bytes: 0,
+      unread: new Set(),
+      lastOffset: -1,
+    };
     this.#running = { draft, steps: this.#write(draft) };
   }
 
@@ -188,6 +191,7 @@ export class SnapshotWriter {
     while (!index.hasCompared(from)) yield;
     const { id, keySet } = draft;
     index.snapshot = { id, keySet, label, first, beginAt, from, endAt, lengths, digest } satisfies SnapshotPointer;
+    this.#restUntilMs = performance.now() + this.#limits.restMs * (1 + draft.bytes / REST_BYTES);
   }
 
   /** Writes the parts of one step, and returns where the next step begins. */
@@ -209,6 +213,7 @@ export class SnapshotWriter {
     }
     try {
       if (parts.length > 0) yield* this.#append(draft, parts);
+      draft.bytes += bytes;
       return { column, at };
     } catch (error) {
       if (!mayBeOneRecord(error) || partBytes <= PART_BYTES_MIN) throw error;

@@ -163,8 +163,8 @@ export class WaitingIndex {
     await this.#writer?.step();
   }
 
-  get snapshotWriter(): Pick<SnapshotWriter, "isBusy" | "requestLast"> | null {
-    return this.#writer;
+  get isWritingSnapshot(): boolean {
+    return this.#writer?.isBusy === true;
   }
 
   /** The next `begin` returns the log's start. */

@@ -10,7 +10,9 @@ import { buildRequeuedRecord } from "../unresolved/support.ts";
 import { type OwnerOptions, READS_ONLY, SteppedOwner, World } from "./stepped-owner.ts";
 
 const HOUR_MS = 3_600_000;
-const LARGE_PARTS = { snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, partBytesMax: 262_144 } };
+const LARGE_PARTS = {
+  snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, bytesPerRecord: 512, restMs: 0, partBytesMax: 262_144 },
+};
 
 function delay(world: World, count: number, inMs = HOUR_MS): void {
   const first = world.logEnd;
@@ -209,6 +211,21 @@ test("a quiet topic gets a new snapshot only when the last one has expired", asy
   using _ = skipTime(122_000);
   await owner.settle();
   expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 0 });
+});
+
+test("with the default limits, 1,500 small tasks after a snapshot are worth the next, but only after a rest", async () => {
+  const world = new World();
+  await using owner = new SteppedOwner(world, { snapshotLimits: undefined });
+  using clock = spyOn(performance, "now").mockReturnValue(0);
+  const addAndTakeOver = async (count: number): Promise<number> => {
+    delay(world, count);
+    await owner.settle();
+    return (await takeOver(world)).payloadsRead;
+  };
+  expect([await addAndTakeOver(1_000), await addAndTakeOver(500)]).toEqual([1_000, 0]);
+  expect(await addAndTakeOver(1_500)).toBeGreaterThanOrEqual(1_500);
+  clock.mockReturnValue(2_100);
+  expect(await addAndTakeOver(0)).toBe(0);
 });
 
 test("a topic with a small max.message.bytes gets smaller parts", async () => {

@@ -111,7 +111,7 @@ export interface OwnerOptions extends Partial<LaterTopicOptions> {
 /** It only reads: nothing moves, and no snapshot is due. */
 export const READS_ONLY: OwnerOptions = {
   isTopicPaused: () => true,
-  snapshotLimits: { bytesMin: Infinity, bytesPerEntry: 0, partBytesMax: 1 },
+  snapshotLimits: { bytesMin: Infinity, bytesPerEntry: 0, bytesPerRecord: 512, restMs: 0, partBytesMax: 1 },
 };
 
 export class SteppedOwner implements AsyncDisposable {
@@ -169,7 +169,7 @@ export class SteppedOwner implements AsyncDisposable {
       unresolved: this.index,
       failed: new FailedWaits({ retryBackoffMs: 1, retryBackoffMaxMs: 1 } as never),
       hashKey: (key) => Bun.hash.xxHash32(key ?? ""),
-      snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, partBytesMax: 256 },
+      snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, bytesPerRecord: 512, restMs: 0, partBytesMax: 256 },
       onWholeRead: () => this.wholeReads++,
       log: (_, message) => void this.logged.push(message),
       ...options,

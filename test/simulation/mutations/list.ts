@@ -375,7 +375,7 @@ export const seededBugs: readonly SeededBug[] = [
       faults: ["journal-trouble", "slow-log", "kill"],
       trouble: null,
       delayed: 0.4,
-      laterSnapshots: { bytesMin: 1_024, bytesPerEntry: 0, partBytesMax: 65_536 },
+      laterSnapshots: { bytesMin: 1_024, bytesPerEntry: 0, bytesPerRecord: 512, restMs: 0, partBytesMax: 65_536 },
     },
   },
   {
