@@ -49,7 +49,14 @@ export class AdminServices implements AsyncDisposable {
     this.node = node;
     const { taskLog, tasks, consumer, dedupEpoch, journalIds } = node.options;
     const cell = { group: consumer.groupId, dedupEpoch, hashesIds: journalIds === "hashed" };
-    this.failed = new FailedTasks({ ...cell, taskLog, tasks, names: node.names, listing: createListing(node) });
+    this.failed = new FailedTasks({
+      ...cell,
+      taskLog,
+      tasks,
+      names: node.names,
+      listing: createListing(node),
+      locate: (topic, wanted, signal) => this.decisions.readersOf(topic).records.owner.locateSoon(wanted, signal),
+    });
     this.#stack.defer(() => this.failed.close());
     this.decisions = new Decisions({
       node,

@@ -21,7 +21,8 @@ import type { PayloadConflict } from "../core/protocol/effects.ts";
 import type { SideTopicKind } from "../core/protocol/outcomes.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 import { describeError, mayBeOneRecord } from "../util/errors.ts";
-import type { OutgoingRecord, TaskProducer, TaskRecord, WritePacer } from "../task-log/task-log.ts";
+import type { OnAcknowledged, OutgoingRecord, TaskProducer, TaskRecord, WritePacer } from "../task-log/task-log.ts";
+import type { TaskNotes } from "./task-notes.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import { formatTaskPosition } from "./attempt.ts";
 import { batchesByDueTime, RECORD_BYTES_MIN, toWaitingRecord, type WaitingState } from "../records/later.ts";
@@ -96,6 +97,7 @@ export interface SideTopicWriterOptions {
   readonly producer: TaskProducer;
   readonly log: RuntimeLog;
   readonly now: () => number;
+  readonly notes?: Pick<TaskNotes, "recordDeadLetter">;
   /** Returns null once this node has lost the partition. */
   readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
 }
@@ -106,6 +108,7 @@ export class SideTopicWriter {
   readonly #record: SideTopicWriterOptions["record"];
   readonly #onDone: (request: SideTopicRequest, acknowledged: boolean) => void;
   readonly #now: () => number;
+  readonly #notes: SideTopicWriterOptions["notes"];
   readonly #queues = new Map<string, SideTopicRequest[]>();
   /** When the current write to each target topic began. */
   readonly #writing = new Map<string, number>();
@@ -113,7 +116,7 @@ export class SideTopicWriter {
   #isClosing = false;
 
   constructor(
-    { producer, log, now, record }: SideTopicWriterOptions,
+    { producer, log, now, notes, record }: SideTopicWriterOptions,
     onDone: (request: SideTopicRequest, acknowledged: boolean) => void,
   ) {
     this.#producer = producer;
@@ -121,6 +124,7 @@ export class SideTopicWriter {
     this.#record = record;
     this.#onDone = onDone;
     this.#now = now;
+    this.#notes = notes;
   }
 
   /** Describes the side topics that refuse writes or do not respond, for an alarm. Returns "" if there are none. */
@@ -222,13 +226,27 @@ export class SideTopicWriter {
       this.#writing.set(target, this.#now());
       try {
         const records = batch.map(buildRecord);
-        await (this.#pacerFor(batch[0]!)?.send(records) ?? this.#producer.send(target, records));
+        const onAcknowledged = batch[0]!.kind === "later" ? undefined : this.#notePositions(batch, records);
+        await (this.#pacerFor(batch[0]!)?.send(records) ?? this.#producer.send(target, records, onAcknowledged));
       } catch (thrown) {
         return this.#recover(target, batches.slice(index).flat(), thrown);
       }
       if (this.#failureSeries.delete(target)) this.#log("info", `${target} takes records again`, {});
       for (const request of batch) this.#onDone(request, true);
     }
+  }
+
+  /** Lets the row of each task say where its dead letter is, so that no reader has to search the topic. */
+  #notePositions(requests: readonly SideTopicRequest[], records: readonly OutgoingRecord[]): OnAcknowledged {
+    const requestOf = new Map(records.map((record, index) => [record, requests[index]!]));
+    return (acknowledged, partition, offset) => {
+      if (offset < 0) return; // a broker that recognises a repeated batch need not know its offset
+      const batch = [partition, offset, acknowledged.length] as const;
+      for (const each of acknowledged) {
+        const { partitionId, record } = requestOf.get(each)!;
+        this.#notes?.recordDeadLetter({ partitionId, offset: record.offset }, batch);
+      }
+    };
   }
 
   async #recover(target: string, unwritten: readonly SideTopicRequest[], thrown: unknown): Promise<void> {

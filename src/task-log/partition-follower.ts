@@ -20,6 +20,13 @@ export class PartitionFollower {
     this.position = position;
   }
 
+  /** Goes on behind the last record that another reader has read. The next `advance` checks that the log has it. */
+  skipPast(last: { readonly offset: number; readonly fingerprint: string }): void {
+    this.#last = { ...last, leaderEpoch: undefined };
+    this.position = last.offset + 1;
+    this.mustCompare = true;
+  }
+
   /**
    * Passes each record of `part`, which was read from `position`, to `take`. Returns false, without passing any, if the
    * log has changed. The caller must then rebuild its table.

@@ -13,6 +13,7 @@
  * Invariant: a wave asks for at most `WAVE_BYTES_MAX`. It gets more only if it meets larger batches than the last wave,
  * and then at most one such batch for each read.
  */
+import { VouchError } from "../util/errors.ts";
 import { lowerBound } from "../util/typed-arrays.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 import { estimateRecordBytes } from "./split.ts";
@@ -23,6 +24,7 @@ const READ_BYTES_MAX = MIB;
 const WAVE_BYTES_MAX = 4 * MIB;
 /** A record keeps its whole response in memory. So a call begins no further wave once it has fetched this much. */
 const CALL_BYTES_MAX = 16 * MIB;
+const OFFSETS_PER_CALL_MAX = 2_000;
 const WAVE_READS_MAX = 64;
 /** A wave has at most so many times the reads of the largest one before. */
 const WAVE_GROWTH = 4;
@@ -85,6 +87,17 @@ export class ScatteredReader {
       else result.records.push(record);
     }
     return result;
+  }
+
+  /** Yields the records that still exist, in order. `offsets` must rise. @throws VouchError if the log ends before one */
+  async *readAll(offsets: readonly number[]): AsyncGenerator<TaskRecord> {
+    for (let from = 0; from < offsets.length;) {
+      const { records, missing } = await this.read(offsets.slice(from, from + OFFSETS_PER_CALL_MAX));
+      if (records.length + missing.length === 0)
+        throw new VouchError("unavailable", `the log ends before offset ${offsets[from]}`);
+      from += records.length + missing.length;
+      yield* records;
+    }
   }
 
   #firstWithin(bytesMax: number, offsets: readonly number[], found: Found): readonly number[] {

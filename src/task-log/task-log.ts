@@ -219,8 +219,8 @@ export interface WritePacer {
   send(records: readonly OutgoingRecord[]): Promise<void>;
 }
 
-/** Gets those of a send's records that one partition has just acknowledged. */
-export type OnAcknowledged = (records: readonly OutgoingRecord[]) => void;
+/** Gets those of a send's records that one partition has just acknowledged, and the offset of the first. */
+export type OnAcknowledged = (records: readonly OutgoingRecord[], partition: number, offset: number) => void;
 
 export interface TaskProducer {
   /**

@@ -1,7 +1,7 @@
 /**
  * The journal's column `notes`: details about a task that do not fit the numeric columns, such as the errors of its
- * failed attempts. No decision about a task depends on it. So it is decoded only when an operator looks at a task, and
- * a note that is damaged or does not fit into the record is left out.
+ * failed attempts. No decision about a task depends on it. So it is decoded only when an operator looks at a task, or
+ * a task has died. A note that is damaged or does not fit into the record is left out.
  */
 import { MOVE_REASONS, namesOperator, type NotedCall, type NotedMove, type RowNote } from "../core/protocol/runs.ts";
 import { parseTrigger } from "../core/protocol/operator.ts";
@@ -51,25 +51,34 @@ export function truncateNotes(columns: readonly Uint8Array[], bytes: number): re
 }
 
 export function noteAt(column: Uint8Array | undefined, row: number): RowNote | undefined {
-  if (column === undefined) return undefined;
-  const lines = parsed.getOrInsertComputed(column, () =>
-    new TextDecoder().decode(column).split("\n").flatMap(parseLine),
-  );
-  return lines.find(({ rows }) => rows.some(([first, last]) => first <= row && row <= last));
+  return linesOf(column).find(({ rows }) => rows.some(([first, last]) => first <= row && row <= last));
 }
 
-/** Whether a note of the column may have this field. It parses nothing, so it suits a reader of all rows. */
-export function mayHaveField(column: Uint8Array | undefined, field: keyof RowNote): boolean {
-  if (column === undefined) return false;
-  return Buffer.from(column.buffer, column.byteOffset, column.length).includes(`"${field}":`);
+/** Returns `noteAt` of each of `count` rows, in one pass. */
+export function notesByRow(column: Uint8Array | undefined, count: number): readonly (RowNote | undefined)[] {
+  const notes = Array.from<RowNote | undefined>({ length: count });
+  // The first line that has a row counts.
+  for (const line of linesOf(column).toReversed())
+    for (const [first, last] of line.rows) notes.fill(line, first, last + 1);
+  return notes;
+}
+
+function linesOf(column: Uint8Array | undefined): readonly Line[] {
+  if (column === undefined) return [];
+  return parsed.getOrInsertComputed(column, () => new TextDecoder().decode(column).split("\n").flatMap(parseLine));
 }
 
 /** Returns the line as a list of one, or an empty list if it is damaged. */
 function parseLine(text: string): Line[] {
   try {
-    const { moved, trigger, ...rest } = JSON.parse(text) as Line;
+    const { moved, trigger, letter, ...rest } = JSON.parse(text) as Line;
     // A later release may have a reason that this one does not know.
-    const line: Line = { ...rest, ...(isMove(moved) && { moved }), ...(trigger && { trigger: parseTrigger(trigger) }) };
+    const line: Line = {
+      ...rest,
+      ...(isMove(moved) && { moved }),
+      ...(trigger && { trigger: parseTrigger(trigger) }),
+      ...(Array.isArray(letter) && letter.length === 3 && letter.every(isCount) && { letter }),
+    };
     const { rows, calls = [], sent = [], abortedBy = "", abortedWhy = "" } = line;
     if (!areStrings(abortedBy, abortedWhy)) return [];
     const operators = [line.takenBack, line.stopped, line.cancelled];

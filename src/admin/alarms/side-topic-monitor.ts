@@ -12,6 +12,7 @@ import { type Condition, toConditions } from "./alarms.ts";
 import type { TaskAdmin } from "../../task-log/task-log.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 import { listSideTopics, checkDurability, type DurabilityReport } from "../../runtime/topics/side-topics.ts";
+import type { UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import type { UnresolvedTaskReconciler } from "../../runtime/unresolved/reconciler.ts";
 import { describeUnsafeSettings } from "./unsafe-settings.ts";
 
@@ -78,13 +79,9 @@ export class SideTopicMonitor {
     return !(await unresolved.find(taskId)).some(({ kind }) => kind === "later");
   }
 
-  /**
-   * Returns the positions from which the task's entries in `<topic>.later` were made. The list is empty unless this
-   * node owns partition 0 of that topic.
-   */
-  async originsOf(topic: string, taskId: string): Promise<readonly string[]> {
-    const unresolved = await this.#options.unresolvedTasks.indexes.get(topic)?.find(taskId);
-    return [...new Set(unresolved?.map(({ origin }) => origin))];
+  /** Returns the task's entries in `<topic>.later`. The list is empty unless this node owns partition 0 of that topic. */
+  async entriesOf(topic: string, taskId: string): Promise<readonly UnresolvedEntry[]> {
+    return (await this.#options.unresolvedTasks.indexes.get(topic)?.find(taskId)) ?? [];
   }
 
   async #inspect(): Promise<void> {

@@ -11,7 +11,9 @@ import type { CellScope } from "../../records/redrive.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
 import type { GroupOffset, TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
-import { LazyFailureIndex } from "./lazy-failure-index.ts";
+import { LazyFailureIndex, type LocateEntries } from "./lazy-failure-index.ts";
+import type { FailureIndex } from "./failure-index.ts";
+import type { UpdatedIndex } from "./updated-index.ts";
 import type { Listing, ListingLag } from "./listing-lag.ts";
 import { plannedAttempts, type RetriedType, shownKey, toFailedTask, toOpenTask } from "./shown-tasks.ts";
 
@@ -20,6 +22,8 @@ export interface FailedTasksOptions extends CellScope {
   readonly names: Pick<PartitionNames, "topics" | "toTopicPartition" | "listDeadLetterTopics">;
   /** Measures how far the list of unresolved tasks is behind the journal. Missing if no node runs. */
   readonly listing?: Listing;
+  /** Missing if no node runs. */
+  readonly locate?: LocateEntries;
   readonly tasks: readonly (Pick<TaskType, "deadTopic" | "parkedTopic" | "check"> & RetriedType)[];
   readonly hashesIds: boolean;
   readonly idleMs?: number;
@@ -73,7 +77,7 @@ export class FailedTasks {
 
   /** The memory that the indexes use now. */
   get bytes(): number {
-    return this.#indexes.values().reduce((sum, { index }) => sum + index.bytes, 0);
+    return this.#indexes.values().reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /**
@@ -90,8 +94,8 @@ export class FailedTasks {
       }),
     );
     const groups: FailureGroup[] = [];
-    for (const [name, { index }] of indexes) {
-      const own = await index.groups();
+    for (const [name, { failures }] of indexes) {
+      const own = await failures.index.groups();
       groups.push(...own);
       if (!this.handles(name) && own.length > 0)
         troubles.push(`this node has no handler for ${name}, so it knows no check: ask a node that has the handler`);
@@ -107,7 +111,7 @@ export class FailedTasks {
   /** @throws VouchError "usage" if the cell has no such topic; "unavailable" during the topic's first read */
   async page({ topic, group, from = 0, limit = PAGE_TASKS, withKeys = false }: PageRequest): Promise<FailedPage> {
     if ((await this.#update(topic, RESPONSE_WITHIN_MS)).indexes.length === 0) return { tasks: [], next: null };
-    const { index, updatedAtMs } = this.indexOf(topic);
+    const { index, updatedAtMs } = this.indexOf(topic).failures;
     // Negative until the first update has ended.
     if (updatedAtMs < 0)
       throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
@@ -133,9 +137,10 @@ export class FailedTasks {
   async open({ id, topic, withRecord, withinMs = RESPONSE_WITHIN_MS }: UnresolvedRequest): Promise<OpenTasks> {
     const { group, names } = this.#options;
     if (topic !== undefined && !names.topics.includes(topic)) return { tasks: [], complete: true, troubles: [] };
-    const { indexes, complete, troubles } = await this.#update(topic, withinMs);
+    const { indexes, complete } = await this.#updateTask(id, topic, withinMs);
+    const troubles = indexes.flatMap(([, index]) => index.troubles);
     const tasks: OpenTask[] = [];
-    const read = async ([name, { index }]: readonly [string, LazyFailureIndex]): Promise<void> => {
+    const read = async ([name, index]: readonly [string, FailureIndex]): Promise<void> => {
       const attemptsMax = plannedAttempts(this.#options.tasks, name);
       try {
         for await (const loaded of index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)))
@@ -205,7 +210,7 @@ export class FailedTasks {
     return (this.#admin ??= this.#options.taskLog.admin());
   }
 
-  /** Updates the index of one topic, or of all topics, and waits at most `withinMs` for that. */
+  /** Updates the failures of one topic, or of all topics, and waits at most `withinMs` for that. */
   async #update(
     topic: string | undefined,
     withinMs: number,
@@ -216,21 +221,48 @@ export class FailedTasks {
     const all = topics.map((name) => [name, this.indexOf(name)] as const);
     const retired = new Set<string>();
     const updates = all.map(async ([name, lazyIndex]) => {
-      // A topic without a handler is left out once it is deleted. But if the request names it, its dead letters are
-      // still shown as long as `<topic>.later` exists.
-      const needed = topic === undefined ? [name, lazyIndex.later.name] : [lazyIndex.later.name];
-      if (!this.handles(name) && (await this.#isAnyDeleted(needed))) return void retired.add(name);
+      if (await this.#isRetired(name, topic !== undefined)) return void retired.add(name);
       const listedTo = listing === undefined ? null : await resultOr(null, listing.listedTo(name));
-      await lazyIndex.update();
+      await lazyIndex.updateFailures();
       lazyIndex.listedTo = listedTo ?? lazyIndex.listedTo;
     });
     await endsWithin(Promise.all(updates), withinMs);
     const indexes = all.filter(([name]) => !retired.has(name));
-    const complete = indexes.every(([, { updatedAtMs }]) => updatedAtMs >= askedAtMs - FRESH_MS);
-    return { indexes, complete, troubles: [...new Set(indexes.flatMap(([, { index }]) => index.troubles))] };
+    const complete = indexes.every(([, { failures }]) => failures.updatedAtMs >= askedAtMs - FRESH_MS);
+    const troubles = indexes.flatMap(([, { failures }]) => failures.index.troubles);
+    return { indexes, complete, troubles: [...new Set(troubles)] };
   }
 
-  async #isAnyDeleted(names: readonly string[]): Promise<boolean> {
+  /** Returns an index that has the task's entries, for one topic or for each, and waits at most `withinMs` for them. */
+  async #updateTask(
+    id: string,
+    topic: string | undefined,
+    withinMs: number,
+  ): Promise<{ indexes: (readonly [string, FailureIndex])[]; complete: boolean }> {
+    const askedAtMs = performance.now();
+    const topics = topic === undefined ? this.#options.names.topics : [topic];
+    // Until a topic has answered, its whole index stands in, which a recent request may have updated.
+    const found = new Map<string, Pick<UpdatedIndex, "index" | "updatedAtMs">>(
+      topics.map((name) => [name, this.indexOf(name)]),
+    );
+    const over = new AbortController();
+    const updates = topics.map(async (name) => {
+      if (await this.#isRetired(name, topic !== undefined)) found.delete(name);
+      else found.set(name, await this.indexOf(name).updateTask(id, over.signal));
+    });
+    await endsWithin(Promise.all(updates), withinMs);
+    over.abort();
+    const complete = found.values().every(({ updatedAtMs }) => updatedAtMs >= askedAtMs - FRESH_MS);
+    return { indexes: [...found].map(([name, { index }]) => [name, index]), complete };
+  }
+
+  /**
+   * A topic without a handler is left out once it is deleted. But if the request names it, its dead letters are still
+   * shown as long as `<topic>.later` exists.
+   */
+  async #isRetired(topic: string, isNamed: boolean): Promise<boolean> {
+    if (this.handles(topic)) return false;
+    const names = [this.indexOf(topic).later.name, ...(isNamed ? [] : [topic])];
     return (await resultOr([], Promise.all(names.map((name) => this.partitionsOf(name))))).includes(0);
   }
 

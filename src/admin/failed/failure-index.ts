@@ -4,11 +4,11 @@
  *
  * It joins two sources. Partition 0 of `<topic>.later` has one "entry" for each unresolved task, and a tombstone once
  * the task is resolved. An entry is identified by its offset. For a delayed task, the entry is the requeued record
- * itself. For a dead or parked task, the payload and the error are in a dead letter in `.dead` or `.parked`. The entry
- * does not say where, and those topics also have the dead letters of resolved tasks and of other consumers.
+ * itself. For a dead or parked task, the payload and the error are in a dead letter in `.dead` or `.parked`. Those
+ * topics also have the dead letters of resolved tasks and of other consumers.
  *
- * Example: the entry at offset 40 says that payment-7 died at payments:2:913. An update reads it, and then searches
- * `payments.dead` backwards for a dead letter with the same id, origin and dedup epoch. It finds one at partition 1,
+ * Example: the entry at offset 40 says that payment-7 died at payments:2:913. An update reads it, and then looks in
+ * `payments.dead` for a dead letter with the same id, origin and dedup epoch. It finds one at partition 1,
  * offset 88, and remembers that position and the group of its error. A tombstone for entry 40 removes all this.
  *
  * The index keeps only numbers for each task, and neither ids nor payloads, so that a million failures fit into memory.
@@ -21,8 +21,7 @@
  */
 import type { FailureGroup } from "../../http-api/failures.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
-import { OffsetTable } from "../../util/offset-table.ts";
-import { yieldToEventLoop } from "../../util/waiting.ts";
+import { ScatteredReader } from "../../task-log/scattered-reader.ts";
 import { PartitionFollower } from "../../task-log/partition-follower.ts";
 import { backgroundReader, type NamedLog, type PartitionReader } from "../../task-log/partition-reader.ts";
 import { readHeaderText } from "../../records/headers.ts";
@@ -35,8 +34,10 @@ import {
   readEntries,
   parseEntry,
   type UnresolvedEntry,
+  readLetterBatch,
   readSinceMs,
 } from "../../runtime/unresolved/entry-records.ts";
+import type { EntryLocations } from "../../runtime/unresolved/unresolved-task-index.ts";
 import { EntryTable, hashEntryKey } from "../../runtime/unresolved/entry-table.ts";
 import { DelayedKeys } from "./delayed-keys.ts";
 import { toErrorPattern } from "./error-pattern.ts";
@@ -44,7 +45,8 @@ import { FailureGroups, type GroupIdentity, kindOf } from "./failure-groups.ts";
 import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-letter-keys.ts";
 import { type FirstPark, FirstParks } from "./first-parks.ts";
 import { LetterPositions } from "./letter-positions.ts";
-import { searchBackwards } from "./search-backwards.ts";
+import { countGroups, createFailureTable, visitFailures } from "./failure-table.ts";
+import { LetterSearch } from "./letter-search.ts";
 import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";
 
 type Kind = "dead" | "parked";
@@ -58,6 +60,8 @@ export interface FailureIndexOptions extends KeyRules {
   /** 0 if there is no such topic. */
   readonly partitionsOf: (name: string) => Promise<number>;
   readonly failuresMax?: number;
+  /** Makes a partial index: of the records that the partition's owner had read when it answered, it has only these. */
+  readonly locations?: EntryLocations | undefined;
 }
 
 /** An entry, together with the record that has the task's payload. */
@@ -71,32 +75,10 @@ export interface LoadedEntry {
   readonly group: GroupIdentity | null;
 }
 
-interface GroupCount {
-  count: number;
-  cancelledCount: number;
-  readonly firstEntry: number;
-  oldestMs: number;
-  newestMs: number;
-  /** The highest journal offset among the rows of the group's tasks. */
-  asOf: number;
-}
-
 // The key of a group of failures is a hash of its text, and users pass keys to commands. So this text must not change.
 export const DEAD_LETTER_UNREAD = "(the letter cannot be read)";
 const FAILURES_MAX = 1_000_000;
-/** A long scan yields to the event loop after this many entries. */
-const STEPS_PER_YIELD = 10_000;
-/** What is kept of a dead or parked task, by the offset of its entry in partition 0 of `<topic>.later`. */
-const COLUMNS = {
-  row: Float64Array, // the offset of its row in the journal; -1 if that is of another dedup epoch
-  atMs: Float64Array,
-  key: Float64Array, // a hash of what the entry and its dead letter have in common
-  idKey: Float64Array, // the same without the position, for older dead letters; 0 unless the task ended in `.later`
-  end: Float64Array, // the `JournalOutcome` of its row
-  isCancelled: Uint8Array,
-  group: Float64Array, // the number of its group; -1 until its dead letter was looked for
-  deadLetter: Float64Array, // the packed position of its dead letter (see `LetterPositions`); -1 if there is none
-};
+const NO_BATCH = [0, 0, 0] as const;
 
 export class FailureIndex {
   readonly #options: FailureIndexOptions;
@@ -105,10 +87,13 @@ export class FailureIndex {
   /** All entries, with the hashes of their task ids. */
   #entries = new EntryTable();
   /** The details of the dead and parked ones. */
-  #failures = new OffsetTable(COLUMNS);
+  #failures = createFailureTable();
   #delayedKeys = new DelayedKeys();
   #groups: FailureGroups;
   #follower: PartitionFollower;
+  readonly #isPartial: boolean;
+  /** Until they have been read. An index that starts over later reads the whole partition. */
+  #locations: EntryLocations | undefined;
   /** Which `<topic>.later` the index was built from. null makes the next read start over. */
   #log: { readonly topicId: string | undefined } | null = null;
   /** For the entries below these offsets, the dead letters have been looked for. */
@@ -128,8 +113,10 @@ export class FailureIndex {
   /** Rises when the index starts over. Then an offset can mean another entry than before. */
   version = 0;
 
-  constructor(options: FailureIndexOptions) {
+  constructor({ locations, ...options }: FailureIndexOptions) {
     this.#options = options;
+    this.#locations = locations;
+    this.#isPartial = locations !== undefined;
     this.#firstParks = new FirstParks(options);
     this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
     this.#reader = backgroundReader(options.later, WAITING_PARTITION);
@@ -243,28 +230,7 @@ export class FailureIndex {
 
   /** Counts the dead and parked tasks by group, and reads an example id for each group that lacks one. */
   async groups(): Promise<FailureGroup[]> {
-    const table = this.#failures;
-    const end = this.end;
-    const counts: GroupCount[] = [];
-    for (let i = table.from(0); i >= 0 && table.offsetAt(i) < end; i = table.after(i)) {
-      const number = table.columns.group[i]!;
-      const atMs = table.columns.atMs[i]!;
-      if (number < 0) continue;
-      const firstEntry = table.offsetAt(i);
-      const each = (counts[number] ??= {
-        count: 0,
-        cancelledCount: 0,
-        firstEntry,
-        oldestMs: atMs,
-        newestMs: atMs,
-        asOf: 0,
-      });
-      each.count++;
-      each.cancelledCount += table.columns.isCancelled[i]!;
-      each.oldestMs = Math.min(each.oldestMs, atMs);
-      each.newestMs = Math.max(each.newestMs, atMs);
-      each.asOf = Math.max(each.asOf, table.columns.row[i]!);
-    }
+    const counts = countGroups(this.#failures, this.end);
     const found = counts.flatMap((each, number) => ({ ...each, group: this.#groups.at(number) }));
     const lacking = found.filter(({ group }) => group.example === null || !this.has(group.example.entry));
     const byEntry = new Map(lacking.map(({ firstEntry, group }) => [firstEntry, group]));
@@ -326,8 +292,13 @@ export class FailureIndex {
 
   async #readEntries(): Promise<void> {
     const { logStart, logEnd, topicId } = await this.#options.later.topic.ends();
-    if (this.#log === null || this.#log.topicId !== topicId || logEnd < this.#follower.position)
+    if (this.#log === null || this.#log.topicId !== topicId || logEnd < this.#follower.position) {
       this.#startOver(topicId);
+      await this.#readLocated(logEnd).catch((error: unknown) => {
+        this.#log = null;
+        throw error;
+      });
+    }
     while (this.#entries.firstOffset < logStart) this.forget(this.#entries.firstOffset);
     const from = Math.max(this.#follower.position, logStart);
     for await (const part of this.#reader.readRange(from, logEnd)) {
@@ -337,6 +308,17 @@ export class FailureIndex {
       return this.#readEntries();
     }
     if (this.#leftOutFrom < Infinity && this.#failures.size < this.#failuresMax / 2) await this.#addLeftOut();
+  }
+
+  /** Reads the entries that the owner has named, and skips to where it was. */
+  async #readLocated(logEnd: number): Promise<void> {
+    const { offsets = [], lastRead = null } = this.#locations ?? {};
+    if (lastRead !== null && lastRead.offset < logEnd) {
+      const wanted = [...new Set(offsets)].filter((offset) => offset <= lastRead.offset).sort((a, b) => a - b);
+      for await (const record of new ScatteredReader(this.#reader).readAll(wanted)) this.#take(record);
+      this.#follower.skipPast(lastRead);
+    }
+    this.#locations = undefined;
   }
 
   /** Adds the failures that were left out while the table was full. */
@@ -356,7 +338,7 @@ export class FailureIndex {
   #startOver(topicId: string | undefined): void {
     this.#entries = new EntryTable();
     this.#delayedKeys = new DelayedKeys();
-    this.#failures = new OffsetTable(COLUMNS);
+    this.#failures = createFailureTable();
     this.#groups = new FailureGroups(this.#options.topic, this.#options.hasCheck);
     this.#firstParks.byEntry.clear();
     this.version++;
@@ -394,6 +376,8 @@ export class FailureIndex {
     columns.end[index] = entryOutcome(unresolved);
     columns.isCancelled[index] = readCancelled(unresolved) === undefined ? 0 : 1;
     columns.group[index] = columns.deadLetter[index] = -1;
+    [columns.batchPartition[index], columns.batchOffset[index], columns.batchCount[index]] =
+      readLetterBatch(unresolved) ?? NO_BATCH;
   }
 
   /**
@@ -412,7 +396,7 @@ export class FailureIndex {
     const byId = new Map<number, number>();
     const firstParks = new Map<number, FirstPark>();
     const eachLacking = (visit: (index: number) => void): Promise<void> =>
-      this.#visitFailures(from, (i) => {
+      visitFailures(table, from, (i) => {
         if (table.columns.deadLetter[i]! < 0 && kindOf(table.columns.end[i]!) === kind) visit(i);
       });
     await eachLacking((i) => {
@@ -440,18 +424,17 @@ export class FailureIndex {
       this.#assign(entry!, packedPosition, patternOf(deadLetter, keys.taskId), keys.taskId);
     };
     const isDone = (): boolean => byKey.size + firstParks.size === 0;
-    const search = async (log: NamedLog): Promise<void> => {
-      const partitions = await this.#options.partitionsOf(log.name);
-      const ends = await Promise.all(Array.from({ length: partitions }, (_, partition) => log.topic.ends(partition)));
-      const packers = ends.map(({ topicId }, partition) => this.#positions.packerOf(log, partition, topicId));
-      await searchBackwards(
-        log,
-        { ends, expected: byKey.size },
-        { take: (at, deadLetter) => take(packers[at]!(deadLetter.offset), deadLetter), isDone },
-      );
-    };
-    const errors: unknown[] = [];
-    for (const log of logs) if (!isDone()) await search(log).catch((error: unknown) => errors.push(error));
+    const search = new LetterSearch({
+      ...this.#options,
+      table,
+      lacking: byKey,
+      positions: this.#positions,
+      // Actions use the whole index. They must not refuse a rerun because of a hint.
+      trustsExpiry: this.#isPartial,
+      take,
+      isDone,
+    });
+    const errors = await search.run(logs);
     for (const { entry, pattern, packedPosition } of repeats) if (packedPosition >= 0) this.#regroup(entry, pattern);
     const isUnread = errors.length > 0 && !isDone();
     await eachLacking((i) => this.#assign(table.offsetAt(i), -1, isUnread ? DEAD_LETTER_UNREAD : DEAD_LETTER_GONE));
@@ -467,21 +450,9 @@ export class FailureIndex {
     const isExpired = await this.#positions.fetchExpiry();
     for (const { entry, packedPosition } of this.#firstParks.byEntry.values())
       if (isExpired(packedPosition)) this.#regroup(entry, "");
-    await this.#visitFailures(0, (i) => {
+    await visitFailures(table, 0, (i) => {
       if (isExpired(table.columns.deadLetter[i]!)) this.#assign(table.offsetAt(i), -1, DEAD_LETTER_GONE);
     });
-  }
-
-  /** Calls `visit` with each row of `#failures`, from the entry `from` on. */
-  async #visitFailures(from: number, visit: (index: number) => void): Promise<void> {
-    const table = this.#failures;
-    for (let i = table.from(from), steps = 1; i >= 0; steps++) {
-      const entry = table.offsetAt(i);
-      visit(i);
-      const mustYield = steps % STEPS_PER_YIELD === 0;
-      if (mustYield) await yieldToEventLoop();
-      i = mustYield ? table.from(entry + 1) : table.after(i);
-    }
   }
 
   #regroup(entry: number, pattern: string): void {

@@ -5,6 +5,7 @@ import { deriveIdState, isEndWithoutSuccess, isUnfinished } from "../../reports/
 import { endText } from "../../text/task-end-text.ts";
 import { storedRecordText } from "../../text/task-text.ts";
 import { type EndSources, findEnds, findPlannedTime, type FoundEnd } from "./end-search.ts";
+import { ForgottenEnds } from "./forgotten-ends.ts";
 import { lookUpInIndex } from "./indexed-rows.ts";
 
 export interface FoundResult {
@@ -25,11 +26,13 @@ const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
 
 export class ResultSearch {
   readonly #sources: EndSources;
+  readonly #forgotten: ForgottenEnds;
   /** By `IndexedTask.key`. */
   readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(UNFINISHED_MAX);
 
   constructor(sources: EndSources) {
     this.#sources = sources;
+    this.#forgotten = new ForgottenEnds(sources);
   }
 
   /**
@@ -40,10 +43,13 @@ export class ResultSearch {
     const { node } = this.#sources;
     await node.parts.journal.pace.catchUp();
     const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
-    const due = tasks.filter(({ offsets, key }) => {
+    const withoutRows = tasks.flatMap(({ id, offsets }) => (offsets.length === 0 ? id : []));
+    const forgotten = this.#forgotten.filter(topic, withoutRows);
+    const due = tasks.filter(({ id, offsets, key }) => {
+      if (offsets.length === 0 && !forgotten.has(id)) return false;
       const kept = this.#unfinished.get(key);
       // A result is never taken from the cache, because its id may have been sent again.
-      return offsets.length > 0 && (!kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds));
+      return !kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds);
     });
     const ends = await findEnds(this.#sources, topic, due);
     return tasks.map(({ id, key }) => {

@@ -1,23 +1,25 @@
 /**
  * Finds the calls of `onFailed` about one task, for its story. A call is known by the position of its dead letter, and
- * no row of the failed task has that position. So the dead letter is searched, also if the task is resolved by now.
+ * the row of the failed task names at most its batch. So the dead letter is searched, also if the task is resolved by now.
  *
- * Example: a row says that payouts:3:17 died at 10:05. Dead letters lie roughly in the order of their failures, so each
- * partition of `payouts.dead` is bisected for 10:05. From there, all are read in widening ranges, until one has the
- * dead letter of payouts:3:17. Its position, payouts.dead:3:88, leads to the call's rows and follow-ups.
+ * Example: a row says that payouts:3:17 died at 10:05, and names no batch. Dead letters lie roughly in the order of their
+ * failures, so each partition of `payouts.dead` is bisected for 10:05. From there, all are read in widening ranges, until
+ * one has the dead letter of payouts:3:17. Its position, payouts.dead:3:88, leads to the call's rows and follow-ups.
  */
 import { isDeadOrParked, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { LetterBatch } from "../../core/protocol/runs.ts";
 import { byTime } from "../../http-api/history.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../../http-api/task-end.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
 import type { FollowUpState, TaskStatus } from "../../http-api/task-story.ts";
-import { readFailedAtMs, readFailedRecordFacts, readFailureSource } from "../../records/failure-call.ts";
+import { readFailedRecordFacts, readFailureSource } from "../../records/failure-call.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import { type FollowUpFacts, followUpStates } from "../../reports/task-state/follow-up-states.ts";
 import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
 import type { LogEnds, TaskRecord } from "../../task-log/task-log.ts";
 import { describeError } from "../../util/errors.ts";
 import { answerWithin } from "../../util/waiting.ts";
+import { bisectByTime } from "../failed/bisect-by-time.ts";
 
 export interface CallSource {
   readonly group: string;
@@ -26,6 +28,7 @@ export interface CallSource {
   readonly logOf: (topic: string) => NamedLog;
   readonly partitionsOf: (topic: string) => Promise<number>;
   readonly lookUp: (task: RelatedTask) => Promise<FollowUpFacts>;
+  readonly batchOf?: (failure: TaskEnd) => Promise<LetterBatch | undefined>;
 }
 
 interface FoundLetter extends RelatedTask {
@@ -38,8 +41,6 @@ const FAILURES_MAX = 4;
 const SEARCH_MS = 2_000;
 /** How many offsets on each side of the bisection's result are read by the end of each round. */
 const DISTANCES = [16, 256, 2_048, 16_384] as const;
-/** Kafka returns the first batch whole, however small the limit is. */
-const SAMPLE_BYTES = 1_024;
 const NO_DETAILS = "onFailed may have sent follow-ups that are not shown: the journal has no details of its call";
 const SKIPPED: TaskStatus = {
   state: "finished",
@@ -88,10 +89,8 @@ async function findLetters(failure: TaskEnd, source: CallSource, signal: AbortSi
   const topic = failure.letterTopic;
   const log = source.logOf(topic);
   const partitions = Array.from({ length: await source.partitionsOf(topic) }, (_, partition) => partition);
-  const starts = await Promise.all(partitions.map((each) => bisectByTime(log, each, Date.parse(failure.at))));
   const found: FoundLetter[] = [];
-  const search = async (partition: number, from: number, to: number): Promise<void> => {
-    const { logStart, logEnd } = starts[partition]!;
+  const search = async (partition: number, { logStart, logEnd }: LogEnds, from: number, to: number): Promise<void> => {
     const parts = backgroundReader(log, partition).readRange(Math.max(logStart, from), Math.min(logEnd, to));
     for await (const { records } of parts) {
       signal.throwIfAborted();
@@ -101,32 +100,20 @@ async function findLetters(failure: TaskEnd, source: CallSource, signal: AbortSi
       }
     }
   };
+  const [named = -1, first = 0, count = 0] = (await source.batchOf?.(failure)) ?? [];
+  if (partitions.includes(named))
+    await search(named, await log.topic.ends(named), first - DISTANCES[0], first + count + DISTANCES[0]);
+  if (found.length > 0) return found;
+  const starts = await Promise.all(partitions.map((each) => bisectByTime(log, each, Date.parse(failure.at))));
   for (let round = 0; round < DISTANCES.length && found.length === 0; round++) {
     const [near, far] = [DISTANCES[round - 1] ?? 0, DISTANCES[round]!];
-    const searches = starts.map(async ({ offset }, partition) => {
-      await search(partition, offset - far, offset - near);
-      await search(partition, offset + near, offset + far);
+    const searches = starts.map(async ({ offset, ...ends }, partition) => {
+      await search(partition, ends, offset - far, offset - near);
+      await search(partition, ends, offset + near, offset + far);
     });
     await Promise.all(searches);
   }
   return found;
-}
-
-/** Returns the partition's ends, and an offset near the dead letters of this time. */
-async function bisectByTime(
-  log: NamedLog,
-  partition: number,
-  atMs: number,
-): Promise<LogEnds & { readonly offset: number }> {
-  const ends = await log.topic.ends(partition);
-  let { logStart: from, logEnd: to } = ends;
-  while (to - from > DISTANCES[0]) {
-    const middle = Math.floor((from + to) / 2);
-    const [letter] = (await backgroundReader(log, partition).read(middle, SAMPLE_BYTES)).records;
-    if (letter === undefined || readFailedAtMs(letter) <= atMs) from = middle;
-    else to = middle;
-  }
-  return { ...ends, offset: from };
 }
 
 /** Cells can share a dead-letter topic. And in a topic that was created again, another task can have the position. */

@@ -1,4 +1,5 @@
 /** Searches Kafka for the records of a task that no node has in memory, and corrects the task's state by them. */
+import type { OpenTask } from "../../http-api/failures.ts";
 import type { TaskReport } from "../../http-api/task-answer.ts";
 import { positionText } from "../../http-api/task-end.ts";
 import { parsePosition } from "../../records/redrive.ts";
@@ -8,13 +9,14 @@ import type { Decisions } from "../actions/decisions.ts";
 import { listRecords, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
+import { withEntries } from "./forgotten-task.ts";
 import type { WantedRecord } from "./sent-records.ts";
 import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
 
 interface Sources {
   readonly node: NodeWith<"names", "waitingTopics">;
   readonly failed: Pick<FailedTasks, "handles">;
-  readonly decisions: Pick<Decisions, "findStored">;
+  readonly decisions: Pick<Decisions, "findStored" | "findStop">;
 }
 
 interface StoredSearch {
@@ -27,9 +29,13 @@ interface StoredSearch {
 export const MAY_WAIT = "a part of the backlog was not searched, and the task may wait there: ask again";
 const NOT_SEARCHED = "a part of the backlog was not searched: if the id was sent again, that record may still run";
 
-/** It searches only if no node knows the task, or if one record of its id has ended and another may still run. */
+/**
+ * It searches only if no node knows the task, or if one record of its id has ended and another may still run. `open` are
+ * the task's entries in `<topic>.later`.
+ */
 export async function searchStoredRecords(
   report: TaskReport,
+  open: readonly OpenTask[],
   { node, failed, decisions }: Sources,
 ): Promise<StoredSearch> {
   const hasEnd = mayHaveOtherState(report);
@@ -44,10 +50,12 @@ export async function searchStoredRecords(
   const lacksPart = stored.some(
     ({ backlog, later }, i) => !(backlog && later) && (report.state === "cancelled" || failed.handles(topics[i]!)),
   );
+  const isForgotten = report.state === "unknown" && report.records.length === 0;
   return {
     report: hasEnd
       ? withStoredRecords(report, stored.flatMap(listRecords))
-      : withBacklog(report, unread, node.parts.waitingTopics),
+      : ((isForgotten ? await withEntries(report, { open, unread }, decisions) : null) ??
+        withBacklog(report, unread, node.parts.waitingTopics)),
     unread: unread.map(toWantedRecord),
     troubles: lacksPart ? [hasEnd ? NOT_SEARCHED : MAY_WAIT] : [],
   };

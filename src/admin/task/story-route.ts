@@ -17,6 +17,7 @@ import { json, type Route } from "../http/route.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
+import { type IndexingNode, lookUpInIndex } from "../status/indexed-rows.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
@@ -27,7 +28,7 @@ import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
 
 interface RouteContext {
-  readonly node: AskingNode & ActivityNode & NodeWith<"names", "waitingTopics">;
+  readonly node: AskingNode & ActivityNode & IndexingNode & NodeWith<"names", "waitingTopics">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles" | "partitionsOf">;
   readonly decisions: Pick<Decisions, "findStored" | "findStop" | "viewOf">;
@@ -54,9 +55,9 @@ export const taskStoryRoute: Route<RouteContext> = {
       findOpen(question),
     ]);
     const [records, unresolved, related, running, replays] = await Promise.all([
-      readRecords(report, context, seesPayloads),
+      readRecords(report, openById, context, seesPayloads),
       completeUnresolved(report, openById, findOpen),
-      lookUpRelated(report, context, signal),
+      lookUpRelated(report, openById, context, signal),
       seesPayloads ? collectActivity(node, monitor.members(), report, signal) : null,
       findReplays(report, {
         topics: node.names.topics,
@@ -96,10 +97,11 @@ function logsOf({ node, failed }: RouteContext): Omit<SentSource & CallSource, "
 /** Completes the nodes' report with what only Kafka has. */
 async function readRecords(
   report: TaskReport,
+  { tasks }: OpenTasks,
   context: RouteContext,
   withRecord: boolean,
 ): Promise<TaskReport & Pick<TaskStory, "sent" | "troubles">> {
-  const stored = await searchStoredRecords(report, context);
+  const stored = await searchStoredRecords(report, tasks, context);
   const { sent, troubles } = await readSentRecords([...stored.unread, ...report.records], {
     ...logsOf(context),
     withRecord,
@@ -122,17 +124,24 @@ async function completeUnresolved(
 
 async function lookUpRelated(
   report: TaskReport,
+  { tasks }: OpenTasks,
   context: RouteContext,
   signal: AbortSignal,
 ): Promise<TaskDetails & Pick<TaskStory, "followUpStates" | "onFailed" | "troubles">> {
   const cell = new TaskLookUp(context, context.monitor.members(), signal);
   cell.note(report);
   const lookUp = (task: RelatedTask): Promise<FollowUpFacts> => lookUpFollowUp(task, cell, context);
+  // If the cell has forgotten the id, only the task's entry knows where its row is.
+  const batchOf: CallSource["batchOf"] = (failure) => {
+    const { offsets } = lookUpInIndex(context.node, failure.topic, failure.taskId ?? "");
+    const rows = [...offsets, ...tasks.map(({ asOf }) => asOf)].sort((a, b) => a - b);
+    return context.node.parts.journal.search.findLetterBatch(rows, failure);
+  };
   const details = collectDetails(report);
   const root = { topic: report.records[0]?.topic ?? "", id: report.records[0]?.taskId ?? "", ...details };
   const [states, { calls, troubles }] = await Promise.all([
     followUpStates(root, lookUp),
-    findFailureCalls(rowsOfNodes(report.nodes), { ...logsOf(context), lookUp }),
+    findFailureCalls(rowsOfNodes(report.nodes), { ...logsOf(context), lookUp, batchOf }),
   ]);
   return { ...details, followUpStates: states, ...(calls.length > 0 && { onFailed: calls }), troubles };
 }

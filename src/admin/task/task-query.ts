@@ -43,7 +43,7 @@ interface Sources extends Pick<OpenRowSources, "decisions"> {
   readonly hasher: BatchHasher;
   readonly journal: Journal;
   readonly notes: Pick<TaskNotes, "of">;
-  readonly sideTopics: Pick<SideTopicMonitor, "isGone" | "originsOf">;
+  readonly sideTopics: Pick<SideTopicMonitor, "isGone" | "entriesOf">;
   readonly query: (query: TaskQuery) => TaskView;
   readonly status: () => NodeStatus;
 }
@@ -163,18 +163,21 @@ async function readJournal(
 
 /**
  * Finds the rows of an unresolved task whose id the dedup window has forgotten. A task can be delayed, dead or parked
- * for longer than that. Its entry in `<topic>.later` has the position by which its row is found.
+ * for longer than that. Its row is at the `vouch-checked` of its entry in `<topic>.later`, or soon after, unless the
+ * journal no longer has it. An entry of another dedup epoch has only the record's position.
  */
 async function findRowsOfUnresolved(
   { topic, id }: { readonly topic: string; readonly id: string },
   { sideTopics, journal, names }: Pick<Sources, "sideTopics" | "journal" | "names">,
   details: TaskDetails[],
 ): Promise<readonly TaskEnd[]> {
-  const origins = (await sideTopics.originsOf(topic, id)).slice(-UNRESOLVED_MAX);
-  const records = origins.flatMap((origin) => parsePosition(origin, names) ?? []);
-  const ends = await Promise.all(
-    records.map((record) => journal.search.findByPosition(toPosition(record, names), true, details)),
-  );
+  const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
+  const searches = entries.map(async ({ checkedTo, origin }) => {
+    if (checkedTo !== null) return journal.search.findSoonAfter(checkedTo, { topic, id }, details);
+    const record = parsePosition(origin, names);
+    return record === null ? [] : journal.search.findByPosition(toPosition(record, names), true, details);
+  });
+  const ends = await Promise.all(searches);
   return ends.flat().filter(({ taskId }) => taskId === id);
 }
 

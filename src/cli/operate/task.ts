@@ -120,7 +120,7 @@ async function fetchStory(
   // Only the story searches Kafka for the records that no node has in memory.
   const knowsMore =
     report.state === "unknown"
-      ? whole.state === "cancelled" || whole.sent?.some(({ isUnread }) => isUnread)
+      ? whole.state === "cancelled" || whole.open.length > 0 || whole.sent?.some(({ isUnread }) => isUnread)
       : mayHaveOtherState(report) && (whole.complete || report.records[0]!.live === null);
   const { state, text, records } = whole;
   if (report.state === "later" && records[0]?.stopped) return { ...whole, ...report, text, records };

@@ -34,6 +34,7 @@ import { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { FailedTasks, type OpenTasks } from "../../admin/failed/failed-tasks.ts";
 import type { StoredCell } from "./stored-cell.ts";
 import { findFailureCalls } from "../../admin/task/failure-calls.ts";
+import { stateOfEntries } from "../../admin/task/forgotten-task.ts";
 import { readSentRecords } from "../../admin/task/sent-records.ts";
 import type { RelatedTask, TaskDetails } from "../../http-api/task-runs.ts";
 import { reasonWord } from "../../text/words.ts";
@@ -113,10 +114,11 @@ async function readStory(cell: StoredCell, question: TaskQuestion): Promise<Task
   // A task that was executed stays so, even if another record with its id waits.
   const isDone = deriveIdState(ended[0]?.end ? [ended[0].end] : []).state === "executed";
   const records = isDone ? [...ended, ...open, ...finished] : [...open, ...ended, ...finished];
+  const forgotten = stateOfEntries(tasks);
   const report = {
     ...question,
-    state: records[0]?.state ?? "unknown",
-    text: records[0]?.text ?? unknownText(cell, question),
+    state: (records[0] ?? forgotten)?.state ?? "unknown",
+    text: (records[0] ?? forgotten)?.text ?? unknownText(cell, question),
     seen: records.length > 0,
     complete: true,
     leader: null,

@@ -11,7 +11,7 @@ import { offsetAt } from "../../core/protocol/offsets.ts";
 import { isDeadOrParked, JournalOutcome, sideTopicForOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { findRunsOfRow } from "../../core/protocol/runs.ts";
-import { mayHaveField, noteAt } from "../../wire/journal-notes.ts";
+import { notesByRow } from "../../wire/journal-notes.ts";
 import { type DeadLetterRow, readFirstPark, type UnresolvedEntry } from "./entry-records.ts";
 
 interface CollectedRow extends DeadLetterRow {
@@ -42,7 +42,7 @@ export class DeadLetterRows {
   }
 
   add({ offset, atMs }: JournalEntry, rows: JournalRows): void {
-    let hasCancelled: boolean | undefined;
+    let notes: ReturnType<typeof notesByRow> | undefined;
     for (let i = 0; i < rows.ends.length; i++) {
       const end = rows.ends[i]!;
       const resolves = end === JournalOutcome.decided && rows.decision?.action !== "dismiss";
@@ -52,9 +52,8 @@ export class DeadLetterRows {
       const payload = rows.payloads.subarray(2 * i, 2 * i + 2).join("-");
       const isParkedWithoutRun =
         end === JournalOutcome.parked && rows.attempts[i] === 0 && !findRunsOfRow(rows.runs, i)?.count;
-      hasCancelled ??= mayHaveField(rows.notes, "cancelled");
-      const cancelled = hasCancelled ? noteAt(rows.notes, i)?.cancelled : undefined;
-      this.#rows.push({ taskId, end, position, payload, offset, atMs, cancelled, isParkedWithoutRun });
+      const { cancelled, letter } = (notes ??= notesByRow(rows.notes, rows.ends.length))[i] ?? {};
+      this.#rows.push({ taskId, end, position, payload, offset, atMs, cancelled, letter, isParkedWithoutRun });
     }
   }
 

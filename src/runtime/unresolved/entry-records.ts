@@ -9,6 +9,7 @@
 import { JournalOutcome, sideTopicForOutcome } from "../../core/protocol/outcomes.ts";
 import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
+import type { LetterBatch } from "../../core/protocol/runs.ts";
 import type { PartitionReader } from "../../task-log/partition-reader.ts";
 import { checkedHeader, parseCheckedText } from "../../records/checked-header.ts";
 import { peekHeaderText } from "../../records/headers.ts";
@@ -25,6 +26,8 @@ const KIND_HEADER = "vouch-letter";
 const FIRST_PARK_HEADER = "vouch-first-park";
 /** See `readCancelled`. Releases before 0.10.0 neither write nor read it. */
 const CANCELLED_HEADER = "vouch-cancelled";
+/** See `readLetterBatch`. Releases before 0.10.0 neither write nor read it. */
+const LETTER_BATCH_HEADER = "vouch-letter-batch";
 /** A delayed task whose id was executed meanwhile gets this due time, so that the leader can drop it at once. */
 const STALE_DUE_MS = 0;
 /**
@@ -112,6 +115,15 @@ function cancelledHeader(operator: Operator): OutgoingHeader {
   return [CANCELLED_HEADER, JSON.stringify(operatorOf(operator))];
 }
 
+/**
+ * Where the task's dead letter was written, or null if its row did not say. It is only a hint: the topic may have been
+ * mirrored or created again since.
+ */
+export function readLetterBatch({ record }: UnresolvedEntry): LetterBatch | null {
+  const match = /^(\d{1,4}):(\d{1,15}):(\d{1,3})$/.exec(peekHeaderText(record, LETTER_BATCH_HEADER));
+  return match && [Number(match[1]), Number(match[2]), Number(match[3])];
+}
+
 /** Derives the flags of `entry-table.ts` from an entry. */
 export function computeFlags(entry: Pick<UnresolvedEntry, "kind" | "reason" | "dueAtMs" | "record">): number {
   const { kind, reason, dueAtMs, record } = entry;
@@ -142,6 +154,7 @@ export interface DeadLetterRow {
   readonly firstPark?: string | undefined;
   /** See `readCancelled`. */
   readonly cancelled?: Operator | undefined;
+  readonly letter?: LetterBatch | undefined;
 }
 
 export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: CellScope): OutgoingRecord {
@@ -158,6 +171,7 @@ export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: 
   ];
   if (firstPark !== position) headers.push([FIRST_PARK_HEADER, firstPark]);
   if (row.cancelled !== undefined) headers.push(cancelledHeader(row.cancelled));
+  if (row.letter !== undefined) headers.push([LETTER_BATCH_HEADER, row.letter.join(":")]);
   // The key makes a task's newest entry replace the one before. A conflict shares its id with other tasks, so its key
   // also has the hash of its payload. The word "letter" is part of stored keys, so it must not change.
   const what = end === JournalOutcome.conflict ? `conflict-${payload}` : "letter";

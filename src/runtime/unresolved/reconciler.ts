@@ -38,6 +38,7 @@ import {
   UnresolvedTaskIndex,
   type UnresolvedTaskIndexOptions,
   type Round,
+  type WantedEntries,
 } from "./unresolved-task-index.ts";
 
 export interface UnresolvedTaskReconcilerOptions extends CellScope {
@@ -106,7 +107,6 @@ export class UnresolvedTaskReconciler {
   readonly #owned = new Map<string, OwnedIndex>();
   readonly #wakeUp = new WakeUp();
   #isRunning = false;
-  #lastSave: Promise<void> = Promise.resolve();
   /** No round has read the journal from this offset on. */
   #readTo = 0;
   /** The value of `#readTo` when the last round began. */
@@ -123,9 +123,9 @@ export class UnresolvedTaskReconciler {
   }
 
   /** Returns null unless this node has read the topic's index completely. It also answers during a rebalance. */
-  locate(topic: string, hashes: readonly (readonly [number, number])[]): EntryLocations | null {
+  locate(topic: string, wanted: WantedEntries): EntryLocations | null {
     const index = this.#owned.get(topic)?.index;
-    return index?.isRead === true ? index.locate(hashes) : null;
+    return index?.isRead === true ? index.locate(wanted) : null;
   }
 
   /** By topic: how many dead and parked tasks are unresolved. */
@@ -215,7 +215,7 @@ export class UnresolvedTaskReconciler {
       await this.#runRound(cost).catch((error: unknown) => this.#warn("compared with the journal", error));
       for (const kept of compared) if (kept.firstRound === "due") kept.firstRound = "written";
       const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * cost.ms * cost.old) / (cost.entries || 1));
-      await this.save();
+      await this.#save().catch((error: unknown) => this.#warn("stored in the coordinator", error));
       await this.#refreshAges().catch((error: unknown) => this.#warn("searched for its oldest tasks", error));
       if (this.#owned.size > 0) await this.#wakeUp.wait(Math.max(this.#options.everyMs ?? ROUND_EVERY_MS, pauseMs));
     }
@@ -284,17 +284,11 @@ export class UnresolvedTaskReconciler {
     for (const topic of this.indexes.keys()) await this.#owned.get(topic)?.oldest.refresh();
   }
 
-  /** Stores the progress that has changed, after any save that is under way. A failure is logged, not thrown. */
-  save(): Promise<void> {
-    const saved = this.#lastSave.then(() => this.#saveNow());
-    return (this.#lastSave = saved.catch((error: unknown) => this.#warn("stored in the coordinator", error)));
-  }
-
   /**
-   * A former owner can overwrite newer progress. That is safe: what it writes is still true, and the next owner only
-   * repeats some work.
+   * Stores the progress that has changed. A former owner can overwrite newer progress. That is safe: what it writes is
+   * still true, and the next owner only repeats some work.
    */
-  async #saveNow(): Promise<void> {
+  async #save(): Promise<void> {
     for (const [topic, kept] of this.#owned) {
       if (!kept.index.isRead || !kept.isOwned()) continue;
       const { record } = kept.index;

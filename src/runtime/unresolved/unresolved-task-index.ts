@@ -78,9 +78,12 @@ export interface Round {
   readonly table: EntryTable;
 }
 
+/** The entries of all dead and parked tasks, or those with these hashes of stored task ids. */
+export type WantedEntries = "failures" | readonly (readonly [hi: number, lo: number])[];
+
 /** Where the entries of some tasks are in partition 0, as far as the index has read it. */
 export interface EntryLocations {
-  /** They were found by hash, so some can be of other tasks. */
+  /** If they were found by hash, some can be of other tasks. */
   readonly offsets: readonly number[];
   /** The last record that the index has read; null if there was none. */
   readonly lastRead: { readonly offset: number; readonly fingerprint: string } | null;
@@ -95,6 +98,8 @@ const REFUSED_MAX = 1_000;
  * large ones are cheaper. But it holds them in memory, and a delayed task's entry has its payload.
  */
 const PENDING_MAX = { all: 2_000, delayed: 200 };
+/** Whoever reads one entry fetches its whole batch. So many take about 170 kB. */
+const ENTRIES_PER_WRITE = 500;
 
 /** Counts for all indexes, because a node that gets a partition back may have a new one. */
 let lastVersion = 0;
@@ -215,9 +220,11 @@ export class UnresolvedTaskIndex {
     return found.filter((entry) => storedId(entry.taskId) === storedId(taskId));
   }
 
-  /** `hashes` are those of stored task ids. */
-  locate(hashes: readonly (readonly [number, number])[]): EntryLocations {
-    const offsets = hashes.flatMap(([hi, lo]) => this.#table.find(hi, lo));
+  locate(wanted: WantedEntries): EntryLocations {
+    const offsets =
+      wanted === "failures"
+        ? this.#table.list("dead", 0, Infinity).concat(this.#table.list("parked", 0, Infinity))
+        : wanted.flatMap(([hi, lo]) => this.#table.find(hi, lo));
     return { offsets, lastRead: this.#lastRead, version: this.#version };
   }
 
@@ -401,7 +408,9 @@ export class UnresolvedTaskIndex {
     for (const { key } of entries) this.#unread.add(keyText(key));
     try {
       // A new entry can have the key of a deleted one, and compaction keeps the last.
-      await producer.send(name, [...tombstones, ...entries]);
+      await producer.send(name, [...tombstones, ...entries.slice(0, ENTRIES_PER_WRITE)]);
+      for (let from = ENTRIES_PER_WRITE; from < entries.length; from += ENTRIES_PER_WRITE)
+        await producer.send(name, entries.slice(from, from + ENTRIES_PER_WRITE));
     } catch (error) {
       for (const { key } of entries) this.#unread.delete(keyText(key)); // the next round writes them again
       throw error;

@@ -5,7 +5,13 @@
 
 import { TopicRefusedError, VouchError } from "../../util/errors.ts";
 import { split } from "../split.ts";
-import { DEFAULT_PARTITIONS, toHeaderList, type OutgoingRecord, type TaskProducer } from "../task-log.ts";
+import {
+  DEFAULT_PARTITIONS,
+  toHeaderList,
+  type OnAcknowledged,
+  type OutgoingRecord,
+  type TaskProducer,
+} from "../task-log.ts";
 import { encodeHeaders, toBytes } from "./header-codec.ts";
 import { limits } from "./limits.ts";
 import type { RecordStore, StoredRecord } from "./record-store.ts";
@@ -38,8 +44,8 @@ export class EmbeddedProducer implements TaskProducer {
     this.#taskTopics = taskTopics;
   }
 
-  async send(topic: string, records: readonly OutgoingRecord[]): Promise<void> {
-    await this.append(topic, records);
+  async send(topic: string, records: readonly OutgoingRecord[], onAcknowledged?: OnAcknowledged): Promise<void> {
+    await this.append(topic, records, onAcknowledged);
   }
 
   partitionOfKey(key: string, partitions: number): number {
@@ -51,9 +57,9 @@ export class EmbeddedProducer implements TaskProducer {
   }
 
   /** Returns the offset after the last record. */
-  async append(topic: string, records: readonly OutgoingRecord[]): Promise<number> {
+  async append(topic: string, records: readonly OutgoingRecord[], onAcknowledged?: OnAcknowledged): Promise<number> {
     if (this.#closed) throw new VouchError("closed", "the producer was closed");
-    const sent = this.#lastSend.then(() => this.#store(topic, records));
+    const sent = this.#lastSend.then(() => this.#store(topic, records, onAcknowledged));
     this.#lastSend = Promise.allSettled([sent]);
     return sent;
   }
@@ -63,14 +69,22 @@ export class EmbeddedProducer implements TaskProducer {
     await this.#lastSend;
   }
 
-  async #store(topic: string, records: readonly OutgoingRecord[]): Promise<number> {
+  async #store(topic: string, records: readonly OutgoingRecord[], onAcknowledged?: OnAcknowledged): Promise<number> {
     const store = await this.#open();
     const partitions = await this.#loadPartitionCount(store, topic);
     const stored = records.map((record) => this.#toStored(topic, partitions, record));
     let next = -1;
+    let first = 0;
     for (const part of split(stored, sizeOf, limits.transaction)) {
-      next = await store.append(part, this.#durable);
+      const offsets: number[] | undefined = onAcknowledged && [];
+      next = await store.append(part, this.#durable, offsets);
       this.#onAppended();
+      if (onAcknowledged !== undefined)
+        for (const [partition, indexes] of Map.groupBy(part.keys(), (index) => part[index]!.partition)) {
+          const acknowledged = indexes.map((index) => records[first + index]!);
+          onAcknowledged(acknowledged, partition, offsets![indexes[0]!]!);
+        }
+      first += part.length;
     }
     return next;
   }

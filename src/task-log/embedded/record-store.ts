@@ -158,14 +158,17 @@ export class RecordStore {
     }));
   }
 
-  /** Returns the offset after the last record. A "durable" append also survives a power cut. */
-  append(records: readonly StoredRecord[], durable = false): Promise<number> {
+  /**
+   * Returns the offset after the last record, and fills `offsets` with that of each. A "durable" append also survives a
+   * power cut.
+   */
+  append(records: readonly StoredRecord[], durable = false, offsets?: number[]): Promise<number> {
     const write = (database: Database): number => {
       let next = -1;
       const insert =
         "INSERT INTO records (partition_id, record_offset, timestamp_ms, record_key, value, headers) VALUES (?, ?, ?, ?, ?, ?)";
       const ends = new Map<string, { partitionId: number; end: number }>();
-      for (const record of records) {
+      for (const [index, record] of records.entries()) {
         const name = `${record.topic}#${record.partition}`;
         let end = ends.get(name);
         if (end === undefined) {
@@ -177,6 +180,7 @@ export class RecordStore {
         }
         const { timestampMs, key, value, headers } = record;
         run(database, insert, end.partitionId, end.end, timestampMs, key, value, headers);
+        if (offsets !== undefined) offsets[index] = end.end;
         next = ++end.end;
       }
       for (const { partitionId, end } of ends.values())

@@ -5,6 +5,7 @@ import {
   JournalOutcome,
 } from "../../../src/core/protocol/outcomes.ts";
 import { LATER_FROM, formatPartition } from "../../../src/core/protocol/identity.ts";
+import type { LetterBatch } from "../../../src/core/protocol/runs.ts";
 import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
 import { buildDeadLetterEntry } from "../../../src/runtime/unresolved/entry-records.ts";
 import { FailedTasks, type FailedTasksOptions } from "../../../src/admin/failed/failed-tasks.ts";
@@ -28,7 +29,9 @@ export interface Failure {
   /** The offset in the first due partition of `.later`, if the record ended there. */
   readonly dueOffset?: number;
   readonly row?: number;
+  readonly atMs?: number;
   readonly dedupEpoch?: number;
+  readonly letter?: LetterBatch;
   /** Headers that the dead letter lacks. */
   readonly without?: readonly string[];
 }
@@ -59,7 +62,15 @@ export function entryFor(failure: Failure): OutgoingRecord {
   const { id, offset, end = JournalOutcome.dead, dueOffset, row = offset, dedupEpoch = CELL.dedupEpoch } = failure;
   const position = `${formatPartition("orders", dueOffset === undefined ? offset % 3 : LATER_FROM + 1)}:${dueOffset ?? offset}`;
   return buildDeadLetterEntry(
-    { taskId: id, end, position, payload: "0-0", offset: row, atMs: Date.now() },
+    {
+      taskId: id,
+      end,
+      position,
+      payload: "0-0",
+      offset: row,
+      atMs: failure.atMs ?? Date.now(),
+      letter: failure.letter,
+    },
     { ...CELL, dedupEpoch },
   );
 }

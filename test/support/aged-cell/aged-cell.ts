@@ -52,7 +52,7 @@ export async function ageSideTopics(cell: StoppedCell, past: Past, letterRows: r
   await writeLetters(cell, past, head, letterRows);
   const { topics } = past;
   const writeReminders = (topic: string, first: number): Promise<void> =>
-    send(cell, `${topic}.later`, Math.ceil((past.reminders - first) / topics.length), (i) => {
+    send(cell, `${topic}.later`, { count: Math.ceil((past.reminders - first) / topics.length) }, (i) => {
       const { offset: n } = reminder(past, first + i * topics.length);
       const dueAtMs = past.untilMs + REMINDER_LEAD_MS + i;
       return [waitingRecord({ topic, group: head.group, n, dueAtMs, valueBytes: REMINDER_BYTES })];
@@ -61,17 +61,26 @@ export async function ageSideTopics(cell: StoppedCell, past: Past, letterRows: r
   await storeProgress(cell, past);
 }
 
-/** Each letter has a record in `<topic>.dead`, and an entry in `<topic>.later`. A tombstone follows a closed one's. */
+/**
+ * Each letter has a record in `<topic>.dead`, and an entry in `<topic>.later`. A tombstone follows a closed one's. The
+ * tasks died one by one, so an open letter has batches of its own. The closed ones share theirs, which saves time.
+ */
 async function writeLetters(cell: StoppedCell, past: Past, head: CellHead, rows: readonly number[]): Promise<void> {
   const [topic] = past.topics as [string];
   const count = countLetters(past);
-  await send(cell, `${topic}.dead`, count, (n) => [deadLetterOf(letter(past, n), past, head)]);
+  const isAlone = (n: number): boolean => letter(past, n).isOpen;
+  const { logEnd: firstLetter } = await withTopic(cell, `${topic}.dead`, (dead) => dead.ends());
+  await send(cell, `${topic}.dead`, { count, isAlone }, (n) => [deadLetterOf(letter(past, n), past, head)]);
   let { logEnd: nextOffset } = await withTopic(cell, `${topic}.later`, (later) => later.ends());
-  await send(cell, `${topic}.later`, count, (n) => {
+  await send(cell, `${topic}.later`, { count, isAlone }, (n) => {
     const { id, offset, isOpen, before } = letter(past, n);
     const taskId = head.hashing.endsWith(HASHED_SUFFIX) ? hashedTaskId(id) : id;
     const row = { taskId, end: JournalOutcome.dead, position: `${topic}:0:${offset}`, payload: "0-0" };
-    const entry = buildDeadLetterEntry({ ...row, offset: rows[n]!, atMs: endedAtMs(past, before) }, head);
+    const batch = past.isOfOlderRelease === true ? undefined : ([0, firstLetter + n, 1] as const);
+    const entry = buildDeadLetterEntry(
+      { ...row, offset: rows[n]!, atMs: endedAtMs(past, before), letter: batch },
+      head,
+    );
     const records = isOpen ? [entry] : [entry, buildTombstone(Buffer.from(entry.key!), WAITING_PARTITION, nextOffset)];
     nextOffset += records.length;
     return records;
@@ -101,19 +110,20 @@ function deadLetterOf({ topic, id, offset, before }: OldLetter, past: Past, head
 async function send(
   { log }: StoppedCell,
   topic: string,
-  count: number,
+  { count, isAlone }: { readonly count: number; readonly isAlone?: (n: number) => boolean },
   recordsOf: (n: number) => readonly OutgoingRecord[],
 ): Promise<void> {
   const producer = log.producer();
-  for (let first = 0; first < count; first += BATCH_RECORDS) {
-    const length = Math.min(BATCH_RECORDS, count - first);
+  for (let first = 0, length = 1; first < count; first += length, length = 1) {
+    const mayJoin = (n: number): boolean => n < count && isAlone?.(n) !== true;
+    while (length < BATCH_RECORDS && mayJoin(first) && mayJoin(first + length)) length++;
     await producer.send(topic, Array.from({ length }, (_, i) => recordsOf(first + i)).flat());
   }
   await producer.close();
 }
 
 /** Stores that all entries were compared with the journal (J13). Otherwise the next nodes would read it whole. */
-async function storeProgress(cell: StoppedCell, { topics }: Past): Promise<void> {
+export async function storeProgress(cell: StoppedCell, { topics }: Pick<Past, "topics">): Promise<void> {
   const { logEnd: journalEnd } = await withTopic(cell, cell.journalTopic, (topic) => topic.ends());
   await cell.coordinator.visit(async (visited) => {
     for (const topic of topics) {

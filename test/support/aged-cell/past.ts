@@ -9,6 +9,8 @@ export interface Past {
   readonly reminders: number;
   readonly openLetters: number;
   readonly closedLetters: number;
+  /** The entries of the dead tasks do not say where their letters are, as before 0.10.0. */
+  readonly isOfOlderRelease?: boolean;
   /** The last task ended at this time, and the first one 30 days before. */
   readonly untilMs: number;
 }

@@ -4,15 +4,15 @@
  */
 import type { MemberInfo } from "../../../coordinator/coordinator.ts";
 import { getFromMember } from "../../../http-api/node-request.ts";
-import type { EntryLocations } from "../../../runtime/unresolved/unresolved-task-index.ts";
+import type { EntryLocations, WantedEntries } from "../../../runtime/unresolved/unresolved-task-index.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
+import { answerWithin } from "../../../util/waiting.ts";
 import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
 import { HttpError, json, type Route } from "../../http/route.ts";
 import { type NodeWith, peerRequestOptions } from "../../node-handle.ts";
 
 type Node = NodeWith<"options" | "names", "coordination" | "hasher" | "self" | "unresolvedTasks">;
-type Hash = readonly [hi: number, lo: number];
 
 export interface OwnerAnswer extends EntryLocations {
   readonly bootId: MemberInfo["bootId"];
@@ -24,6 +24,7 @@ const HASHES = /^\d{1,10}-\d{1,10}(\.\d{1,10}-\d{1,10})*$/;
 const REQUEST_TIMEOUT_MS = 1_500;
 const OWNER_AWAITED_MS = 5_000;
 const ASK_EVERY_MS = 100;
+const SOON_MS = 300;
 
 /** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
 export const entryLocationsRoute: Route<{ readonly node: Node }> = {
@@ -32,18 +33,28 @@ export const entryLocationsRoute: Route<{ readonly node: Node }> = {
   unlimited: true,
   respond({ query }, { node }) {
     const topic = query.get("topic") ?? "";
-    const text = query.get("hashes") ?? "";
-    if (!HASHES.test(text))
-      throw new HttpError(400, `hashes: expected a list such as 1-2.3-4, got ${escapedJson(text)}`);
-    const hashes = text.split(".").map((pair) => pair.split("-").map(Number) as [number, number]);
-    const answer = locateHere(node, topic, hashes);
+    const answer = locateHere(node, topic, query.has("failures") ? "failures" : parseHashes(query.get("hashes") ?? ""));
     if (answer === null) throw new HttpError(404, `this node has no index of ${escapedJson(topic)}`);
     return json(answer);
   },
 };
 
-function locateHere({ parts }: Node, topic: string, hashes: readonly Hash[]): OwnerAnswer | null {
-  const locations = parts.unresolvedTasks.locate(topic, hashes);
+function parseHashes(text: string): WantedEntries {
+  if (!HASHES.test(text)) throw new HttpError(400, `hashes: expected a list such as 1-2.3-4, got ${escapedJson(text)}`);
+  return text.split(".").map((pair) => pair.split("-").map(Number) as [number, number]);
+}
+
+/** Returns the parameter of each request. A node before 0.10.0 refuses `failures`. */
+function toParameters(wanted: WantedEntries): string[] {
+  if (wanted === "failures") return [wanted];
+  return Array.from({ length: Math.ceil(wanted.length / HASHES_MAX) || 1 }, (_, i) => {
+    const some = wanted.slice(i * HASHES_MAX, (i + 1) * HASHES_MAX);
+    return `hashes=${some.map((hash) => hash.join("-")).join(".")}`;
+  });
+}
+
+function locateHere({ parts }: Node, topic: string, wanted: WantedEntries): OwnerAnswer | null {
+  const locations = parts.unresolvedTasks.locate(topic, wanted);
   return locations && { ...locations, bootId: parts.self.bootId };
 }
 
@@ -78,25 +89,26 @@ export class IndexOwner {
    * counts.
    */
   async locate(
-    storedIds: ReadonlySet<string>,
+    storedIds: ReadonlySet<string> | "failures",
     { hasSnapshot, signal }: { readonly hasSnapshot: boolean; readonly signal: AbortSignal },
   ): Promise<OwnerAnswer | null> {
     const isRead = (): boolean => this.#ownIndex.updatedAtMs > -Infinity;
     if (isRead()) return null;
     const { names, parts } = this.#node;
     const topicIndex = names.topics.indexOf(this.#topic);
-    const hashes = [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
+    const wanted =
+      storedIds === "failures" ? storedIds : [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
     const awaitedMs = this.#expectsOwner ? OWNER_AWAITED_MS : 0;
     // By boot id: the questions without a response. A dead machine's takes long, and must not hold up the others.
     const open = new Map<string, Promise<OwnerAnswer>>();
     const askOnce = (): Promise<OwnerAnswer | null> => {
-      const answer = Promise.any(this.#askOthers(hashes, open, signal)).catch(() => null);
+      const answer = Promise.any(this.#askOthers(wanted, open, signal)).catch(() => null);
       const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
       return Promise.race([answer.then((each) => each ?? pause), pause]);
     };
     let ownRead: Promise<void> | undefined;
     do {
-      const found = locateHere(this.#node, this.#topic, hashes) ?? (await askOnce());
+      const found = locateHere(this.#node, this.#topic, wanted) ?? (await askOnce());
       signal.throwIfAborted();
       if (found !== null || !hasSnapshot) {
         this.#unansweredSinceMs = null;
@@ -106,6 +118,19 @@ export class IndexOwner {
       if (performance.now() >= this.#unansweredSinceMs + awaitedMs) ownRead ??= this.#ownIndex.update();
     } while (!isRead());
     return null;
+  }
+
+  /**
+   * `locate` for a request that only shows tasks, and cannot wait long. A partition without a snapshot is small, so this
+   * node rather reads it than waits for a silent owner.
+   */
+  async locateSoon(storedIds: ReadonlySet<string> | "failures", signal: AbortSignal): Promise<OwnerAnswer | null> {
+    if (this.#ownIndex.updatedAtMs > -Infinity) return null;
+    const stored = this.#node.parts.unresolvedTasks.stored(this.#topic);
+    const progress = await answerWithin(stored, SOON_MS).catch(() => null);
+    const hasSnapshot = progress === null || progress.snapshot !== undefined; // in doubt, the partition is large
+    const answer = this.locate(storedIds, { hasSnapshot, signal });
+    return hasSnapshot ? answer : answerWithin(answer, SOON_MS).catch(() => null);
   }
 
   /** Whether the topic will have an owner that this node can ask. Without the topic's handler, it cannot know that. */
@@ -121,7 +146,7 @@ export class IndexOwner {
 
   /** A question fails if the node is not the owner, is still reading, is unreachable, or is of an older release. */
   #askOthers(
-    hashes: readonly Hash[],
+    wanted: WantedEntries,
     open: Map<string, Promise<OwnerAnswer>>,
     signal: AbortSignal,
   ): Promise<OwnerAnswer>[] {
@@ -130,7 +155,7 @@ export class IndexOwner {
       .filter(({ nodeId }) => nodeId !== self.nodeId)
       .map((member) =>
         open.getOrInsertComputed(member.bootId, () =>
-          this.#ask(member, hashes, signal).catch((error: unknown) => {
+          this.#ask(member, wanted, signal).catch((error: unknown) => {
             open.delete(member.bootId);
             throw error;
           }),
@@ -139,12 +164,11 @@ export class IndexOwner {
   }
 
   /** If it takes several requests, the answer is as old as the first. */
-  async #ask(member: MemberInfo, hashes: readonly Hash[], signal: AbortSignal): Promise<OwnerAnswer> {
+  async #ask(member: MemberInfo, wanted: WantedEntries, signal: AbortSignal): Promise<OwnerAnswer> {
     const options = peerRequestOptions(this.#node.options, signal);
     const answers: OwnerAnswer[] = [];
-    for (let from = 0; from === 0 || from < hashes.length; from += HASHES_MAX) {
-      const list = hashes.slice(from, from + HASHES_MAX).map((hash) => hash.join("-"));
-      const path = `${entryLocationsRoute.path}?topic=${this.#topic}&hashes=${list.join(".")}`;
+    for (const parameter of toParameters(wanted)) {
+      const path = `${entryLocationsRoute.path}?topic=${this.#topic}&${parameter}`;
       const answer = (await getFromMember(member, path, REQUEST_TIMEOUT_MS, options)).body as OwnerAnswer | null;
       if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version)
         throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);

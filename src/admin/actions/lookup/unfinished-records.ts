@@ -81,10 +81,10 @@ export interface TopicReaders {
 export class UnfinishedRecords {
   /** At the last search, partition 0 of `<topic>.later` had the entries of all failures below this journal offset. */
   listedTo = 0;
+  readonly owner: IndexOwner;
   readonly #view: LocalTopicView;
   readonly #admin: Admin;
   readonly #backlog: BacklogIndex;
-  readonly #owner: IndexOwner;
   #due: { readonly version: string; readonly backlog: BacklogIndex } | null = null;
   /** How many partitions the topic and `<topic>.later` had at the last look, by topic name. */
   readonly #partitions = new Map<string, number>();
@@ -93,7 +93,7 @@ export class UnfinishedRecords {
     const { topic, lazyIndex } = view;
     this.#view = view;
     this.#admin = admin;
-    this.#owner = new IndexOwner(view);
+    this.owner = new IndexOwner(view);
     this.#backlog = new BacklogIndex(lazyIndex.open(topic), (record, partition) =>
       this.#view.isTask(record) ? this.#view.idOf(record, partition) : null,
     );
@@ -190,7 +190,7 @@ export class UnfinishedRecords {
     signal: AbortSignal,
   ): Promise<WaitingEntries | null> {
     const { index, later } = this.#view.lazyIndex;
-    const answer = await this.#owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
+    const answer = await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
     signal.throwIfAborted();
     if (answer === null) return null;
     const ends = await this.#fetchEnds(later.name);

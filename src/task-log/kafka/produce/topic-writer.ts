@@ -227,7 +227,7 @@ export class TopicWriter {
         if (rest.length === 0) write.unacknowledged.delete(batch.partition);
         else write.unacknowledged.set(batch.partition, rest);
         write.end = result.baseOffset + batch.records.length;
-        write.onAcknowledged?.(batch.records);
+        write.onAcknowledged?.(batch.records, batch.partition, result.baseOffset);
       } else if (result !== undefined && mustBeHalved(batch, result.errorCode, write)) {
         write.unacknowledged.set(batch.partition, [...splitInHalves(batch), ...rest]);
       } else failure ||= result?.errorCode ?? NETWORK_EXCEPTION;
