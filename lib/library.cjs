@@ -4415,7 +4415,7 @@ class TopicWriter {
         else
           write.unacknowledged.set(batch.partition, rest);
         write.end = result.baseOffset + batch.records.length;
-        write.onAcknowledged?.(batch.records);
+        write.onAcknowledged?.(batch.records, batch.partition, result.baseOffset);
       } else if (result !== undefined && mustBeHalved(batch, result.errorCode, write)) {
         write.unacknowledged.set(batch.partition, [...splitInHalves(batch), ...rest]);
       } else
@@ -5184,11 +5184,14 @@ async function fetchFromNode(url, {
   signal,
   isDirect = false,
   body,
+  accept,
   endsAt
 }) {
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined)
     headers.set("content-type", "application/json");
+  if (accept !== undefined)
+    headers.set("accept", accept);
   const request = { headers, signal: signal ?? null };
   if (body !== undefined)
     Object.assign(request, { method: "POST", body, redirect: "manual" });
