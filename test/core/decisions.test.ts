@@ -632,3 +632,24 @@ test.each([
   member.tick(100);
   expect([member.started, rowsOf(member).map(({ ends }) => ends[0])]).toEqual([[], [...outcomes]]);
 });
+
+test.each([
+  ["dead", "dismissed", 7, "committed"],
+  ["postponed", "notHappened", 7, "committed"],
+  ["dead", "stale", 7, "adopted"],
+  ["dead", "dismissed", 8, "adopted"],
+] as const)(
+  "R15d: a suspect has the rows %s and %s, and the payload %d of 7: it is %s",
+  (end, result, hash, verdict) => {
+    const cell = new Cell().activate("m/1").own("m/1");
+    const close = decisionOf("dismiss", 0, 5);
+    cell.recorded([5], [ID], { end: JournalOutcome[end], payloads: Uint32Array.of(7, 7) });
+    cell.row(900, JournalOutcome.decided, close).row(900, JournalOutcome[result], close);
+    const { grants, replica } = cell.leader.state;
+    grants.change(0, replica.table.partition(0), 5, "", GrantPhase.executing, FREE_FLAG | DIRTY_FLAG, 0, 0, 0, 0);
+    cell.pass(QUARANTINE_MS + SETTLE_MS, "m/1");
+    const ask = (number: number) =>
+      cell.doubt("m/1", doubtsOf(number, [5], { ids: [ID], payloads: Uint32Array.of(hash, hash) }))[0];
+    expect([1, 2, 3, 4].map(ask).find((each) => each !== "wait")).toBe(verdict);
+  },
+);

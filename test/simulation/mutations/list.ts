@@ -430,6 +430,14 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { headerIds: 1, duplicateIds: 0.6 },
   },
   {
+    id: "r15d-closed-runs",
+    bug: "a suspect runs although its record has died and was closed",
+    find: "isSuspect(table, offset) && wasClosedSinceItsEnd(question)",
+    replace: "false",
+    // The checkers let a record run again whose run has reported failure.
+    coreTest: "decisions",
+  },
+  {
     id: "j14-overrules-unseen",
     bug: "a decision also overrules a run whose row is forgotten or deleted",
     find: " && !mayLackRows",

@@ -40,6 +40,7 @@ import { isDonePhase, isFinalPhase, type Entry } from "../../replica/partition-t
 import type { Peer } from "../replication/peer.ts";
 import { queueVerdicts, mustRefuse, recordClaimedOffsets } from "./claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
+import { wasClosedSinceItsEnd } from "./closed-records.ts";
 import { findConflictInDoubt, isConflict, toFirstRun, withPayloadOfClosed } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { OverruledRow } from "../dedup/row-reader.ts";
@@ -128,6 +129,8 @@ function decide(question: Question): Answer {
   if (prior === "wait") return ClaimVerdict.wait;
   // The cancel's row in the journal covers every requeued record of the task, so this one needs only its commit (J14).
   if (prior === "cancelled") return decision === null ? ClaimVerdict.committed : ClaimVerdict.stale;
+  const wasClosed = decision === null && isSuspect(table, offset) && wasClosedSinceItsEnd(question);
+  if (wasClosed !== false) return wasClosed === "wait" ? ClaimVerdict.wait : ClaimVerdict.committed;
   if (id !== null && typeof prior !== "object" && leader.openDecisions.isKeptForCancel(hash)) return ClaimVerdict.wait;
   if (prior === "park") {
     // The holder "" with `FREE_FLAG` means that no node holds the entry.
