@@ -30,6 +30,8 @@ export interface SeenRecord {
   readonly state: State | "ending";
   /** It is an entry of the index of unresolved tasks, so it counts although the record at `position` has a row. */
   readonly isEntry?: boolean;
+  /** Only for the entry of a dead task: when it has died. */
+  readonly diedAtMs?: number;
 }
 
 export interface IdState<Seen extends SeenRecord = SeenRecord> {
@@ -75,6 +77,11 @@ export function deriveIdState<Seen extends SeenRecord>(
     .filter((record) => isUnfinished(record.state) && !(isInDoubt && record.isEntry))
     .sort((a, b) => UNFINISHED.indexOf(a.state) - UNFINISHED.indexOf(b.state));
   if (unfinished !== undefined) return byRecord(unfinished);
+  // Rows about conflicts can push that of a death out of the index, and leave an older end of the id in view.
+  const death = recordIn("dead");
+  const isDeathUnseen = death !== undefined && !endedPositions(rows).has(death.position);
+  if (isDeathUnseen && isEndWithoutSuccess(state) && (death.diedAtMs ?? 0) > Date.parse(row!.at))
+    return byRecord(death);
   if (isUnfinished(state) || isInDoubt) return { state, record: null, row };
 
   const parked = recordIn("parked");

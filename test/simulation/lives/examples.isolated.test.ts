@@ -80,3 +80,25 @@ test("a task in doubt dies, and its repaired payload is delayed and rescheduled:
   };
   expectLife({}, life, '"effect","send":2');
 });
+
+test("rows of conflicts push the death of a rerun out of the index: the id is dead, and no longer parked", () => {
+  const life: Life = {
+    steps: [
+      "check cannot tell",
+      "send another payload for later",
+      "postpone",
+      "postpone",
+      "run now",
+      "wait",
+      "wait",
+      "send twice",
+      "check works",
+      "wait",
+      "rerun",
+      "wait",
+      "close",
+    ],
+    runs: ["loses the request", "fails for good", "fails for good"],
+  };
+  expectLife({}, life, '"status":"dead"');
+});

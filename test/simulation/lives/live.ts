@@ -97,10 +97,13 @@ function commandsForAll(cell: Simulation, { hasCheck }: Setting, byId: ReadonlyM
   return async (step) => {
     if (cell.now < nextAtMs[step] || (step === "period" && !hasCheck)) return;
     nextAtMs[step] = cell.now + FOR_ALL_EVERY_MS;
-    const noteAll = (): void => byId.forEach((payment) => payment.noteCommandForAll(step));
-    noteAll();
-    if (step === "rerun all") await act(cell, { action: "rerun", all: true });
-    else await act(cell, { action: "replay", since, until: new Date(Date.now()).toISOString() }).finally(noteAll);
+    for (const payment of byId.values()) payment.noteCommandForAll(step);
+    const until = new Date(Date.now()).toISOString();
+    try {
+      await act(cell, step === "period" ? { action: "replay", since, until } : { action: "rerun", all: true });
+    } finally {
+      for (const payment of byId.values()) payment.noteCommandForAll("command ended");
+    }
   };
 }
 

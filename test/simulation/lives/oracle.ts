@@ -23,8 +23,8 @@ export type Fact =
     }
   /** The call has begun. It names the id, and "again" asks for one more effect. */
   | { readonly type: "cancel" | "rerun" | "close" | "replay" | "again" }
-  /** A command for the whole topic has begun, or a replay of a period has ended. Neither names the id. */
-  | { readonly type: "rerun all" | "period" }
+  /** A command for the whole topic has begun, or has ended. It does not name the id. */
+  | { readonly type: "rerun all" | "period" | "command ended" }
   /** A replay has answered that the task is done. */
   | { readonly type: "replayed" }
   /** The operator has closed a failure, and nothing of the id may start. Its check cannot see a payment by hand. */
@@ -91,9 +91,17 @@ function inForce(facts: readonly Fact[]): Fact[] {
   const since = facts.slice(named + 1);
   return since.filter((fact, index) => {
     const later = since.slice(index);
-    if (fact.type === "promise") return !has(later, "rerun all") && !has(later, "period");
+    // Only a forced cancel also stops a command that is at work.
+    if (fact.type === "promise") return !has(later, "rerun all") && !has(later, "period") && !isAtWork(facts, fact);
     return fact.type !== "forced" || fact.closeDead || !has(later, "rerun all");
   });
+}
+
+/** Whether a command for the whole topic had begun, and had not ended, at the time of this fact. */
+function isAtWork(facts: readonly Fact[], fact: Fact): boolean {
+  const count = (wanted: string): number =>
+    facts.slice(0, facts.indexOf(fact)).filter(({ type }) => type === wanted).length;
+  return count("rerun all") + count("period") > count("command ended");
 }
 
 function forbids(fact: Fact, send: number): boolean {

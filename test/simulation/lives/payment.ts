@@ -81,7 +81,7 @@ export class Payment {
   }
 
   /** A command for the whole topic can run this id, and `cancel --waiting` does not stop such a run. */
-  noteCommandForAll(type: "rerun all" | "period"): void {
+  noteCommandForAll(type: "rerun all" | "period" | "command ended"): void {
     this.#undelayed = [];
     this.note({ type });
   }

@@ -11,7 +11,7 @@ import type { DecisionTarget } from "../../../records/decision.ts";
 import { readHeaderText } from "../../../records/headers.ts";
 import { isInBacklog } from "../../../records/later.ts";
 import type { SeenRecord } from "../../../reports/task-state/id-state.ts";
-import { readFirstPark, type UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
+import { readFirstPark, readSinceMs, type UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
 import { answerWithin } from "../../../util/waiting.ts";
 import { withoutCancelled } from "./earlier-decisions.ts";
 import { type Commits, isUntouched, type TopicReaders } from "./unfinished-records.ts";
@@ -127,7 +127,8 @@ async function searchLater(
     if (entry.state === "delayed" && task?.attempts === 0 && task.runs === null)
       return { ...entry, plannedForMs: task.dueAtMs };
     const { taskId, reason, origin, checkedTo } = unresolved;
-    if (unresolved.kind === "dead") return { ...entry, failure: { taskId, reason, origin, checkedTo } };
+    if (unresolved.kind === "dead")
+      return { ...entry, diedAtMs: readSinceMs(unresolved), failure: { taskId, reason, origin, checkedTo } };
     return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;
   });
 }
