@@ -65,7 +65,7 @@ export class AdminServices implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
-    this.followUps = new FollowUpSearch(node.names, (topic) => this.decisions.readersOf(topic));
+    this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);
     this.failureGate = new FailureGate(this);
     this.#stack.defer(() => this.failureGate.closer.close());

@@ -66,6 +66,8 @@ interface Run {
   readonly failures: Map<string, unknown>;
   /** Rejects when the run's signal is aborted. */
   readonly aborted: Promise<never>;
+  /** When its first send began. */
+  readonly beganMs: number;
   /** How many sends are stored. */
   stored: number;
   /** How many sends a replay has held back, because the first run may have made them. */
@@ -190,6 +192,7 @@ export class FollowUps {
       usedKeys: new Set(),
       failures: new Map(),
       aborted,
+      beganMs: this.#options.now(),
       stored: 0,
       heldBack: 0,
       serial: { count: 0, ms: 0 },
@@ -256,8 +259,8 @@ export class FollowUps {
   /** For a replay: whether the first run has certainly not sent this follow-up. */
   async #isMissing(run: Run, attempt: Attempt, earlier: EarlierFollowUps, followUp: TaskName): Promise<boolean> {
     const { findFollowUp, notes } = this.#options;
-    const asked = wasSentBefore(earlier, { ...followUp, isFromCheck: attempt.attempt === 0 }, findFollowUp);
-    const wasSent = await Promise.race([asked, run.aborted]);
+    const send = { ...followUp, isFromCheck: attempt.attempt === 0, runBeganMs: run.beganMs };
+    const wasSent = await Promise.race([wasSentBefore(earlier, send, findFollowUp), run.aborted]);
     attempt.signal.throwIfAborted();
     if (wasSent === "perhaps") {
       attempt.log.warn(MAY_BE_SENT, { followUpTopic: followUp.topic, followUpId: followUp.id });

@@ -17,17 +17,24 @@ import { hashedTaskId, type TaskName } from "../records/task-id.ts";
 
 export type WasSent = "yes" | "perhaps" | "no";
 
-/** Whether this task was sent at `sinceMs` or later. Returns null for a topic that is not the cell's. */
-export type FindFollowUp = (followUp: TaskName, sinceMs: number) => Promise<WasSent> | null;
+export interface SendTimes {
+  /** The first run has sent no follow-up before this time, by the wall clock. */
+  readonly sinceMs: number;
+  /** When the replay's present run has begun to send, by the node's monotonic clock. */
+  readonly runBeganMs: number;
+}
+
+/** Whether this task was sent between those two times. Returns null for a topic that is not the cell's. */
+export type FindFollowUp = (followUp: TaskName, times: SendTimes) => Promise<WasSent> | null;
 
 export async function wasSentBefore(
   { ids, unlistedSinceMs, hasLostNotes = false }: EarlierFollowUps,
-  { topic, id, isFromCheck }: TaskName & { readonly isFromCheck: boolean },
+  { topic, id, isFromCheck, runBeganMs }: TaskName & { readonly isFromCheck: boolean; readonly runBeganMs: number },
   find: FindFollowUp | undefined,
 ): Promise<WasSent> {
   const listed = Object.hasOwn(ids, topic) ? ids[topic]! : [];
   if (listed.includes(hashedTaskId(id))) return "yes";
   if (unlistedSinceMs === undefined) return "no";
   const outsideTheCell = hasLostNotes || listed.length > 0 || isFromCheck ? "perhaps" : "no";
-  return find?.({ topic, id }, unlistedSinceMs) ?? outsideTheCell;
+  return find?.({ topic, id }, { sinceMs: unlistedSinceMs, runBeganMs }) ?? outsideTheCell;
 }

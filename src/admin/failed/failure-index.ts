@@ -31,6 +31,7 @@ import { candidateTaskIds } from "../../records/task-id.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import {
   readCancelled,
+  readFailureOffset,
   readEntries,
   parseEntry,
   type UnresolvedEntry,
@@ -369,7 +370,7 @@ export class FailureIndex {
     this.#firstParks.add(unresolved);
     const { columns } = this.#failures;
     const { key, idKey } = entryKeys(unresolved, this.#options);
-    columns.row[index] = unresolved.checkedTo ?? -1;
+    columns.row[index] = readFailureOffset(unresolved) ?? -1;
     columns.atMs[index] = readSinceMs(unresolved);
     columns.key[index] = key;
     columns.idKey[index] = idKey;

@@ -9,7 +9,7 @@ import { DueRecord, isInBacklog } from "../../records/later.ts";
 import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER } from "../../records/dead-letter.ts";
 import { readTrigger } from "../../records/tick.ts";
 import { NO_HEADERS, type TaskRecord } from "../../task-log/task-log.ts";
-import { readCancelled, readSinceMs } from "../../runtime/unresolved/entry-records.ts";
+import { readCancelled, readFailureOffset, readSinceMs } from "../../runtime/unresolved/entry-records.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "./failure-index.ts";
 
 export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "retryDelaysMs" | "attemptsMax">>;
@@ -42,7 +42,7 @@ export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: Lo
     origin: text(DeadLetterHeader.origin) || unresolved.origin,
     at: new Date(readSinceMs(unresolved)).toISOString(),
     // The journal offset of the failure. An action can name it, to leave out later failures.
-    asOf: unresolved.checkedTo ?? 0,
+    asOf: readFailureOffset(unresolved) ?? 0,
   };
 }
 

@@ -101,18 +101,28 @@ export function readCancelled({ kind, record }: Pick<UnresolvedEntry, "kind" | "
   return operatorOf({ by: typeof by === "string" ? by : "", why });
 }
 
-/** Returns the entry of a dead or parked task, marked as cancelled. */
-export function markCancelled(
-  { record }: UnresolvedEntry,
-  operator: Operator,
-  checked: OutgoingHeader,
-): OutgoingRecord {
-  const headers = replaceHeaders(listHeaders(record), [cancelledHeader(operator), checked]);
+/**
+ * Returns the journal offset of the row in which the task has failed, or null if that is of another dedup epoch. That is
+ * the entry's `vouch-checked`, unless the entry was marked later.
+ */
+export function readFailureOffset({ record, checkedTo }: UnresolvedEntry): number | null {
+  const text = peekHeaderText(record, CANCELLED_HEADER);
+  const { failedAt } = text === "" || checkedTo === null ? { failedAt: undefined } : parseObjectOrEmpty(text);
+  return typeof failedAt === "number" ? failedAt : checkedTo;
+}
+
+/**
+ * Returns the entry of a dead or parked task, marked as cancelled. It gets a new `vouch-checked`, or the next round would
+ * read the journal again from a failure that can be months old.
+ */
+export function markCancelled(entry: UnresolvedEntry, operator: Operator, checked: OutgoingHeader): OutgoingRecord {
+  const { record, checkedTo } = entry;
+  const headers = replaceHeaders(listHeaders(record), [cancelledHeader(operator, checkedTo ?? 0), checked]);
   return { partition: WAITING_PARTITION, key: record.key, value: record.value, headers };
 }
 
-function cancelledHeader(operator: Operator): OutgoingHeader {
-  return [CANCELLED_HEADER, JSON.stringify(operatorOf(operator))];
+function cancelledHeader(operator: Operator, failedAt: number): OutgoingHeader {
+  return [CANCELLED_HEADER, JSON.stringify({ ...operatorOf(operator), failedAt })];
 }
 
 /**
@@ -170,7 +180,7 @@ export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: 
     checkedHeader(dedupEpoch, offset),
   ];
   if (firstPark !== position) headers.push([FIRST_PARK_HEADER, firstPark]);
-  if (row.cancelled !== undefined) headers.push(cancelledHeader(row.cancelled));
+  if (row.cancelled !== undefined) headers.push(cancelledHeader(row.cancelled, offset));
   if (row.letter !== undefined) headers.push([LETTER_BATCH_HEADER, row.letter.join(":")]);
   // The key makes a task's newest entry replace the one before. A conflict shares its id with other tasks, so its key
   // also has the hash of its payload. The word "letter" is part of stored keys, so it must not change.

@@ -3,6 +3,8 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { countNotAsAsked } from "../../../src/cli/operate/act/outcome-text.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
+import { createClient } from "../../../src/client/client.ts";
+import { nodeUrls } from "../http.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, now, type Replay, type Shop, type ShopPlan, textsOf } from "./shop.ts";
 
@@ -187,18 +189,85 @@ test.each(["a period", "ids"])("a forced cancel stops a slow replay of %s that h
   });
 });
 
-test("a cancel does not hold for a new send of the id, nor for a rerun that came after it", () => {
-  inShop({}, async (shop) => {
-    Object.assign(shop, { before: () => Bun.sleep(10_000).then(decline) });
-    await shop.send(["sent again", "rerun"]);
-    await shop.act({ action: "cancel", ids: ["sent again", "rerun"], force: true });
-    expect(await shop.failed()).toEqual(["2 dead"]);
-    shop.before = () => {};
-    const period = await shop.badDeploy(async () => {
-      await shop.send(["sent again"]);
-      await shop.act({ action: "rerun", ids: ["rerun"] });
+test.each([0, 3])(
+  "a cancel holds neither for a new send nor for a later rerun, with %d snoozes around it",
+  (snoozes) => {
+    inShop({}, async (shop) => {
+      const ids = ["sent again", "rerun"];
+      const snoozeFirst = (then: () => unknown) => {
+        const left = new Map(ids.map((id) => [id, snoozes]));
+        shop.before = ({ id }) =>
+          left.set(id, left.get(id)! - 1).get(id)! >= 0 ? Promise.reject(new Snooze(40_000)) : then();
+      };
+      const since = now();
+      snoozeFirst(() => Bun.sleep(15_000).then(decline));
+      await shop.send(ids);
+      await Bun.sleep(snoozes * 40_500);
+      await shop.act({ action: "cancel", ids, force: true });
+      await Bun.sleep(10_000);
+      expect(await shop.failed()).toEqual(["2 dead"]);
+      snoozeFirst(() => {});
+      const { until } = await shop.badDeploy(async () => {
+        await shop.send(["sent again"]);
+        await shop.act({ action: "rerun", ids: ["rerun"] });
+        await Bun.sleep(snoozes * 42_000);
+      });
+      expect((await shop.replay({ since, until })).outcomes).toEqual({ executed: 2 });
     });
-    expect((await shop.replay(period)).outcomes).toEqual({ executed: 2 });
+  },
+);
+
+test("a forced cancel holds for a rerun that is running, and for a task without an id that has succeeded", () => {
+  inShop({}, async (shop) => {
+    shop.before = decline;
+    await shop.send(["rerun"]);
+    const period = await shop.badDeploy(async () => {
+      shop.before = ({ id }) => id === "rerun" && Bun.sleep(20_000);
+      await shop.send([null]);
+      const rerun = shop.act({ action: "rerun", ids: ["rerun"] });
+      await Bun.sleep(3_000);
+      await shop.act({ action: "cancel", ids: ["rerun"], ...LEAVES });
+      await rerun;
+    });
+    for (let i = 0; i < 2; i++)
+      expect(await shop.client.cancel(FIRST_TOPIC, `${FIRST_TOPIC}:1:0`, LEAVES)).toEqual({
+        outcome: "too-late",
+        text: "it has ended; a replay of its period leaves it out",
+      });
+    expect((await shop.replay(period)).text).toStartWith("2 tasks are left out as cancelled");
+    expect((await shop.client.task(`${FIRST_TOPIC}:1:0`)).state).toBe("executed");
+  });
+});
+
+test("a forced cancel answers only when its row is written, also while a node has lost Kafka", () => {
+  inShop({ nodes: 3 }, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(idsOf("pay", 5)));
+    const [owner] = shop.cell.names;
+    shop.cell.setReach(owner!, "log", false);
+    const client = createClient({ node: nodeUrls(shop.cell)[1]! });
+    const cancels = Promise.allSettled(idsOf("pay", 5).map((id) => client.cancel(FIRST_TOPIC, id, { force: true })));
+    const answered = (await cancels).filter(({ status }) => status === "fulfilled").length;
+    const body = JSON.stringify({ action: "replay", topic: FIRST_TOPIC, by: "ann", ...period });
+    const headers = { "content-type": "application/json" };
+    await (await fetch(`${nodeUrls(shop.cell)[1]}/actions`, { method: "POST", headers, body })).text();
+    shop.cell.setReach(owner!, "log", true);
+    await Bun.sleep(30_000);
+    expect([answered, shop.paid]).toEqual([5, []]);
+  });
+});
+
+test("a mark does not make a failure newer than an operator has seen it", () => {
+  inShop({}, async (shop) => {
+    await park(shop, idsOf("pay", 3));
+    const asOf = Math.max(
+      ...(await Promise.all(idsOf("pay", 3).map(async (id) => (await shop.client.task(id)).open[0]!.asOf))),
+    );
+    await shop.cancel(["pay-0", "pay-1"], LEAVES);
+    expect(await shop.failed()).toEqual(["3 parked, 2 cancelled"]);
+    expect((await shop.act({ action: "close", ids: ["pay-0"], asOf, happened: false })).outcomes).toEqual({
+      closed: 1,
+    });
+    expect((await shop.act({ action: "close", all: true, asOf, happened: false })).outcomes).toEqual({ closed: 2 });
   });
 });
 
@@ -265,5 +334,31 @@ test("a slow replay does not send a task that --again has paid meanwhile", () =>
     await shop.replay({ ids: ["pay-15"], again: true });
     await slow;
     expect(shop.paid).toEqual(idsOf("pay", 20).sort());
+  });
+});
+
+test.each(SHOPS.slice(0, 2))("%s, closed and cancelled tasks stay so when the group's offsets are lost", (_, plan) => {
+  const definition = (shop: Shop) => ({ ...plan.definition?.(shop), handlerTimeoutMs: 90_000 });
+  inShop({ definition }, async (shop) => {
+    const snoozes = new Set(["died later"]);
+    shop.before = ({ id }) => {
+      if (snoozes.delete(id)) throw new Snooze(40_000);
+      return id === "slow" ? Bun.sleep(85_000) : id === "parked" ? loseAnswer() : decline();
+    };
+    shop.cannotTell = true;
+    await shop.send(["slow", "closed", "died later", "parked", "left"], { key: "one partition" });
+    await shop.send(["reminder"], { key: "one partition", delayMs: 120_000 });
+    await Bun.sleep(50_000);
+    const closed = await shop.act({ action: "close", ids: ["closed", "died later", "parked"], happened: false });
+    expect([closed.outcomes, await shop.cancel(["left", "reminder"], LEAVES)]).toEqual([{ closed: 3 }, ["cancelled"]]);
+
+    shop.cell.kill("a");
+    shop.cell.kafka.loseOffsets();
+    Object.assign(shop, { before() {}, cannotTell: false });
+    shop.cell.start("a");
+    await Bun.sleep(130_000);
+    expect([...shop.paid, ...(await shop.failed())]).toEqual([plan.definition ? "1 parked" : "slow"]);
+    await shop.send(["closed"]);
+    expect(shop.paid).toContain("closed");
   });
 });

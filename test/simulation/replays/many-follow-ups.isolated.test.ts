@@ -1,7 +1,7 @@
 /** The replay of a run that has sent more follow-ups than its note lists (J17). */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
-import { FailedForGood, type Task, type TaskContext } from "../../../src/definitions.ts";
+import { FailedForGood, Snooze, type Task, type TaskContext } from "../../../src/definitions.ts";
 import { NEW_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, type Shop } from "./shop.ts";
 
@@ -125,3 +125,41 @@ test("an omitted follow-up is sent although an older task with its id was cancel
     expect(shop.receipts).toEqual(["reminder"]);
   });
 });
+
+test("a cancelled follow-up is not revived although the index has evicted the row that lists it", () => {
+  inShop({}, async (shop) => {
+    let runs = 0;
+    shop.before = async (_, { send }) => {
+      const options = { id: "invoice", runAt: Date.now() + (shop.isBroken ? HOUR_MS : 0) };
+      if (++runs === 4 || !shop.isBroken) await send(NEW_TOPIC, 1, options);
+      if (runs <= 7) throw new Snooze(40_000);
+    };
+    await shop.badDeploy(() => shop.send(["january"]).then(() => Bun.sleep(300_000)));
+    expect(await shop.cancel(["invoice"], { force: true }, NEW_TOPIC)).toEqual(["cancelled"]);
+    expect((await shop.replay({ ids: ["january"] })).outcomes).toEqual({ executed: 1 });
+    await shop.send([]);
+    expect(shop.receipts).toEqual([]);
+  });
+});
+
+test.each(["are delayed", "wait in a pause", "were omitted"])(
+  "a replay that awaits each send takes about as long as a first run, if 300 follow-ups %s",
+  (how) => {
+    inShop({}, async (shop) => {
+      const tookMs: number[] = [];
+      if (how === "wait in a pause") await shop.act({ action: "pause", why: "a test" }, NEW_TOPIC);
+      shop.after = async ({ id }, { send }) => {
+        const beganMs = Date.now();
+        const count = shop.isBroken && how === "were omitted" ? 25 : 300;
+        const delay = how === "are delayed" && { runAt: beganMs + HOUR_MS };
+        for (const each of idsOf(id, count)) await send(NEW_TOPIC, 1, { id: each, ...delay });
+        tookMs.push(Date.now() - beganMs);
+      };
+      await shop.badDeploy(() => shop.send(["january"]));
+      await shop.send(["february"]);
+      await shop.replay({ ids: ["january"] });
+      // The time is virtual, so it counts the requests.
+      expect(tookMs[2]).toBeLessThan(1.5 * tookMs[1]!);
+    });
+  },
+);

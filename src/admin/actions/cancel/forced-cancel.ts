@@ -55,7 +55,7 @@ export interface ForcedCancelOptions extends CancelOrRescheduleOptions {
 /** What a forced cancel has found of one id. */
 export interface CancelledId {
   readonly result: Result;
-  /** The original records that it has stopped. */
+  /** The original records of what it has stopped, reruns included. */
   readonly origins: readonly PositionInTopic[];
 }
 
@@ -127,7 +127,12 @@ export class ForcedCancel {
       return closings ? withClosing(result, closings.get(id), this.#options.hasLateCancels) : withCloseAdvice(result);
     };
     const ids = [...new Set(request.ids)];
-    return new Map(ids.map((id) => [id, { result: resultOf(id), origins: this.#origins.get(id) ?? [] }]));
+    const rerunsById = Map.groupBy([...reruns.values()].flat(), (record) => this.#idOf(record));
+    const originsOf = (id: string): PositionInTopic[] => [
+      ...(this.#origins.get(id) ?? []),
+      ...(rerunsById.get(id) ?? []).map(({ task }): PositionInTopic => [task!.origin.partition, task!.origin.offset]),
+    ];
+    return new Map(ids.map((id) => [id, { result: resultOf(id), origins: originsOf(id) }]));
   }
 
   /** What all markers of this cancel have in common. */
@@ -295,7 +300,7 @@ function pick({ outcome, text, was }: CountedResult): Result {
 }
 
 /** For the time when the tasks are stopped: then a check that is down must not hold up the answer. */
-export function withLimitedPatience(options: ForcedCancelOptions): ForcedCancelOptions {
+function withLimitedPatience(options: ForcedCancelOptions): ForcedCancelOptions {
   const { waitMs, decide } = options;
   const patience: Patience = {
     quietMs: Math.min(waitMs, QUIET_MS_MAX) + RESULTS_MS,

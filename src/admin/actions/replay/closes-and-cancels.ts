@@ -6,7 +6,7 @@
  * decision about it, so that replays it. But a cancel that comes while the command is at work stops it in both cases.
  */
 import { isRerun } from "../../../core/protocol/decisions.ts";
-import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { isDeadOrParked, JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { isReplayId, parseReplayId } from "../../../records/replay-id.ts";
 import type { Period } from "../../../runtime/journal/journal-times.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
@@ -15,8 +15,13 @@ import type { FirstRun } from "./first-runs.ts";
 import type { JournalRows, Row, RowsById } from "./journal-rows.ts";
 import { deriveReplayState } from "./replay-state.ts";
 
-/** A late cancel is stale if its task was rescheduled before. It counts all the same. */
-const LATE_CANCEL_OUTCOMES: readonly JournalOutcome[] = [JournalOutcome.tooLate, JournalOutcome.stale];
+/** After one of these, a record that a cancel has stopped cannot succeed any more. */
+const ENDS: readonly number[] = [
+  JournalOutcome.cancelled,
+  ...Object.values(JournalOutcome).filter((outcome) => outcome !== JournalOutcome.conflict && isDeadOrParked(outcome)),
+];
+/** A late cancel is stale if its task was rescheduled before. `decided` announces a rerun. */
+const OUTCOMES = [JournalOutcome.tooLate, JournalOutcome.stale, JournalOutcome.decided, ...ENDS] as JournalOutcome[];
 /** For clocks that differ, and for a run that has waited for its slot or its check. */
 const TIME_SLACK_MS = 60_000;
 
@@ -39,7 +44,10 @@ export class LateCancels {
   readonly #context: ActionContext;
   readonly #journal: JournalRows;
   readonly #sinceMs: number;
-  /** By the stored id of the task that its producer sent. A cancel of any of its replays counts too. */
+  /**
+   * The late cancels, and the ends and reruns after one, which the dedup index may have evicted. By the stored id of the
+   * task that its producer sent, so a cancel of any of its replays counts too.
+   */
   readonly #rows = new Map<string, Row[]>();
   #readTo: number;
 
@@ -59,15 +67,20 @@ export class LateCancels {
     await catchUp(this.#context);
     const range = { from: this.#readTo, to: this.#context.view.node.core.ids.readTo };
     if (range.to <= range.from) return;
-    const search = { sinceMs: this.#sinceMs, outcomes: LATE_CANCEL_OUTCOMES };
+    const search = { sinceMs: this.#sinceMs, outcomes: OUTCOMES };
     for await (const rows of this.#journal.scan(range, search, "forwards"))
-      for (const row of rows.filter(isLateCancel)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
+      for (const row of rows)
+        if (isLateCancel(row)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
+        else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#firstIdOf(row.id))?.push(row);
     this.#readTo = range.to;
   }
 
   /** Whether `update` has found a cancel of this task from this journal offset on. */
   hasSince(id: string, journalOffset: number): boolean {
-    return this.#rows.get(this.#firstIdOf(id))?.some((row) => row.journalOffset >= journalOffset) === true;
+    return (
+      this.#rows.get(this.#firstIdOf(id))?.some((row) => isLateCancel(row) && row.journalOffset >= journalOffset) ===
+      true
+    );
   }
 
   /**
@@ -75,11 +88,12 @@ export class LateCancels {
    * that succeeded. Otherwise the id was sent again, or an operator has asked for the run since.
    */
   holdsFor({ id, row, rows, origin }: FirstRun): boolean {
-    const cancels = [...(this.#rows.get(this.#firstIdOf(id)) ?? []), ...rows.filter(isLateCancel)];
-    const orders = rows.filter(({ decision }) => decision !== undefined && isRerun(decision.action));
+    const known = [...(this.#rows.get(this.#firstIdOf(id)) ?? []), ...rows];
+    const cancels = known.filter(isLateCancel);
+    const separators = known.filter((each) => separatesRuns(each) && each.journalOffset <= row.journalOffset);
     return cancels.some(({ journalOffset, decision }) => {
       if (journalOffset >= row.journalOffset) return true;
-      if (orders.some((order) => order.journalOffset > journalOffset)) return false;
+      if (separators.some((each) => each.journalOffset > journalOffset)) return false;
       return isReplayId(id) || decision!.answers.join() === origin?.join();
     });
   }
@@ -91,4 +105,11 @@ export class LateCancels {
 
 function isLateCancel({ decision }: Row): boolean {
   return decision?.isForced === true;
+}
+
+/** Whether a success after this row is that of another run than those that were under way before it. */
+function separatesRuns({ outcome, decision }: Row): boolean {
+  return (
+    ENDS.includes(outcome) || (outcome === JournalOutcome.decided && decision !== undefined && isRerun(decision.action))
+  );
 }

@@ -6,6 +6,8 @@
  * row of the move has the same hash and the position 3:17. The hash matters: the id may also have had a record with
  * another payload, which died or was cancelled.
  */
+import { MOVE_ROWS_MAX } from "../../../core/journal/id-segment.ts";
+import { kindOfOutcome } from "../../../core/protocol/row-kinds.ts";
 import { isDecisionRow } from "../../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
@@ -139,12 +141,19 @@ export function listFollowUps({ id, rows }: FirstRun, sentMs: number, logStart: 
   const run = findBestSuccess(rows)!;
   const hasLostNotes =
     endedElsewhere(run.outcome) ||
+    mayHaveGaps(rows) ||
     !rows.some((row) => isBeginning(row) && row.journalOffset >= logStart) ||
     rows.some(({ note }) => note?.sentMore ?? note?.mayLackSent);
   const isCertain = run.outcome === JournalOutcome.executed && !wasInDoubt(rows) && !rows.some(({ isOld }) => isOld);
   if (isCertain && !hasLostNotes && !isReplayId(id)) return { ids };
   const unlistedSinceMs = Math.min(sentMs, ...rows.map((row) => row.endedMs - row.tookMs)) - TIME_SLACK_MS;
   return { ids, unlistedSinceMs, ...(hasLostNotes && { hasLostNotes }) };
+}
+
+/** The dedup index keeps only a few rows of each id and kind. So a task that has waited often lacks its middle rows. */
+function mayHaveGaps(rows: readonly Row[]): boolean {
+  const byKind = Map.groupBy(rows, ({ id, outcome }) => `${kindOfOutcome(outcome)} ${id}`);
+  return byKind.values().some((some) => some.length >= MOVE_ROWS_MAX);
 }
 
 /** A run that has crashed or timed out can have sent follow-ups that no note lists. */

@@ -126,6 +126,12 @@ export class Successes {
     return { found: [...found.values()].sort((a, b) => a.row.journalOffset - b.row.journalOffset), missing };
   }
 
+  /** Returns undefined at once unless `name` is a position, or the id that is made from one. */
+  async atPosition(name: string): Promise<Success | undefined> {
+    const row = await this.#atPosition(name);
+    return row && { name, id: this.#idOf(row), row };
+  }
+
   /** The row of a task without an id is in no index. */
   async #atPosition(name: string): Promise<Row | undefined> {
     const { topic, node } = this.#view;

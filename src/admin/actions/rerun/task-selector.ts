@@ -26,6 +26,7 @@ import { readHeaderText } from "../../../records/headers.ts";
 import { DeadLetterHeader, wasOverruled } from "../../../records/dead-letter.ts";
 import type { CellScope } from "../../../records/redrive.ts";
 import type { JournalScan } from "../../../runtime/journal/journal-scan.ts";
+import { readFailureOffset } from "../../../runtime/unresolved/entry-records.ts";
 import { verifiedJournalOffset } from "../../../runtime/unresolved/verified-journal-offset.ts";
 import { hasPlaceholder } from "../../failed/error-pattern.ts";
 import type { GroupIdentity } from "../../failed/failure-groups.ts";
@@ -210,8 +211,7 @@ export class TaskSelector {
           "refused",
           `it is neither dead nor parked, but delayed: ${adviceForDelayed(unresolved.reason)}`,
         ]);
-      // `checkedTo` is the journal offset of the failure's row.
-      else if ((unresolved.checkedTo ?? -1) > asOf)
+      else if ((readFailureOffset(unresolved) ?? -1) > asOf)
         misses.set(id, ["stale", "it has failed again since: look at it again"]);
       else if (
         (group ?? loaded.group.key) !== loaded.group.key ||
