@@ -2,6 +2,7 @@
  * Builds this node's response to `GET /task`, from its core's memory and from the journal. `RunningNode.task` calls
  * this too. `task-merge.ts` merges the responses of all nodes.
  */
+import { readFailureOffset } from "../../runtime/unresolved/entry-records.ts";
 import {
   LATER_FROM,
   type PartitionId,
@@ -172,9 +173,10 @@ async function findRowsOfUnresolved(
   details: TaskDetails[],
 ): Promise<readonly TaskEnd[]> {
   const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
-  const searches = entries.map(async ({ checkedTo, origin }) => {
-    if (checkedTo !== null) return journal.search.findSoonAfter(checkedTo, { topic, id }, details);
-    const record = parsePosition(origin, names);
+  const searches = entries.map(async (entry) => {
+    const rowOffset = readFailureOffset(entry);
+    if (rowOffset !== null) return journal.search.findSoonAfter(rowOffset, { topic, id }, details);
+    const record = parsePosition(entry.origin, names);
     return record === null ? [] : journal.search.findByPosition(toPosition(record, names), true, details);
   });
   const ends = await Promise.all(searches);

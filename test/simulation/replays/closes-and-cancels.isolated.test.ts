@@ -142,6 +142,7 @@ describe.each(SHOPS)("%s", (_, plan, word, forgets) => {
       shop.cell.kill("a");
       shop.cell.start("a");
       await Bun.sleep(60_000);
+      expect((await shop.client.task("pay-0")).records[0]!.end!.end).toBe("parked");
       expect((await rerunAll(shop)).text).toStartWith("10 tasks are left out as cancelled");
       await shop.act({ action: "rerun", ids: ["pay-3"], didNotHappen: word.didNotHappen === true });
       await shop.act({ action: "close", ids: ["pay-4"], happened: false });
