@@ -88,8 +88,13 @@ export class Application {
       const sent = noteTick(id, this.#record) ?? (JSON.parse(deadLetter.value) as ChaosTask);
       const { task, topic, sendBack = 0 } = sent;
       const type = deadLetter.topic.endsWith(".dead") ? "dead" : "parked";
+      const reason = deadLetter.headers["vouch-reason"] ?? "";
+      if (id.includes("~vouch-")) {
+        this.#record.add(task, { type: "replay-failed", kind: type, reason });
+        continue;
+      }
       const wasRedriven = sendBack > 0 && this.#record.historyOf(task).some((event) => event.type === "sent-back");
-      this.#record.add(task, { type, id, reason: deadLetter.headers["vouch-reason"] ?? "" });
+      this.#record.add(task, { type, id, reason });
       // The follow-ups of a parked task wait for an operator.
       for (const each of sent.followUps ?? []) this.#record.add(each.task, { type: "maybe-cancelled" });
       this.#operator.recordDeadLetter(sent, id, type === "parked");

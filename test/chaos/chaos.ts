@@ -80,6 +80,7 @@ const report = {
   decisions: verdict.decisions,
   policies: verdict.policies,
   failures: verdict.failures,
+  remedies: verdict.remedies,
   neverOccurred: verdict.neverOccurred,
   outcomes: verdict.outcomes,
   features: verdict.features,

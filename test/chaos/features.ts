@@ -5,6 +5,7 @@
 import type { Random } from "../simulation/random.ts";
 import type { FailureHandling } from "./failures.ts";
 import type { Policies } from "./policies.ts";
+import { type Remedy, REMEDY_NAMES } from "./remedies.ts";
 
 /** The healthy topic has neither the broken tenant nor a backlog. */
 export const HEALTHY_TOPIC = "payments";
@@ -95,6 +96,8 @@ export interface ChaosTask {
    * is closed.
    */
   readonly repair?: "rerun" | "close";
+  /** The close or replay that the task meets. It also decides what the handler does. */
+  readonly remedy?: Remedy;
   /** When an operator cancels the task. */
   readonly cancelAt?: number;
   /** The operator reschedules it to this time instead. */
@@ -175,6 +178,15 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       ]),
       repair: random.pick(["rerun", "rerun", "close"]),
     }),
+  },
+  remedied: {
+    weight: 16,
+    draw: (random) => {
+      const remedy = random.pick(REMEDY_NAMES);
+      // Only the healthy topic has replays of periods, which would ask for a closed replay again.
+      const topic = remedy === "replay closed by closeDead" ? POLICIES.orderedTopic : HEALTHY_TOPIC;
+      return { topic, hasId: true, remedy };
+    },
   },
   // Half of the cancels come at about the time when the task is due.
   cancelled: {

@@ -41,6 +41,14 @@ type Story = readonly (Happening | number | undefined)[];
 
 const keyDown: Happening = { type: "failed-in-outage", node: "node1", place: "0:0" };
 
+const closed: Happening = { type: "closed" };
+const skipped: Happening = { type: "skipped", node: "node1", place: "0:0" };
+const cannotTell: Happening = { type: "check-cannot-tell", node: "node1" };
+const replayFailed = (reason: string): Happening => ({ type: "replay-failed", kind: "dead", reason });
+const deadTask = [...checkedTask, start, failedForGood, dead("failed-for-good")] as const;
+const parkedTask = [...checkedTask, start, answerLost, cannotTell, parked("unknown")] as const;
+const replayedTask = [...checkedTask, start, skipped, checkSaysNo, start] as const;
+
 const GOOD: readonly Story[] = [
   [...task, start, effect],
   [...task, start, failed, start, effect],
@@ -91,6 +99,13 @@ const BAD: readonly (readonly [violation: string, story: Story])[] = [
   ["cancelledRan", [...task, decided("cancelled"), start, effect]],
   ["barredRan", [...task, { type: "barred" }, 100, start, effect]],
   ["decidedTwice", [...task, start, failedForGood, dead("failed-for-good"), decided("closed"), decided("closed")]],
+  ["paidAfterClose", [...deadTask, closed, rerun, start, effect]],
+  ["paidAfterClose", [...parkedTask, closed, checkSaysNo, start, effect]],
+  ["paidAfterClose", [...replayedTask, failedForGood, replayFailed("failed-for-good"), closed, start, effect]],
+  ["lost", [...checkedTask, start, skipped]],
+  ["startedAgain", [...checkedTask, start, skipped, start, effect]],
+  ["wrongReason", [...replayedTask, replayFailed("failed-for-good")]],
+  ["wrongReason", [...checkedTask, start, answerLost, parked("unknown"), cannotTell]],
   ["abortedRan", [sent(), { type: "aborted" }, start, effect]],
   ["deadWithEffect", [...task, start, failedForGood, dead("failed-for-good"), start, effect]],
   ["wrongReason", [...task, start, failed, dead("attempts")]],
@@ -142,6 +157,23 @@ test("in a record with faults of each sort, the judge names each bad task and no
   const { violations } = await verdictOn([...BAD.map(([, story]) => story), ...GOOD]);
   const expected = Object.groupBy(BAD.keys(), (number) => BAD[number]![0]);
   expect<object>(violations).toEqual({ ...expected });
+});
+
+test("a run is clean only if some task has gone through each remedy", async () => {
+  const remedied = (remedy: string, story: Story): Story => [
+    sent({ hasCheck: true, remedy }),
+    ...story.slice(1),
+    { type: "remedied" },
+  ];
+  const stories = [
+    remedied("close", [...deadTask, closed]),
+    remedied("close", [...parkedTask, closed]),
+    remedied("close", [...replayedTask, failedForGood, replayFailed("failed-for-good"), closed]),
+    remedied("replay", [...replayedTask, effect]),
+  ];
+  const run = { ...RUN, remedies: ["close", "replay"] };
+  expect(await verdictOn(stories, run)).toMatchObject({ clean: true, remedies: { close: 3, replay: 1 } });
+  expect(await verdictOn(stories.slice(0, -1), run)).toMatchObject({ clean: false, neverOccurred: ["replay"] });
 });
 
 test("with a small dedup window, each record of a task that was sent twice may run once, and nothing else may run again", async () => {

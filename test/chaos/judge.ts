@@ -62,6 +62,8 @@ export interface Circumstances {
   readonly policies?: PolicyCircumstances;
   /** If the run uses `retry` and `onFailed`. */
   readonly failureHandling?: FailureHandling;
+  /** The names of the remedies, each of which some task must go through. */
+  readonly remedies?: readonly string[];
 }
 
 class History {
@@ -212,7 +214,8 @@ const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> 
   // With `retry`, `skippedAttempt` in failures.ts demands the exact count too.
   "dead attempts": (task) => task.failures.length > 0 && task.hasUsedItsRuns,
   "dead failed-for-good": (task) => task.has("failed-for-good"),
-  "parked unknown": (task, at) => !task.sent.hasCheck && task.doubtsBefore(at) > 0,
+  "parked unknown": (task, at) =>
+    (!task.sent.hasCheck && task.doubtsBefore(at) > 0) || task.all("check-cannot-tell").some((check) => check.at <= at),
   "parked poison": (task, at) => task.doubtsBefore(at) >= UNKNOWN_MAX,
 };
 
@@ -235,6 +238,8 @@ const VIOLATIONS = {
   /** Its transaction was aborted or its send was "not stored", yet it reached a handler, a check or a side topic. */
   abortedRan: (task) => task.has("aborted") && task.events.some(({ type }) => type !== "sent" && type !== "aborted"),
   deadWithEffect: (task) => task.has("dead") && task.has("effect") && !task.has("sent-back") && !task.has("rerun"),
+  /** It had an effect after it was closed, paid by hand, or stopped with `closeDead`: through a rerun or a replay. */
+  paidAfterClose: (task) => task.all("closed").some((closed) => task.all("effect").some(({ at }) => at >= closed.at)),
   startedInPause: (task) =>
     task.run.pauses.some(
       ({ topic, from, to }) => topic === task.sent.topic && task.all("start").some(({ at }) => at > from && at < to),
@@ -250,8 +255,9 @@ const VIOLATIONS = {
   decidedTwice: (task) => task.all("decided").length > Math.max(1, task.all("dead").length + task.all("parked").length),
   oversizedBatch: (task) => task.all("call").some(({ size }) => size > (task.run.batchSize ?? 1)),
   wrongReason: (task) =>
-    [...task.all("dead"), ...task.all("parked")].some(
-      ({ type, reason, at }) => ALLOWED[`${type} ${reason}`]?.(task, at) !== true,
+    [...task.all("dead"), ...task.all("parked"), ...task.all("replay-failed")].some(
+      (letter) =>
+        ALLOWED[`${"kind" in letter ? letter.kind : letter.type} ${letter.reason}`]?.(task, letter.at) !== true,
     ),
 } satisfies Record<string, (task: History) => boolean>;
 
@@ -263,6 +269,7 @@ function outcomeOf(task: History): string {
   if (task.has("parked")) return task.has("start") ? "parked" : "parkedUnstarted";
   if (task.has("effect")) return task.all("effect").length === 1 ? "executed" : "executedAgain";
   if (task.has("dead") && !task.has("sent-back")) return "dead";
+  if (task.has("replay-failed")) return "replayFailed";
   if (task.has("maybe-cancelled") && !task.has("start")) return "maybeCancelled";
   return task.has("aborted") ? "aborted" : "none";
 }
@@ -308,7 +315,9 @@ export interface ChaosVerdict {
   >;
   readonly policies: PolicyFigures | undefined;
   readonly failures: FailureFigures | undefined;
-  /** The figures of `failures` that are 0. Such a run proves too little, and is not clean. */
+  /** How many tasks went through each remedy to its end. */
+  readonly remedies: Readonly<Record<string, number>>;
+  /** The figures of `failures` and `remedies` that are 0. Such a run proves too little, and is not clean. */
   readonly neverOccurred: readonly string[];
   /** For each topic, the longest period of the load without an effect. */
   readonly standstills: Readonly<Record<string, Standstill>>;
@@ -327,6 +336,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   const features: Record<string, number> = {};
   const decisions: Record<string, number> = {};
   const batchCalls: Record<string, number> = {};
+  const remedies: Record<string, number> = {};
   const effectTimes: Record<string, number[]> = {};
   const drains = new Set<FaultPeriod>();
   const policies = run.policies && new PolicyJudge(run.policies);
@@ -343,6 +353,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     addOne(features, task.sent.feature);
     for (const { kind, size } of task.all("call")) if (size > 1) addOne(batchCalls, kind);
     for (const { outcome } of task.all("decided")) addOne(decisions, outcome);
+    if (task.has("remedied")) addOne(remedies, task.sent.remedy!);
     for (const name of names) if (VIOLATIONS[name](task)) violations[name].push(task.sent.task);
     (effectTimes[task.sent.topic] ??= []).push(...task.all("effect").map(({ at }) => at));
     if (isSpared(task)) sparedHandlers++;
@@ -358,7 +369,10 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   }
   const { stalls } = run;
   const moves = acknowledged > 0 && Object.values(standstills).every(({ from, to }) => to - from <= STANDSTILL_MAX_MS);
-  const neverOccurred = failures?.neverOccurred ?? [];
+  const neverOccurred = [
+    ...(failures?.neverOccurred ?? []),
+    ...(run.remedies ?? []).filter((name) => !(name in remedies)),
+  ];
   const clean =
     moves &&
     neverOccurred.length === 0 &&
@@ -375,6 +389,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     violations,
     policies: policies?.figures(),
     failures: failures?.figures,
+    remedies,
     neverOccurred,
     standstills,
     stalls,

@@ -1,6 +1,6 @@
 /**
- * The operator in a chaos run, who pauses topics, repairs dead and parked tasks, cancels, reschedules and triggers,
- * through the nodes' HTTP ports. Each request is sent twice at the same time, and some are aborted.
+ * The operator in a chaos run, who pauses topics, repairs dead and parked tasks, cancels, reschedules, replays and
+ * triggers, through the nodes' HTTP ports. Each request is sent twice at the same time, and some are aborted.
  */
 import type { Action, ActionProgress } from "../../src/http-api/actions.ts";
 import type { FailedReport } from "../../src/http-api/failures.ts";
@@ -8,6 +8,7 @@ import type { Random } from "../simulation/random.ts";
 import { type ChaosTask, HEALTHY_TOPIC, TOPICS } from "./features.ts";
 import type { PausePeriod } from "./judge.ts";
 import type { TaskRecord } from "./record.ts";
+import { RemediedTask } from "./remedy-operator.ts";
 import { noteTick } from "./ticks.ts";
 
 const ROUND_MS = 1_000;
@@ -42,6 +43,9 @@ export class ChaosOperator {
   /** By task. */
   readonly #deadLetters = new Map<number, PendingRepair>();
   #delayed: ChaosTask[] = [];
+  /** The tasks whose remedies are under way. */
+  readonly #remedies = new Map<RemediedTask, Promise<unknown>>();
+  readonly #remediesEnd = new AbortController();
   #people = 0;
 
   constructor(urls: () => readonly string[], record: TaskRecord, random: Random) {
@@ -50,14 +54,21 @@ export class ChaosOperator {
     this.#random = random;
   }
 
-  /** How many dead letters wait for their repair. */
+  /** How many tasks wait for their repair or their remedy. */
   get open(): number {
-    return this.#deadLetters.size;
+    return this.#deadLetters.size + [...this.#remedies.keys()].filter((task) => task.isInCell).length;
   }
 
   noteSent(task: ChaosTask): void {
     if (task.isImported === true) this.#record.add(task.task, { type: "maybe-cancelled" });
     if (task.cancelAt !== undefined) this.#delayed.push(task);
+    if (task.remedy === undefined) return;
+    const cell = { act: this.#askTwice.bind(this), get: this.#get.bind(this) };
+    const remedied = new RemediedTask(task, this.#record, cell, this.#remediesEnd.signal);
+    this.#remedies.set(
+      remedied,
+      remedied.carryOut().then(() => this.#remedies.delete(remedied)),
+    );
   }
 
   recordDeadLetter(task: ChaosTask, id: string, isParked: boolean): void {
@@ -70,6 +81,8 @@ export class ChaosOperator {
     };
     const kinds = [this.#repair, this.#cancel, this.#reschedule, this.#cancelImports];
     await Promise.all(TOPICS.flatMap(({ topic }) => kinds.map((round) => rounds(round, topic))));
+    this.#remediesEnd.abort();
+    await Promise.all(this.#remedies.values());
   }
 
   /** Resolves when `stop` is aborted. */
@@ -104,7 +117,7 @@ export class ChaosOperator {
 
   readonly #repair = async (topic: string): Promise<void> => {
     const deadLetters = [...this.#deadLetters.values()].filter(({ task }) => task.topic === topic).slice(0, IDS_MAX);
-    const report = deadLetters.length === 0 ? null : await this.#failed(topic);
+    const report = deadLetters.length === 0 ? null : await this.#get<FailedReport>(`/failed?topic=${topic}`);
     if (report === null) return;
     const asOf = Math.max(0, ...report.groups.map((group) => group.asOf));
     // The operator reads the effects after the report, so "happened" and "did not happen" are true for every task in
@@ -193,11 +206,11 @@ export class ChaosOperator {
     for (const { id } of end?.tasks ?? []) this.#record.add(noteTick(id, this.#record)!.task, { type: "acknowledged" });
   }
 
-  async #failed(topic: string): Promise<FailedReport | null> {
+  async #get<Json>(path: string): Promise<Json | null> {
     try {
-      const url = `${this.#random.pick(this.#urls())}/failed?topic=${topic}`;
+      const url = this.#random.pick(this.#urls()) + path;
       const answer = await fetch(url, { signal: AbortSignal.timeout(LOOK_MS) });
-      return answer.ok ? ((await answer.json()) as FailedReport) : null;
+      return answer.ok ? ((await answer.json()) as Json) : null;
     } catch {
       return null; // a fault has hit the node
     }

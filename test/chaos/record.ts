@@ -9,7 +9,15 @@ import { setImmediate } from "node:timers/promises";
 const TASKS_PER_FILE = 100;
 
 export type HandlerStep =
-  "start" | "effect" | "failed" | "failed-in-outage" | "throttled" | "snoozed" | "failed-for-good" | "answer-lost";
+  | "start"
+  | "effect"
+  | "failed"
+  | "failed-in-outage"
+  | "throttled"
+  | "snoozed"
+  | "failed-for-good"
+  | "answer-lost"
+  | "skipped";
 
 export type Happening =
   // The producer. A record that is neither acknowledged nor aborted may or may not be in Kafka.
@@ -24,6 +32,7 @@ export type Happening =
       readonly sendAgainAfterMs?: number;
       readonly sendBack?: number;
       readonly repair?: string;
+      readonly remedy?: string;
     }
   | { readonly type: "acknowledged" | "aborted" | "sent-back" }
   // The handler and the check.
@@ -32,6 +41,7 @@ export type Happening =
   | { readonly type: "ended"; readonly node: string } // only of a task with a key
   | { readonly type: "interrupted"; readonly node: string } // the signal of a running handler was aborted
   | { readonly type: "check"; readonly node: string; readonly executed: boolean }
+  | { readonly type: "check-cannot-tell"; readonly node: string }
   // A call of `onFailed`, right before it returns or throws.
   | {
       readonly type: "on-failed";
@@ -47,7 +57,11 @@ export type Happening =
   // A response has promised that the task does not start from now on, or not before `until`.
   | { readonly type: "barred"; readonly until?: number }
   | { readonly type: "decided"; readonly outcome: string }
+  // The steps of a remedy. "replay" is noted before the request. "closed": the cell has said that the task is closed, or
+  // stopped for good. "remedied": the reruns and replays after that have been answered too.
+  | { readonly type: "replay" | "closed" | "remedied" }
   // The reader of dead letters.
+  | { readonly type: "replay-failed"; readonly kind: "dead" | "parked"; readonly reason: string }
   | { readonly type: "dead" | "parked"; readonly id?: string; readonly reason: string };
 
 export type TaskEvent = Happening & { readonly task: number; readonly at: number };

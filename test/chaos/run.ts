@@ -20,6 +20,7 @@ import { type Circumstances, type FaultPeriod, judge, type Period, type ChaosVer
 import { type KafkaClient, startKafkaClient } from "./kafka-client.ts";
 import { ChaosOperator } from "./operator.ts";
 import { type HandlerStep, TaskRecord } from "./record.ts";
+import { REMEDY_NAMES } from "./remedies.ts";
 
 /** Some faults are shorter than a ZooKeeper session (6 s), and some outlast the quarantine and the group's session. */
 const HOLDS_MS = [3_000, 9_000, 22_000];
@@ -224,7 +225,7 @@ export class ChaosRun {
     await this.#until("all tasks have ended and are committed", async () => {
       const paused = await this.#operator.resumeAll();
       if (paused.length > 0) return [`${paused.join(" and ")} may be paused`];
-      if (this.#operator.open > 0) return [`${this.#operator.open} dead letters are not repaired`];
+      if (this.#operator.open > 0) return [`${this.#operator.open} tasks are not repaired`];
       const lag = await this.#client.lag(GROUP, TOPIC_NAMES);
       if (lag > 0) return [`${lag} offsets are not committed`];
       const { missingOnFailed = [] } = (await this.#judge()).violations;
@@ -274,6 +275,7 @@ export class ChaosRun {
       forgets: this.#forgets,
       policies: { policies: POLICIES, halts: this.#cluster.halts, newLeaders: this.#newLeaders, ...periods },
       failureHandling: FAILURE_HANDLING,
+      remedies: REMEDY_NAMES,
     };
   }
 }

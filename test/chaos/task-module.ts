@@ -1,6 +1,7 @@
 /** The nodes' task module. A task's effect is a line in the record, and the check looks for that line. */
 import {
   batched,
+  type CheckAnswer,
   defineTasks,
   FailedForGood,
   httpTasks,
@@ -26,6 +27,7 @@ import {
   TOPICS,
 } from "./features.ts";
 import { type HandlerStep, type TaskEvent, TaskRecord } from "./record.ts";
+import { behaviourOf, errorMarkOf } from "./remedies.ts";
 import { noteTick, SCHEDULES } from "./ticks.ts";
 
 const record = new TaskRecord(process.env["CHAOS_RECORD"]!);
@@ -68,6 +70,16 @@ async function execute({ payload, partition, offset }: Task<ChaosTask>, context:
   note("start");
   // Otherwise the backlog would outlast the run by far.
   if (topic !== SLOW_TOPIC || !record.hasLoadEnded) await Bun.sleep(workMs);
+  const behaviour = payload.remedy && behaviourOf(payload.remedy, record.historyOf(task));
+  if (behaviour === "skips") return note("skipped");
+  if (behaviour === "refuses") {
+    note("failed-for-good");
+    throw new FailedForGood(`no such account ${errorMarkOf(task)}`);
+  }
+  if (behaviour === "unclear") {
+    note("answer-lost");
+    throw new OutcomeUnknown(`no answer ${errorMarkOf(task)}`);
+  }
   if (broken !== undefined) {
     note(payload.key !== undefined && noteRefusal(task) ? "failed-in-outage" : "failed");
     if (broken === "refused") await fetch(refusingUrl, { method: "POST", signal });
@@ -104,8 +116,12 @@ async function sendFollowUps(followUps: readonly ChaosTask[], { send }: SendingC
   await Promise.all(followUps.map((each) => send(each.topic, each, { name: String(each.task) })));
 }
 
-async function check({ payload }: Task<ChaosTask>, context: SendingContext): Promise<"executed" | "not-executed"> {
-  const { task, followUps = [] } = payload;
+async function check({ payload }: Task<ChaosTask>, context: SendingContext): Promise<CheckAnswer> {
+  const { task, followUps = [], remedy } = payload;
+  if (remedy !== undefined && behaviourOf(remedy, record.historyOf(task)) === "unclear") {
+    record.add(task, { type: "check-cannot-tell", node });
+    return "unknown";
+  }
   const at = Date.now();
   const executed = record.historyOf(task).some(({ type }) => type === "effect");
   record.add(task, { type: "check", node, executed }, at);
@@ -113,7 +129,7 @@ async function check({ payload }: Task<ChaosTask>, context: SendingContext): Pro
   return executed ? "executed" : "not-executed";
 }
 
-async function onFailed(failure: TaskFailure<ChaosTask>, { send }: SendingContext): Promise<void> {
+async function onFailed(failure: TaskFailure<ChaosTask>, { send }: SendingContext): Promise<"close" | undefined> {
   const { id, outcome, reason } = failure;
   const failed = noteTick(id, record) ?? failure.payload!;
   if (outcome === "dead") {
@@ -126,6 +142,7 @@ async function onFailed(failure: TaskFailure<ChaosTask>, { send }: SendingContex
     record.historyOf(failed.task).filter(({ type }) => type === "on-failed").length < failingCallsOf(failed);
   record.add(failed.task, { type: "on-failed", node, id, outcome, reason: reason ?? "", throws });
   if (throws) throw new Error("the database is read-only");
+  return failed.remedy === "closed by onFailed" ? "close" : undefined;
 }
 
 /** These end only as done or unknown, so the judge expects the same of them behind a URL. */
