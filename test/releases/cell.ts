@@ -287,7 +287,7 @@ export class PaymentCell implements AsyncDisposable {
   /** Runs a command of the sources in `root` against the node that started last. */
   command(argv: readonly string[], root = TODAY): $.ShellPromise {
     const node = `http://${addressOf(this.nodes.at(-1)!)}`;
-    const by = ["status", "task", "list", "failed"].includes(argv[0]!) ? [] : ["--by", "operator"];
+    const by = ["status", "task", "list", "failed", "history"].includes(argv[0]!) ? [] : ["--by", "operator"];
     return $`${vouchIn(root)} ${argv} ${by} --node ${node} --timeout-ms 30000`.cwd(root).quiet();
   }
 

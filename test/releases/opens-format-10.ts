@@ -1,6 +1,7 @@
 /** What must be true after today's code has worked on the topics of `format-10-tasks.ts`. */
 import { expect } from "bun:test";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import type { TaskEnd } from "../../src/http-api/task-end.ts";
 import { readTopicOf } from "../support/read-topic.ts";
 import { addressOf, namesOf, type PaymentCell } from "./cell.ts";
 import {
@@ -49,7 +50,7 @@ async function expectReplaysGoOn(cell: PaymentCell, { end }: Fixture): Promise<s
     [paidTwice, "again", "executed"],
   ] as const;
   for (const [id, kind, state] of ends) await cell.waitForState(paused, `${id}~vouch-${kind}-1`, state);
-  expect(JSON.stringify(await cell.ask(`/task/story?id=${PAID_BY_HAND.name}&topic=${topic}`))).toContain("happened");
+  await expectPeriodSparesPaymentByHand(cell, topic);
 
   const repeated = [REPEATED.name, paidTwice!];
   const runs = [...namesOf([...REPLAYED, ...REPLAYS_IN_FLIGHT, REPEATED, ...REPLAYED_LATER]), ...repeated];
@@ -60,6 +61,15 @@ async function expectReplaysGoOn(cell: PaymentCell, { end }: Fixture): Promise<s
   const sent = (await readTopicOf(cell.log, topic)).map(({ value }) => JSON.parse(Buffer.from(value!).toString()));
   expect(namesOf(sent.filter(({ name }) => name.startsWith("receipt"))).toSorted()).toEqual(receipts.toSorted());
   return names;
+}
+
+/** The check cannot see that payment, so a replay would repeat it. */
+async function expectPeriodSparesPaymentByHand(cell: PaymentCell, topic: string): Promise<void> {
+  const history = await cell.command(["history", topic, "--since", "2027-01-01", "--outcome", "closed", "--json"]);
+  const closes = Bun.JSONL.parse(history.text()) as TaskEnd[];
+  expect(closes).toMatchObject([{ taskId: PAID_BY_HAND.name, end: "happened" }]);
+  const answer = await cell.command(["replay", topic, "--since", closes[0]!.at, "--until", closes[0]!.at]).text();
+  expect(answer).toContain("by hand");
 }
 
 /** A waiting call of `onFailed` closes its task, and no rerun runs a closed one. */
