@@ -6322,6 +6322,31 @@ var init_polled_status = __esm(() => {
   STATUS_REQUEST_LIMITS = { countMax: 1000, bytesMax: 262144 };
 });
 
+// src/client/with-error.ts
+function checkedWithError(given = false) {
+  if (typeof given !== "boolean")
+    throw badInput("withError", "true or false", shown(given));
+  return given;
+}
+function readStatusOptions(options) {
+  if (typeof options === "number")
+    return false;
+  return checkedWithError(knownFields("options", options ?? {}, ["withError"])["withError"]);
+}
+function asAsked(answer, withError) {
+  if (withError || answer.error === undefined)
+    return answer;
+  const { error: _, ...rest } = answer;
+  return rest;
+}
+function errorRequest(calls) {
+  return calls.some(({ withError }) => withError) ? { withError: true } : {};
+}
+var init_with_error = __esm(() => {
+  init_values();
+  init_send_error();
+});
+
 // src/client/status-calls.ts
 class StatusCalls {
   #settings;
@@ -6331,7 +6356,7 @@ class StatusCalls {
     this.#settings = settings;
     this.#nodes = new Nodes(settings);
   }
-  ask({ topic, id }) {
+  ask({ topic, id }, withError) {
     const { timeoutMs } = this.#settings;
     const open = this.#topics.get(topic) ?? { calls: new Set, errors: [] };
     if (!this.#topics.has(topic))
@@ -6343,13 +6368,13 @@ class StatusCalls {
         if (how instanceof Error)
           reject(how);
         else
-          resolve(how);
+          resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => {
         const why = open.errors.at(-1)?.message ?? "no answer yet";
         end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
       }, timeoutMs);
-      const call = { id: idForUrl(id), end };
+      const call = { id: idForUrl(id), withError, end };
       open.calls.add(call);
     });
   }
@@ -6375,7 +6400,7 @@ class StatusCalls {
     try {
       const found = await this.#nodes.requestHedged({
         path: "tasks/status",
-        body: { topic, ids: calls.map(({ id }) => id) },
+        body: { topic, ids: calls.map(({ id }) => id), ...errorRequest(calls) },
         read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
       });
       open.errors = [];
@@ -6400,6 +6425,7 @@ var init_status_calls = __esm(() => {
   init_split();
   init_errors();
   init_nodes();
+  init_with_error();
   import_promises6 = require("node:timers/promises");
   LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
 });
@@ -6422,7 +6448,7 @@ class Waits {
   constructor(nodes) {
     this.#nodes = nodes;
   }
-  wait(topic, id, timeoutMs) {
+  wait(topic, id, timeoutMs, withError) {
     return new Promise((resolve, reject) => {
       const end = (how) => {
         clearTimeout(timer);
@@ -6432,13 +6458,13 @@ class Waits {
         if (how instanceof Error)
           reject(how);
         else
-          resolve(how);
+          resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
       const group = this.#groupFor(topic, 0);
       const sinceMs = performance.now();
       const untilMs = sinceMs + timeoutMs;
-      const wait = { id: idForUrl(id), sinceMs, untilMs, end, group, lastError: "no answer yet" };
+      const wait = { id: idForUrl(id), withError, sinceMs, untilMs, end, group, lastError: "no answer yet" };
       group.waits.add(wait);
     });
   }
@@ -6511,7 +6537,7 @@ class Waits {
 function fetchResults(nodes, topic, tasks) {
   return nodes.requestOnce({
     path: "tasks/results?knownEnds",
-    body: { topic, ids: tasks.map(({ id }) => id) },
+    body: { topic, ids: tasks.map(({ id }) => id), ...errorRequest(tasks) },
     read: ({ results, knownEnds, dueInMs }) => Array.isArray(results) && results.length === tasks.length ? { results, knownEnds, dueInMs } : undefined
   });
 }
@@ -6535,6 +6561,7 @@ var init_waits = __esm(() => {
   init_split();
   init_options();
   init_send_error();
+  init_with_error();
   import_promises7 = require("node:timers/promises");
   REQUEST_LIMITS2 = {
     countMax: 2000,
@@ -6555,7 +6582,7 @@ function createClient2(options) {
     send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0],
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
-    status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
+    status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
     reschedule: async (topic, id, runAt) => sender.change({
       action: "reschedule",
       ...checkedTaskName(topic, id),
@@ -6566,7 +6593,7 @@ function createClient2(options) {
       ...checkedTaskName(topic, id),
       ...readCancelOptions(more)
     }),
-    wait: async (topic, id, more = {}) => sender.wait(topic, id, knownFields("options", more, ["timeoutMs"])["timeoutMs"]),
+    wait: async (topic, id, more = {}) => sender.wait(topic, id, knownFields("options", more, ["timeoutMs", "withError"])),
     close: () => sender.close()
   };
 }
@@ -6616,16 +6643,18 @@ class ClientState {
     const name = { id: checkedId(id, "id"), topic: topic === undefined ? "" : checkedTopic(topic) };
     return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
   }
-  status(name) {
-    return this.#ask("status", () => this.#statuses.ask(name));
+  status(name, withError) {
+    return this.#ask("status", () => this.#statuses.ask(name, withError));
   }
   change(change) {
     const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
     return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs));
   }
-  wait(topic, id, given = this.#timeoutMs) {
+  wait(topic, id, options) {
+    const { timeoutMs: given = this.#timeoutMs } = options;
     const timeoutMs = checkedWaitTimeout(given);
-    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
+    const withError = checkedWithError(options["withError"]);
+    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs, withError));
   }
   async close() {
     this.#waits?.close();
@@ -6667,6 +6696,7 @@ var init_client2 = __esm(() => {
   init_task_fields();
   init_trace_headers();
   init_waits();
+  init_with_error();
   NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
 });
 
@@ -11560,9 +11590,9 @@ async function startTestCell(tasks, options = {}) {
       const runAt = parseRunAtOption(time, "runAt");
       return await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt });
     },
-    async status(topic, id) {
+    async status(topic, id, more) {
       const name = nameOf(topic, id);
-      const status = await cell.call("status", name);
+      const status = await cell.call("status", name, readStatusOptions(more));
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
     },
     async task(id, more = {}) {
@@ -11570,8 +11600,9 @@ async function startTestCell(tasks, options = {}) {
       return cell.call("task", topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic, id));
     },
     async wait(topic, id, more = {}) {
-      const given = knownFields("options", more, ["timeoutMs"])["timeoutMs"];
-      return cell.call("wait", nameOf(topic, id), given === undefined ? null : checkedWaitTimeout(given));
+      const { timeoutMs: given, withError } = knownFields("options", more, ["timeoutMs", "withError"]);
+      const waitMs = given === undefined ? null : checkedWaitTimeout(given);
+      return cell.call("wait", nameOf(topic, id), waitMs, checkedWithError(withError));
     },
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);
@@ -11622,6 +11653,7 @@ var init_test_cell = __esm(() => {
   init_task_actions();
   init_task_fields();
   init_waits();
+  init_with_error();
   init_values();
   init_apps();
   init_resolve();

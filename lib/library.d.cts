@@ -209,7 +209,7 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
      * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
      * so that a test's own client need not have it.
      */
-    readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<PolledStatus>;
+    readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
     /** Gives a delayed task another time, in one step. Needs `node`. */
     readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
     /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
@@ -219,7 +219,7 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
      * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
      * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
      */
-    readonly wait: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: {
+    readonly wait: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & {
         readonly timeoutMs?: number | undefined;
     }) => Promise<TaskResult>;
     /** Rejects each open `wait`, waits for the other calls that have begun, and disconnects. */
@@ -480,6 +480,11 @@ export declare interface EntryView {
 }
 
 export declare type ErrorCode = "configuration" | "usage" | "task-module" | "unavailable" | "protocol" | "refused" | "fenced" | "task-log" | "data-dir" | "closed";
+
+export declare interface ErrorOption {
+    /** Adds a dead or parked task's `error` to the answer. An error can quote a secret, so show it to no stranger. */
+    readonly withError?: boolean | undefined;
+}
 
 /**
  * Throw this error when nothing happened and no further attempt can succeed. The record goes to `<topic>.dead` at once.
@@ -1718,7 +1723,7 @@ export declare type OptionValues<Table> = {
 };
 
 /**
- * Lets a bound `cancel` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
+ * Lets a bound `cancel` or `status` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
  * object of optional members only if both have a member in common. A union with `number` could not be spread.
  */
 export declare type OrIndex = Partial<Pick<number, "toFixed">>;
@@ -1894,6 +1899,8 @@ export declare interface PolledStatus {
     readonly state: "waiting" | "delayed" | "running" | "retrying" | TaskResult["outcome"] | "unknown";
     /** Null unless the task runs and has called `context.progress`. Its text is "" for who may not see payloads. */
     readonly progress: TaskProgress | null;
+    /** Only with `withError`, for a dead or parked task: class and message of its last error, if that is known. */
+    readonly error?: string;
     /** Only if the state may be out of date: why, such as a node that gave no answer. */
     readonly troubles?: readonly string[];
 }
@@ -2761,6 +2768,8 @@ export declare interface TaskResult {
     readonly outcome: "executed" | "dead" | "parked" | "dropped" | "cancelled" | "closed";
     /** One sentence for an operator. */
     readonly text: string;
+    /** Only with `withError`, for a dead or parked task: class and message of its last error, if that is known. */
+    readonly error?: string;
 }
 
 export declare type TaskResult_2 = "executed" | "checked" | "duplicate" | "dead" | "parked" | "dropped" | "cancelled" | "passed-by";

@@ -19,6 +19,7 @@ import type { NodeHandle } from "./node-handle.ts";
 import { FollowUpSearch } from "./actions/replay/follow-up-search.ts";
 import { KeySearch } from "./search/key-search.ts";
 import { FailureGate } from "./status/failure-gate.ts";
+import { LastErrors } from "./status/last-errors.ts";
 import { ResultSearch } from "./status/result-search.ts";
 import { StatusRounds } from "./status/rounds.ts";
 import { StatusSearch } from "./status/status-search.ts";
@@ -28,6 +29,7 @@ export class AdminServices implements AsyncDisposable {
   readonly failed: FailedTasks;
   readonly decisions: Decisions;
   readonly results: ResultSearch;
+  readonly lastErrors: LastErrors;
   readonly statuses: StatusRounds;
   readonly failureGate: FailureGate;
   readonly followUps: FollowUpSearch;
@@ -67,6 +69,7 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.decisions.close());
     this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);
+    this.lastErrors = new LastErrors(this);
     this.failureGate = new FailureGate(this);
     this.#stack.defer(() => this.failureGate.closer.close());
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());

@@ -27,6 +27,7 @@ import { StatusCalls } from "./status-calls.ts";
 import { parseRunAtOption } from "./task-fields.ts";
 import { withTrace } from "./trace-headers.ts";
 import { checkedWaitTimeout, Waits } from "./waits.ts";
+import { checkedWithError, readStatusOptions } from "./with-error.ts";
 import type { TaskName } from "../records/task-id.ts";
 
 export interface NewTask<Payload = unknown> extends SendOptions {
@@ -34,10 +35,15 @@ export interface NewTask<Payload = unknown> extends SendOptions {
 }
 
 /**
- * Lets a bound `cancel` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
+ * Lets a bound `cancel` or `status` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
  * object of optional members only if both have a member in common. A union with `number` could not be spread.
  */
 type OrIndex = Partial<Pick<number, "toFixed">>;
+
+interface ErrorOption {
+  /** Adds a dead or parked task's `error` to the answer. An error can quote a secret, so show it to no stranger. */
+  readonly withError?: boolean | undefined;
+}
 
 /** The functions do not use `this`, so they can be destructured. */
 export interface Client<Tasks extends AnyTasks = AnyDefinition> {
@@ -65,7 +71,11 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
    * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
    * so that a test's own client need not have it.
    */
-  readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<PolledStatus>;
+  readonly status?: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    options?: ErrorOption & OrIndex,
+  ) => Promise<PolledStatus>;
   /** Gives a delayed task another time, in one step. Needs `node`. */
   readonly reschedule: (
     topic: TopicOf<Tasks>,
@@ -86,7 +96,7 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
   readonly wait: (
     topic: TopicOf<Tasks>,
     id: TextOrInteger,
-    options?: { readonly timeoutMs?: number | undefined },
+    options?: ErrorOption & { readonly timeoutMs?: number | undefined },
   ) => Promise<TaskResult>;
   /** Rejects each open `wait`, waits for the other calls that have begun, and disconnects. */
   readonly close: () => Promise<void>;
@@ -117,7 +127,7 @@ export function createClient<Tasks extends AnyTasks = AnyDefinition>(
     send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0]!,
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
-    status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
+    status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
     reschedule: async (topic, id, runAt) =>
       sender.change({
         action: "reschedule",
@@ -131,7 +141,7 @@ export function createClient<Tasks extends AnyTasks = AnyDefinition>(
         ...readCancelOptions(more),
       }) as Promise<Cancellation>,
     wait: async (topic, id, more = {}) =>
-      sender.wait(topic, id, knownFields("options", more, ["timeoutMs"])["timeoutMs"]),
+      sender.wait(topic, id, knownFields("options", more, ["timeoutMs", "withError"])),
     close: () => sender.close(),
   };
 }
@@ -196,8 +206,8 @@ class ClientState {
     return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
   }
 
-  status(name: TaskName): Promise<PolledStatus> {
-    return this.#ask("status", () => this.#statuses!.ask(name));
+  status(name: TaskName, withError: boolean): Promise<PolledStatus> {
+    return this.#ask("status", () => this.#statuses!.ask(name, withError));
   }
 
   change(change: Change): Promise<Cancellation | Rescheduling> {
@@ -207,9 +217,11 @@ class ClientState {
     );
   }
 
-  wait(topic: unknown, id: unknown, given: unknown = this.#timeoutMs): Promise<TaskResult> {
+  wait(topic: unknown, id: unknown, options: Readonly<Record<string, unknown>>): Promise<TaskResult> {
+    const { timeoutMs: given = this.#timeoutMs } = options;
     const timeoutMs = checkedWaitTimeout(given);
-    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
+    const withError = checkedWithError(options["withError"]);
+    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs, withError));
   }
 
   async close(): Promise<void> {

@@ -11,6 +11,7 @@ import { split } from "../task-log/split.ts";
 import { VouchError } from "../util/errors.ts";
 import { Nodes, UnknownRouteError } from "./nodes.ts";
 import type { ClientSettings } from "./options.ts";
+import { asAsked, errorRequest } from "./with-error.ts";
 
 /** Leaves room for the topic's name. */
 const LIMITS = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1_024 };
@@ -19,6 +20,7 @@ const PAUSE_MAX_MS = 1_000;
 
 interface Call {
   readonly id: string;
+  readonly withError: boolean;
   readonly end: (how: PolledStatus | Error) => void;
 }
 
@@ -39,7 +41,7 @@ export class StatusCalls {
   }
 
   /** @throws VouchError */
-  ask({ topic, id }: TaskName): Promise<PolledStatus> {
+  ask({ topic, id }: TaskName, withError: boolean): Promise<PolledStatus> {
     const { timeoutMs } = this.#settings;
     const open = this.#topics.get(topic) ?? { calls: new Set(), errors: [] };
     if (!this.#topics.has(topic)) void this.#serve(topic, open);
@@ -48,13 +50,13 @@ export class StatusCalls {
         clearTimeout(timer);
         open.calls.delete(call);
         if (how instanceof Error) reject(how);
-        else resolve(how);
+        else resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => {
         const why = open.errors.at(-1)?.message ?? "no answer yet";
         end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
       }, timeoutMs);
-      const call = { id: idForUrl(id), end };
+      const call = { id: idForUrl(id), withError, end };
       open.calls.add(call);
     });
   }
@@ -85,7 +87,7 @@ export class StatusCalls {
     try {
       const found = await this.#nodes.requestHedged({
         path: "tasks/status",
-        body: { topic, ids: calls.map(({ id }) => id) },
+        body: { topic, ids: calls.map(({ id }) => id), ...errorRequest(calls) },
         read: ({ statuses }) =>
           Array.isArray(statuses) && statuses.length === calls.length ? (statuses as PolledStatus[]) : undefined,
       });

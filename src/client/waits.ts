@@ -13,6 +13,7 @@ import { split } from "../task-log/split.ts";
 import type { Nodes } from "./nodes.ts";
 import { TIMEOUT } from "./options.ts";
 import { badInput } from "./send-error.ts";
+import { asAsked, errorRequest } from "./with-error.ts";
 
 /** With these, a request stays below a node's limit of 1 MiB. */
 export const REQUEST_LIMITS: { readonly countMax: number; readonly bytesMax: number } = {
@@ -29,6 +30,7 @@ const PACES = [
 
 interface Wait {
   readonly id: string;
+  readonly withError: boolean;
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly end: (how: TaskResult | Error) => void;
@@ -65,20 +67,20 @@ export class Waits {
   }
 
   /** @throws VouchError */
-  wait(topic: string, id: string, timeoutMs: number): Promise<TaskResult> {
+  wait(topic: string, id: string, timeoutMs: number, withError: boolean): Promise<TaskResult> {
     return new Promise((resolve, reject) => {
       const end = (how: TaskResult | Error): void => {
         clearTimeout(timer);
         const { waits, wakeUp } = wait.group;
         if (waits.delete(wait) && waits.size === 0) wakeUp.wake();
         if (how instanceof Error) reject(how);
-        else resolve(how);
+        else resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
       const group = this.#groupFor(topic, 0);
       const sinceMs = performance.now();
       const untilMs = sinceMs + timeoutMs;
-      const wait: Wait = { id: idForUrl(id), sinceMs, untilMs, end, group, lastError: "no answer yet" };
+      const wait: Wait = { id: idForUrl(id), withError, sinceMs, untilMs, end, group, lastError: "no answer yet" };
       group.waits.add(wait);
     });
   }
@@ -149,10 +151,14 @@ export class Waits {
 }
 
 /** One request. The ids are those of `idForUrl`, and within `REQUEST_LIMITS`. @throws VouchError */
-export function fetchResults(nodes: Nodes, topic: string, tasks: readonly Pick<Wait, "id">[]): Promise<ResultsAnswer> {
+export function fetchResults(
+  nodes: Nodes,
+  topic: string,
+  tasks: readonly Pick<Wait, "id" | "withError">[],
+): Promise<ResultsAnswer> {
   return nodes.requestOnce({
     path: "tasks/results?knownEnds",
-    body: { topic, ids: tasks.map(({ id }) => id) },
+    body: { topic, ids: tasks.map(({ id }) => id), ...errorRequest(tasks) },
     read: ({ results, knownEnds, dueInMs }) =>
       Array.isArray(results) && results.length === tasks.length
         ? ({ results, knownEnds, dueInMs } as ResultsAnswer)

@@ -10,6 +10,8 @@ export interface PolledStatus {
   readonly state: "waiting" | "delayed" | "running" | "retrying" | TaskResult["outcome"] | "unknown";
   /** Null unless the task runs and has called `context.progress`. Its text is "" for who may not see payloads. */
   readonly progress: TaskProgress | null;
+  /** Only with `withError`, for a dead or parked task: class and message of its last error, if that is known. */
+  readonly error?: string;
   /** Only if the state may be out of date: why, such as a node that gave no answer. */
   readonly troubles?: readonly string[];
 }

@@ -162,4 +162,6 @@ export interface TaskResult {
   readonly outcome: "executed" | "dead" | "parked" | "dropped" | "cancelled" | "closed";
   /** One sentence for an operator. */
   readonly text: string;
+  /** Only with `withError`, for a dead or parked task: class and message of its last error, if that is known. */
+  readonly error?: string;
 }

@@ -108,10 +108,10 @@ export interface NodeCalls {
   joinBatch(call: number, batch: number): Promise<void>;
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
   change(change: Change): Promise<ChangeResult>;
-  status(name: TaskName): Promise<PolledStatus>;
+  status(name: TaskName, withError: boolean): Promise<PolledStatus>;
   task(name: TaskName): Promise<TaskStory>;
   /** `timeoutMs` counts skipped time too. */
-  wait(name: TaskName, timeoutMs: number | null): Promise<TaskResult>;
+  wait(name: TaskName, timeoutMs: number | null, withError: boolean): Promise<TaskResult>;
   /** Waits for the end of the tick. Without `at`, it is an extra tick. */
   trigger(request: TickRequest): Promise<End>;
   endOf(topic: string, offset: number): Promise<End>;

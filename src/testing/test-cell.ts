@@ -12,6 +12,7 @@ import { badInput, checkAll, knownFields } from "../client/send-error.ts";
 import { type Cancellation, readCancelOptions, type Rescheduling } from "../client/task-actions.ts";
 import { parseRunAtOption } from "../client/task-fields.ts";
 import { checkedWaitTimeout } from "../client/waits.ts";
+import { checkedWithError, readStatusOptions } from "../client/with-error.ts";
 import type { TaskName } from "../records/task-id.ts";
 import { shown } from "../util/values.ts";
 import { endsWithin } from "../util/waiting.ts";
@@ -198,9 +199,9 @@ export async function startTestCell<const Tasks extends AnyTasks>(
       const runAt = parseRunAtOption(time, "runAt");
       return (await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt })) as Rescheduling;
     },
-    async status(topic, id) {
+    async status(topic, id, more) {
       const name = nameOf(topic, id);
-      const status = await cell.call("status", name);
+      const status = await cell.call("status", name, readStatusOptions(more));
       return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
     },
     async task(id, more = {}) {
@@ -211,8 +212,9 @@ export async function startTestCell<const Tasks extends AnyTasks>(
       );
     },
     async wait(topic, id, more = {}) {
-      const given = knownFields("options", more, ["timeoutMs"])["timeoutMs"];
-      return cell.call("wait", nameOf(topic, id), given === undefined ? null : checkedWaitTimeout(given));
+      const { timeoutMs: given, withError } = knownFields("options", more, ["timeoutMs", "withError"]);
+      const waitMs = given === undefined ? null : checkedWaitTimeout(given);
+      return cell.call("wait", nameOf(topic, id), waitMs, checkedWithError(withError));
     },
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);

@@ -241,7 +241,7 @@ test("a status names a node that cannot be asked", async () => {
 test("a delayed task and a dead one keep their status when the cell has forgotten their ids [long]", async () => {
   await using own = await EmbeddedCell.open();
   await own.produce("orders", []);
-  const failing = tasksOf({ execute: ({ id }) => (id === "dead" ? new FailedForGood() : undefined) });
+  const failing = tasksOf({ execute: ({ id }) => (id === "dead" ? new FailedForGood("old") : undefined) });
   const node = await own.start(failing, { httpListen: LOCAL, remember: 10_000 });
   const { send, sendMany, status, wait } = createClient({ node: `http://${node.httpAddress}` });
   await send("orders", 1, { id: "delayed", runAt: Date.now() + HOUR_MS });
@@ -256,4 +256,6 @@ test("a delayed task and a dead one keep their status when the cell has forgotte
     await wait("orders", sent.at(-1)!.id);
   }
   for (const id of ["delayed", "dead"] as const) expect((await status("orders", id)).state).toBe(id);
+  for (const ask of [status, wait])
+    expect((await ask("orders", "dead", { withError: true })).error).toBe("FailedForGood: old");
 });

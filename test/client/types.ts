@@ -73,6 +73,8 @@ export async function sends(): Promise<void> {
 export async function polls(own: Omit<Client<typeof list>, "status">): Promise<Client<typeof list>[]> {
   const client: Required<Client<typeof list>> = createClient<typeof list>({});
   await client.status("payments", 1);
+  (await client.status("payments", 1, { withError: true })).error satisfies string | undefined;
+  await Promise.all(["a"].map(client.status.bind(null, "payments")));
   // @ts-expect-error
   await client.status("payment", 1);
   return [client, own];

@@ -33,6 +33,15 @@ test("code that sends and waits gets a client's answers, and no time passes afte
   expect(await client.task("later")).toMatchObject({ id: "later", timeline: expect.any(Array) });
 });
 
+test("only the calls with withError get a dead task's error", async () => {
+  await using cell = await startTestCell(mails, OPTIONS);
+  const waits = Promise.all([cell.wait("mails", 7, { withError: true }), cell.wait("mails", 7)]);
+  await cell.send("mails", "refused", { id: 7 });
+  const answers = [...(await waits), await cell.status("mails", 7, { withError: true }), await cell.status("mails", 7)];
+  const error = "FailedForGood: no such address";
+  expect(answers.map((answer) => answer.error)).toEqual([error, undefined, error, undefined]);
+});
+
 test("the timeout of a wait counts skipped time, and leaves the task waiting", async () => {
   await using cell = await startTestCell(mails, OPTIONS);
   await cell.send("mails", "fine", { id: 7, runAt: Date.now() + 2 * HOUR });

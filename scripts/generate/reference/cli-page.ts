@@ -143,9 +143,12 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/tasks/search", "POST: [finds tasks by key](http-api.md#post-taskssearch)"],
   [
     "/tasks/results",
-    "POST `{ topic, ids }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the answers for a timeout come in that field instead, and `dueInMs` says for how long each will stand",
+    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the answers for a timeout come in that field instead, and `dueInMs` says for how long each will stand",
   ],
-  ["/tasks/status", "POST `{ topic, ids }`: `statuses` has, for each id, [its state and progress](../tasks/status.md)"],
+  [
+    "/tasks/status",
+    "POST `{ topic, ids, withError? }`: `statuses` has, for each id, [its state and progress](../tasks/status.md)",
+  ],
 ];
 
 /** A command's section. Options that it shares with `run`, or with all commands that query a cell, are only linked. */

@@ -155,6 +155,34 @@ export class FailedTasks {
     return { tasks: sorted, complete: complete && isRead, troubles: [...new Set(troubles)] };
   }
 
+  /**
+   * Returns the errors in the dead letters of these tasks, by id, as far as they are found in time. `position` is that of
+   * the record that has failed last, if it is known: for a moment, the list can still have an earlier failure.
+   */
+  async findErrors(
+    topic: string,
+    tasks: readonly { readonly id: string; readonly position: string | null }[],
+    withinMs: number,
+  ): Promise<ReadonlyMap<string, string>> {
+    const errors = new Map<string, string>();
+    const read = async (): Promise<void> => {
+      const lazyIndex = this.indexOf(topic);
+      await lazyIndex.updateFailures();
+      const { index } = lazyIndex.failures;
+      const asked = index.byStoredId(tasks.map(({ id }) => id));
+      const positions = new Map(tasks.map(({ id, position }) => [id, position]));
+      const entries = [...new Set(tasks.flatMap(({ id }) => index.find(id)))].sort((a, b) => a - b);
+      for await (const loaded of index.load(entries)) {
+        const { kind, reason, origin, taskId } = loaded.unresolved;
+        const id = asked.get(index.storedId(taskId));
+        if (id === undefined || kind === "later" || reason === "conflict") continue;
+        if ((positions.get(id) ?? origin) === origin) errors.set(id, toFailedTask(loaded, topic).error);
+      }
+    };
+    await endsWithin(read(), withinMs);
+    return errors;
+  }
+
   /** Whether this node has a handler for the topic. */
   handles(topic: string): boolean {
     return this.#options.tasks.some((task) => task.topic === topic);

@@ -78,9 +78,13 @@ export function readActionRequest(bytes: Uint8Array): ActionRequest {
 }
 
 /** Reads the body of `POST /tasks/results` or `/tasks/status`. @throws HttpError */
-export function readResultsRequest(bytes: Uint8Array): { readonly topic: string; readonly ids: readonly string[] } {
-  const body = parseObject(bytes);
-  requireFields(body, { topic: COMMON.topic, ids });
+export function readResultsRequest(bytes: Uint8Array): {
+  readonly topic: string;
+  readonly ids: readonly string[];
+  readonly withError: boolean;
+} {
+  const body = { withError: false, ...parseObject(bytes) };
+  requireFields(body, { topic: COMMON.topic, ids, withError: flag });
   return body as ReturnType<typeof readResultsRequest>;
 }
 

@@ -3,12 +3,14 @@ import { type PolledStatus, STATUS_REQUEST_LIMITS } from "../../http-api/polled-
 import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { HttpError, json, numberParameter, requireTopic, type Route } from "../http/route.ts";
+import { addError, type LastErrors } from "./last-errors.ts";
 import { findOwnRecords, type RecordsNode, SHARE_PATH } from "./live-records.ts";
 import type { StatusRounds } from "./rounds.ts";
 
 interface RouteContext {
   readonly node: RecordsNode;
   readonly statuses: StatusRounds;
+  readonly lastErrors: LastErrors;
 }
 
 export const taskStatusRoute: Route<RouteContext> = {
@@ -19,16 +21,20 @@ export const taskStatusRoute: Route<RouteContext> = {
   forReaders: true,
   // `StatusRounds` has its own limit. Polls must not use up the one that a client's cancels need.
   unlimited: true,
-  async respond({ request, seesPayloads }, { node, statuses }) {
+  async respond({ request, seesPayloads }, { node, statuses, lastErrors }) {
     const { countMax, bytesMax } = STATUS_REQUEST_LIMITS;
     statuses.requireRoom();
     const body = await readBody(request, bytesMax);
     statuses.requireRoom(); // other requests may have come meanwhile
-    const { topic, ids } = readResultsRequest(body);
+    const { topic, ids, withError } = readResultsRequest(body);
     if (ids.length > countMax) throw new HttpError(400, `ids: expected at most ${countMax}, got ${ids.length}`);
     requireTopic(topic, node.names.topics);
     const found = await statuses.ask(topic, ids, body.length);
-    return json({ statuses: ids.map((id) => (seesPayloads ? found.get(id)! : withoutText(found.get(id)!))) });
+    const shown = ids.map((id) => (seesPayloads ? found.get(id)! : withoutText(found.get(id)!)));
+    if (!withError) return json({ statuses: shown });
+    const states = shown.map(({ state }) => state);
+    const errors = await lastErrors.find(topic, ids, states);
+    return json({ statuses: shown.map((status, at) => addError(status, errors[at])) });
   },
 };
 

@@ -5,11 +5,13 @@ import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
+import { addError, type LastErrors } from "../status/last-errors.ts";
 import type { ResultSearch } from "../status/result-search.ts";
 
 interface RouteContext {
   readonly node: NodeWith<"task" | "history" | "names" | "cellClock">;
   readonly results: ResultSearch;
+  readonly lastErrors: LastErrors;
 }
 
 export const taskRoute: Route<RouteContext> = {
@@ -41,16 +43,18 @@ export const taskResultsRoute: Route<RouteContext> = {
   forReaders: true,
   // Clients poll this route, and that must not use up the rate limit that their cancels need.
   unlimited: true,
-  async respond({ request, query }, { node, results }) {
-    const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
+  async respond({ request, query }, { node, results, lastErrors }) {
+    const { topic, ids, withError } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
     requireTopic(topic, node.names.topics);
     const found = await results.find(topic, ids, query.has("knownEnds"));
-    const knownEnds = found.map(({ knownEnd }) => knownEnd);
+    const outcomes = found.map(({ result, knownEnd }) => (result ?? knownEnd)?.outcome);
+    const errors = withError ? await lastErrors.find(topic, ids, outcomes) : [];
+    const knownEnds = found.map(({ knownEnd }, at) => addError(knownEnd, errors[at]));
     // A duration, because the client's clock can differ.
     const nowMs = node.cellClock.nowMs();
     const dueInMs = found.map(({ plannedForMs }) => Math.max(0, (plannedForMs ?? nowMs) - nowMs));
     return json({
-      results: found.map(({ result }) => result),
+      results: found.map(({ result }, at) => addError(result, errors[at])),
       ...(knownEnds.some(Boolean) && { knownEnds, dueInMs }),
     });
   },

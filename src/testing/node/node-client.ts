@@ -8,6 +8,7 @@ import { type ClientSettings, clientSettings } from "../../client/options.ts";
 import { StatusCalls } from "../../client/status-calls.ts";
 import { type Change, type ChangeResult, Changes, fetchStory } from "../../client/task-actions.ts";
 import { bytesOf, fetchResults, REQUEST_LIMITS } from "../../client/waits.ts";
+import { asAsked } from "../../client/with-error.ts";
 import type { ActionProgress, ActionRequest, TaskActionResult } from "../../http-api/actions.ts";
 import { idForUrl } from "../../http-api/id-for-url.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
@@ -20,6 +21,10 @@ import type { TickRequest } from "../messages.ts";
 
 /** A longer timer would fire at once. */
 const TIMEOUT_MS_MAX = 2_000_000_000;
+
+export interface ResultQuestion extends TaskName {
+  readonly withError: boolean;
+}
 
 export interface FoundResult {
   readonly result: TaskResult | null;
@@ -59,8 +64,8 @@ export class NodeClient {
     return tasks[0]!;
   }
 
-  status(name: TaskName): Promise<PolledStatus> {
-    return this.#statuses.ask(name);
+  status(name: TaskName, withError: boolean): Promise<PolledStatus> {
+    return this.#statuses.ask(name, withError);
   }
 
   task(name: TaskName): Promise<TaskStory> {
@@ -68,14 +73,16 @@ export class NodeClient {
   }
 
   /** Answers in the order of `names`. */
-  async results(names: readonly TaskName[]): Promise<readonly FoundResult[]> {
+  async results(names: readonly ResultQuestion[]): Promise<readonly FoundResult[]> {
     const found: FoundResult[] = [];
-    const asked = names.map(({ topic, id }, index) => ({ topic, id: idForUrl(id), index }));
+    const asked = names.map(({ topic, id, withError }, index) => ({ topic, id: idForUrl(id), withError, index }));
     for (const [topic, all] of Map.groupBy(asked, ({ topic }) => topic)) {
       for (const some of split(all, bytesOf, REQUEST_LIMITS)) {
         const { results, knownEnds } = await fetchResults(this.#nodes, topic, some);
-        for (const [at, { index }] of some.entries())
-          found[index] = { result: results[at] ?? null, knownEnd: knownEnds?.[at] ?? null };
+        for (const [at, { index, withError }] of some.entries()) {
+          const take = (answer?: TaskResult | null): TaskResult | null => (answer ? asAsked(answer, withError) : null);
+          found[index] = { result: take(results[at]), knownEnd: take(knownEnds?.[at]) };
+        }
       }
     }
     return found;

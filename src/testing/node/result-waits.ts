@@ -6,21 +6,20 @@
 import type { CoreEffect } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import type { TaskResult } from "../../http-api/task-answer.ts";
-import type { TaskName } from "../../records/task-id.ts";
 import type { SkippingClock } from "./clock.ts";
-import type { FoundResult } from "./node-client.ts";
+import type { FoundResult, ResultQuestion } from "./node-client.ts";
 
 /** In real time. A wait also needs an answer without a new row, for example at its timeout. */
 const POLL_MS = 25;
 
-export interface ResultWait extends TaskName {
+export interface ResultWait extends ResultQuestion {
   /** When it times out, by the cell's clock. */
   readonly atMs: number;
   /** Set when the wait is over: a result, the error of a request, or null after a timeout. */
   answer?: TaskResult | Error | null;
 }
 
-type FetchResults = (names: readonly TaskName[]) => Promise<readonly FoundResult[]>;
+type FetchResults = (names: readonly ResultQuestion[]) => Promise<readonly FoundResult[]>;
 
 export class ResultWaits {
   readonly #clock: SkippingClock;

@@ -190,16 +190,16 @@ export class TestNode implements NodeCalls {
     return this.#callClient(() => this.#client.change(change, this.#tracker.isUnfinished(change)));
   }
 
-  status(name: TaskName): Promise<PolledStatus> {
-    return this.#callClient(() => this.#client.status(name));
+  status(name: TaskName, withError: boolean): Promise<PolledStatus> {
+    return this.#callClient(() => this.#client.status(name, withError));
   }
 
   task(name: TaskName): Promise<TaskStory> {
     return this.#callClient(() => this.#client.task(name));
   }
 
-  async wait(name: TaskName, timeoutMs: number | null): Promise<TaskResult> {
-    const wait: ResultWait = { ...name, atMs: Date.now() + (timeoutMs ?? Infinity) };
+  async wait(name: TaskName, timeoutMs: number | null, withError: boolean): Promise<TaskResult> {
+    const wait: ResultWait = { ...name, withError, atMs: Date.now() + (timeoutMs ?? Infinity) };
     // In a cell without work, no jump can bring the end nearer, and the test may be about to send the task.
     const skips = (): boolean =>
       this.#settings.skipWaits && this.#tracker.unfinished.size > 0 && !this.#resultWaits.hasUnreadRows;
