@@ -42,6 +42,16 @@ export async function findReplays(report: TaskReport, source: ReplaySource): Pro
   return { events, failed };
 }
 
+/** Puts each of the task's own events before the first event of a replay that is newer. */
+export function withReplays(timeline: readonly TaskEvent[], { events }: Replays): TaskEvent[] {
+  const left = [...events];
+  const merged = timeline.flatMap((own) => {
+    const newer = left.findIndex(({ at }) => at === null || own.at === null || at >= own.at);
+    return [...left.splice(0, newer < 0 ? left.length : newer), own];
+  });
+  return [...merged, ...left];
+}
+
 /** The report can be about a position, or about an id that the cell has forgotten while it remembers the replay. */
 function listIds({ id, records }: TaskReport, { topic, node, lazyIndex }: LocalTopicView): string[] {
   const prefix = defaultIdPrefix(topic, node.parts.identityOf(topic));

@@ -22,7 +22,7 @@ import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
-import { findReplays, FIRST_RUN_FORGOTTEN } from "./replay-events.ts";
+import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
@@ -72,10 +72,10 @@ export const taskStoryRoute: Route<RouteContext> = {
       ...related,
       ...(records.state === "unknown" && replays.events.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
       ...(replays.failed.length > 0 && { failedReplays: replays.failed }),
-      timeline: [
-        ...buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
-        ...replays.events,
-      ],
+      timeline: withReplays(
+        buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
+        replays,
+      ),
       open: unresolved.open,
       ...(running && { activity: running.activity }),
       troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),

@@ -73,6 +73,7 @@ const replay = actionCommand({
       again,
     } as const;
     violations.push(...findReplayViolations(action));
+    if (since && ids.some((id) => /^\d\d:\d\d/.test(id))) violations.push("put a time with spaces in quotes");
     return action;
   },
 });

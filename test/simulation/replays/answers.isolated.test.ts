@@ -36,7 +36,7 @@ test.each([{ didNotHappen: true }, { again: true }])("a repeat with %j advises i
     const { text } = await shop.replay(period);
     expect(text).toStartWith("1 ran in an earlier replay");
     expect(text).not.toContain("--until");
-    await shop.replay({ ids: [/name the id of its replay, such as (\S+)/.exec(text)![1]!], ...word });
+    await shop.replay({ ids: [/name the ids of the replays, such as (\S+)/.exec(text)![1]!], ...word });
     expect(shop.paid).toEqual(["pay"]);
   });
 });

@@ -1,11 +1,12 @@
 /** A close or a forced cancel also holds for the task's replays (J16, J17). */
-import { beforeAll, describe, expect, test } from "bun:test";
+import { beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { countNotAsAsked } from "../../../src/cli/operate/act/outcome-text.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
 import { createClient } from "../../../src/client/client.ts";
 import { nodeUrls } from "../http.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { SimulatedProducer } from "../task-log/producer.ts";
 import { idsOf, inShop, now, type Replay, type Shop, type ShopPlan, textsOf } from "./shop.ts";
 
 beforeAll(loadKeyHash);
@@ -254,6 +255,20 @@ test("a forced cancel answers only when its row is written, also while a node ha
     shop.cell.setReach(owner!, "log", true);
     await Bun.sleep(30_000);
     expect([answered, shop.paid]).toEqual([5, []]);
+  });
+});
+
+test("a replay whose write is under way during a forced cancel does not start, and can be asked for again", () => {
+  inShop({}, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(["pay"]));
+    using slowWrite = spyOn(SimulatedProducer.prototype, "send").mockImplementation(async function (...given) {
+      slowWrite.mockRestore();
+      await shop.act({ action: "cancel", ids: ["pay"], force: true });
+      return this.send(...given);
+    });
+    expect(textsOf(await shop.replay(period))).toEqual({ pay: "stale: it was cancelled since the command began" });
+    expect(shop.paid).toEqual([]);
+    expect((await shop.replay({ ids: ["pay"] })).outcomes).toEqual({ executed: 1 });
   });
 });
 

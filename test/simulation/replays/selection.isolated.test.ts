@@ -44,6 +44,7 @@ test.each(ID_FORMS)("tasks are named by id or position, and a replay by its own 
       nobody: expect.stringMatching(/^refused: the journal has no success/),
     });
     expect((await shop.replay({ ids: ["twice~vouch-replay-1"] })).outcomes).toEqual({ executed: 1 });
+    expect(textsOf(await shop.replay({ ids: ["twice"] }))["twice"]).toEndWith("~vouch-replay-2");
     expect((await shop.replay({ ids: ["twice~vouch-replay-2"] })).outcomes).toEqual({ checked: 1 });
     expect(shop.payments.map(({ partition }) => partition).sort((a, b) => a - b)).toEqual([0, 1, 2]);
   });

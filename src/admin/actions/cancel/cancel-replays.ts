@@ -6,8 +6,8 @@
  * 2. An id that has succeeded, or still may, gets a late cancel. That keeps it out of later replays (`late-cancels.ts`).
  * 3. Its replays that wait, run or have failed are cancelled in the same way as the id, also with `closeDead`.
  *
- * Step 2 comes before step 3 because of a `vouch replay` that is at work. That command looks for late cancels right
- * before each write. So either it finds the row, or step 3 finds its record.
+ * Step 2 comes before step 3 because of a `vouch replay` that is at work. If its replay is announced before the late
+ * cancel's row, step 3 finds it. If afterwards, the leader finds it stale.
  *
  * Each of the operator's ids gets one result, which also says what became of its replays.
  */

@@ -4,7 +4,9 @@ import { counted } from "../../../text/words.ts";
 import { idText } from "../../../util/escape.ts";
 import type { ReplayRequest } from "./successes.ts";
 
-const AGAIN = "take care: --again repeats the effect of every task, also of those that went well";
+const AGAIN =
+  "take care: --again repeats the effect of every task, also of those that went well. " +
+  "A follow-up with an id of its own runs if it was cancelled, closed or dead";
 const ORDER =
   "take care: the topic is ordered by key, and a replay runs after the newer tasks of its key, so it can undo them";
 const ENQUEUE =
@@ -33,8 +35,9 @@ export function listCautions(type: TaskType, request: ReplayRequest, facts: Repl
 
 /** A period up to now has the earlier replays themselves. Without the check, it would repeat good tasks too. */
 function describeRepeat({ ids, again, didNotHappen }: ReplayRequest, replayId: string, nowMs: number): string {
-  const byId = `name the id of its replay, such as ${idText(replayId)}`;
-  if (again === true || didNotHappen === true) return `a repeated replay counts once. To run a task once more, ${byId}`;
+  const byId = `name the ids of the replays, such as ${idText(replayId)} (\`vouch history\` has all)`;
+  if (again === true || didNotHappen === true)
+    return `a repeated replay counts once. If the fix was not on all nodes then, ${byId}`;
   const remedy = ids === undefined ? `repeat with --until ${new Date(nowMs).toISOString()}` : byId;
   return `the check was not asked now for the earlier replays. If the fix was not on all nodes then, ${remedy}`;
 }

@@ -17,6 +17,8 @@ interface Followed {
   readonly from: number;
   /** The action is also about the replay itself, so its text counts the two as one task. */
   readonly isCountedAsReplay?: boolean;
+  /** The id to name for one more run, if the replay has been replayed itself. */
+  readonly newestId?: string;
 }
 
 /** The action waits for so many replays of other commands before it selects more tasks. */
@@ -30,11 +32,15 @@ export function describeFailure(replayId: string): string {
 }
 
 export const TAKEN_BACK = "its replay was taken back";
+export const CANCELLED_MEANWHILE = "it was cancelled since the command began";
 
-function toResult(state: ReplayState, replayId: string): Pick<TaskActionResult, "outcome" | "text"> | null {
+function toResult(
+  state: ReplayState,
+  { replayId, newestId = replayId }: Followed,
+): Pick<TaskActionResult, "outcome" | "text"> | null {
   switch (state) {
     case "done":
-      return { outcome: "checked", text: `it was replayed before; to do that once more, name ${idText(replayId)}` };
+      return { outcome: "checked", text: `it was replayed before; to do that once more, name ${idText(newestId)}` };
     case "failed":
       return { outcome: "failed", text: describeFailure(replayId) };
     case "delayed":
@@ -69,16 +75,19 @@ export class EarlierReplays {
   /** Counts the task now if the `rows` of its replay show an outcome, or else in `settle`. */
   add(task: Followed, rows: readonly Row[]): void {
     const { tally } = this.#context;
-    const result = toResult(deriveReplayState(rows), task.replayId);
+    const result = toResult(deriveReplayState(rows), task);
     if (result?.outcome === "checked" && task.isCountedAsReplay === true)
       tally.count(task.name, result.outcome, result.text, { countedAs: null });
     else if (result?.outcome === "checked") {
       const hasRun = rows.some(({ outcome }) => outcome === JournalOutcome.executed);
       const countedAs = hasRun ? "ran in an earlier replay" : "ended in an earlier replay without a run";
       tally.count(task.name, result.outcome, result.text, { countedAs });
-      this.exampleOfDone ??= task.replayId;
+      this.exampleOfDone ??= task.newestId ?? task.replayId;
       this.heldBack += Math.max(...rows.map(({ note }) => note?.heldBack ?? 0));
     } else if (result !== null) tally.count(task.name, result.outcome, result.text);
+    // Its only order was stale, so no other command came first.
+    else if (rows.length > 0 && deriveReplayState(rows) === "none")
+      tally.count(task.name, "stale", CANCELLED_MEANWHILE);
     else if (this.#isDryRun) tally.count(task.name, "stale", UNFINISHED);
     else this.#unfinished.push(task);
   }

@@ -14,15 +14,15 @@ export type ReplayState = "none" | "unfinished" | "done" | "failed" | "delayed" 
 
 /** `rows` are in the order of the journal. */
 export function deriveReplayState(rows: readonly Row[]): ReplayState {
-  if (rows.every(({ decision }) => decision?.isForced)) return "none";
+  const inVain = rows.filter(({ outcome }) => outcome === JournalOutcome.stale || outcome === JournalOutcome.tooLate);
+  const isInVain = (row: Row): boolean =>
+    inVain.some(({ partition, offset }) => partition === row.partition && offset === row.offset);
+  if (rows.every(isInVain)) return "none";
   // A replay begins with an announcement in `<topic>.later`.
   if (rows[0]!.partition < LATER_FROM) return "id taken";
   if (rows.some(({ outcome }) => toDedupClass(outcome) === DedupClass.executed)) return "done";
-  const inVain = rows.filter(({ outcome }) => outcome === JournalOutcome.stale || outcome === JournalOutcome.tooLate);
   const counts = (row: Row): boolean =>
-    row.outcome !== JournalOutcome.doubtKept &&
-    !endedElsewhere(row.outcome) &&
-    !inVain.some(({ partition, offset }) => partition === row.partition && offset === row.offset);
+    row.outcome !== JournalOutcome.doubtKept && !endedElsewhere(row.outcome) && !isInVain(row);
   const outcome = rows.findLast(counts)?.outcome ?? JournalOutcome.decided;
   if (outcome === JournalOutcome.cancelled) return "taken back";
   if (outcome === JournalOutcome.notHappened || outcome === JournalOutcome.dismissed) return "closed";

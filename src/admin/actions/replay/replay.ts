@@ -12,8 +12,8 @@
  * 5. The others are read from the topic, and sent.
  *
  * An equal command that comes between steps 4 and 5 does no harm. The decision carries the journal offset of step 4, so
- * the leader sees the other one, and only the first counts (J14). The leader does not see a cancel of the task, nor a
- * replay of the other kind, because those have other ids. So the journal is read once more before each write.
+ * the leader sees the other one, and only the first counts (J14). It also sees a forced cancel of the task. A slow
+ * command reads the journal once more before each write, and so finds a replay of the other kind too.
  *
  * Invariant: each task in `tally.total` is sent, or is counted with the reason why not.
  */
@@ -21,7 +21,7 @@ import { isUserDefined } from "../../../api/task-type.ts";
 import { topicIndexOf } from "../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../core/protocol/operator.ts";
 import { rerunRecord } from "../../../records/decision.ts";
-import { isReplayId, nextReplayId, parseReplayId } from "../../../records/replay-id.ts";
+import { isReplayId, nextReplayId, nextReplayIds, parseReplayId } from "../../../records/replay-id.ts";
 import { type EarlierFollowUps, toReplayLetter } from "../../../records/replay.ts";
 import type { Period } from "../../../runtime/journal/journal-times.ts";
 import { backgroundReader } from "../../../task-log/partition-reader.ts";
@@ -37,7 +37,7 @@ import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import { listCautions } from "./cautions.ts";
 import { LateCancels, wasClosedByHand } from "./closes-and-cancels.ts";
-import { describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
+import { CANCELLED_MEANWHILE, describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
 import { findFirstRuns, type FirstRun, isScheduled, listFollowUps } from "./first-runs.ts";
 import { hasForgottenSince } from "./follow-up-search.ts";
 import { JournalRows, type RowsById } from "./journal-rows.ts";
@@ -252,7 +252,8 @@ export class Replay {
       const rows = replays.get(replayId) ?? [];
       if (isFree(deriveReplayState(rows))) continue;
       const isCountedAsReplay = this.#hasReplayInPeriod(run, replays);
-      this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset, isCountedAsReplay }, rows);
+      const newestId = findNewestDone(replayId, replays);
+      this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset, isCountedAsReplay, newestId }, rows);
       return false;
     }
     return true;
@@ -356,7 +357,7 @@ export class Replay {
   /** Returns what has come since the journal offset `checkedTo` that forbids the replay, or null. */
   #findNewObstacle(run: FirstRun, checkedTo: number): string | null {
     const cancelsFrom = this.#period === null ? this.#journalEnd : checkedTo;
-    if (this.#cancels.hasSince(run.id, cancelsFrom)) return "it was cancelled since the command began";
+    if (this.#cancels.hasSince(run.id, cancelsFrom)) return CANCELLED_MEANWHILE;
     const rows = this.#context.view.locateRows(this.#replayIdOf(run, this.#request.again !== true));
     return rows.some(({ offset }) => offset >= checkedTo)
       ? "another command has just replayed it in another way"
@@ -395,4 +396,10 @@ function describeBlocker(id: string, replays: RowsById): string {
       ? "has failed: end that one first, with `vouch rerun`, or with `vouch close --did-not-happen` if it had no effect"
       : "has not ended: wait for it, or take it back with `vouch cancel --reruns`";
   return `its earlier replay ${idText(id)} ${remedy}`;
+}
+
+/** Follows the replays of a replay. Only the last one that has succeeded can be replayed. */
+function findNewestDone(replayId: string, replays: RowsById): string {
+  const next = nextReplayIds(replayId).findLast((id) => deriveReplayState(replays.get(id) ?? []) === "done");
+  return next === undefined ? replayId : findNewestDone(next, replays);
 }

@@ -57,7 +57,9 @@ export function resultText(progress: ActionProgress): string {
   );
   const more = (listsAll ? total : countNotAsAsked(progress)) - listed.length;
   if (listed.length > 0 && more > 0) lines.push(`  and ${counted(more, "more task")}`);
-  return `${[...lines, wrap(text, TERMINAL_COLUMNS)].join("\n")}\n`;
+  // The summary of a replay can have several cautions and lists of ids, among which its advice must stand out.
+  const summary = progress.action === "replay" && text.length > TERMINAL_COLUMNS ? text.split(/(?<=;) /) : [text];
+  return `${[...lines, ...summary.map((part) => wrap(part, TERMINAL_COLUMNS))].join("\n")}\n`;
 }
 
 function listOutcomeCounts({ outcomes }: ActionProgress): (readonly [ActionOutcome, number])[] {

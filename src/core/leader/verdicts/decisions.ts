@@ -22,7 +22,7 @@
 import { endsRequeuedRecords, isAnnouncement, isDecisionRow, isRerun } from "../../protocol/decisions.ts";
 import { DedupClass, toDedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
 import { HAS_ID_FLAG, GrantPhase, ClaimVerdict } from "../../protocol/messages.ts";
-import type { RecordPosition } from "../../protocol/identity.ts";
+import { isLater, type RecordPosition } from "../../protocol/identity.ts";
 import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import { isConflict } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
@@ -88,6 +88,11 @@ export function settleDecision(
       : settleCancel(question, others, announced !== undefined, findPrior);
   }
   if (before.some((row) => !isSamePosition(row, question) && makesStale(row, decision))) return ClaimVerdict.stale;
+  // A replay answers the original record of its task. The rerun of a failed replay answers one in `<topic>.later`.
+  const mayBeReplay = isRerun(decision.action) && !isLater(decision.target.partitionId);
+  const sinceOrder = [decision.since, announced?.journalOffset ?? Infinity] as const;
+  if (mayBeReplay && leader.replica.ids.lateCancels.forbids(partitionId, asked.id, sinceOrder))
+    return ClaimVerdict.stale;
   if (announced === undefined) return ClaimVerdict.announce;
   if (!isRerun(decision.action)) return ClaimVerdict.counts;
   const ends = own.filter(({ outcome }) => !isDecisionRow(outcome));
