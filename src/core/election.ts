@@ -46,7 +46,8 @@ export class Election {
   #replaceable = { epoch: 0, since: 0 };
   /** Since when this node leads, although a possible successor has read the journal and it has not. */
   #outrunSince = Infinity;
-  #hasYielded = false;
+  /** The nodes for which this one has resigned, until one of them leads. */
+  #yieldedTo: readonly string[] = [];
 
   constructor(ctx: Context, deaths: ProvenDeaths, ids: Pick<IdMemory, "isReplaying">) {
     this.#ids = ids;
@@ -101,6 +102,7 @@ export class Election {
       return;
     }
     this.#competeAt = Infinity;
+    if (this.#yieldedTo.includes(leader.incarnation)) this.#yieldedTo = [];
     // The coordinator names this node, but the answer to its election was lost. Competing again returns the epoch.
     if (leader.incarnation === this.#ctx.incarnation && !leading)
       this.#competeAt = Math.max(now, this.#competeNotBefore);
@@ -180,16 +182,18 @@ export class Election {
   }
 
   /**
-   * Whether this leader should resign now for a node that has read the journal. It does so only once: if that node cannot
-   * win, the others must not pass the leadership round.
+   * Whether this leader should resign now for a node that has read the journal. It does so again only after such a node
+   * has led: if that node cannot win, the others must not pass the leadership round.
    */
   yieldsTo({ active, peers }: LeaderState): boolean {
-    if (!this.#ids.isReplaying || this.#hasYielded) return false;
+    if (!this.#ids.isReplaying || this.#yieldedTo.length > 0) return false;
     const { now } = this.#ctx;
-    const isOutrun = active && peers.values().some((peer) => isSuccessor(peer) && peer.hasReadJournal);
-    this.#outrunSince = isOutrun ? Math.min(this.#outrunSince, now) : Infinity;
-    this.#hasYielded = now - this.#outrunSince >= YIELD_AFTER_MS;
-    return this.#hasYielded;
+    const better = active ? [...peers.values()].filter((peer) => isSuccessor(peer) && peer.hasReadJournal) : [];
+    this.#outrunSince = better.length > 0 ? Math.min(this.#outrunSince, now) : Infinity;
+    if (now - this.#outrunSince < YIELD_AFTER_MS) return false;
+    this.#yieldedTo = better.map(({ incarnation }) => incarnation);
+    this.#outrunSince = Infinity;
+    return true;
   }
 
   won(epoch: number): void {

@@ -55,7 +55,10 @@ describe("R4: a node that still reads the journal", () => {
 });
 
 describe("R4: a leader that still reads the journal", () => {
-  test("resigns a second after another node has read it, and only once", () => {
+  test.each([
+    ["again after that node has led", "m/1", 1],
+    ["not again after a third node has led", "x/1", 0],
+  ])("resigns a second after another node has read it, and %s", (_, next, resignations) => {
     const leader = replays(new OneLeader()).activate("m/1");
     leader.pass(5_000, "m/1");
     leader.report("m/1", { hasReadJournal: true });
@@ -64,11 +67,13 @@ describe("R4: a leader that still reads the journal", () => {
     leader.tick(100);
     expect(leader.all("resign")).toEqual([{ type: "resign", epoch: leader.epoch }]);
 
+    leader.step({ type: "leader", leader: { incarnation: next, epoch: leader.epoch + 1 } });
     leader.epoch += 2;
     leader.win({ incarnations: [], version: 5 });
     leader.activate("n/1").report("n/1", { hasReadJournal: true });
-    leader.pass(5_000, "n/1");
-    expect(leader.core.role).toBe("leader");
+    leader.pass(900, "n/1");
+    leader.tick(100);
+    expect(leader.all("resign").filter(({ epoch }) => epoch === leader.epoch)).toHaveLength(resignations);
   });
 
   test("stays if it is done within that second", () => {
