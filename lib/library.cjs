@@ -3873,6 +3873,7 @@ var init_acls = __esm(() => {
     advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
     advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
     row("node", "if it is missing")("Create", OWN, "a node does not start"),
+    row("node", "if it is missing")("Create", ["initial"], "its tasks wait"),
     row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
     row("sender", "always")("Write", ["tasks"], "no task is sent"),
     row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),
@@ -6817,6 +6818,16 @@ var init_relay = __esm(() => {
   START_RELAY = Symbol.for("vouch.start-relay");
 });
 
+// src/core/protocol/identity.ts
+function formatPartition(topic, partition, between = ":") {
+  return partition < LATER_FROM ? `${topic}${between}${partition}` : `${topic}.later${between}${partition - LATER_FROM}`;
+}
+var LATER_FROM = 32768, PARTITIONS_PER_TOPIC_MAX, EPOCH_MAX;
+var init_identity = __esm(() => {
+  PARTITIONS_PER_TOPIC_MAX = LATER_FROM;
+  EPOCH_MAX = 2 ** 31;
+});
+
 // src/task-types/decode-json.ts
 function decodeJson(record) {
   const text = readValueText(record);
@@ -7143,15 +7154,6 @@ function isThenable(value) {
 var PENDING;
 var init_settled = __esm(() => {
   PENDING = Symbol("pending");
-});
-
-// src/core/protocol/identity.ts
-function formatPartition(topic, partition, between = ":") {
-  return partition < LATER_FROM ? `${topic}${between}${partition}` : `${topic}.later${between}${partition - LATER_FROM}`;
-}
-var LATER_FROM = 32768, EPOCH_MAX;
-var init_identity = __esm(() => {
-  EPOCH_MAX = 2 ** 31;
 });
 
 // src/records/dead-letter.ts
@@ -8364,6 +8366,7 @@ function buildTaskType(definition, defaults, rank) {
   return {
     topic: definition.topic,
     group: defaults.kafkaGroupId,
+    initialPartitions: definition.initialPartitions,
     deadTopic: definition.deadTopic ?? `${definition.topic}.dead`,
     parkedTopic: definition.parkedTopic ?? `${definition.topic}.parked`,
     laterTopic: definition.laterTopic ?? `${definition.topic}.later`,
@@ -8404,6 +8407,7 @@ var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, S
 var init_resolve = __esm(() => {
   init_errors();
   init_values();
+  init_identity();
   init_decode_json();
   init_policies();
   init_relay();
@@ -8456,7 +8460,8 @@ var init_resolve = __esm(() => {
     abortGraceMs: [1, DURATION_MAX_MS],
     checkTimeoutMs: [1, DURATION_MAX_MS],
     effectSettleMs: [0, DURATION_MAX_MS],
-    dedupWindowMs: [0, DEDUP_WINDOW_MAX_MS]
+    dedupWindowMs: [0, DEDUP_WINDOW_MAX_MS],
+    initialPartitions: [1, PARTITIONS_PER_TOPIC_MAX]
   };
   KEYS2 = new Set([
     "topic",

@@ -7,10 +7,20 @@ export type Operation = "Read" | "Write" | "Create" | "DescribeConfigs" | "Idemp
 
 /**
  * "deadLetters": the topics `.dead` and `.parked`. "cell": the topic of `--coordinator kafka`. "destinations" get tasks
- * from `context.send`, HTTP or the outbox. "failures": the dead-letter topics of definitions with `onFailed`.
+ * from `context.send`, HTTP or the outbox. "failures": the dead-letter topics of definitions with `onFailed`. "initial":
+ * the task topics of definitions with `initialPartitions`.
  */
 export type Resource =
-  "tasks" | "later" | "deadLetters" | "failures" | "journal" | "cell" | "destinations" | "group" | "cluster";
+  | "tasks"
+  | "initial"
+  | "later"
+  | "deadLetters"
+  | "failures"
+  | "journal"
+  | "cell"
+  | "destinations"
+  | "group"
+  | "cluster";
 
 export interface AclRequirement {
   /** A sender is `vouch produce`, or the client with `kafkaBrokers`. */
@@ -47,6 +57,7 @@ export const ACL_REQUIREMENTS: readonly AclRequirement[] = [
   advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
   advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
   row("node", "if it is missing")("Create", OWN, "a node does not start"),
+  row("node", "if it is missing")("Create", ["initial"], "its tasks wait"),
   row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
   row("sender", "always")("Write", ["tasks"], "no task is sent"),
   row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),

@@ -355,6 +355,8 @@ export interface DurableTopic {
   readonly isCompacted?: boolean;
   /** A partition above this size deletes its oldest records. Default: no limit. */
   readonly partitionBytesMax?: number;
+  /** The topic keeps the cluster's default retention and record size, as one that a user creates would. */
+  readonly inheritsLimits?: boolean;
   /** Records are deleted in segments of this size, so a partition can exceed its limit by that much. */
   readonly segmentBytes?: number;
 }

@@ -5,6 +5,7 @@ import { codeCell, markdownTable } from "../../scripts/generate/reference/markdo
 
 const RESOURCES: Readonly<Record<Resource, string>> = {
   tasks: "the task topic",
+  initial: "a task topic with `initialPartitions`",
   later: "`.later`",
   deadLetters: "`.dead`, `.parked`",
   failures: "`.dead`, `.parked` of a topic with `onFailed`",

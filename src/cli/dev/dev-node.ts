@@ -93,7 +93,7 @@ function work(
       const options = inspector === null ? usual : withPausingClock(usual, config);
       const dead = readDeadNodes(config.dataDir);
       const admin = options.taskLog.admin();
-      for (const { topic } of tasks) await admin.createTopic(topic, 1);
+      for (const { topic, initialPartitions = 1 } of tasks) await admin.createTopic(topic, initialPartitions);
       const node = await startWithApps(config, lines.instrument({ ...options, isDev: true }), ({ node: started }) => {
         lines.attach(started);
         for (const incarnation of dead) started.post({ type: "death-proven", incarnation });

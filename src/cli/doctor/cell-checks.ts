@@ -2,6 +2,7 @@
 import { cellTopicOf } from "../../config/node-config.ts";
 import { refuseOtherCell } from "../../coordinator/kafka/cell-topic.ts";
 import { readCell } from "../../coordinator/kafka/kafka-coordinator.ts";
+import { TOPIC_PREFIX } from "../../coordinator/record-store.ts";
 import { newCellOf } from "../../node/backends.ts";
 import { refuseLostCell } from "../../runtime/compatibility/lost-cell.ts";
 import type { PartitionCommit, TaskLog } from "../../task-log/task-log.ts";
@@ -14,6 +15,8 @@ export interface CellFindings {
   readonly findings: readonly Finding[];
   /** "" for a cell that has never run. null: not known. */
   readonly clusterUuid: string | null;
+  /** By topic: the text of the cell's record, at least for those with `initialPartitions`. Absent if not known. */
+  readonly topicRecords?: ReadonlyMap<string, string> | undefined;
 }
 
 export async function checkCellInKafka(
@@ -23,14 +26,17 @@ export async function checkCellInKafka(
 ): Promise<CellFindings> {
   const topic = cellTopicOf(config);
   let clusterUuid: string | null = null;
+  let topicRecords: CellFindings["topicRecords"];
   const findings = await runCheck("topics", `reading ${topic} failed`, async () => {
     const options = { taskLog, topic, cell: config.cell, requestMs: timeoutMs };
     const cell = await answerWithin(readCell(options), timeoutMs);
     refuseOtherCell(options, cell?.cell ?? null);
     if (cell === null) await answerWithin(refuseLostCell(newCellOf(config, taskLog, tasks), await commits), timeoutMs);
     clusterUuid = cell?.uuid ?? "";
+    const texts = tasks.map((task) => [task.topic, cell?.records.get(TOPIC_PREFIX + task.topic) ?? ""] as const);
+    topicRecords = new Map(texts.filter(([, text]) => text !== ""));
     const text = cell === null ? `the cell is new; a node will create it in ${topic}` : `topic ${topic} holds the cell`;
     return [finding("ok", "topics", text)];
   });
-  return { findings, clusterUuid };
+  return { findings, clusterUuid, topicRecords };
 }

@@ -50,14 +50,11 @@ export async function diagnose(target: DoctorTarget): Promise<readonly Finding[]
 
   const unread = usesZooKeeper ? [finding("unchecked", "zookeeper", `ZooKeeper${UNREAD}`)] : [];
   const zooKeeperResult: Promise<CellFindings> =
-    zooKeeper === null
-      ? Promise.resolve({ findings: unread, clusterUuid: null })
-      : checkZooKeeper(zooKeeper, target.timeoutMs);
-  const clusterUuid = zooKeeperResult.then((found) => found.clusterUuid);
+    zooKeeper === null ? Promise.resolve({ findings: unread, clusterUuid: null }) : checkZooKeeper(zooKeeper, target);
   const kafkaFindings =
     kafka === null
       ? [finding("unchecked", "kafka", `Kafka${UNREAD}`)]
-      : await runCheck("kafka", "asking Kafka failed", () => checkKafka(target, kafka, clusterUuid));
+      : await runCheck("kafka", "asking Kafka failed", () => checkKafka(target, kafka, zooKeeperResult));
   const notes = config.coordinator === "kafka" ? [SHARED_USER] : [];
   return [...findings, ...kafkaFindings, ...notes, ...(await zooKeeperResult).findings];
 }

@@ -37,11 +37,11 @@ const REMEDIES: Readonly<Record<FailureStage, string>> = {
   tokens: "check the source of tokens, and the --kafka-oauth options",
 };
 
-/** `uuidInZooKeeper` is "" for a cell that has never run, and null if it cannot be read or ZooKeeper is not used. */
+/** `inZooKeeper` knows nothing if ZooKeeper cannot be read, or is not used. */
 export async function checkKafka(
   target: DoctorTarget,
   connection: KafkaConnection,
-  uuidInZooKeeper: Promise<string | null>,
+  inZooKeeper: Promise<CellFindings>,
 ): Promise<readonly Finding[]> {
   using kafka = await inspectKafka(target, connection);
   const brokers = brokerFindings(kafka);
@@ -65,7 +65,7 @@ export async function checkKafka(
   const commits = report.then((found) => found?.commits ?? []);
   commits.catch(() => undefined); // the group's check reports the error
   const checkCell = async (): Promise<CellFindings> => {
-    if (target.config.coordinator !== "kafka") return { findings: [], clusterUuid: await uuidInZooKeeper };
+    if (target.config.coordinator !== "kafka") return { ...(await inZooKeeper), findings: [] };
     const topic = cellTopicOf(target.config);
     if (taskLog !== null && (await mayRead("topic", topic))) return checkCellInKafka(target, taskLog, commits);
     const why = taskLog === null ? "a broker cannot be asked" : "it may not be read";
@@ -75,7 +75,7 @@ export async function checkKafka(
   const parts = await Promise.all([
     runCheck("kafka", "asking for topic ids failed", () => checkBrokerVersion(kafka, journal, acls)),
     runCheck("rights", "asking for the ACLs failed", async () => aclFindings(await verdicts, target)),
-    runCheck("topics", "asking for the topics failed", () => checkTopics(target, kafka, report)),
+    runCheck("topics", "asking for the topics failed", () => checkTopics(target, kafka, report, cell)),
     runCheck("topics", `reading ${journal} failed`, async () => {
       const isReadable = (await kafka.topics([journal])).get(journal)!.state === "exists";
       return isReadable && (await mayRead("topic", journal)) ? checkJournal(target, taskLog) : [];

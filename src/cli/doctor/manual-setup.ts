@@ -8,9 +8,11 @@ import { type AllowedSettings, settingsByHand } from "../../task-log/kafka/durab
 import { type Acl, listRequiredAcls } from "../../task-log/acls.ts";
 import {
   buildKafkaConnection,
+  initialPartitionsOf,
   inspectKafka,
   listResourceNames,
   type OwnTopic,
+  planInitialTopics,
   planOwnTopics,
   type DoctorTarget,
 } from "./plan.ts";
@@ -60,17 +62,23 @@ async function planWithKafka(target: DoctorTarget): Promise<Topics> {
       return { ...each, ...(await kafka.settingsByHand(each.name, each.partitions, each.durable)) };
     }),
   );
-  const unseen = [...reports].flatMap(([name, { state }]) => (state === "exists" ? [] : [`${name} is ${state}`]));
+  const unseen = [...reports].flatMap(([name, { state }]) =>
+    state === "exists" || initialPartitionsOf(target, name) > 0 ? [] : [`${name} is ${state}`],
+  );
   return { topics, brokers: kafka.size, unseen: unseen.join(", "), lacksAcls: await kafka.lacksAcls() };
 }
 
 function plannedTopics(
   target: DoctorTarget,
   partitionsOf: (topic: string) => number,
-): readonly (OwnTopic & Pick<NewTopic, "partitionRule">)[] {
+): readonly (Omit<OwnTopic, "needs"> & Pick<NewTopic, "partitionRule">)[] {
+  const initial = planInitialTopics(target).filter(({ name }) => partitionsOf(name) === 0);
   // Plan a second time as if each unseen task topic had infinitely many partitions. A count that differs is a guess.
-  const withUnboundedSources = planOwnTopics(target, (name) => partitionsOf(name) || Infinity);
-  return planOwnTopics(target, partitionsOf).map((topic, at) => {
+  const withUnboundedSources = planOwnTopics(
+    target,
+    (name) => partitionsOf(name) || initialPartitionsOf(target, name) || Infinity,
+  );
+  const own = planOwnTopics(target, partitionsOf).map((topic, at) => {
     if (topic.partitions === withUnboundedSources[at]!.partitions) return { ...topic, partitionRule: "" };
     const { sources } = topic.needs;
     const source = `${sources.length > 1 ? "the largest of " : ""}${sources.join(", ")}`;
@@ -80,4 +88,5 @@ function plannedTopics(
       : `as many partitions as ${source}`;
     return { ...topic, partitionRule };
   });
+  return [...initial.map((topic) => ({ ...topic, partitionRule: "" })), ...own];
 }

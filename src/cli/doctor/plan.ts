@@ -16,6 +16,7 @@ import {
   type SideTopic,
   listSideTopics,
 } from "../../runtime/topics/side-topics.ts";
+import { initialDurability } from "../../runtime/topics/initial-topic.ts";
 import { resourceNames } from "../../runtime/topics/acl-monitor.ts";
 
 /** The node that the doctor examines: its options and tasks, and the doctor's own flags. */
@@ -61,6 +62,19 @@ export function planOwnTopics(
     { name, partitions: 1, durable: durableJournal(sources, config.remember), needs },
     ...(config.coordinator === "kafka" ? [planCellTopic(cellTopicOf(config), sources)] : []),
   ];
+}
+
+/** Returns the task topics that a node creates if they are missing. */
+export function planInitialTopics({ config, tasks }: DoctorTarget): readonly Omit<OwnTopic, "needs">[] {
+  const durable = initialDurability(journalTopicOf(config));
+  return tasks.flatMap(({ topic: name, initialPartitions: partitions }) =>
+    partitions === undefined ? [] : { name, partitions, durable },
+  );
+}
+
+/** Returns 0 if the topic's definition has no `initialPartitions`. */
+export function initialPartitionsOf({ tasks }: DoctorTarget, name: string): number {
+  return tasks.find(({ topic }) => topic === name)?.initialPartitions ?? 0;
 }
 
 function planCellTopic(name: string, sources: readonly string[]): OwnTopic {

@@ -1,16 +1,28 @@
 /**
- * The checks of `vouch doctor` for topics. The task topics must exist. The topics that a node creates (`.dead`,
- * `.parked`, `.later`, the journal and the cell's topic) must have safe settings, or the node must be able to create them.
+ * The checks of `vouch doctor` for topics. A task topic must exist, unless it has `initialPartitions`. The topics that a
+ * node creates (`.dead`, `.parked`, `.later`, the journal and the cell's topic) must have safe settings, or the node must
+ * be able to create them.
  */
 import { checkCellRetention, checkCellTopic } from "../../coordinator/kafka/cell-topic.ts";
+import { decodeTopic } from "../../coordinator/records.ts";
 import type { GroupReport, KafkaInspection, TopicReport } from "../../task-log/kafka/inspection/inspection.ts";
 import { createCommand } from "../../task-log/kafka/client/kafka-errors.ts";
 import { missingAclText, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
 import { compactionWarning, checkDurability, LATER_PARTITIONS_MIN } from "../../runtime/topics/side-topics.ts";
 import { laterViolations, partitionViolations } from "../../runtime/topics/open-topics.ts";
+import { fewPartitionsWarning, hasExisted, notCreatedAgainText } from "../../runtime/topics/initial-topic.ts";
 import { smallLaterWarning } from "../../runtime/topics/later-size.ts";
+import { counted } from "../../text/words.ts";
+import type { CellFindings } from "./cell-checks.ts";
 import { runCheck, type Finding, finding, type Level } from "./finding.ts";
-import { listResourceNames, type OwnTopic, planOwnTopics, type DoctorTarget } from "./plan.ts";
+import {
+  initialPartitionsOf,
+  listResourceNames,
+  type OwnTopic,
+  planInitialTopics,
+  planOwnTopics,
+  type DoctorTarget,
+} from "./plan.ts";
 
 /** Kafka's default, 7 days. It is assumed where the cluster's own is not known. */
 const KAFKA_RETENTION_MS = 604_800_000;
@@ -21,6 +33,7 @@ export async function checkTopics(
   target: DoctorTarget,
   kafka: KafkaInspection,
   group: Promise<GroupReport | null>,
+  stored: Promise<CellFindings>,
 ): Promise<readonly Finding[]> {
   const { tasks, later, deadLetters, journal, cell, destinations } = listResourceNames(target);
   const reports = await kafka.topics([
@@ -28,7 +41,15 @@ export async function checkTopics(
   ]);
   const partitionsOf = (name: string): number => reports.get(name)!.partitions;
   const withTasks = [...new Set([...tasks, ...destinations])];
-  const findings = withTasks.flatMap((name) => checkUserTopic(name, reports.get(name)!, target));
+  const toCreate = planInitialTopics(target).filter(({ name }) => reports.get(name)!.state === "missing");
+  const findings = withTasks
+    .filter((name) => !toCreate.some((each) => each.name === name))
+    .flatMap((name) => checkUserTopic(name, reports.get(name)!, target));
+  const initial = toCreate.map((topic) =>
+    runCheck("topics", `asking about ${topic.name} failed`, async () =>
+      checkInitialTopic(topic, await stored, target, kafka),
+    ),
+  );
   const compacted = runCheck("topics", "asking for the settings of the task topics failed", async () => {
     const warnings = [...(await kafka.describeDurability(withTasks))].map((each) => compactionWarning(...each));
     return warnings.flatMap((text) => (text === "" ? [] : [topicFinding("warning", text)]));
@@ -39,15 +60,17 @@ export async function checkTopics(
       const report = reports.get(topic.name)!;
       return report.state === "exists"
         ? checkExistingTopic(topic, report, kafka, cell.includes(topic.name))
-        : checkAbsentTopic(topic, report, target, kafka);
+        : checkAbsentTopic(topic, report.state, target, kafka);
     }),
   );
-  findings.push(...(await Promise.all([compacted, ...own])).flat());
+  findings.push(...(await Promise.all([...initial, compacted, ...own])).flat());
   const subscriptions = (await group.catch(() => null))?.subscriptions ?? []; // the group's check reports the error
   for (const task of target.tasks) {
     const partitions = partitionsOf(task.topic);
     const laterPartitionCount = partitionsOf(task.laterTopic);
     for (const text of partitionViolations(task.topic, partitions)) findings.push(topicFinding("problem", text));
+    const few = fewPartitionsWarning(task, partitions);
+    if (few !== "") findings.push(topicFinding("warning", few));
     if (laterPartitionCount === 0) continue;
     for (const text of laterViolations(task.laterTopic, laterPartitionCount))
       findings.push(topicFinding("problem", text, "add partitions (kafka-topics.sh --alter)"));
@@ -59,7 +82,7 @@ export async function checkTopics(
     findings.push(
       topicFinding("unchecked", "the task topics, their own topics and their ACLs", "name the task modules"),
     );
-  else findings.push(countPartitions(planned, tasks, partitionsOf));
+  else findings.push(countPartitions(planned, tasks, partitionsOf, target));
   return findings;
 }
 
@@ -68,9 +91,11 @@ function countPartitions(
   own: readonly OwnTopic[],
   tasks: readonly string[],
   partitionsOf: (topic: string) => number,
+  target: DoctorTarget,
 ): Finding {
+  const plannedFor = (name: string): number => partitionsOf(name) || initialPartitionsOf(target, name);
   // Most of Vouch's own topics get as many partitions as their task topic.
-  if (tasks.some((name) => partitionsOf(name) === 0))
+  if (tasks.some((name) => plannedFor(name) === 0))
     return topicFinding(
       "unchecked",
       "how many partitions the cell needs, because that depends on task topics that are missing or not visible",
@@ -78,7 +103,7 @@ function countPartitions(
     );
   const sumOf = (topics: readonly OwnTopic[]): number =>
     topics.reduce((sum, { name, partitions }) => sum + (partitionsOf(name) || partitions), 0);
-  const all = tasks.reduce((sum, name) => sum + partitionsOf(name), sumOf(own));
+  const all = tasks.reduce((sum, name) => sum + plannedFor(name), sumOf(own));
   const compacted = sumOf(own.filter(({ durable }) => durable.isCompacted));
   const text = `the cell needs ${all} partitions with its task topics, and ${compacted} of them compacted`;
   if (own.every(({ name }) => partitionsOf(name) > 0)) return topicFinding("ok", text);
@@ -97,6 +122,23 @@ function checkUserTopic(name: string, report: TopicReport, { config }: DoctorTar
     return [topicFinding("problem", `topic ${name} does not exist`, `create it with N partitions: ${command}`)];
   }
   return [leaderFinding(name, report) ?? topicFinding("ok", `topic ${name} has ${partitionsText(report)}`)];
+}
+
+/** Checks a missing topic that has `initialPartitions`. Its creation is a warning, because its name may be a typo. */
+async function checkInitialTopic(
+  topic: Omit<OwnTopic, "needs">,
+  { topicRecords }: CellFindings,
+  target: DoctorTarget,
+  kafka: KafkaInspection,
+): Promise<readonly Finding[]> {
+  const { name, partitions } = topic;
+  const record = decodeTopic(topicRecords?.get(name) ?? "");
+  if (record !== null && hasExisted(record)) return [topicFinding("problem", notCreatedAgainText(name))];
+  const obstacles = (await checkAbsentTopic(topic, "missing", target, kafka)).filter(({ level }) => level !== "ok");
+  if (obstacles.some(({ level }) => level === "problem")) return obstacles;
+  const unless = topicRecords === undefined ? ", unless the cell has read it before, which is not known" : "";
+  const text = `topic ${name} does not exist; a node will create it with ${counted(partitions, "partition")}${unless}`;
+  return [topicFinding("warning", text, "check that its name is spelt as its senders spell it"), ...obstacles];
 }
 
 async function checkExistingTopic(
@@ -122,8 +164,8 @@ async function checkExistingTopic(
 
 /** Checks a topic of Vouch that is missing or not visible, by asking Kafka whether it would accept its creation. */
 async function checkAbsentTopic(
-  { name, partitions, durable }: OwnTopic,
-  { state }: TopicReport,
+  { name, partitions, durable }: Omit<OwnTopic, "needs">,
+  state: TopicReport["state"],
   target: DoctorTarget,
   kafka: KafkaInspection,
 ): Promise<readonly Finding[]> {

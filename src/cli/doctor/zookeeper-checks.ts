@@ -9,17 +9,24 @@ import {
 import { formatAddress } from "../../util/address.ts";
 import type { CellFindings } from "./cell-checks.ts";
 import { type Finding, finding } from "./finding.ts";
+import { type DoctorTarget, listResourceNames } from "./plan.ts";
 
 type Records = Extract<ZooKeeperReport, { readonly isReachable: true }>;
 
 const PATHS_SHOWN = 3;
 
 /** Connects to each server separately, because a node would notice a broken one only when the others fail. */
-export async function checkZooKeeper(options: ZooKeeperCoordinatorOptions, timeoutMs: number): Promise<CellFindings> {
+export async function checkZooKeeper(
+  options: ZooKeeperCoordinatorOptions,
+  target: DoctorTarget,
+): Promise<CellFindings> {
+  const { initial } = listResourceNames(target);
   const { servers, chroot } = parseConnectString(options.connectString);
   const addresses = servers.map(formatAddress);
   const reports = await Promise.all(
-    addresses.map((address) => inspectZooKeeper({ ...options, connectString: address + chroot, sessionMs: timeoutMs })),
+    addresses.map((address) =>
+      inspectZooKeeper({ ...options, connectString: address + chroot, sessionMs: target.timeoutMs }, initial),
+    ),
   );
   const records = reports.find((report) => report.isReachable);
   const connections = reports.map((report, at) => {
@@ -37,7 +44,7 @@ export async function checkZooKeeper(options: ZooKeeperCoordinatorOptions, timeo
   const moved = describeMove(records.path, records.clusterUuid ?? null);
   if (moved !== null) return { findings: [...connections, finding("problem", "zookeeper", moved)], clusterUuid: null };
   const clusterUuid = records.clusterUuid ?? (records.cellExists ? null : "");
-  return { findings: [...connections, ...recordFindings(records)], clusterUuid };
+  return { findings: [...connections, ...recordFindings(records)], clusterUuid, topicRecords: records.topicRecords };
 }
 
 function recordFindings({ path, hasCredentials, cellExists, missing, unprotected }: Records): Finding[] {

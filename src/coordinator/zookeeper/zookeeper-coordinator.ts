@@ -109,9 +109,12 @@ function warnOfFailure({ onWarning }: ZooKeeperCoordinatorOptions): SessionListe
 }
 
 /** Reports this user's permissions, for `vouch doctor`. Changes nothing. Waits at most `sessionMs` for a server. */
-export function inspectZooKeeper(options: ZooKeeperCoordinatorOptions): Promise<ZooKeeperReport> {
+export function inspectZooKeeper(
+  options: ZooKeeperCoordinatorOptions,
+  topics: readonly string[] = [],
+): Promise<ZooKeeperReport> {
   const { session, paths } = resolve(options);
-  return inspectRecords(session, paths);
+  return inspectRecords(session, paths, topics);
 }
 
 function resolve(options: ZooKeeperCoordinatorOptions): { session: SessionOptions; paths: CellPaths } {

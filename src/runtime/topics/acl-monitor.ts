@@ -22,6 +22,7 @@ export function resourceNames(names: CellNames, destinations: readonly string[] 
   const { tasks } = names;
   return {
     tasks: tasks.filter(isUserDefined).map(({ topic }) => topic),
+    initial: tasks.flatMap(({ topic, initialPartitions }) => (initialPartitions === undefined ? [] : topic)),
     failures: tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)),
     later: tasks.map(({ laterTopic }) => laterTopic),
     deadLetters: tasks.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]),

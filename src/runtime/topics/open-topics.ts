@@ -1,6 +1,7 @@
 /**
  * Opens the topics of this node's definitions when it starts. For each topic it creates or checks the coordinator's
- * record (dedup epoch, generation, where to begin), creates the side topics, and warns of weak settings.
+ * record (dedup epoch, generation, where to begin), creates the side topics, and warns of weak settings. With
+ * `initialPartitions`, it also creates the topic itself.
  *
  * The side topics are `.dead`, `.parked` and `.later`. An operator raises the dedup epoch to make the cell forget all
  * task ids. The generation rises when the topic's offsets get another meaning. `startAt` "wait" means that nobody has
@@ -21,6 +22,7 @@ import {
   listSideTopics,
   checkDurability,
 } from "./side-topics.ts";
+import { createInitialTopic, fewPartitionsWarning } from "./initial-topic.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import { retry } from "../../util/retry.ts";
@@ -89,15 +91,26 @@ async function openTogether(
 
 type TaskTopic = Omit<OpenedTopic, "topicsWithTimeRetention" | "laterPartitions" | "laterIsNew">;
 
+/**
+ * A topic that the cell creates is read from its start, although a waiting sender may fill it at once. So its start is
+ * recorded before it is created, and each node looks for the topic before it reads the record: a node that finds the
+ * topic of another node also finds its start.
+ */
 async function openTaskTopic(task: TaskType, options: TopicsOptions): Promise<TaskTopic> {
   const { topic } = task;
+  const ask = <Answer>(attempt: () => Promise<Answer>): Promise<Answer> => retry(options, `topic ${topic}`, attempt);
   // Look at the log before the record: if several nodes start at once, each saw its ends before any node was ready.
   const start = await retry(options, `the end of topic ${topic}`, () => resolveStart(task, options));
+  const creates =
+    task.initialPartitions !== undefined && (await ask(() => options.admin.describeTopic(topic))) === null;
   const record = await retry(options, `the record of topic ${topic}`, () => ensureTopicRecord(task, start, options));
-  const partitions = await retry(options, `topic ${topic}`, () => countPartitions(topic, options));
+  const found = creates ? 0 : await ask(() => countPartitions(topic, options));
   const begun = await retry(options, `where to begin in ${topic}`, () =>
-    decideStart({ topic, partitions, start }, record, options),
+    decideStart({ topic, partitions: found, start }, record, options),
   );
+  const partitions = creates ? await ask(() => createInitialTopic(task, record, options)) : found;
+  const warning = fewPartitionsWarning(task, partitions);
+  if (warning !== "") options.log("warn", warning, {});
   return { task, generation: record.generation, partitions, ...begun };
 }
 

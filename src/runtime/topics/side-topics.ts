@@ -24,6 +24,8 @@ export interface SideTopic {
   /** The topics whose records it takes. */
   readonly sources: readonly string[];
   readonly partitions: number;
+  /** Only if a node creates one of the sources, whose replicas a broker may not know yet. */
+  readonly replicasMin?: number;
 }
 
 /** The journal must be as durable as a side topic. But beyond `bytesMin`, it may delete its oldest rows. */
@@ -38,7 +40,12 @@ export interface JournalNeeds {
 /** The journal writes records of up to 700 kB. The rest is room for what Kafka adds. */
 const JOURNAL_RECORD_BYTES = 800_000;
 
-export function listSideTopics(opened: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly SideTopic[] {
+/** `partitions` is 0 for a topic that is missing. */
+export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly SideTopic[] {
+  const opened = found.map(({ task, partitions }) => ({
+    task,
+    partitions: partitions || (task.initialPartitions ?? 0),
+  }));
   const names = new Set(opened.flatMap(({ task }) => [task.deadTopic, task.parkedTopic]));
   const later = opened.map(({ task, partitions }) => ({
     name: task.laterTopic,
@@ -46,6 +53,7 @@ export function listSideTopics(opened: readonly Pick<OpenedTopic, "task" | "part
     sources: sourcesOf(task),
     partitions: laterPartitionsFor(task, partitions),
     isCompacted: true,
+    ...replicasMinOf([task]),
   }));
   const others = [...names].map((name) => {
     const sources = opened.filter(({ task }) => sideTopicNames(task).includes(name));
@@ -55,9 +63,14 @@ export function listSideTopics(opened: readonly Pick<OpenedTopic, "task" | "part
       namedBy: describeNaming(first.deadTopic === name ? "deadTopic" : "parkedTopic", first),
       sources: sources.flatMap(({ task }) => sourcesOf(task)),
       partitions: Math.max(1, ...sources.map(({ task, partitions }) => (isUserDefined(task) ? partitions : 1))),
+      ...replicasMinOf(sources.map(({ task }) => task)),
     };
   });
   return [...later, ...others];
+}
+
+function replicasMinOf(tasks: readonly TaskType[]): Pick<SideTopic, "replicasMin"> {
+  return tasks.some(({ initialPartitions }) => initialPartitions !== undefined) ? { replicasMin: REPLICAS_MIN } : {};
 }
 
 function describeNaming(key: string, { topic, failuresOf }: TaskType): string {
@@ -84,8 +97,13 @@ export function topicRolesOf(tasks: readonly TaskType[]): TopicRoles {
   );
 }
 
-export function sideTopicDurability({ sources, namedBy, isCompacted = false }: SideTopic): DurableTopic {
-  return { like: sources, namedBy, isCompacted, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
+export function sideTopicDurability({
+  sources,
+  namedBy,
+  isCompacted = false,
+  replicasMin = 1,
+}: SideTopic): DurableTopic {
+  return { like: sources, namedBy, isCompacted, replicasMin, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
 }
 
 /** Creates the topic if it is missing. Keeps trying while Kafka does not answer. */

@@ -1,6 +1,7 @@
 /**
  * Creates Vouch's own topics (the journal, `.later`, `.dead`, `.parked`) with settings that lose no records, as far as
- * the cluster allows. `admin.ts` uses it, and `vouch doctor` as a dry run.
+ * the cluster allows, and the task topics of `initialPartitions`. `admin.ts` uses it, and `vouch doctor` as a dry
+ * run.
  *
  * The wanted settings are derived from the "source topics" in `DurableTopic.like`, which are the user's task topics.
  * A managed cluster often has a policy that refuses some of them, and its error does not reliably name which. So:
@@ -245,7 +246,7 @@ function summarizeSources(topics: readonly DescribedTopic[]): Sources {
 }
 
 function buildSettings(
-  { isCompacted = false, partitionBytesMax = -1, segmentBytes }: DurableTopic,
+  { isCompacted = false, partitionBytesMax = -1, segmentBytes, inheritsLimits = false }: DurableTopic,
   { minInSync, recordBytes }: Sources,
   replicas: number | null,
   wantedReplicas: number | null,
@@ -254,14 +255,14 @@ function buildSettings(
     [REPLICAS, replicas],
     [SETTING.minInSync, replicas === null ? null : minInSyncFor(replicas, replicas !== wantedReplicas, minInSync)],
     [SETTING.uncleanElection, "false"],
-    [SETTING.retentionMs, -1],
-    [SETTING.retentionBytes, partitionBytesMax],
+    [SETTING.retentionMs, inheritsLimits ? null : -1],
+    [SETTING.retentionBytes, inheritsLimits ? null : partitionBytesMax],
     [SETTING.cleanupPolicy, isCompacted ? "compact" : "delete"],
     ["segment.bytes", segmentBytes ?? (isCompacted ? SEGMENT_BYTES_COMPACTED : null)],
     ["message.timestamp.type", "CreateTime"],
     [
       SETTING.recordBytesMax,
-      recordBytes === null ? null : Math.max(recordBytes + MORE_HEADERS_BYTES, RECORD_BYTES_LEAST),
+      recordBytes === null || inheritsLimits ? null : Math.max(recordBytes + MORE_HEADERS_BYTES, RECORD_BYTES_LEAST),
     ],
   ];
   return values.flatMap(([name, value]) => (value === null ? [] : [{ name, value: String(value) }]));

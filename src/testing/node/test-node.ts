@@ -110,7 +110,11 @@ export class TestNode implements NodeCalls {
     this.#tasks = new RemoteTasks(test, ({ topic, offset }) => this.#tracker.at(topic, 0, offset)!, call);
     this.#types = settings.types.map((data) => this.#tasks.buildRemoteType(data));
     this.#cell = { group: config.kafkaGroupId, dedupEpoch: config.dedupEpoch };
-    const types = this.#types.map((type) => withFewerCalls(type, config.attemptsMax));
+    // Each topic of a test cell has one partition.
+    const types = this.#types.map((type) => ({
+      ...withFewerCalls(type, config.attemptsMax),
+      initialPartitions: undefined,
+    }));
     const logger = loggerTo(
       "warn",
       (level, message, fields) => void test.call("log", level as "warn" | "error", message, fields),

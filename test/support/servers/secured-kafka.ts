@@ -55,7 +55,7 @@ export function documentedAcls(topic: string, group: string, cell: readonly stri
     [`${group}.journal`],
   ];
   const names = { tasks: [topic], later, deadLetters, journal, cell, group: [group], destinations: [], failures: [] };
-  return listRequiredAcls("node", names).filter(({ type }) => type !== "cluster");
+  return listRequiredAcls("node", { ...names, initial: [] }).filter(({ type }) => type !== "cluster");
 }
 
 export function aclOf({ operation, type, name }: DocumentedRight): AclRule {

@@ -25,6 +25,8 @@ export type ZooKeeperReport =
       readonly cellExists: boolean;
       /** Absent if the cell does not exist, or may not be read. */
       readonly clusterUuid?: string;
+      /** The stored texts of the records of the topics that were asked for. Absent if not all could be read. */
+      readonly topicRecords?: ReadonlyMap<string, string>;
       /** Empty if a node can work. */
       readonly missing: readonly MissingPermission[];
       /** The records that anybody can read or change. */
@@ -34,20 +36,40 @@ export type ZooKeeperReport =
 /** No record reaches this version, so a write that expects it is always refused, but only after its ACL was checked. */
 const NO_SUCH_VERSION = 2 ** 31 - 1;
 
-export async function inspectRecords(options: SessionOptions, paths: CellPaths): Promise<ZooKeeperReport> {
+export async function inspectRecords(
+  options: SessionOptions,
+  paths: CellPaths,
+  topics: readonly string[],
+): Promise<ZooKeeperReport> {
   const causes = new Map<string, string>();
   try {
     return await withSession(
       options,
       (server, _, reason) => causes.set(server, `ZooKeeper ${server}: ${reason}`),
       async (session, id) => {
-        const found = await inspect((send) => session.request(id, send), paths);
+        const ask: SendRequest = (send) => session.request(id, send);
+        const found = { ...(await inspect(ask, paths)), ...(await readTopicRecords(ask, paths, topics)) };
         return { isReachable: true, path: paths.base, hasCredentials: hasCredentials(options), ...found };
       },
     );
   } catch (error) {
     return { isReachable: false, causes: causes.size > 0 ? [...causes.values()] : [describeError(error)] };
   }
+}
+
+async function readTopicRecords(
+  ask: SendRequest,
+  paths: CellPaths,
+  topics: readonly string[],
+): Promise<{ topicRecords?: ReadonlyMap<string, string> }> {
+  if (topics.length === 0) return {};
+  const topicRecords = new Map<string, string>();
+  for (const topic of topics) {
+    const reply = await ask((connection) => connection.getData(paths.topic(topic)));
+    if (reply.kind === "ok") topicRecords.set(topic, reply.value.text);
+    else if (reply.kind !== "refused" || reply.refusal !== "no-node") return {};
+  }
+  return { topicRecords };
 }
 
 async function inspect(
