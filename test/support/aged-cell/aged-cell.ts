@@ -131,7 +131,9 @@ export async function storeProgress(cell: StoppedCell, { topics }: Pick<Past, "t
       const name = `${topic}@copies`;
       const record = await visited.readTopic(name);
       if (record?.copies === undefined) throw new Error(`expected a cell that has run with ${topic}, got no ${name}`);
-      const copies = { ...record.copies, checkedBelow: logEnd, checkedTo: journalEnd, listedTo: journalEnd };
+      // `checkedBelow` counts only up to `end`.
+      const progress = { end: logEnd, checkedBelow: logEnd, checkedTo: journalEnd, listedTo: journalEnd };
+      const copies = { ...record.copies, ...progress };
       await visited.replaceTopic(name, { ...record, copies });
     }
   });
