@@ -187,6 +187,7 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
   },
   "several-steps": { file: RECIPES, topic: "orders", payload: payment, steps: 2 },
   invoice: { file: RECIPES, topic: "invoices", payload: payment },
+  mailbox: { file: RECIPES, topic: "mailboxes", payload: (id) => ({ id }), idempotentBy: samePut },
   expiring: {
     file: RECIPES,
     topic: "codes",
