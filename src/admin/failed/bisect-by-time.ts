@@ -5,7 +5,7 @@ import type { LogEnds } from "../../task-log/task-log.ts";
 
 const FEW_RECORDS = 16;
 /** Kafka returns the first batch whole, however small the limit is. */
-const SAMPLE_BYTES = 1_024;
+export const SAMPLE_BYTES = 1_024;
 
 /** Returns the partition's ends, and an offset near the dead letters of this time. */
 export async function bisectByTime(

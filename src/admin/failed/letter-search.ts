@@ -9,10 +9,12 @@
  *
  * Invariant: only the last step gives a dead letter up, unless `trustsExpiry` is set.
  */
+import { readFailedAtMs } from "../../records/failure-call.ts";
+import { CLOCKS_DIFFER_MS } from "../../runtime/journal/journal-times.ts";
 import { backgroundReader, type NamedLog, rangesBackwards } from "../../task-log/partition-reader.ts";
 import { ScatteredReader } from "../../task-log/scattered-reader.ts";
 import type { LogEnds, TaskRecord } from "../../task-log/task-log.ts";
-import { bisectByTime } from "./bisect-by-time.ts";
+import { bisectByTime, SAMPLE_BYTES } from "./bisect-by-time.ts";
 import type { FailureTable } from "./failure-table.ts";
 import type { LetterPositions } from "./letter-positions.ts";
 
@@ -23,7 +25,7 @@ export interface LetterSearchOptions {
   readonly positions: LetterPositions;
   /** 0 if there is no such topic. */
   readonly partitionsOf: (name: string) => Promise<number>;
-  /** A dead letter is not searched if the retention has deleted the batch that its entry names. */
+  /** A dead letter is not searched if it seems to have expired: see `#dropExpired`. */
   readonly trustsExpiry: boolean;
   readonly take: (packedPosition: number, deadLetter: TaskRecord) => void;
   readonly isDone: () => boolean;
@@ -62,7 +64,8 @@ export class LetterSearch {
         this.#errors.push(error);
       }
     }
-    if (trustsExpiry && this.#errors.length === 0) for (const each of opened) this.#dropExpired(each);
+    if (trustsExpiry && this.#errors.length === 0)
+      await this.#dropExpired([...opened]).catch((error: unknown) => this.#errors.push(error));
     for (const each of opened)
       try {
         if (!isDone()) await this.#readAroundFailures(each);
@@ -106,11 +109,24 @@ export class LetterSearch {
     }
   }
 
-  #dropExpired({ ends }: OpenedLog): void {
-    const { key, batchPartition, batchOffset, batchCount } = this.#options.table.columns;
-    for (const row of this.#lackingRows())
-      if (batchCount[row]! > 0 && batchOffset[row]! < (ends[batchPartition[row]!]?.logStart ?? 0))
-        this.#options.lacking.delete(key[row]!);
+  /**
+   * Gives up the dead letters whose batch lies before its partition's start. The offset alone proves nothing, because a
+   * copy of the topic has other offsets. So the oldest record that is left must also be younger than the failure.
+   */
+  async #dropExpired(logs: readonly OpenedLog[]): Promise<void> {
+    const { table, lacking } = this.#options;
+    const isBeforeStart = (row: number): boolean => {
+      const { batchPartition, batchOffset, batchCount } = table.columns;
+      const startIn = ({ ends }: OpenedLog): number => ends[batchPartition[row]!]?.logStart ?? 0;
+      return batchCount[row]! > 0 && logs.some((log) => batchOffset[row]! < startIn(log));
+    };
+    const suspects = () => this.#lackingRows().filter(isBeforeStart);
+    for (const partition of new Set(suspects().map((row) => table.columns.batchPartition[row]!))) {
+      const oldestMs = Math.min(...(await Promise.all(logs.map((log) => readOldestMs(log, partition)))));
+      const { key, atMs, batchPartition } = table.columns;
+      for (const row of suspects())
+        if (batchPartition[row] === partition && atMs[row]! + CLOCKS_DIFFER_MS < oldestMs) lacking.delete(key[row]!);
+    }
   }
 
   async #readAroundFailures({ log, ends, take }: OpenedLog): Promise<void> {
@@ -143,4 +159,12 @@ export class LetterSearch {
         if (this.#options.isDone()) return;
       }
   }
+}
+
+/** The partition's first dead letter was written at this time or later. Infinity if it has none. */
+async function readOldestMs({ log, ends }: OpenedLog, partition: number): Promise<number> {
+  const { logStart = 0, logEnd = 0 } = ends[partition] ?? {};
+  if (logStart >= logEnd) return Infinity;
+  const [letter] = (await backgroundReader(log, partition).read(logStart, SAMPLE_BYTES)).records;
+  return letter === undefined ? -Infinity : readFailedAtMs(letter);
 }

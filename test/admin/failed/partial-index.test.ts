@@ -8,6 +8,7 @@ import { buildRequeuedRecord } from "../../runtime/unresolved/support.ts";
 import { deadLetterFor, entryFor, type Failure, failures, openFailed } from "./support.ts";
 
 const REMINDERS = 500;
+const WEEK_MS = 7 * 86_400_000;
 
 /** The owner has read these entries, and the reminders behind them. The dead letter of `offset` is at `offset / 3`. */
 async function openWithOwner(letters: readonly Failure[], open: readonly Failure[], logStart = 0) {
@@ -60,12 +61,19 @@ test.each<[string, Failure["letter"], number]>([
 
 test("the retention has deleted the named batch: only the index for actions searches the topic", async () => {
   const all = failures(600);
-  await using cell = await openWithOwner(all, [{ ...all[30]!, letter: [0, 10, 1] }], 20);
+  await using cell = await openWithOwner(all, [{ ...all[30]!, letter: [0, 10, 1], atMs: Date.now() - WEEK_MS }], 20);
   expect(await cell.counts()).toEqual({ [DEAD_LETTER_GONE]: 1 });
   expect(await cell.open("order-30")).toMatchObject([{ deadLetterGone: true }]);
-  expect(cell.reads.get("orders.dead")).toBeUndefined();
+  expect(cell.reads.get("orders.dead")).toBeLessThan(20); // the partition's first records, for their time
   await cell.failed.indexOf("orders").update();
   expect(cell.reads.get("orders.dead")).toBeGreaterThan(500);
+});
+
+test("a copy of the topic has higher offsets, and begins after the named batch: the dead letter is found", async () => {
+  const all = failures(600);
+  await using cell = await openWithOwner(all, [{ ...all[90]!, letter: [0, 10, 1] }], 20);
+  expect(await cell.counts()).toEqual({ "Error: broken": 1 });
+  expect(await cell.open("order-90")).toMatchObject([{ error: "Error: broken" }]);
 });
 
 test.each([
