@@ -2,6 +2,7 @@
  * Builds this node's response to `GET /task`, from its core's memory and from the journal. `RunningNode.task` calls
  * this too. `task-merge.ts` merges the responses of all nodes.
  */
+import { parseRunAt } from "../../records/later.ts";
 import { readFailureOffset } from "../../runtime/unresolved/entry-records.ts";
 import {
   LATER_FROM,
@@ -164,8 +165,12 @@ async function readJournal(
 
 /**
  * Finds the rows of an unresolved task whose id the dedup window has forgotten. A task can be delayed, dead or parked
- * for longer than that. Its row is at the `vouch-checked` of its entry in `<topic>.later`, or soon after, unless the
- * journal no longer has it. An entry of another dedup epoch has only the record's position.
+ * for longer than that. The entry in `<topic>.later` says where to look, unless the journal no longer has the row:
+ *
+ * - A failure's row is at the entry's `vouch-checked`.
+ * - For a delayed task, that offset is the journal's end at its delivery. A task that waits for its `run-at` moves at once,
+ *   but a snooze or a retry only after its run. The entry has the time of the original record, and not of the move.
+ * - An entry of another dedup epoch has only the record's position.
  */
 async function findRowsOfUnresolved(
   { topic, id }: { readonly topic: string; readonly id: string },
@@ -175,7 +180,11 @@ async function findRowsOfUnresolved(
   const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
   const searches = entries.map(async (entry) => {
     const rowOffset = readFailureOffset(entry);
-    if (rowOffset !== null) return journal.search.findSoonAfter(rowOffset, { topic, id }, details);
+    if (rowOffset !== null) {
+      const near = await journal.search.findSoonAfter(rowOffset, { topic, id }, details);
+      const mayBeFar = entry.kind === "later" && entry.dueAtMs !== parseRunAt(entry.record);
+      return near.length === 0 && mayBeFar ? journal.search.findMoveAfter(rowOffset, { topic, id }, details) : near;
+    }
     const record = parsePosition(entry.origin, names);
     return record === null ? [] : journal.search.findByPosition(toPosition(record, names), true, details);
   });
