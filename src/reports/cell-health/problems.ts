@@ -158,6 +158,8 @@ function leaderProblems(census: Census): Problem[] {
 function journalReadProblems({ answered }: Census): Problem[] {
   const leader = answered.find(({ core }) => core.leaderStatus?.active === true);
   if (leader?.journalReadPercent === undefined) return [];
+  // A read that fails does not end by itself, and its alarm says what to do.
+  if (leader.raised?.some(({ alarm }) => alarm === "journal") === true) return [];
   const text = `Tasks with an id wait: the leader ${leader.nodeId} has read ${leader.journalReadPercent} % of the journal`;
   return [problem("warning", text, "This ends by itself. In a deploy, wait for each node's /readyz.")];
 }

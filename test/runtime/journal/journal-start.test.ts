@@ -104,3 +104,21 @@ test("R4: a leader that still reads the journal says so, and yields to a node th
   await waitUntil("readiness", () => failing(0).length === 0, PATIENCE_MS);
   expect(a.status()).not.toContainKey("journalReadPercent");
 });
+
+test("a starting leader cannot read the journal: the overview has the alarm, and does not say that this ends by itself", async () => {
+  await using cell = await OldCell.open(5_000);
+  const reads = new Reads();
+  reads.before = (position) => position > 0 && Promise.reject(new Error("the read is refused"));
+  await using node = await cell.start(reads, { httpListen: LOCAL });
+  await waitUntil("a leader", () => node.status()!.core.leaderStatus?.active === true, PATIENCE_MS);
+  let problems: Overview["problems"] = [];
+  const hasAlarm = async (): Promise<boolean> => {
+    const overview = (await (await fetch(`http://${node.httpAddress}/overview`)).json()) as Overview;
+    problems = overview.problems;
+    const texts = problems.map(({ text }) => text).join();
+    return texts.includes("The journal fails") && !texts.includes("No task starts");
+  };
+  await waitUntil("the alarm", hasAlarm, PATIENCE_MS);
+  expect(node.status()!.journalReadPercent).toBeLessThan(100);
+  expect(JSON.stringify(problems)).not.toContain("ends by itself");
+});
