@@ -152,11 +152,13 @@ test("the client and `vouch task` know a task that is older than the journal", a
     state: "later",
     text: expect.stringContaining("waits until"),
   });
+  // Long enough for the node to ask the owner about it.
+  const reminded = client.wait(topic, id, { timeoutMs: 7_000 }).catch(String);
   expect(await client.wait("orders", ANCIENT.id, { timeoutMs: 60_000 })).toEqual({
     outcome: "dead",
     text: "dead: its record at orders:1:7 waits for an operator",
   });
-  expect(await client.wait(topic, id, { timeoutMs: 600 }).catch(String)).toContain("no end of the task is known");
+  expect(await reminded).toContain("no end of the task is known");
   expect((await runHere(["task", ANCIENT.id, "--node", node])).out).toStartWith("ancient: dead: its record at");
   expect(JSON.parse((await runHere(["task", id, "--node", node, "--json"])).out).state).toBe("later");
 });

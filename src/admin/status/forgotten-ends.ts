@@ -11,11 +11,10 @@ import type { EndSources } from "./end-search.ts";
 import { collectRecords } from "./live-records.ts";
 
 const KNOWN_MAX = 50_000;
-const FIRST_LOOK_MS = 200;
-/** The index's owner may have been away. */
-const LOOK_AGAIN_MS = 5_000;
+/** Most tasks end before the first look. It is repeated, because the index's owner may have been away. */
+const LOOK_AFTER_MS = 5_000;
 /** The ids that become due during this pause share the next question. */
-const PAUSE_MS = 250;
+const PAUSE_MS = 1_000;
 /** With these, a question stays below a node's limit of 1 MiB. */
 const QUESTION_LIMITS = { countMax: 2_000, bytesMax: 900_000 };
 
@@ -43,7 +42,7 @@ export class ForgottenEnds {
     const isAsking = this.#due.has(topic);
     for (const id of ids) {
       const known = this.#known.get(`${topic} ${id}`);
-      if (known === undefined) this.#known.set(`${topic} ${id}`, { lookAt: now + FIRST_LOOK_MS, hasFailed: false });
+      if (known === undefined) this.#known.set(`${topic} ${id}`, { lookAt: now + LOOK_AFTER_MS, hasFailed: false });
       else if (now >= known.lookAt) {
         known.lookAt = Infinity;
         this.#due.getOrInsertComputed(topic, () => new Map()).set(id, known);
@@ -69,7 +68,7 @@ export class ForgottenEnds {
     const { node, monitor } = this.#sources;
     const question = { topic, ids: [...due.keys()], unresolved: due.size };
     const found = await collectRecords(node, monitor.members(), question).catch(() => null);
-    for (const known of due.values()) Object.assign(known, { lookAt: node.now() + LOOK_AGAIN_MS, hasFailed: false });
+    for (const known of due.values()) Object.assign(known, { lookAt: node.now() + LOOK_AFTER_MS, hasFailed: false });
     for (const { id, position, state } of found?.records ?? []) {
       const known = due.get(id);
       if (known === undefined || position !== "") continue;

@@ -25,6 +25,9 @@ const REQUEST_TIMEOUT_MS = 1_500;
 const OWNER_AWAITED_MS = 5_000;
 const ASK_EVERY_MS = 100;
 const SOON_MS = 300;
+/** So many reminders have about 2 MB. */
+const FEW_RECORDS = 5_000;
+const BAD_REQUEST = 400;
 
 /** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
 export const entryLocationsRoute: Route<{ readonly node: Node }> = {
@@ -65,6 +68,25 @@ interface View {
   readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "update">;
 }
 
+interface LocateOptions {
+  readonly hasSnapshot: boolean;
+  /** To read the partition is better than to wait for a node that does not respond. */
+  readonly isSmall?: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** The questions of one `locate`. */
+interface Inquiry extends LocateOptions {
+  readonly wanted: WantedEntries;
+  /**
+   * By boot id: the questions that are not repeated. Those without a response: a dead machine's takes long, and must not
+   * hold up the others. And those that a node of an older release has refused.
+   */
+  readonly open: Map<string, Promise<OwnerAnswer>>;
+  /** A node that may be the owner is not worth waiting for. */
+  isInVain: boolean;
+}
+
 export class IndexOwner {
   readonly #node: Node;
   readonly #topic: string;
@@ -84,14 +106,12 @@ export class IndexOwner {
   /**
    * Returns null if the caller must use this node's own index.
    *
-   * A partition with a snapshot is large, and its next owner is ready long before this node could read all of it. So
+   * A partition with a snapshot can be large, and its next owner is ready long before this node could read all of it. So
    * the question is repeated. But no owner may ever answer, so the own read begins after a while, and the first result
    * counts.
    */
-  async locate(
-    storedIds: ReadonlySet<string> | "failures",
-    { hasSnapshot, signal }: { readonly hasSnapshot: boolean; readonly signal: AbortSignal },
-  ): Promise<OwnerAnswer | null> {
+  async locate(storedIds: ReadonlySet<string> | "failures", options: LocateOptions): Promise<OwnerAnswer | null> {
+    const { hasSnapshot, signal } = options;
     const isRead = (): boolean => this.#ownIndex.updatedAtMs > -Infinity;
     if (isRead()) return null;
     const { names, parts } = this.#node;
@@ -99,10 +119,9 @@ export class IndexOwner {
     const wanted =
       storedIds === "failures" ? storedIds : [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
     const awaitedMs = this.#expectsOwner ? OWNER_AWAITED_MS : 0;
-    // By boot id: the questions without a response. A dead machine's takes long, and must not hold up the others.
-    const open = new Map<string, Promise<OwnerAnswer>>();
+    const inquiry: Inquiry = { ...options, wanted, open: new Map(), isInVain: false };
     const askOnce = (): Promise<OwnerAnswer | null> => {
-      const answer = Promise.any(this.#askOthers(wanted, open, signal)).catch(() => null);
+      const answer = Promise.any(this.#askOthers(inquiry)).catch(() => null);
       const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
       return Promise.race([answer.then((each) => each ?? pause), pause]);
     };
@@ -115,21 +134,23 @@ export class IndexOwner {
         return found;
       }
       this.#unansweredSinceMs ??= performance.now();
-      if (performance.now() >= this.#unansweredSinceMs + awaitedMs) ownRead ??= this.#ownIndex.update();
+      if (inquiry.isInVain || performance.now() >= this.#unansweredSinceMs + awaitedMs)
+        ownRead ??= this.#ownIndex.update();
     } while (!isRead());
     return null;
   }
 
   /**
-   * `locate` for a request that only shows tasks, and cannot wait long. A partition without a snapshot is small, so this
-   * node rather reads it than waits for a silent owner.
+   * `locate` for a request that only shows tasks, and cannot wait long. This node rather reads a small partition than
+   * waits for a silent owner.
    */
   async locateSoon(storedIds: ReadonlySet<string> | "failures", signal: AbortSignal): Promise<OwnerAnswer | null> {
     if (this.#ownIndex.updatedAtMs > -Infinity) return null;
     const stored = this.#node.parts.unresolvedTasks.stored(this.#topic);
     const progress = await answerWithin(stored, SOON_MS).catch(() => null);
     const hasSnapshot = progress === null || progress.snapshot !== undefined; // in doubt, the partition is large
-    const answer = this.locate(storedIds, { hasSnapshot, signal });
+    const isSmall = progress !== null && progress.end - progress.first <= FEW_RECORDS;
+    const answer = this.locate(storedIds, { hasSnapshot, isSmall, signal });
     return hasSnapshot ? answer : answerWithin(answer, SOON_MS).catch(() => null);
   }
 
@@ -145,33 +166,28 @@ export class IndexOwner {
   }
 
   /** A question fails if the node is not the owner, is still reading, is unreachable, or is of an older release. */
-  #askOthers(
-    wanted: WantedEntries,
-    open: Map<string, Promise<OwnerAnswer>>,
-    signal: AbortSignal,
-  ): Promise<OwnerAnswer>[] {
+  #askOthers(inquiry: Inquiry): Promise<OwnerAnswer>[] {
     const { coordination, self } = this.#node.parts;
     return coordination.lastView.members
       .filter(({ nodeId }) => nodeId !== self.nodeId)
-      .map((member) =>
-        open.getOrInsertComputed(member.bootId, () =>
-          this.#ask(member, wanted, signal).catch((error: unknown) => {
-            open.delete(member.bootId);
-            throw error;
-          }),
-        ),
-      );
+      .map((member) => inquiry.open.getOrInsertComputed(member.bootId, () => this.#ask(member, inquiry)));
   }
 
   /** If it takes several requests, the answer is as old as the first. */
-  async #ask(member: MemberInfo, wanted: WantedEntries, signal: AbortSignal): Promise<OwnerAnswer> {
+  async #ask(member: MemberInfo, inquiry: Inquiry): Promise<OwnerAnswer> {
+    const { wanted, isSmall = false, signal } = inquiry;
     const options = peerRequestOptions(this.#node.options, signal);
     const answers: OwnerAnswer[] = [];
     for (const parameter of toParameters(wanted)) {
       const path = `${entryLocationsRoute.path}?topic=${this.#topic}&${parameter}`;
-      const answer = (await getFromMember(member, path, REQUEST_TIMEOUT_MS, options)).body as OwnerAnswer | null;
-      if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version)
+      const { body, refusal } = await getFromMember(member, path, isSmall ? SOON_MS : REQUEST_TIMEOUT_MS, options);
+      const answer = body as OwnerAnswer | null;
+      if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version) {
+        const isSilent = answer === null && refusal === undefined;
+        inquiry.isInVain ||= refusal === BAD_REQUEST || (isSmall && isSilent);
+        if (refusal !== BAD_REQUEST) inquiry.open.delete(member.bootId);
         throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);
+      }
       answers.push(answer);
     }
     return { ...answers[0]!, offsets: answers.flatMap(({ offsets }) => offsets) };
