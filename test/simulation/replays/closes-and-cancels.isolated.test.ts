@@ -1,6 +1,8 @@
 /** A close or a forced cancel also holds for the task's replays (J16, J17). */
 import { beforeAll, describe, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { JournalRows } from "../../../src/admin/actions/replay/journal-rows.ts";
+import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import { countNotAsAsked } from "../../../src/cli/operate/act/outcome-text.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
 import { createClient } from "../../../src/client/client.ts";
@@ -269,6 +271,20 @@ test("a replay whose write is under way during a forced cancel does not start, a
     expect(textsOf(await shop.replay(period))).toEqual({ pay: "stale: it was cancelled since the command began" });
     expect(shop.paid).toEqual([]);
     expect((await shop.replay({ ids: ["pay"] })).outcomes).toEqual({ executed: 1 });
+  });
+});
+
+test("a period finds a forced cancel that comes while it searches the journal for cancels", () => {
+  inShop({}, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(["pay"]));
+    const { scan } = JournalRows.prototype;
+    using slowSearch = spyOn(JournalRows.prototype, "scan").mockImplementation(async function* (range, search, way) {
+      yield* scan.call(this, range, search, way);
+      if (!search.outcomes?.includes(JournalOutcome.tooLate)) return;
+      slowSearch.mockRestore();
+      await shop.act({ action: "cancel", ids: ["pay"], force: true });
+    });
+    expect([(await shop.replay(period)).outcomes, shop.paid]).toEqual([{ stale: 1 }, []]);
   });
 });
 

@@ -62,17 +62,17 @@ export class LateCancels {
     this.#readTo = period === null ? node.core.ids.readTo : 0;
   }
 
-  /** Reads up to the journal's end. */
-  async update(): Promise<void> {
+  /** Reads up to the journal's end, and returns that offset. */
+  async update(): Promise<number> {
     await catchUp(this.#context);
     const range = { from: this.#readTo, to: this.#context.view.node.core.ids.readTo };
-    if (range.to <= range.from) return;
+    if (range.to <= range.from) return range.to;
     const search = { sinceMs: this.#sinceMs, outcomes: OUTCOMES };
     for await (const rows of this.#journal.scan(range, search, "forwards"))
       for (const row of rows)
         if (isLateCancel(row)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
         else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#firstIdOf(row.id))?.push(row);
-    this.#readTo = range.to;
+    return (this.#readTo = range.to);
   }
 
   /** Whether `update` has found a cancel of this task from this journal offset on. */

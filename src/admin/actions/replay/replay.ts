@@ -131,7 +131,7 @@ export class Replay {
     this.#journalEnd = view.node.core.ids.readTo;
     this.#cancels = new LateCancels(this.#context, this.#journal, this.#period);
     try {
-      await decide(this.#select(), tally, { beforeSend: () => this.#cancels.update() });
+      await decide(this.#select(), tally, { beforeSend: async () => void (await this.#cancels.update()) });
       await this.#earlier.finish();
     } finally {
       this.#earlier.giveUp();
@@ -171,8 +171,8 @@ export class Replay {
     if (runs.length === 0) return;
     await this.#earlier.makeRoom();
     const { logStart } = await view.node.parts.journal.scan.ends();
-    await this.#cancels.update();
-    const checkedTo = view.node.core.ids.readTo;
+    // The journal grows during the search. The cancels from `checkedTo` on are found before the write, or by the leader.
+    const checkedTo = await this.#cancels.update();
     const replays = await this.#journal.ofAllReplays(
       runs.flatMap(({ id }) => [this.#stored(id), this.#firstIdOf(id)]),
       runs.reduce((first, { row }) => Math.min(first, row.journalOffset), Infinity),
