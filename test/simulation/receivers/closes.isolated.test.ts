@@ -150,7 +150,7 @@ test("of a rerun and a close that race, exactly one counts for each task", () =>
   const ids = idsOf("order", 60).sort();
   const start = Promise.withResolvers<void>();
   const onFailed = ({ id }: TaskFailure) =>
-    start.promise.then(() => Bun.sleep(5 * ids.indexOf(id))).then(() => "close");
+    start.promise.then(() => Bun.sleep(15 * ids.indexOf(id))).then(() => "close");
   inClosingShop({ definition: () => ({ onFailed }), nodes: 3 }, async (shop) => {
     await shop.send(ids);
     expect(await shop.failed()).toEqual(["60 dead"]);
