@@ -277,7 +277,7 @@ test("a replay whose write is under way during a forced cancel does not start, a
 test("a period finds a forced cancel that comes while it searches the journal for cancels", () => {
   inShop({}, async (shop) => {
     const period = await shop.badDeploy(() => shop.send(["pay"]));
-    const { scan } = JournalRows.prototype;
+    const scan = Reflect.get(JournalRows.prototype, "scan");
     using slowSearch = spyOn(JournalRows.prototype, "scan").mockImplementation(async function* (range, search, way) {
       yield* scan.call(this, range, search, way);
       if (!search.outcomes?.includes(JournalOutcome.tooLate)) return;
