@@ -62,6 +62,29 @@ test("J2: a node commits a finished task, or calls it final, only when the journ
   expect(member.last("commit").commits).toMatchObject([{ position: 2 }]);
 });
 
+test.each([
+  { node: "that still reads the journal", isDone: false, drains: false, waits: false },
+  { node: "that still reads the journal, and drains", isDone: false, drains: true, waits: true },
+  { node: "that is a little behind the journal", isDone: true, drains: false, waits: true },
+])("R14: a rebalance waits for the written rows of a node $node: $waits", ({ isDone, drains, waits }) => {
+  const member = new OneMember();
+  member.step({ type: "journal-replay", isDone: false });
+  if (isDone) member.step({ type: "journal-replay", isDone });
+  member.journalAnswers = false;
+  member.own({ committed: 0, metadata: metadataOf({ position: 0, journal: { end: 9, atMs: 17 } }) });
+  member.deliver(0, 1, ["pay-7"]).answerAll();
+  member.commitAll();
+  member.end(0, "success");
+  if (drains) member.step({ type: "drain" });
+  member.barrier();
+  expect(member.all("revoke-done")).toEqual([]);
+  rowsWritten(member, 10);
+  member.tick(10);
+  while (member.core.member.commits.busy) member.commitDone();
+  expect(member.all("revoke-done")).toHaveLength(waits ? 0 : 1);
+  expect(member.lastCommit).toMatchObject({ position: 0, journal: { end: 9, atMs: 17 } });
+});
+
 test("J2: rows that the journal has not acknowledged are written again", () => {
   const member = withoutJournal(1);
   member.end(0, "success");

@@ -134,7 +134,7 @@ export class Commits {
   #commitLast(): void {
     const { ctx, rows } = this.#state;
     if (!this.#barrier || !this.#owesLastCommit || this.#inFlight !== null || ctx.now < this.#notBefore) return;
-    if (rows.waiting > 0 && ctx.now < this.#barrierSince + ROWS_WAIT_MS) return;
+    if (rows.delaysLastCommit && ctx.now < this.#barrierSince + ROWS_WAIT_MS) return;
     this.#owesLastCommit = false;
     this.#commit(true);
   }

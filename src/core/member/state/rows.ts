@@ -170,6 +170,16 @@ export class Rows {
     return this.#count + this.#written.length + (this.#writing === null ? 0 : 1);
   }
 
+  /**
+   * Whether the last commit before a rebalance should wait for rows. The whole group waits with it. A node that has just
+   * started applies written rows only after it has read the journal, which can take many seconds. So it leaves these
+   * tasks to the next owner, whom the leader tells how they ended. A draining node may have no successor, and waits.
+   */
+  get delaysLastCommit(): boolean {
+    const { ids, draining } = this.#state;
+    return this.waiting > (ids.isReplaying && !draining ? this.#written.length : 0);
+  }
+
   /** How many more tasks with a cancel marker may get their rows now. */
   get roomForCancels(): number {
     return CANCELS_UNWRITTEN_MAX - this.#cancelsUnwritten;
