@@ -1946,7 +1946,7 @@ var init_headers = __esm(() => {
   init_values();
   init_trace_context();
   import_node_crypto = require("node:crypto");
-  NODE_KEYS = ["filter", "taskId", "order", "limits", "schedules"];
+  NODE_KEYS = ["filter", "taskId", "order", "limits", "coalesce", "schedules"];
   HALF_PAIR = /\p{Cs}/u;
   NAME = /^[\w!#$%&'*+.^`|~-]+$/;
   VALUE = /^[\t -~]*$/;
@@ -3307,6 +3307,25 @@ var init_kafka_access = __esm(() => {
   import_node_fs3 = require("node:fs");
 });
 
+// src/records/generated-id.ts
+function generateId(topic, uuid = import_node_crypto4.randomUUID()) {
+  const random = uuid.slice(0, RANDOM_LENGTH);
+  return random + computeChecksum(random, topic);
+}
+function computeChecksum(random, topic) {
+  let hash = FNV_OFFSET;
+  for (let i = 0;i < topic.length; i++)
+    hash = Math.imul(hash ^ topic.charCodeAt(i), FNV_PRIME);
+  for (let i = 0;i < random.length; i++)
+    hash = Math.imul(hash ^ random.charCodeAt(i), FNV_PRIME);
+  return (hash >>> 0).toString(16).padStart(CHECKSUM_DIGITS, "0");
+}
+var import_node_crypto4, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH = 36, CHECKSUM_DIGITS = 8, RANDOM_LENGTH, FNV_OFFSET = 2166136261, FNV_PRIME = 16777619;
+var init_generated_id = __esm(() => {
+  import_node_crypto4 = require("node:crypto");
+  RANDOM_LENGTH = UUID_LENGTH - CHECKSUM_DIGITS;
+});
+
 // src/client/send-error.ts
 function checkAll(tasks, check) {
   if (!Array.isArray(tasks))
@@ -3550,18 +3569,18 @@ function checkedTopic(topic) {
     return topic;
   throw badInput("topic", '1 to 249 letters, digits, ".", "_" or "-"', shown(topic));
 }
-function outgoingTask(payload, options = {}, at = "") {
+function outgoingTask(payload, options = {}, at = "", topic = "") {
   const value = import_types2.isUint8Array(payload) ? Buffer.from(payload) : encodeJsonPayload(payload, `${at}payload`);
-  return taskWithValue(value, knownFields("options", options, SEND_OPTIONS), labelAt(at));
+  return taskWithValue(value, knownFields("options", options, SEND_OPTIONS), labelAt(at), topic);
 }
 function labelAt(at) {
   return (field) => field === "" ? at.slice(0, -1) || "the task" : at + field;
 }
-function taskWithValue(value, options, label) {
+function taskWithValue(value, options, label, topic = "") {
   const fields = taskFields(options, label);
   for (const [name] of fields.headers)
     checkHeaderName(name, label("headers"));
-  const id = fields.id === null ? import_node_crypto4.randomUUID() : checkedId(fields.id, label("id"));
+  const id = fields.id === null ? generateId(topic) : checkedId(fields.id, label("id"));
   const headers = recordHeaders({ ...fields, id });
   const task = { id, isIdGenerated: fields.id === null, key: fields.key, value, headers };
   let size = Buffer.byteLength(value) + Buffer.byteLength(task.key ?? "");
@@ -3590,15 +3609,15 @@ function checkHeaderName(name, what) {
   if (RESERVED_HEADER.test(name))
     throw badInput(what, "no header that Vouch uses itself", shown(name) + (INSTEAD.get(name.toLowerCase()) ?? ""));
 }
-var import_node_crypto4, import_types2, ID_HEADER = "task-id", SEND_OPTIONS, RESERVED_HEADER, INSTEAD, DAMAGED_ID;
+var import_types2, ID_HEADER = "task-id", SEND_OPTIONS, RESERVED_HEADER, INSTEAD, DAMAGED_ID;
 var init_outgoing_task = __esm(() => {
   init_values();
   init_task_log();
+  init_generated_id();
   init_headers2();
   init_payload();
   init_send_error();
   init_task_fields();
-  import_node_crypto4 = require("node:crypto");
   import_types2 = require("node:util/types");
   SEND_OPTIONS = ["id", "key", "runAt", "headers"];
   RESERVED_HEADER = /^(task-id$|run-at$|vouch-|__connect\.errors\.)/i;
@@ -6580,7 +6599,7 @@ var init_waits = __esm(() => {
 function createClient2(options) {
   const sender = new ClientState(clientSettings(options));
   return {
-    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0],
+    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0],
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
     status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
@@ -6603,10 +6622,10 @@ function checkedTaskName(topic, id) {
 }
 function outgoingTasks(topic, given) {
   return checkAll(given, (tasks) => {
-    checkedTopic(topic);
+    const name = checkedTopic(topic);
     return Array.from(tasks, (task, index) => {
       const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
-      return outgoingTask(payload, options, `tasks[${index}].`);
+      return outgoingTask(payload, options, `tasks[${index}].`, name);
     });
   });
 }
@@ -6859,24 +6878,49 @@ var init_decode_json = __esm(() => {
 });
 
 // src/api/policies.ts
-function policyViolations({ order, limits, taskId }) {
+function policyViolations({ order, limits, taskId, coalesce }) {
   const found = choiceViolations("order", order, ["key"]);
   if (limits !== undefined)
     found.push(...limitViolations("limits", limits, [...LIMIT_KEYS, "perKey"]));
   const perKey = isObject(limits) ? limits["perKey"] : undefined;
   if (perKey !== undefined)
     found.push(...limitViolations("limits.perKey", perKey, LIMIT_KEYS));
+  found.push(...coalesceViolations(coalesce));
   if (found.length > 0)
     return found;
+  const { concurrency = 1 } = perKey ?? {};
+  if (coalesce)
+    return coalesceConflicts({ order, taskId }, concurrency);
   if (taskId === "key" && (order !== undefined || perKey !== undefined))
     found.push(`${order === undefined ? "limits.perKey" : 'order: "key"'} cannot work with taskId: "key": ` + "records with one key would be one task, and only the first would run; take the task id from a header or from the payload");
-  const { concurrency = 1 } = perKey ?? {};
   if (order !== undefined && concurrency > 1)
     found.push(`limits.perKey.concurrency is ${concurrency}, but order: "key" runs one task of a key at a time; leave one of them out`);
   return found;
 }
 function copyLimits(given) {
   return given === undefined ? undefined : { ...given, perKey: given.perKey && { ...given.perKey } };
+}
+function coalesceViolations(coalesce) {
+  if (coalesce === undefined || typeof coalesce === "boolean")
+    return [];
+  if (!isObject(coalesce))
+    return [`coalesce: expected true, false or { gatherMs }, got ${shownField(coalesce)}`];
+  const unknown = Object.keys(coalesce).filter((key) => key !== "gatherMs");
+  if (unknown.length > 0)
+    return unknown.map((key) => `coalesce: unknown key "${key}"; known is gatherMs`);
+  if (coalesce["gatherMs"] === undefined)
+    return ["coalesce: expected true, false or { gatherMs }, got no gatherMs"];
+  return integerViolations("coalesce.gatherMs", coalesce["gatherMs"], 0, GATHER_MS_MAX);
+}
+function coalesceConflicts({ order, taskId }, perKeyConcurrency) {
+  const found = [];
+  if (order !== undefined)
+    found.push('coalesce cannot work with order: "key"; leave one of them out');
+  if (taskId === "key")
+    found.push('coalesce cannot work with taskId: "key": each key would run once, and never again; leave taskId out');
+  if (perKeyConcurrency > 1)
+    found.push(`limits.perKey.concurrency is ${perKeyConcurrency}, but coalesce runs one task of a key at a time; leave one of them out`);
+  return found;
 }
 function limitViolations(name, given, keys) {
   const expected = `${name}: expected an object with at least one of ${keys.join(", ")}`;
@@ -6894,7 +6938,7 @@ function limitViolations(name, given, keys) {
     found.push(`${name}.perSecond: expected a number from ${PER_SECOND_MIN} to ${PER_SECOND_MAX}, got ${shownField(perSecond)}`);
   return found;
 }
-var COUNT_MAX = 1e6, PER_SECOND_MIN = 0.00001, PER_SECOND_MAX = 1e6, LIMIT_KEYS;
+var COUNT_MAX = 1e6, PER_SECOND_MIN = 0.00001, PER_SECOND_MAX = 1e6, LIMIT_KEYS, GATHER_MS_MAX = 86400000;
 var init_policies = __esm(() => {
   init_values();
   init_violations();
@@ -7265,7 +7309,7 @@ function parseAnyPosition(text, topic) {
 function headersForUserCode(record, topic) {
   if (isPlainRecord(record))
     return ownHeaders(record);
-  const { [PARENT_HEADER]: _, ...headers } = ownHeaders(record);
+  const { [PARENT_HEADER]: _, [GENERATED_ID_HEADER]: _id, ...headers } = ownHeaders(record);
   if (parseRedriveHeaders(headers, topic) === null)
     return headers;
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !HIDDEN.has(name.toLowerCase())));
@@ -7275,6 +7319,7 @@ var init_redrive = __esm(() => {
   init_own_record();
   init_identity();
   init_headers2();
+  init_generated_id();
   init_dead_letter();
   CONNECT_ORIGIN = ["topic", "partition", "offset"].map((name) => CONNECT_PREFIX + name);
   POSITION = /^(.+):(\d{1,5}):(\d{1,15})$/;
@@ -8359,7 +8404,7 @@ function numberViolations(definition, defaults) {
 }
 function buildTaskType(definition, defaults, rank) {
   const retryBackoffMs = definition.retryBackoffMs ?? defaults.retryBackoffMs;
-  const { schema, topic } = definition;
+  const { schema, topic, coalesce, limits } = definition;
   const hasApp = ["setup", "close"].some((key) => Object.hasOwn(definition, key) && definition[key]);
   const isUsed = { setup: hasApp, onFailed: Object.hasOwn(definition, "onFailed") };
   const decode = definition.decode === undefined ? decodeJson : (record) => definition.decode?.(record);
@@ -8376,7 +8421,8 @@ function buildTaskType(definition, defaults, rank) {
     startAt: definition.startAt ?? null,
     dedupWindowMs: definition.dedupWindowMs ?? 0,
     order: definition.order,
-    limits: copyLimits(definition.limits),
+    limits: copyLimits(coalesce ? { ...limits, perKey: { ...limits?.perKey, concurrency: 1 } } : limits),
+    ...coalesce && { coalesce: { gatherMs: coalesce === true ? 0 : coalesce.gatherMs } },
     schedules: resolveSchedules(definition.schedules),
     idRule: definition.taskId,
     taskId: taskIdReader(definition.taskId, definition.topic),
@@ -8470,6 +8516,7 @@ var init_resolve = __esm(() => {
     ...Object.keys(CHOICES),
     "order",
     "limits",
+    "coalesce",
     "retry",
     "schedules",
     ...SIDE_TOPIC_KEYS,
@@ -9923,13 +9970,13 @@ var init_pool = __esm(() => {
 // src/adapters/postgres/outbox/enqueue.ts
 async function enqueue2(tx, topic, payload, options) {
   checkTransaction(tx);
-  const task = withTrace(outgoingTask(payload, options));
+  const task = withTrace(outgoingTask(payload, options, "", checkedTopic(topic)));
   const { id, key } = task;
   if (id.includes("\x00"))
     throw badInput("id", "no zero character, which PostgreSQL cannot store", shown(id));
   const { runAt, headers } = optionsAsJson(task);
   await tx.query(INSERT, [
-    checkedTopic(topic),
+    topic,
     toBase64(task.value),
     id,
     String(!task.isIdGenerated),
@@ -11098,6 +11145,7 @@ var init_follow_ups = __esm(() => {
   init_failure_call();
   init_headers2();
   init_follow_up();
+  init_generated_id();
   init_replay();
   init_replayed_follow_ups();
   init_trace_context2();
@@ -11336,7 +11384,17 @@ class Handlers {
       hasCheck: type.check !== null
     }));
   }
-  outcomeOf({ topic, id, offset, result, reason, closed, error: deadLetterError, elapsedMs }) {
+  outcomeOf({
+    topic,
+    id,
+    offset,
+    result,
+    reason,
+    closed,
+    coalesced,
+    error: deadLetterError,
+    elapsedMs
+  }) {
     const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
     const sent = [...followUps.values()];
@@ -11346,6 +11404,7 @@ class Handlers {
       result,
       reason,
       ...closed && { closed },
+      ...coalesced && { coalesced },
       attempts,
       checks,
       error,
@@ -11391,7 +11450,9 @@ class Handlers {
     this.#running.set(call.number, controller);
     this.#activities.set(call, new Activity);
     const failures = new Map;
-    const context = this.#buildContext(call, controller.signal, failures);
+    let wasSkipped = false;
+    const noteSkipped = () => void (wasSkipped = true);
+    const context = { ...this.#buildContext(call, controller.signal, failures), noteSkipped };
     let value;
     try {
       if (call.attempt > 0)
@@ -11402,7 +11463,7 @@ class Handlers {
         throw failure;
       if (call.losesAnswer)
         throw answerLost();
-      return { value: isPlain2(value) ? value : { error: describeApparentFailure(value) } };
+      return { value: isPlain2(value) ? value : { error: describeApparentFailure(value) }, wasSkipped };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;
@@ -11647,7 +11708,7 @@ function newTask(type, payload, given = {}, at = "") {
   const { lose, ...options } = knownFields("options", given, TASK_OPTIONS);
   if (lose !== undefined && lose !== "answer" && lose !== "request")
     throw badInput(`${at}lose`, '"answer" or "request"', shown(lose));
-  const task = outgoingTask(payload, options, at);
+  const task = outgoingTask(payload, options, at, type.topic);
   return { id: idByRule(task, type), record: toRecordData(task, task.headers), lose };
 }
 var OPTIONS3, TASK_OPTIONS, TIMEOUT_MS = 4000, TIMEOUT_MS_MAX = 60000, SILENT;

@@ -18,7 +18,7 @@ export declare interface Address {
  * The names of all alarms that a node can raise. Each is a series of the metric `vouch_alarm`, and a heading in
  * docs/reference/alarms.md. `src/admin/alarms` raises them.
  */
-export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
+export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
@@ -298,7 +298,8 @@ export declare interface CoreStatus {
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;
-    readonly tasksDropped: Readonly<NoRuns>;
+    /** Nodes before 0.10.0 lack `coalesced`. */
+    readonly tasksDropped: Readonly<Omit<NoRuns, "coalesced"> & Partial<Pick<NoRuns, "coalesced">>>;
 }
 
 /** A process that has left the cell without a clean stop. */
@@ -1052,6 +1053,7 @@ export declare interface NewTask<Payload = unknown> extends SendOptions {
 export declare const NO_RUNS: {
     redelivered: number;
     duplicate: number;
+    coalesced: number;
     checked: number;
     unknown: number;
     passedBy: number;
@@ -2510,6 +2512,15 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * next attempt holds up its key; a dead or parked one does not. Records without a key have no order.
      */
     readonly order?: "key";
+    /**
+     * Lets one run stand for several tasks with the same Kafka key, payload and headers. A task ends without a run only
+     * if such a run began after it was sent, and succeeded. A task whose sender has chosen its id always runs.
+     *
+     * With `gatherMs`, a key's first task waits that long, so that more sends share its run. A key runs one task at a time.
+     */
+    readonly coalesce?: boolean | {
+        readonly gatherMs: number;
+    };
     /** Limits for the topic in the whole cell, however many nodes it has, and for each Kafka key. */
     readonly limits?: TopicLimits;
     /**
@@ -2600,6 +2611,8 @@ export declare interface TaskEnd {
     readonly reranAfterUnknown?: true;
     /** Only if the run did not call the handler: `postgresTasks` found the task's row, or `onFailed` was skipped. */
     readonly handlerSkipped?: true;
+    /** Only for a duplicate by `coalesce`: `first` is a task with another id, whose run stands for this one. */
+    readonly coalesced?: true;
     readonly tookMs: number | null;
     readonly first: FirstRecord | null;
     /**
@@ -2711,6 +2724,8 @@ export declare interface TaskOutcome<Topic extends string = string> {
     readonly reason: string | undefined;
     /** Only if the task is dead, and its `onFailed` has closed it by returning `"close"`. */
     readonly closed?: true;
+    /** Only for a "duplicate" by `coalesce`: the run of another task stands for this one. */
+    readonly coalesced?: true;
     /** How often `execute` was called. */
     readonly attempts: number;
     /** What the check answered, in order. "none": it threw, or returned something else. */

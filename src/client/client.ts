@@ -124,7 +124,8 @@ export function createClient<Tasks extends AnyTasks = AnyDefinition>(
 ): Client<Tasks> & Required<Pick<Client<Tasks>, "status">> {
   const sender = new ClientState(clientSettings(options));
   return {
-    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0]!,
+    send: async (topic, payload, more) =>
+      (await sender.send(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0]!,
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
     status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
@@ -152,10 +153,10 @@ function checkedTaskName(topic: unknown, id: unknown): TaskName {
 
 function outgoingTasks(topic: unknown, given: unknown): readonly OutgoingTask[] {
   return checkAll(given, (tasks) => {
-    checkedTopic(topic);
+    const name = checkedTopic(topic);
     return Array.from(tasks, (task, index) => {
       const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
-      return outgoingTask(payload, options, `tasks[${index}].`);
+      return outgoingTask(payload, options, `tasks[${index}].`, name);
     });
   });
 }

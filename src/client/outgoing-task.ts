@@ -1,8 +1,8 @@
 /** Validates a task that an application sends, and builds its record, with the id in the header `task-id`. */
-import { randomUUID } from "node:crypto";
 import { isUint8Array } from "node:util/types";
 import { shown } from "../util/values.ts";
 import { type OutgoingRecord, TOPIC_NAME } from "../task-log/task-log.ts";
+import { generateId } from "../records/generated-id.ts";
 import { CANCELLABLE_HEADER, RUN_AT } from "../records/headers.ts";
 import { encodeJsonPayload, TASK_BYTES_MAX } from "./payload.ts";
 import { badInput, knownFields } from "./send-error.ts";
@@ -45,10 +45,13 @@ export function checkedTopic(topic: unknown): string {
   throw badInput("topic", '1 to 249 letters, digits, ".", "_" or "-"', shown(topic));
 }
 
-/** `at` is put before the field names in errors, such as `tasks[3].`. @throws SendError */
-export function outgoingTask(payload: unknown, options: unknown = {}, at = ""): OutgoingTask {
+/**
+ * `at` is put before the field names in errors, such as `tasks[3].`. A generated id counts as such only in `topic`.
+ * @throws SendError
+ */
+export function outgoingTask(payload: unknown, options: unknown = {}, at = "", topic = ""): OutgoingTask {
   const value = isUint8Array(payload) ? Buffer.from(payload) : encodeJsonPayload(payload, `${at}payload`);
-  return taskWithValue(value, knownFields("options", options, SEND_OPTIONS), labelAt(at));
+  return taskWithValue(value, knownFields("options", options, SEND_OPTIONS), labelAt(at), topic);
 }
 
 export function labelAt(at: string): FieldLabel {
@@ -56,10 +59,10 @@ export function labelAt(at: string): FieldLabel {
 }
 
 /** @throws SendError */
-export function taskWithValue(value: Bytes, options: Fields, label: FieldLabel): OutgoingTask {
+export function taskWithValue(value: Bytes, options: Fields, label: FieldLabel, topic = ""): OutgoingTask {
   const fields = taskFields(options, label);
   for (const [name] of fields.headers) checkHeaderName(name, label("headers"));
-  const id = fields.id === null ? randomUUID() : checkedId(fields.id, label("id"));
+  const id = fields.id === null ? generateId(topic) : checkedId(fields.id, label("id"));
   const headers = recordHeaders({ ...fields, id });
   const task = { id, isIdGenerated: fields.id === null, key: fields.key, value, headers };
   let size = Buffer.byteLength(value) + Buffer.byteLength(task.key ?? "");

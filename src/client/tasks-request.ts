@@ -50,7 +50,7 @@ function toJson(bytes: Bytes): JsonBytes {
 }
 
 /** Reads the field `tasks` of `body`. @throws SendError */
-export function requestedTasks(tasks: unknown, body: Uint8Array): readonly OutgoingTask[] {
+export function requestedTasks(tasks: unknown, body: Uint8Array, topic = ""): readonly OutgoingTask[] {
   if (!Array.isArray(tasks) || tasks.length < 1 || tasks.length > TASKS_MAX)
     throw badInput("tasks", `a list of 1 to ${TASKS_MAX}`, Array.isArray(tasks) ? `${tasks.length}` : shown(tasks));
   let exact: readonly Fields[] | undefined;
@@ -63,7 +63,7 @@ export function requestedTasks(tasks: unknown, body: Uint8Array): readonly Outgo
       throw badInput(label("isIdGenerated"), "true or false", shown(isIdGenerated));
     const value = taskValue(fields, label, (json) => encodeJsonPayload(json, label("value")));
     if (value === null) throw badInput(label("text" in fields ? "text" : "base64"), "a text", "null");
-    const task = taskWithValue(value, fields, label);
+    const task = taskWithValue(value, fields, label, topic);
     return isIdGenerated ? { ...task, isIdGenerated } : task;
   });
 }

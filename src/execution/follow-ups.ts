@@ -39,6 +39,7 @@ import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { findFollowUpSource, callHeaderName } from "../records/failure-call.ts";
 import { findHeader, PARENT_HEADER } from "../records/headers.ts";
 import { followUpId, isParentImpliedById } from "../records/follow-up.ts";
+import { GENERATED_ID_HEADER } from "../records/generated-id.ts";
 import { type EarlierFollowUps, readReplay } from "../records/replay.ts";
 import type { TaskName } from "../records/task-id.ts";
 import { type FindFollowUp, wasSentBefore } from "./replayed-follow-ups.ts";
@@ -224,7 +225,10 @@ export class FollowUps {
       // The header is left out where a reader can derive the parent from the follow-up's id.
       if (!task.isIdGenerated || name !== "" || !isParentImpliedById(sender))
         task = { ...task, headers: [...task.headers, [PARENT_HEADER, `${sender.topic}:${sender.id}`]] };
-      const id = idByRule(task, this.#typeOf(topic));
+      const target = this.#typeOf(topic);
+      if (task.isIdGenerated && target?.coalesce !== undefined)
+        task = { ...task, headers: [...task.headers, [GENERATED_ID_HEADER, task.id]] };
+      const id = idByRule(task, target);
       if (isDuplicateOf(parent, topic, task)) {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);

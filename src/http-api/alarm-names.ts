@@ -6,6 +6,7 @@
 export const ALARM_NAMES = [
   "calls-lost",
   "clock",
+  "coalesce",
   "commit-fatal",
   "copies-gone",
   "dedup-window",

@@ -97,7 +97,8 @@ export interface CoreStatus {
   readonly leaderStatus: LeaderStatus | null;
   readonly counters: Readonly<CoreCounters>;
   readonly doubtsSettled: Readonly<DoubtsSettled>;
-  readonly tasksDropped: Readonly<NoRuns>;
+  /** Nodes before 0.10.0 lack `coalesced`. */
+  readonly tasksDropped: Readonly<Omit<NoRuns, "coalesced"> & Partial<Pick<NoRuns, "coalesced">>>;
 }
 
 export interface TopicWait {

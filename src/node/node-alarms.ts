@@ -164,6 +164,7 @@ export class NodeAlarms {
         apart,
         (topic) => `each partition of ${topic} on this node has its co-partition again`,
       ),
+      toConditions("coalesce", parts.coalescing.misuse.problems, (topic) => `${topic} drops no such tasks any more`),
       toConditions("schedule", parts.schedules.problems, (name) => `the schedule ${name} is on time again`),
       toConditions("ticks-skipped", parts.schedules.blocked, (name) => `the schedule ${name} skips no ticks any more`),
       toConditions("outbox", this.#relays.problems, (subject) => `the alarm of the outbox is over: ${subject}`),

@@ -112,7 +112,8 @@ export function withHashedIds(task: TaskType): TaskType {
  */
 export function withIdWarnings(task: TaskType, warn: (message: string) => void): TaskType {
   const warned = new Set<string>();
-  const needsKey = task.order !== undefined || task.limits?.perKey !== undefined;
+  // A topic with `coalesce` has a warning of its own.
+  const needsKey = task.coalesce === undefined && (task.order !== undefined || task.limits?.perKey !== undefined);
   const warnOnce = (what: string): void => {
     if (!warned.has(what)) warn(`topic ${task.topic}: ${what}`);
     warned.add(what);

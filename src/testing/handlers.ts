@@ -83,7 +83,17 @@ export class Handlers implements TestCalls, BlockingCalls {
     }));
   }
 
-  outcomeOf({ topic, id, offset, result, reason, closed, error: deadLetterError, elapsedMs }: End): TaskOutcome {
+  outcomeOf({
+    topic,
+    id,
+    offset,
+    result,
+    reason,
+    closed,
+    coalesced,
+    error: deadLetterError,
+    elapsedMs,
+  }: End): TaskOutcome {
     const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
     const sent = [...followUps.values()];
@@ -93,6 +103,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       result,
       reason,
       ...(closed && { closed }),
+      ...(coalesced && { coalesced }),
       attempts,
       checks,
       error,
@@ -143,7 +154,9 @@ export class Handlers implements TestCalls, BlockingCalls {
     this.#running.set(call.number, controller);
     this.#activities.set(call, new Activity());
     const failures: SendFailures = new Map();
-    const context = this.#buildContext(call, controller.signal, failures);
+    let wasSkipped = false;
+    const noteSkipped = (): void => void (wasSkipped = true);
+    const context = { ...this.#buildContext(call, controller.signal, failures), noteSkipped };
     let value: unknown;
     try {
       if (call.attempt > 0) notes.attempts++;
@@ -153,7 +166,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       if (failure !== undefined) throw failure;
       if (call.losesAnswer) throw answerLost();
       // An object need not be JSON. The node only needs to know whether to warn of it.
-      return { value: isPlain(value) ? value : { error: describeApparentFailure(value) } };
+      return { value: isPlain(value) ? value : { error: describeApparentFailure(value) }, wasSkipped };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;

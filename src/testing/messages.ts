@@ -81,10 +81,14 @@ export interface Thrown extends ErrorData, Judgement {
   readonly rootCause: ErrorData | undefined;
 }
 
-export type CallEnd = { readonly value?: unknown } | { readonly thrown: Thrown };
+/** `wasSkipped`: see `GroupContext.noteSkipped`. */
+export type CallEnd = { readonly value?: unknown; readonly wasSkipped?: boolean } | { readonly thrown: Thrown };
 
 /** How a task has ended, as far as the node knows. */
-export interface End extends Pick<TaskOutcome, "topic" | "id" | "result" | "reason" | "closed" | "elapsedMs"> {
+export interface End extends Pick<
+  TaskOutcome,
+  "topic" | "id" | "result" | "reason" | "closed" | "coalesced" | "elapsedMs"
+> {
   readonly offset: number;
   /** The error in the task's dead letter. */
   readonly error: string | undefined;

@@ -23,6 +23,8 @@ export interface TaskOutcome<Topic extends string = string> {
   readonly reason: string | undefined;
   /** Only if the task is dead, and its `onFailed` has closed it by returning `"close"`. */
   readonly closed?: true;
+  /** Only for a "duplicate" by `coalesce`: the run of another task stands for this one. */
+  readonly coalesced?: true;
   /** How often `execute` was called. */
   readonly attempts: number;
   /** What the check answered, in order. "none": it threw, or returned something else. */

@@ -257,6 +257,6 @@ function newTask(type: TaskType, payload: unknown, given: unknown = {}, at = "")
   const { lose, ...options } = knownFields("options", given, TASK_OPTIONS);
   if (lose !== undefined && lose !== "answer" && lose !== "request")
     throw badInput(`${at}lose`, '"answer" or "request"', shown(lose));
-  const task = outgoingTask(payload, options, at);
+  const task = outgoingTask(payload, options, at, type.topic);
   return { id: idByRule(task, type), record: toRecordData(task, task.headers), lose };
 }

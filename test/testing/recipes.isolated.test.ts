@@ -103,33 +103,33 @@ describe("a debounce", () => {
     return stored;
   }
 
-  test("indexes the last save of each burst, and ignores an old version under a forgotten id", async () => {
+  /** The recipe reads the test's clock, which a test cell does not skip. */
+  const letTimePass = (ms: number): void => void setSystemTime(Date.now() + ms);
+
+  test("indexes the last save of each burst once, when the document has been quiet", async () => {
     const stored = serveIndex();
     await using cell = await startTestCell(indexing.default, OPTIONS);
     for (const body of ["a", "ab", "abc"]) await indexing.save(cell, "bursts", body);
-    await cell.settle();
+    expect(await cell.skip(35_000)).toEqual([]);
+    letTimePass(30_000);
+    expect((await cell.settle()).filter(({ coalesced }) => coalesced)).toHaveLength(2);
     expect(stored).toEqual(["abc"]);
 
     await indexing.save(cell, "bursts", "abcd");
+    letTimePass(30_000);
     await cell.settle();
-    await cell.run("indexing", { id: "bursts", version: 3 }, { id: "not-remembered", key: "bursts" });
     expect(stored).toEqual(["abc", "abcd"]);
   });
 
   test("indexes a save that comes during a run, after that run", async () => {
     await using cell = await startTestCell(indexing.default, OPTIONS);
-    // Without `runAt`, the newer task is due while the older request is in flight. Only the limit holds it back.
-    const dueAtOnce = {
-      send: (topic: string, payload: unknown, options: object) =>
-        cell.send(topic, payload, { ...options, runAt: undefined }),
-    };
     const stored = serveIndex(async (body) => {
       if (body !== "old") return;
-      await indexing.save(dueAtOnce, "race", "new");
-      // A task of another key that was sent later has run, so the node has had its chance to start the newer one.
-      await cell.run("indexing", { id: "absent", version: 1 }, { key: "absent" });
+      await indexing.save(cell, "race", "new");
+      letTimePass(30_000);
     });
     await indexing.save(cell, "race", "old");
+    letTimePass(30_000);
     await cell.settle();
     expect(stored).toEqual(["old", "new"]);
   });

@@ -34,7 +34,7 @@ const OUTCOMES: Readonly<Record<DisplayOutcome, string>> = {
   unclear: "it ended on another node or after a hang, and the journal does not say whether it had its effect",
   dropped: 'nobody knows whether it ran, and `onUnknown` is `"drop"`',
   dead: "its record is in `<topic>.dead`",
-  duplicate: "another record with its task id was executed",
+  duplicate: "another record with its task id was executed, or it was coalesced",
   later: "it moved to `<topic>.later`",
   "passed-by":
     "the filter returned false, or its record is a dead letter of another consumer group or an operator's decision of an earlier dedup epoch",
@@ -132,7 +132,10 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
     "/list?state=…",
     "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, and as `from` the last page's `next`",
   ],
-  ["/list/count?prefix=…", "totals in `topics`, with `complete`, `searched` and `troubles`. Takes `topic`, `since`"],
+  [
+    "/list/count?prefix=…",
+    "totals in `topics`, also of the `coalesced` if any, with `complete`, `searched` and `troubles`. Takes `topic`, `since`",
+  ],
   ["/cell", "the status of all nodes, `sentence`, `problems`, and `counting` while failures are being counted"],
   ["/overview", "what the dashboard shows: problems, topics and nodes"],
   ["/events", "the overview about once a second, as server-sent events"],

@@ -37,7 +37,7 @@ export const tasksRoute: Route<RouteContext> = {
         topic,
         node.names.topics.filter((name) => !failureTopics.includes(name)),
       );
-      const tasks = requestedTasks(body["tasks"], bytes);
+      const tasks = requestedTasks(body["tasks"], bytes, topic);
       const type = node.options.tasks.find((each) => each.topic === topic);
       const ids = tasks.map((task) => idByRule(task, type));
       await sendQueue.send(topic, tasks, STORE_MS);

@@ -14,7 +14,7 @@ export const CLOSING_HEADER = "vouch-closing";
 
 /** Services often store the key in a column of 255 characters. If that cut a longer key, two tasks could share one. */
 const KEY_LENGTH_MAX = 255;
-const NODE_KEYS = ["filter", "taskId", "order", "limits", "schedules"] as const;
+const NODE_KEYS = ["filter", "taskId", "order", "limits", "coalesce", "schedules"] as const;
 const HALF_PAIR = /\p{Cs}/u;
 const NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const VALUE = /^[\t -~]*$/;

@@ -295,6 +295,14 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "different nodes for 30 s. So a key's delayed tasks and reruns do not count together with its other tasks. " +
       "Either an upgrade is unfinished, or `<topic>.later` has gained partitions.",
   },
+  coalesce: {
+    level: "warning",
+    headline: "Tasks of {subjects} are dropped, because their ids equal their keys",
+    advice: "Send these tasks with a key and without an id.",
+    cause:
+      "In the last ten minutes, a topic with `coalesce` has dropped a task as a duplicate whose id equals its key. " +
+      "An id runs once, so every later send for that key is dropped too, although its state reads as executed.",
+  },
   clock: {
     level: "warning",
     headline: "The clock of {subjects} is wrong",

@@ -7,6 +7,7 @@ import { endedElsewhere } from "../../core/protocol/outcomes.ts";
 import { hasFirstRun, countTaskIds } from "../../core/protocol/rows.ts";
 import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
 import type { NamedRows } from "../../wire/journal-columns.ts";
+import { noteAt } from "../../wire/journal-notes.ts";
 import { decodeJournal } from "../../wire/journal-record.ts";
 
 /** The core keeps up to 1.25 times `remember` task ids. Read more, because their count is not exact. */
@@ -50,8 +51,11 @@ async function readIdCountBefore(topic: DirectTopic, group: string, offset: numb
 /** Counts the task ids in these rows. Leaves out rows about a task id that another row already has. */
 export function countNewIds(rows: readonly NamedRows[]): number {
   let count = countTaskIds(rows);
-  for (const { ends, hashes } of rows)
-    // Subtract duplicates, conflicts, and rows about a task that another node finished. `ends` has the outcomes.
-    if (hashes.length > 0) count -= ends.reduce((sum, end) => sum + Number(hasFirstRun(end) || endedElsewhere(end)), 0);
+  for (const { ends, hashes, notes } of rows) {
+    // Duplicates, conflicts, and rows about a task that another node finished. But a coalesced task has its own id.
+    const repeatsId = (end: number, i: number): boolean =>
+      endedElsewhere(end) || (hasFirstRun(end) && noteAt(notes, i)?.coalesced !== true);
+    if (hashes.length > 0) count -= ends.reduce((sum, end, i) => sum + Number(repeatsId(end, i)), 0);
+  }
   return count;
 }

@@ -3,7 +3,7 @@
  * process, where `../handlers.ts` runs the user's function.
  */
 import { readSync, writeFileSync } from "node:fs";
-import type { BatchingContext, SendingContext, Task, TaskContext } from "../../api/define.ts";
+import type { BatchingContext, GroupContext, SendingContext, Task, TaskContext } from "../../api/define.ts";
 import { TaskIdProblem, type TaskType } from "../../api/task-type.ts";
 import { judgedError, OutcomeUnknown } from "../../api/outcome-errors.ts";
 import { ID_HEADER } from "../../client/outgoing-task.ts";
@@ -114,7 +114,10 @@ export class RemoteTasks {
   async #run(number: number, what: string, ending: Promise<CallEnd>): Promise<unknown> {
     this.running.set(number, what);
     const end = await ending.finally(() => this.running.delete(number));
-    if (!("thrown" in end)) return end.value;
+    if (!("thrown" in end)) {
+      if (end.wasSkipped) (this.#contexts.get(number) as GroupContext).noteSkipped?.();
+      return end.value;
+    }
     const { name, message, rootCause, ...judgement } = end.thrown;
     const cause = rootCause && Object.assign(new Error(), rootCause, { stack: "" });
     throw judgedError(Object.assign(new Error(message, { cause }), { name, stack: "" }), judgement);

@@ -31,6 +31,7 @@ export interface TrackedTask {
   /** The highest `context.attempt` so far. */
   attempt: number;
   lastError: string | undefined;
+  isCoalesced?: true;
   end: End | null;
   /** The task that calls `onFailed` for this one. */
   failureCall?: TrackedTask | undefined;
@@ -102,6 +103,11 @@ export class TaskTracker implements TaskProducer {
   /** The log closes its producers. */
   async close(): Promise<void> {}
 
+  /** Call this before these tasks get their rows. */
+  markCoalesced(topic: string, partition: number, offsets: readonly number[]): void {
+    for (const offset of offsets) this.at(topic, partition, offset)!.isCoalesced = true;
+  }
+
   /** Ends the tasks for which these rows of the journal are final. */
   takeRows(topic: string, partition: number, { offsets, ends, ids, decision }: JournalRows): void {
     if (decision?.action === "dismiss") return this.#takeDismissal(this.at(topic, ...decision.answers), ends[0]!);
@@ -121,6 +127,7 @@ export class TaskTracker implements TaskProducer {
         id: ids[i] ?? entry.id,
         result: result as End["result"], // a close has no task of its own
         reason: hasDeadLetter ? reasonForOutcome(end) : undefined,
+        ...(entry.isCoalesced && { coalesced: true }),
         error: hasDeadLetter ? entry.lastError : undefined,
         elapsedMs: Date.now() - entry.sentAtMs,
       };

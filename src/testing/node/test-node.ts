@@ -314,6 +314,10 @@ export class TestNode implements NodeCalls {
         const effects = core.step(event.type === "loop-stalled" ? { type: "timer" } : event, at, more);
         this.#resultWaits.observe(event, effects);
         for (const effect of effects) {
+          if (effect.type === "no-run" && effect.reason === "coalesced") {
+            const { partitionId, offsets } = effect;
+            this.#tracker.markCoalesced(core.ctx.topic(partitionId).name, partitionOf(partitionId), offsets);
+          }
           if (effect.type !== "write-rows") continue;
           for (const rows of effect.rows) {
             const topic = core.ctx.settings.topics[topicIndexOf(rows.partitionId)]!.name;

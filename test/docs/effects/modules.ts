@@ -196,8 +196,8 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
   debounce: {
     file: RECIPES,
     topic: "indexing",
-    payload: (id) => ({ id, version: 1 }),
-    after: `${FOR_EACH_ID} await sql\`insert or ignore into documents values (\${id}, 1, 'text')\`;`,
+    payload: (id) => ({ id }),
+    after: `${FOR_EACH_ID} await sql\`insert or ignore into documents values (\${id}, 'text', 0)\`;`,
     idempotentBy: samePut,
   },
 

@@ -26,12 +26,12 @@ export async function enqueue<Tasks extends AnyTasks = AnyDefinition>(
   options?: SendOptions,
 ): Promise<Sent> {
   checkTransaction(tx);
-  const task = withTrace(outgoingTask(payload, options));
+  const task = withTrace(outgoingTask(payload, options, "", checkedTopic(topic)));
   const { id, key } = task;
   if (id.includes("\0")) throw badInput("id", "no zero character, which PostgreSQL cannot store", shown(id));
   const { runAt, headers } = optionsAsJson(task);
   await tx.query(INSERT, [
-    checkedTopic(topic),
+    topic,
     toBase64(task.value),
     id,
     String(!task.isIdGenerated),

@@ -28,6 +28,8 @@ const SUCCESSES: readonly JournalOutcome[] = [
   JournalOutcome.checked,
   JournalOutcome.happened,
 ];
+/** A coalesced task is a duplicate that has had no run of its own (R30). Only its id or position selects it. */
+const NAMED_SUCCESSES: readonly JournalOutcome[] = [...SUCCESSES, JournalOutcome.duplicate];
 /** The tasks of one batch share their searches of the journal. They hold no payloads. */
 const BATCH_TASKS = 5_000;
 /** The operator's clock can be ahead of the cell's. */
@@ -35,8 +37,8 @@ const FUTURE_SLACK_MS = 5_000;
 /** A period that begins shortly before a new cell does is not refused. */
 const START_SLACK_MS = 60_000;
 
-function isSuccess({ outcome }: Row): boolean {
-  return SUCCESSES.includes(outcome as JournalOutcome);
+function isSuccess({ outcome, note }: Row): boolean {
+  return SUCCESSES.includes(outcome as JournalOutcome) || note?.coalesced === true;
 }
 
 /** After a rebalance, the new owner can repeat a row without its details. */
@@ -112,8 +114,8 @@ export class Successes {
       unknown.flatMap((name) => index.storedIdsOf(name)),
       {
         to: this.#journal.windowStart,
-        outcomes: SUCCESSES,
-        isEnough: (id) => rows.get(id)!.some((row) => !endedElsewhere(row.outcome)),
+        outcomes: NAMED_SUCCESSES,
+        isEnough: (id) => rows.get(id)!.some((row) => isSuccess(row) && !endedElsewhere(row.outcome)),
       },
     );
     const found = new Map<string, Success>();
@@ -147,7 +149,7 @@ export class Successes {
     }
     const times = ends.map(({ at }) => Date.parse(at));
     if (times.length === 0) return undefined;
-    const search = { sinceMs: Math.min(...times), untilMs: Math.max(...times) + 1, outcomes: SUCCESSES };
+    const search = { sinceMs: Math.min(...times), untilMs: Math.max(...times) + 1, outcomes: NAMED_SUCCESSES };
     const found: Row[] = [];
     for await (const rows of this.#journal.scan({ from: 0, to: this.#journalEnd }, search, "forwards"))
       found.push(...rows.filter((row) => row.partition === partition && row.offset === offset));

@@ -39,6 +39,7 @@ interface PartitionView {
   readonly lanes: Lanes;
   readonly keys: KeyQueues | null;
   readonly commits: CommitProgress;
+  readonly fetching: { readonly coalesces: boolean };
   readonly attempts: Uint8Array;
   readonly claims: { add(offset: number): void };
   /** Makes the next pass of the node's loop visit the partition. */
@@ -76,6 +77,8 @@ export class Waits {
   readonly #dueTimes = new Map<number, number>();
   /** The tasks that a schedule has created. */
   readonly #ticks = new Map<number, true>();
+  /** The tasks that wait for `gatherMs`. */
+  readonly #gathering = new Map<number, true>();
   /** For a task whose time a reschedule has set: how many attempts it had used by then. */
   readonly #rescheduled = new Map<number, number>();
   readonly cancelMarkers = new CancelMarkers();
@@ -88,6 +91,8 @@ export class Waits {
 
   /** When the task is due by the fastest clock of the cell. No node can have started it before. */
   earliestStartOf(offset: number): number {
+    // Such a time is not in the record. A former owner may have had an earlier one, or a definition without any (R30).
+    if (this.#gathering.has(offset)) return -Infinity;
     return (this.startsAt.get(offset) ?? 0) - this.#leadMs;
   }
 
@@ -192,11 +197,10 @@ export class Waits {
   }
 
   /** Takes what the headers of a record that was just delivered say about its due time and its earlier attempts. */
-  takeWait(
-    offset: number,
-    { attempts, ms, leadMs = 0, uncountedRetries, runs, isTick, isCancellable, isRescheduled }: StartConditions,
-    now: number,
-  ): void {
+  takeWait(offset: number, conditions: StartConditions, now: number): void {
+    const { attempts, ms, leadMs = 0, uncountedRetries, runs } = conditions;
+    const { isTick, isCancellable, isRescheduled, isGathering } = conditions;
+    if (isGathering) this.#gathering.set(offset, true);
     if (runs !== undefined) this.runs.set(offset, runs);
     if (isTick) this.#ticks.set(offset, true);
     if (isRescheduled) this.#rescheduled.set(offset, attempts);
@@ -288,7 +292,9 @@ export class Waits {
     if (!isOpen || this.restsOnGuess(offset)) return;
     const used = this.#partition.attempts[this.#partition.slot(offset)]!;
     const kept = Math.min(used, (this.runs.get(offset)?.count ?? 0) - uncountedMax);
-    this.#setAttempts(offset, Math.max(attemptsBefore, kept));
+    // With `coalesce`, one attempt stays used: nothing else tells a new owner that the task has had any (R30).
+    const keptMin = this.#partition.fetching.coalesces ? Math.min(used, 1) : 0;
+    this.#setAttempts(offset, Math.max(attemptsBefore, kept, keptMin));
   }
 
   /** The next commit must store the count: after a stop of all nodes, nothing else has it (R15a). */
@@ -321,6 +327,7 @@ export class Waits {
     forgetBelow(this.runs, base);
     forgetBelow(this.snoozes, base);
     forgetBelow(this.#ticks, base);
+    forgetBelow(this.#gathering, base);
     forgetBelow(this.#rescheduled, base);
     forgetBelow(this.cancelMarkers.byOffset, base);
     forgetBelow(this.cancellable, base);

@@ -1,0 +1,51 @@
+/**
+ * The core's part of `coalesce` (R30). A task is *covered* if the last run of its key stands for it. The runtime knows
+ * that, because it has the records (`src/runtime/coalescing`). This file decides when to ask, and tells the runtime
+ * which runs are repeats.
+ */
+import { isLater } from "../../../protocol/identity.ts";
+import type { PartitionState } from "../../partition/partition-state.ts";
+import { LocalTaskState } from "../../partition/task-life.ts";
+import type { SharedState } from "../../shared-state.ts";
+import type { KeyGate } from "./key-gate.ts";
+
+/**
+ * Ends the covered tasks at the front of the key's queue. They take no slot and no token, and no breaker counts them.
+ *
+ * A task is judged only when its turn has come. With the payloads "on", "off" and "on", the first run would otherwise
+ * cover the third task while "off" still waits for a slot, or in the key's backlog, and the key would end as "off".
+ */
+export function endCoveredTasks(state: SharedState, gate: KeyGate, partition: PartitionState): void {
+  const { findCover } = partition.fetching;
+  if (findCover === undefined || partition.stopped !== "" || !state.mayStart()) return;
+  if (gate.running + gate.count("admitted") > 0 || gate.isBehindBacklog(partition, state.ctx.now)) return;
+  for (let queue = gate.queueIn(partition); queue?.queued; queue = gate.queueIn(partition)) {
+    const { first } = queue;
+    // Only a valid grant proves that no other node has the task, and that no earlier run of it is in doubt (R9).
+    if (partition.stateOf(first) !== LocalTaskState.granted) return;
+    if (partition.leaseGenerations[partition.slot(first)] !== state.leaseGeneration) return;
+    const run = findCover(partition.partitionId, first);
+    if (run === null) return;
+    state.endCovered(partition, first, run);
+  }
+}
+
+/** Whether a task that starts may have had an attempt before, on any node. A snooze is no attempt. */
+export function mayBeRepeat(state: SharedState, partition: PartitionState, offset: number): boolean {
+  const { doubts, waits } = partition;
+  if (waits.wasTried(offset) || doubts.has(offset) || wasReservedByFormerOwner(partition, offset)) return true;
+  const runs = waits.runs.get(offset);
+  if (runs !== undefined) return Object.values(runs).some((count) => count > 0);
+  if (!partition.hasId(offset)) return false;
+  // Another record with its id may have failed. A record that has moved has one row of its own.
+  const slot = partition.slot(offset);
+  const rows = state.ids.find(partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
+  return rows.length > (isLater(partition.partitionId) ? 1 : 0);
+}
+
+/** Its run there may have failed without using an attempt. `mayRun` is [begin, end, begin, end, …]. */
+function wasReservedByFormerOwner({ assignment }: PartitionState, offset: number): boolean {
+  const mayRun = assignment.lastCommit?.mayRun ?? [];
+  for (let i = 0; i < mayRun.length; i += 2) if (mayRun[i]! <= offset && offset < mayRun[i + 1]!) return true;
+  return false;
+}

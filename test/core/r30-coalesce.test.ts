@@ -1,0 +1,49 @@
+/** R30: when the core asks whether a task is covered, and which runs it reports as repeats. */
+import { expect, test } from "bun:test";
+import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
+import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
+import { metadataOf, OneMember } from "./one-member.ts";
+
+const RUN = { partition: 0, offset: 0, atMs: 1, payloadHi: 0, payloadLo: 0 };
+const KEY = 7;
+
+function coalescingMember(): OneMember {
+  return new OneMember({ topic: { limits: { perKey: { concurrency: 1 } }, laterPartitions: 3 } });
+}
+
+/** The runtime has a run for the offsets in `covered`. */
+function deliver(member: OneMember, keys: readonly number[], covered: readonly number[]): void {
+  const findCover = (_: number, offset: number) => (covered.includes(offset) ? RUN : null);
+  member.fetched(0, [...keys.keys()], keys.length, { keys, findCover });
+  member.claim();
+}
+
+test("R30: a covered task ends without a start, but only when its turn has come", () => {
+  const member = coalescingMember().own();
+  deliver(member, [KEY, KEY, KEY, KEY, KEY], [1, 2, 4]);
+  member.answerAll();
+  member.commitAll();
+  expect([member.started, member.core.ctx.noRuns.coalesced]).toEqual([[0], 0]);
+  member.end(0, "success");
+  member.commitAll();
+  expect(member.started).toEqual([0, 3]);
+  expect([member.core.ctx.noRuns.coalesced, member.stateOf(4)]).toEqual([2, LocalTaskState.granted]);
+});
+
+test("R30: a task in doubt is not covered", () => {
+  const member = coalescingMember().own();
+  deliver(member, [KEY], [0]);
+  member.answerClaim(ClaimVerdict.doubtful);
+  member.claim();
+  member.answerDoubts(ClaimVerdict.adopted);
+  member.commitAll();
+  expect([member.core.ctx.noRuns.coalesced, member.stateOf(0)]).toEqual([0, LocalTaskState.adopted]);
+});
+
+test("R30: a task that a former owner has reserved starts as a repeat", () => {
+  const member = coalescingMember().own({ committed: 0, metadata: metadataOf({ position: 0, mayRun: [0, 1] }) });
+  deliver(member, [KEY, KEY + 1], []);
+  member.answerAll();
+  member.commitAll();
+  expect(member.effects.flatMap((effect) => (effect.type === "execute" ? effect.repeats : []))).toEqual([true, false]);
+});
