@@ -93,7 +93,7 @@ export class Handlers {
 
   createDefinition(topic: string): TaskDefinition {
     const { onUnknown, hasCheck, attemptsMax, effectSettleMs, outageMaxMs, timing, topicConcurrency } = this.#settings;
-    const { cellLimits, perKey, onError = "retry", retryDelaysMs: delaysMs } = this.#settings;
+    const { cellLimits, perKey, onError = "retry", retryDelaysMs: delaysMs, gatherMs } = this.#settings;
     const { retryBackoffMs, retryBackoffMaxMs } = timing;
     const limits = { ...cellLimits[topic === FIRST_TOPIC ? 0 : 1], ...(perKey !== null && { perKey }) };
     return defineTasks({
@@ -110,6 +110,7 @@ export class Handlers {
       abortGraceMs: timing.abortGraceMs,
       checkTimeoutMs: timing.checkTimeoutMs,
       ...(this.#settings.isOrdered ? { order: "key" } : {}),
+      ...(gatherMs !== undefined && { coalesce: { gatherMs } }),
       execute: (task, context) => this.#execute(task, context),
       ...(hasCheck ? { check: (task: Task<unknown>, context: TaskContext) => this.#check(task, context) } : {}),
     });
@@ -235,6 +236,7 @@ export class Handlers {
       offset: task.offset,
       taskId: shortIdOf(task),
       key: task.key?.toString() ?? null,
+      payload: task.payload,
       hasWaited: this.#dueTokens.has(`${token.epoch}-${token.sequence}`),
       epoch: token.epoch,
       grantNumber: token.sequence,

@@ -34,6 +34,7 @@ export interface Run {
   readonly offset: number;
   readonly taskId: string;
   readonly key: string | null;
+  readonly payload?: unknown;
   readonly hasWaited: boolean; // the run is of a requeued record from `<topic>.later`
   readonly epoch: number;
   readonly grantNumber: number;
@@ -163,6 +164,8 @@ export interface SimulationSettings {
   readonly keys: number; // how many keys the healthy records of a partition have; 0: these records have none
   readonly isOrdered: boolean; // the definitions have `order: "key"`
   readonly perKey: Limit | null; // `limits.perKey` of the definitions
+  readonly hasCoalesce?: boolean; // an override that gives all runs the key `coalesce`, or none
+  readonly gatherMs?: number; // the definitions have `coalesce`, with this time
   readonly hasSchedules: boolean; // the definitions have those of schedules.ts
   readonly tasks: number; // 0: the workload draws the number
   readonly minInSync: number;

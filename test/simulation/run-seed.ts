@@ -19,6 +19,7 @@ import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { TAIL_WAIT_MS } from "../../src/runtime/journal/journal.ts";
 import { Simulation } from "./simulation.ts";
 import { DIES_BEFORE_REQUEUE_ROW } from "./aimed-faults.ts";
+import { withCoalesce } from "./coalescing.ts";
 import { describeFault, planFaults } from "./fault-plan.ts";
 import { Faults } from "./faults.ts";
 import { isLater } from "../../src/core/protocol/identity.ts";
@@ -104,7 +105,8 @@ function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) 
   const aimed = coordinator === "kafka" ? withPartners(random.split("partners"), drawn) : drawn;
   const world = withCoordinator(coordinator, set === undefined ? aimed : worldIn(set, aimed, random.split("set")));
   const chosen = { ...(set === "promise" ? withKillers(random.split("has killers"), world) : world), ...overrides };
-  const settings = withRetry(random.split("retry"), chosen, set !== undefined);
+  const coalescing = withCoalesce(random.split("coalesce"), chosen, set !== undefined);
+  const settings = withRetry(random.split("retry"), coalescing, set !== undefined);
   const plan = planFaults(random.split("faults"), settings);
   const workload = new Workload(random.split("workload"), settings);
   const simulation = new Simulation({ random, settings, behaviour: workload, observers: checkers, withNotes });

@@ -4,6 +4,7 @@
  */
 import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import type { CallPlan } from "./batches.ts";
+import { EqualTasks } from "./coalescing.ts";
 import { OUTAGES } from "./outages.ts";
 import type { Behaviour, CheckPlan, RunPlan } from "./handlers.ts";
 import { KILLER_PAYLOAD } from "./killers.ts";
@@ -42,6 +43,7 @@ export class Workload implements Behaviour {
   readonly #troubles: Random;
   readonly #snoozes: Random;
   readonly #calls: Random;
+  readonly #equalTasks: EqualTasks;
   readonly #badCallRate: number;
   /** How attempts fail while the provider is down. */
   readonly #downKind: Trouble["kind"];
@@ -72,6 +74,7 @@ export class Workload implements Behaviour {
     this.#troubles = random.split("troubles");
     this.#snoozes = random.split("snoozes");
     this.#calls = random.split("calls");
+    this.#equalTasks = new EqualTasks(random.split("equal tasks"), settings);
     this.#badCallRate = this.#calls.pick([0.03, 0.1, 0.3]);
     this.#downKind = this.#troubles.pick(["error", "refused", "throttled"] as const);
     this.#redrivesLeft = Math.min(REDRIVES_MAX, settings.trouble?.tasks ?? Infinity);
@@ -175,6 +178,7 @@ export class Workload implements Behaviour {
   }
 
   #produce(simulation: Simulation): void {
+    if (this.#equalTasks.produce(simulation, () => this.#delay(simulation))) return;
     const random = this.#records;
     const partition = random.below(this.#settings.partitions);
     if (random.chance(this.#gapRate)) simulation.kafka.gap(partition, random.between(1, this.#settings.gapMax));

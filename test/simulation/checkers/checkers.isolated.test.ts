@@ -13,6 +13,7 @@ import { allowanceScenes } from "./allowance-scenes.ts";
 import { Bench, type BenchNode, deltaTo, entryOf, executeOf, resultOf } from "./bench.ts";
 import { invariants } from "./index.ts";
 import { cellStepScenes } from "./cell-step-scenes.ts";
+import { coalescingScenes } from "./coalescing-scenes.ts";
 import { limitScenes } from "./limit-scenes.ts";
 import { operatorScenes } from "./operator-scenes.ts";
 import { orderScenes } from "./order-scenes.ts";
@@ -585,6 +586,7 @@ const all = Object.entries({
   ...schedulerScenes,
   ...orderScenes,
   ...perKeyScenes,
+  ...coalescingScenes,
   ...poisonScenes,
   ...refusalScenes,
   ...retryScenes,

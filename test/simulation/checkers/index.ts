@@ -29,6 +29,7 @@ import {
 import { abortedStaysParked } from "./aborts.ts";
 import { withinCellLimits } from "./cell-limits.ts";
 import { sessionsOutlastTheirUse, staleStepsAreVoid } from "./cell-steps.ts";
+import { coveredTasksHaveARun } from "./coalescing.ts";
 import { coldStartIsSafe, commitsAreOwned, watermarkFollowsCommits } from "./commits.ts";
 import { hopelessTasksDie, outagesKillNothing } from "./dead-letters.ts";
 import { deadlinesHold } from "./deadlines.ts";
@@ -204,6 +205,7 @@ export const invariants: readonly Row[] = [
   ["R26", "the handlers of a key run one after another, in the order of the log", keysKeepTheirOrder],
   ["R28", "no key has more runs at once, or more starts, than its limits allow", keysKeepTheirLimits],
   ["R29", "a tick runs once and not before its time, and a schedule goes on to its last tick", ticksRunOnce],
+  ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
 ];
 
 export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.map(([, , checker]) => checker));

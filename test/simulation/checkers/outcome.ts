@@ -18,6 +18,8 @@ class Ends implements Observer {
   readonly #decided = new Set<string>();
   readonly #decidedIds = new Set<string>();
   readonly #checked = new Set<string>();
+  /** R30 fails at once unless a real run stands for each of these. */
+  readonly #coalesced = new Set<string>();
   readonly #checks = new Map<number, string>();
   /** Clocks of nodes were set back by this much, and a delayed task is due by the clock of its node. */
   #setBackMs = 0;
@@ -39,6 +41,7 @@ class Ends implements Observer {
       this.#decide(event);
     else if (event.type === "row" && event.end === "cancelled")
       this.#decided.add(keyOf(event.decision!.partition, event.decision!.offset));
+    else if (event.type === "dropped" && event.reason === "coalesced") this.#coalesced.add(event.taskId);
     else if (event.type === "check-start") this.#checks.set(event.check, event.taskId);
     else if (event.type === "check-end" && event.answer === "executed")
       this.#checked.add(this.#checks.get(event.check)!);
@@ -82,7 +85,7 @@ class Ends implements Observer {
   }
 
   #wasExecuted(taskId: string): boolean {
-    return this.#world.effects(taskId) > 0 || this.#checked.has(taskId);
+    return this.#world.effects(taskId) > 0 || this.#checked.has(taskId) || this.#coalesced.has(taskId);
   }
 }
 

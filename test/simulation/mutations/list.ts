@@ -37,6 +37,16 @@ const CALM = {
 /** Only their offsets keep these tasks from a second run. */
 const WITHOUT_IDS = { ...CALM, trouble: null, timing: SHORT, headerIds: 0, onUnknown: "park" } as const;
 
+const COALESCING = {
+  ...CALM,
+  trouble: null,
+  timing: SHORT,
+  gatherMs: 0,
+  keys: 1,
+  headerIds: 1,
+  attemptsMax: 5,
+} as const;
+
 /** Tasks that are always refused, in a topic with `retry`. */
 const RETRIES = {
   ...CALM,
@@ -1633,5 +1643,33 @@ export const seededBugs: readonly SeededBug[] = [
     find: "if (hasSameTicks) return { ...stored, ...definition, node };",
     replace: "if (hasSameTicks) return { ...definition, node, throughMs: 0 };",
     overrides: { ...TICKS, faults: ["kill"] },
+  },
+  {
+    id: "r30-sent-after",
+    bug: "a run covers a task that was sent after it began",
+    find: "if (!wasSentBefore || !wasDue ||",
+    replace: "if (!wasDue ||",
+    overrides: COALESCING,
+  },
+  {
+    id: "r30-other-payload",
+    bug: "a run covers a task with another payload",
+    find: " || hashContent(record, this.#seed) !== run.content) return null;",
+    replace: ") return null;",
+    overrides: COALESCING,
+  },
+  {
+    id: "r30-chosen-id",
+    bug: "a sender's own UUID counts as a generated id",
+    find: " && id.endsWith(computeChecksum(id.slice(0, RANDOM_LENGTH), topic));",
+    replace: ";",
+    overrides: COALESCING,
+  },
+  {
+    id: "r30-retry-covers",
+    bug: "a retry covers what was sent after its task's first attempt",
+    find: "this.#firstAttempts.get(task) ?? (isRepeat ? COVERS_NOTHING : thisAttempt);",
+    replace: "thisAttempt;",
+    overrides: { ...COALESCING, faults: ["failing-handlers", "slow-handlers"] },
   },
 ];

@@ -1,0 +1,60 @@
+/**
+ * R30, from the receiver's side. I1 and I5 demand that every task ends, and accept a coalesced one as ended. This
+ * checker demands a real run for each of those. So after every send, a successful run with its key and payload begins,
+ * unless the task was cancelled, died, or was parked or dropped in doubt.
+ */
+import { isGenerated } from "../coalescing.ts";
+import type { HistoryEventOf } from "../history.ts";
+import type { Observer, Run, World } from "../observer.ts";
+import { describeRun, violated } from "./checker.ts";
+import { DRIFT } from "./run-at.ts";
+
+type Send = HistoryEventOf<"produced"> & { readonly key: string | null };
+
+export function coveredTasksHaveARun(world: World): Observer {
+  /** The first record of each task. A further one with its id is no new send. */
+  const sends = new Map<string, Send>();
+  /** A node trusts its own clock, and clocks were set forward by this much. */
+  let setForwardMs = 0;
+  /** An operator has set the offsets back with a new dedup epoch, which makes every record a new task. */
+  let rewoundAt = 0;
+
+  const firstAttemptOf = (run: Run): Run =>
+    world.runsByTask
+      .get(run.taskId)!
+      .find((each) => each === run || (each.snoozeMs === undefined && isSinceRewind(each)))!;
+  const isSinceRewind = ({ startedAt }: Run): boolean => rewoundAt <= startedAt && startedAt < Infinity;
+
+  const whyNot = (send: Send, last: Run | undefined): string | null => {
+    if (!isGenerated(send.taskId)) return "its sender has chosen its id";
+    if (send.key === null) return "it has no key";
+    if (last === undefined) return "its key has not run on that node";
+    if (last.outcome !== "success") return `the last run of its key has not succeeded: ${describeRun(last)}`;
+    if (last.payload !== send.payload) return `the last run of its key had another payload: ${describeRun(last)}`;
+    const first = firstAttemptOf(last);
+    const dueAt = send.runAt - 2 - setForwardMs - (world.settings.drifts ? DRIFT * send.runAt : 0);
+    if (first.startedAt >= Math.max(send.at, dueAt)) return null;
+    return `it was sent at ${send.at} for ${send.runAt}, after the first attempt of its key's last run: ${describeRun(first)}`;
+  };
+
+  const judge = ({ taskId, node, pid }: HistoryEventOf<"dropped">): void => {
+    const send = sends.get(taskId)!;
+    const last = world.runs.findLast(
+      (run) => run.pid === pid && run.key === send.key && run.partition === send.partition,
+    );
+    const why = whyNot(send, last);
+    if (why !== null) violated("R30", `${node} has coalesced ${taskId} at ${world.now}, but ${why}`);
+  };
+
+  return {
+    onHistory(event) {
+      if (event.type === "produced") {
+        const key = world.log[event.partition]?.[event.offset]?.key ?? null;
+        sends.getOrInsert(event.taskId, { ...event, key: key && Buffer.from(key).toString() });
+      } else if (event.type === "fault" && event.kind === "clock-jump")
+        setForwardMs += Math.max(0, Number.parseInt(event.detail));
+      else if (event.type === "fault" && event.kind === "replay") rewoundAt = event.at;
+      else if (event.type === "dropped" && event.reason === "coalesced") judge(event);
+    },
+  };
+}
