@@ -62,6 +62,7 @@ test("2,000 dropped duplicates of a task are all counted, but only a few log lin
     duplicate: 2_000,
     checked: 0,
     unknown: 0,
+    coalesced: 0,
     passedBy: 0,
     filtered: 0,
     cancelled: 0,
