@@ -37,15 +37,17 @@ function isOrderedToRun(record: TaskRecord, topic: string): boolean {
   return record.decision !== null || record.rescheduledAt !== undefined || isMadeUpOffset(record.origin.offset);
 }
 
-/** Goes by the id that the cell uses, so an id that the definition's `taskId` has found is a chosen one. */
+/** An id that the definition's `taskId` has found is a chosen one. So is a sender's own that `taskId` ignores. */
 function hasChosenId(record: TaskRecord, topic: string, identity: string): boolean {
   const { knownId, origin } = record;
-  if (knownId === undefined) return false;
-  if (origin !== undefined && knownId === idFromPosition(topic, identity, origin.partition, origin.offset))
-    return false;
   const given = peekHeaderText(record, DEFAULT_HEADER);
-  const isGenerated = hasChecksum(given, topic) || given === peekHeaderText(record, GENERATED_ID_HEADER);
-  return !(isGenerated && isKnownAs(record, given));
+  const byPosition = origin && idFromPosition(topic, identity, origin.partition, origin.offset);
+  const isGenerated =
+    given === "" ||
+    given === byPosition ||
+    hasChecksum(given, topic) ||
+    given === peekHeaderText(record, GENERATED_ID_HEADER);
+  return !(isGenerated && (knownId === undefined || knownId === byPosition || isKnownAs(record, given)));
 }
 
 /** Whether the cell knows the task by this id, or by its digest (`--journal-ids hashed`). */

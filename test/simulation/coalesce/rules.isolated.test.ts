@@ -1,11 +1,13 @@
 /** Which tasks one run stands for, and what an application and an operator see of that (R30). */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { generateId } from "../../../src/records/generated-id.ts";
 import type { NodeStatus } from "../../../src/http-api/node-status.ts";
 import type { TaskCount } from "../../../src/http-api/task-count.ts";
 import { nodeUrls } from "../http.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
+import { readLetters } from "../receivers/default-cell.ts";
 import { type Documents, withDocuments } from "./documents.ts";
 
 beforeAll(loadKeyHash);
@@ -218,5 +220,25 @@ test("a key with three times the read-ahead needs few runs, and ends with its la
     expect(documents.payloads.join("")).toMatch(/^1{1,4}0{1,4}1{1,4}$/);
     const { topics } = await documents.get<TaskCount>(`/list/count?prefix=&topic=${FIRST_TOPIC}`);
     expect(topics).toMatchObject([{ tasks: { total: 3_000, executed: 3_000 } }]);
+  });
+});
+
+test("a record with the id of a covered task and another payload is a conflict", () => {
+  withDocuments({}, async ({ cell, runs }) => {
+    const ids = Array.from({ length: 4 }, () => generateId(FIRST_TOPIC));
+    for (const id of ids) cell.produce(0, id, 1, { key: "doc" });
+    await Bun.sleep(10_000);
+    cell.produce(0, ids[3]!, 2, { key: "doc" });
+    await Bun.sleep(10_000);
+    expect(runs.map(({ task }) => task.id)).not.toContain(ids[3]!);
+    expect(readLetters(cell, "parked").map(({ reason }) => reason)).toEqual(["conflict"]);
+  });
+});
+
+test("a sender's own id counts as chosen, also if the definition's taskId ignores it", () => {
+  withDocuments({ definition: () => ({ taskId: () => null }) }, async ({ cell, runs }) => {
+    for (let i = 0; i < 20; i++) cell.produce(0, `payment-${i}`, 1, { key: "doc" });
+    await Bun.sleep(40_000);
+    expect(runs).toHaveLength(20);
   });
 });

@@ -38,6 +38,7 @@ import { awaitsRecovery, deferRetry, MOVED_WAIT_MS_MIN, timeInOutageMs } from ".
 import { delayUnseenFailure, retryAsDefined } from "./retry-policy.ts";
 import { countAndStretch, countUncountedLeft } from "./stretched-waits.ts";
 import { breakerKey } from "../scheduler/keys/breaker-condition.ts";
+import { reserveUntilMoved } from "../scheduler/keys/covered-tasks.ts";
 import { staysInPlace } from "../partition/order.ts";
 import { moveToSideTopic } from "../side-topics.ts";
 import type { MemberState } from "../state/state.ts";
@@ -155,10 +156,10 @@ function scheduleRetry(
     state.unreported.addRetryAfter(partition, offset, at);
   }
   const pauseMs = Math.max(retryAfterMs, earliest - state.ctx.now);
-  const moves =
-    isInOutage && !isLast && (pauseMs > PAUSE_IN_PLACE_MS_MAX || !mayRetryInPlace(state, partition, offset, isBounded));
-  // Until the move is final, only its reservation tells a new owner that the task has had an attempt (R30).
-  if (moves && partition.fetching.coalesces) partition.setFlags(offset, Flag.mayHaveRun);
+  const movesInOutage =
+    isInOutage && (pauseMs > PAUSE_IN_PLACE_MS_MAX || !mayRetryInPlace(state, partition, offset, isBounded));
+  const moves = !isLast && (movesInOutage || partition.fetching.coalesces);
+  if (moves) reserveUntilMoved(partition, offset);
   if (isUnknown) {
     const hasNoCheckHere = isInOutage && state.slots.of(partition.partitionId).health.checksAreSilent;
     // The attempt may have had an effect. The check is asked at `at`, and decides whether the task runs again.
@@ -195,11 +196,9 @@ export function errorReturned(state: MemberState, partition: PartitionState, off
 
 /**
  * Whether a task in an outage may wait in its partition. A new owner would not know of its uncounted retries. So if
- * these are bounded, it stays only for the first, and only to find out whether other tasks of its key fail too. With
- * `coalesce` it never stays: a new owner would take its retry for a first attempt, which covers other tasks (R30).
+ * these are bounded, it stays only for the first, and only to find out whether other tasks of its key fail too.
  */
 function mayRetryInPlace(state: MemberState, partition: PartitionState, offset: number, isBounded: boolean): boolean {
-  if (partition.fetching.coalesces) return false;
   const { count, isKeyDown = false } = partition.waits.uncountedRetries.get(offset)!;
   if (!isBounded) return count < UNCOUNTED_IN_PLACE;
   return count === 1 && !isKeyDown && !state.slots.of(partition.partitionId).health.isFailing;

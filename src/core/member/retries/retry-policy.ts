@@ -23,6 +23,7 @@ import { staysInPlace } from "../partition/order.ts";
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { RetryPlan } from "../partition/task-life.ts";
 import { breakerKey } from "../scheduler/keys/breaker-condition.ts";
+import { reserveUntilMoved } from "../scheduler/keys/covered-tasks.ts";
 import { moveToSideTopic } from "../side-topics.ts";
 import type { MemberState } from "../state/state.ts";
 
@@ -60,6 +61,7 @@ export function retryAsDefined(
   if (at <= now + KEY_THROTTLE_MS_MAX + JITTER_MS_MAX) keyBreaker?.keepOpen(at);
   if (failed.retryAfterMs > 0 && at > now) state.unreported.addRetryAfter(partition, offset, now + failed.retryAfterMs);
   const moves = !checksEarly && mustMove(state, partition, offset, at - now);
+  if (moves) reserveUntilMoved(partition, offset);
   if (failed.mayHaveActed) {
     // After the write, the check may be asked for another record of the task. So the effect must have settled before.
     const settledAt = now + state.ctx.topic(partitionId).effectSettleMs;
@@ -136,8 +138,9 @@ function planRetry(
 }
 
 /** Whether the task waits in `<topic>.later`. One with an order never does, because its key must wait with it. */
-function mustMove({ ctx }: MemberState, partition: PartitionState, offset: number, waitMs: number): boolean {
+function mustMove(state: MemberState, partition: PartitionState, offset: number, waitMs: number): boolean {
   if (staysInPlace(partition, offset)) return false;
-  if (waitMs > Math.min(UNSTORED_WAIT_MS_MAX, ctx.settings.retryInPlaceMs)) return true;
+  if (partition.fetching.coalesces && !hasNoAttemptLeft(state, partition, offset)) return true;
+  if (waitMs > Math.min(UNSTORED_WAIT_MS_MAX, state.ctx.settings.retryInPlaceMs)) return true;
   return partition.attemptsOf(offset) >= VISITS_NODES.fromAttempts && waitMs >= VISITS_NODES.fromMs;
 }

@@ -5,7 +5,7 @@
  */
 import { isLater } from "../../../protocol/identity.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
-import { LocalTaskState } from "../../partition/task-life.ts";
+import { Flag, LocalTaskState } from "../../partition/task-life.ts";
 import type { SharedState } from "../../shared-state.ts";
 import type { KeyGate } from "./key-gate.ts";
 
@@ -41,6 +41,15 @@ export function mayBeRepeat(state: SharedState, partition: PartitionState, offse
   const slot = partition.slot(offset);
   const rows = state.ids.find(partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
   return rows.length > (isLater(partition.partitionId) ? 1 : 0);
+}
+
+/**
+ * With `coalesce`, every retry waits in `<topic>.later`. In place, a new owner could take it for a first attempt: a
+ * commit has no room for the attempts of many tasks, and some failures use none. Until the move is final, the task's
+ * reservation says that it has had an attempt.
+ */
+export function reserveUntilMoved(partition: PartitionState, offset: number): void {
+  if (partition.fetching.coalesces) partition.setFlags(offset, Flag.mayHaveRun);
 }
 
 /** Its run there may have failed without using an attempt. `mayRun` is [begin, end, begin, end, …]. */
