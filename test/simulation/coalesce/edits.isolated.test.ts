@@ -184,35 +184,39 @@ test.each([{}, { retry: { attempts: 5, delaysMs: [1_000] } }])("a debounce index
 test.each<[string, object]>([
   ["a back-off", { retryBackoffMs: 20_000 }],
   ["a short delay of `retry`", { retry: { attempts: 5, delaysMs: [4_000] } }],
-])("after a restart, no retry covers a later edit, although no commit could list them all: %s", (_, more) => {
-  withDocuments({ definition: () => more }, async (documents) => {
-    const { cell, versions, indexed } = documents;
-    const names = Array.from({ length: 3_000 }, (_name, i) => `doc-${i}`);
-    const done = new Set<string>();
-    documents.handler = async ({ key, reference }) => {
-      const name = String(key);
-      if (!versions.has(name)) return;
-      const isFirst = !indexed.has(name);
-      if (!done.has(reference)) indexed.set(name, versions.get(name)!);
-      done.add(reference);
-      if (isFirst) throw new NothingHappened("no");
-      await Bun.sleep(1_000);
-    };
-    const edit = (key: string): void => {
-      versions.set(key, (versions.get(key) ?? 0) + 1);
-      cell.produce(0, generateId(FIRST_TOPIC), 1, { key });
-    };
-    for (const name of names) {
-      edit(name);
-      // Between so many successes, the failures are no outage.
-      for (const key of [`${name}-a`, `${name}-b`]) cell.produce(0, null, 1, { key });
-    }
-    await Bun.sleep(2_500);
-    cell.time.after(0, () => cell.drain("a"));
-    await Bun.sleep(5_000);
-    names.forEach(edit);
-    cell.time.after(0, () => cell.start("a"));
-    await Bun.sleep(120_000);
-    expect(names.filter((name) => indexed.get(name) !== 2)).toHaveLength(0);
-  });
-}, 60_000);
+])(
+  "after a restart, no retry covers a later edit, although no commit could list them all: %s",
+  (_, more) => {
+    withDocuments({ definition: () => more }, async (documents) => {
+      const { cell, versions, indexed } = documents;
+      const names = Array.from({ length: 3_000 }, (_name, i) => `doc-${i}`);
+      const done = new Set<string>();
+      documents.handler = async ({ key, reference }) => {
+        const name = String(key);
+        if (!versions.has(name)) return;
+        const isFirst = !indexed.has(name);
+        if (!done.has(reference)) indexed.set(name, versions.get(name)!);
+        done.add(reference);
+        if (isFirst) throw new NothingHappened("no");
+        await Bun.sleep(1_000);
+      };
+      const edit = (key: string): void => {
+        versions.set(key, (versions.get(key) ?? 0) + 1);
+        cell.produce(0, generateId(FIRST_TOPIC), 1, { key });
+      };
+      for (const name of names) {
+        edit(name);
+        // Between so many successes, the failures are no outage.
+        for (const key of [`${name}-a`, `${name}-b`]) cell.produce(0, null, 1, { key });
+      }
+      await Bun.sleep(2_500);
+      cell.time.after(0, () => cell.drain("a"));
+      await Bun.sleep(5_000);
+      names.forEach(edit);
+      cell.time.after(0, () => cell.start("a"));
+      await Bun.sleep(120_000);
+      expect(names.filter((name) => indexed.get(name) !== 2)).toHaveLength(0);
+    });
+  },
+  60_000,
+);
