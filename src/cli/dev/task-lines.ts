@@ -59,7 +59,8 @@ const TONES: Partial<Record<TaskEnd["outcome"], Tone>> = {
 const ENDS: Partial<Record<TaskEnd["end"], (end: TaskEnd) => string>> = {
   executed: ({ tookMs, attempts }) => `${shortDurationText(tookMs!)}${attempts > 1 ? `, at attempt ${attempts}` : ""}`,
   checked: () => 'the check answered "executed", so it did not run again',
-  duplicate: (end) => `not run: this id was executed${firstRunText(end)}`,
+  duplicate: (end) =>
+    end.coalesced ? `the run${firstRunText(end)} stands for it` : `not run: this id was executed${firstRunText(end)}`,
   conflict: (end) => `not run: this id was executed${firstRunText(end)} with another payload, or may have been`,
   dead: ({ attempts }) => `after ${attempts} failed ${attempts === 1 ? "attempt" : "attempts"}`,
   deadUnclear: () => "every attempt failed, and one may have had an effect",
@@ -81,6 +82,8 @@ export class TaskLines {
    * forgets it before the task's journal row is written.
    */
   readonly #errors = new Map<string, string>();
+  /** By position: the tasks for which another run stands, until they have their row. */
+  readonly #coalesced = new Set<string>();
   #node: NodeHandle | null = null;
 
   constructor(tasks: readonly TaskType[], log: DevLog, command: NextCommand) {
@@ -130,7 +133,9 @@ export class TaskLines {
 
   #onEffect(effect: CoreEffect): void {
     if (effect.type === "write-rows") for (const rows of effect.rows) this.#logRows(rows);
-    else if (effect.type === "execute" && !effect.areUntried) {
+    else if (effect.type === "no-run" && effect.reason === "coalesced") {
+      for (const offset of effect.offsets) this.#coalesced.add(`${effect.partitionId} ${offset}`);
+    } else if (effect.type === "execute" && !effect.areUntried) {
       for (const [i, offset] of effect.offsets.entries())
         this.#attempts.set(`${effect.partitionId} ${offset}`, effect.attempts[i]!);
     } else if (effect.type === "side-topic-write") {
@@ -179,9 +184,10 @@ export class TaskLines {
       this.#errors.delete(`${partitionId} ${offset}`);
       // Below a dead task, a green "executed" would look like that task's success.
       const isFinishedCall = outcome === "executed" && this.#typeOf(partitionId)?.failuresOf !== undefined;
-      const label = isFinishedCall ? "finished" : outcome;
+      const isCoalesced = this.#coalesced.delete(`${partitionId} ${offset}`);
+      const label = isFinishedCall ? "finished" : isCoalesced ? "coalesced" : outcome;
       this.#log.logTaskLimited(label, isFinishedCall ? "plain" : (TONES[outcome] ?? "plain"), () => {
-        const end = this.#buildTaskEnd(rows, i);
+        const end: TaskEnd = { ...this.#buildTaskEnd(rows, i), ...(isCoalesced && { coalesced: true }) };
         const text = ENDS[end.end]?.(end) ?? endText(end).replace(new RegExp(`^${outcome}:? `), "");
         return {
           name: this.#name(partitionId, offset, rows.ids[i]),

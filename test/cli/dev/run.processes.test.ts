@@ -240,3 +240,15 @@ test.concurrent("a call of onFailed is named after its task, and is not shown as
   await dev.next("finished   onFailed of a");
   expect(dev.log).not.toMatch(/executed|payments\.dead/);
 });
+
+test.concurrent("a coalesced task is not called a duplicate", async () => {
+  await using project = new Project();
+  project.write("payments.ts", PAYMENTS.replace('topic: "payments",', 'topic: "payments", coalesce: true,'));
+  const dev = project.dev();
+  await dev.next("Ctrl-C stops");
+  await dev.send({ key: "a", value: {} }, { key: "a", value: {} });
+  await dev.next("coalesced");
+  expect(await dev.stop()).toBe(0);
+  expect(withoutTimes(dev.log)).toContainEqual(expect.stringMatching(/^coalesced .* the run at TIME stands for it$/));
+  expect(project.lines("paid")).toHaveLength(1);
+});
