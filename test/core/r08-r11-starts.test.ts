@@ -139,6 +139,15 @@ test("R10: a higher epoch makes every unstarted grant void; running tasks go on"
   expect(member.stateOf(0)).toBe(LocalTaskState.executed);
 });
 
+test.each([
+  [true, LocalTaskState.granted],
+  [false, LocalTaskState.asked],
+])("R10: a node keeps its unstarted grants on a new link only if it is still in sync: %p", (isMember, state) => {
+  const member = granted(2, ONE_SLOT);
+  member.say({ kind: "welcome", epoch: 1, active: true, resumeSeq: 0, member: isMember });
+  expect([member.stateOf(0), member.stateOf(1)]).toEqual([LocalTaskState.executing, state]);
+});
+
 test("R10: a higher epoch makes the check of an unstarted task void", () => {
   const member = asking(1);
   member.answerClaim(ClaimVerdict.doubtful);

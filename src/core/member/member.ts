@@ -100,6 +100,8 @@ export class Member {
     this.reports.attached();
     if (active) this.state.markLeaderActive();
     if (member) this.admit();
+    // The leader may have given the unstarted tasks to another node, although this node's lease has not ended (R10).
+    else this.state.voidUnstarted();
   }
 
   /** The leader has taken this node into the in-sync set. Only then does the node join the consumer group. */
