@@ -1,6 +1,7 @@
 /** R30: when the core asks whether a task is covered, and which runs it reports as repeats. */
 import { expect, test } from "bun:test";
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
+import { AttemptResult } from "../../src/core/protocol/events.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
@@ -46,4 +47,30 @@ test("R30: a task that a former owner has reserved starts as a repeat", () => {
   member.answerAll();
   member.commitAll();
   expect(member.effects.flatMap((effect) => (effect.type === "execute" ? effect.repeats : []))).toEqual([true, false]);
+});
+
+test("R30: a first failure after its partition has moved uses an attempt, also in an outage", () => {
+  const member = coalescingMember().own();
+  deliver(member, [KEY], []);
+  member.answerAll();
+  member.commitAll();
+  member.barrier();
+  member.step({
+    type: "results",
+    partitionId: 0,
+    offsets: Float64Array.of(0),
+    outcomes: Uint8Array.of(AttemptResult.failure),
+    runMs: Uint32Array.of(0),
+    handlerMs: 0,
+    errorHints: new Map([[0, { retryAfterMs: null }]]),
+  });
+  expect(member.core.member.state.revoked.get(0, 0)?.attempts).toBe(1);
+});
+
+test("R30: a later batch does not set a task's attempts back to those of the former owner's commit", () => {
+  const metadata = metadataOf({ position: 0, attempts: [0, 0, 1, 0] });
+  const member = coalescingMember().own({ committed: 0, metadata }).deliver(0, 1, [], { claim: false });
+  member.partition.restoreHistory(0, { attempts: 1 });
+  member.deliver(1, 1, [], { claim: false });
+  expect(member.partition.attemptsOf(0)).toBe(1);
 });

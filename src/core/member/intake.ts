@@ -303,7 +303,8 @@ function restoreReservations(state: MemberState, partition: PartitionState, begi
   state.unreported.reportGaps(partition.partitionId, gaps);
   for (let i = 0; i < lastCommit.attempts.length; i += 2) {
     const offset = lastCommit.attempts[i]!;
-    if (partition.stateOf(offset) === LocalTaskState.held)
+    // A task of an earlier batch may have a newer count by now.
+    if (offset >= begin && partition.stateOf(offset) === LocalTaskState.held)
       partition.restoreHistory(offset, { attempts: lastCommit.attempts[i + 1]! });
   }
   // Due times are stored by the cell's wall clock (`cellMs`). `now` is this process's monotonic clock.

@@ -160,14 +160,16 @@ function endRevokedAttempt(state: MemberState, results: EventOf<"results">, i: n
   // A run that failed for good counts as one failed attempt here. If it was not the last, the new owner runs the
   // task again and sees the failure.
   const { errorHint, isGuess, mayRepeatEffect, retryHint } = readErrorDetails(state, results, i);
-  const hasFailed = (isFailure(outcome) || outcome === AttemptResult.threw) && retryHint !== "free";
+  const hasFailed = isFailure(outcome) || outcome === AttemptResult.threw;
   const { attemptsMax, outageMaxMs, order } = state.ctx.topic(partitionId);
   const isOutage = errorHint !== undefined || state.slots.of(partitionId).health.isFailing;
   // A failure in an outage uses no attempt. But the new owner learns only of attempts, so a run that may have repeated
   // an effect uses one, unless that would make the task dead.
   const mustCount = mayRepeatEffect && order !== "key" && task.attempts + 1 < attemptsMax;
   const hasTimeLeft = outageAgeMs(state, partitionId, task.uncountedRetries?.since) < outageMaxMs;
-  const isUncounted = isOutage && !isGuess && !mustCount && hasTimeLeft;
+  const isFree = retryHint === "free" || (isOutage && !isGuess && !mustCount && hasTimeLeft);
+  // With `coalesce`, so does a first failure: the new owner would take the retry for a first attempt (R30).
+  const isUncounted = isFree && !(task.coalesces === true && task.attempts === 0 && attemptsMax > 1);
   const openRun = outcome === AttemptResult.unknown ? LastRunEnd.unknown : LastRunEnd.threw;
   const isInDoubt =
     outcome === AttemptResult.unknown || outcome === AttemptResult.threw || outcome === AttemptResult.snoozedInDoubt;

@@ -78,5 +78,6 @@ function toRevokedTask(partition: PartitionState, offset: number): RevokedTask |
     uncountedRetries,
     retryPlan: partition.waits.retryPlans.get(offset),
     runs: partition.waits.runs.get(offset),
+    coalesces: partition.fetching.coalesces,
   };
 }
