@@ -864,3 +864,14 @@ test("J2: a final task that comes back to its node stays final in the commits wh
   expect(member.stateOf(1)).toBe(LocalTaskState.executed);
   expect(bitAt(buildCommitContent(member.core.member.state, member.partition, 0).finals, 1)).toBe(true);
 });
+
+test.each([
+  ["the poisoned record", 9, "granted"],
+  ["an earlier record", 7, "poison"],
+])("R23g: a redriven letter of %s, at offset %d, is %s", (_, letter, verdict) => {
+  const leader = voting();
+  leader.recorded([7], ["pay-7"], { end: JournalOutcome.dead });
+  leader.recorded([9], ["pay-7"], { end: JournalOutcome.poison });
+  const [answer] = leader.doubt("m/1", doubtsOf(1, [20], { ...PAY_7, decided: Float64Array.of(0, letter) }));
+  expect(answer).toBe(verdict);
+});

@@ -37,7 +37,7 @@ export function countUnknownRuns(question: Question, isIdInDoubt: boolean): numb
   // The records that the journal has. It stores no count, only that the task is poison.
   const rows = rowsSincePoison(question, id);
   if (rows === null) return "wait";
-  const inheritsFromParked = !isRetryByOperator(question);
+  const inheritsFromParked = !isRetryByOperator(question, rows);
   if (inheritsFromParked && showsPoison(rows.findLast(changesState)))
     count = Math.max(count, leader.ctx.settings.unknownMax);
 
@@ -94,7 +94,12 @@ function changesState({ outcome }: TaskRow): boolean {
 /**
  * A rerun (`decision`), or a parked record that was redriven, begins a new count. A redriven record names the parked
  * one (`decided`), or its headers state a doubt although it is not from `<topic>.later` (it has no `requeuedFrom`).
+ * The letter of another record than the poisoned ones says nothing about these.
  */
-function isRetryByOperator({ decision, decided, isInDoubtByHeader, requeuedFrom }: Question): boolean {
-  return decision !== null || decided !== null || (isInDoubtByHeader && requeuedFrom === null);
+function isRetryByOperator(question: Question, rows: readonly TaskRow[]): boolean {
+  const { decision, decided, isInDoubtByHeader, requeuedFrom } = question;
+  if (decision !== null) return true;
+  if (decided === null) return isInDoubtByHeader && requeuedFrom === null;
+  const poisoned = rows.filter(showsPoison);
+  return poisoned.length === 0 || poisoned.some((row) => isSamePosition(row, decided));
 }
