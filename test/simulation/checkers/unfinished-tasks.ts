@@ -66,6 +66,8 @@ export class UnfinishedTasks {
   readonly #world: World;
   /** A further record with one of these ids need not run. */
   readonly #known = new Set<string>();
+  /** By task id: all its records, also the finished ones. */
+  readonly #records = new Map<string, KeyedPosition[]>();
   /** By the number of the run, the negative number of the check, or the id of the deferred task. */
   readonly #uses = new Map<number | string, SlotUse>();
   /** By process and topic: the failures since the last success. */
@@ -87,6 +89,7 @@ export class UnfinishedTasks {
     else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
     else if (event.type === "check-end") this.#checked(event);
     else if (event.type === "set-aside") this.#onSideTopicWrite(event);
+    else if (event.type === "fault" && event.kind === "replay") this.#rewound();
     else if (
       event.type === "dropped" ||
       event.type === "decision" ||
@@ -152,8 +155,18 @@ export class UnfinishedTasks {
       this.byId.set(id, { id, topic, positions: [], holders: new Set(), ...times, ...flags });
       this.#known.add(id);
     }
+    this.#records.getOrInsert(id, []).push(this.#withKey(event));
     this.byId.get(id)?.positions.push(this.#withKey(event));
     this.byId.get(id)?.holders.add(this.#world.owner[partition]);
+  }
+
+  /** An operator has set the offsets back. So a task's dead records are read again, and it may run from one of them. */
+  #rewound(): void {
+    for (const { id, positions } of this.byId.values()) {
+      const isNew = (old: KeyedPosition): boolean =>
+        !positions.some(({ partition, offset }) => partition === old.partition && offset === old.offset);
+      positions.push(...(this.#records.get(id) ?? []).filter(isNew));
+    }
   }
 
   #began(event: HistoryEventOf<"handler-start" | "check-start">): void {
