@@ -5,11 +5,12 @@ import type { OperatorLimit } from "../../http-api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
-import { count, typedTime } from "../format.ts";
-import { readField, VERBATIM } from "../forms.ts";
+import { count } from "../format.ts";
+import { readField } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Id, Text } from "../parts/text.tsx";
 import type { DeadLetterSelection, Proposal } from "../proposal.ts";
+import { TriggerFields, triggerAction } from "./trigger.tsx";
 
 export interface Confirmation {
   readonly title: string;
@@ -36,7 +37,12 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "run-now":
       return runNow(proposal.id);
     case "trigger":
-      return trigger(proposal.schedule);
+      return {
+        title: "Trigger a schedule",
+        body: <TriggerFields of={proposal} />,
+        button: "Trigger it",
+        action: (form) => triggerAction(proposal, form),
+      };
     case "pause":
       return pause();
     case "resume":
@@ -218,23 +224,6 @@ function runNow(id: string): Confirmation {
   const body = about(id, "The task becomes due now, and does not run at its old time. Pauses and limits still hold.");
   const action = (): Action => ({ action: "reschedule", ids: [id], runAt: "now" });
   return { title: "Run a delayed task now", body, button: "Run it now", action };
-}
-
-function trigger(schedule: string): Confirmation {
-  const body = (
-    <>
-      {about(schedule, "This sends one more tick now, or the regular tick of a past time.")}
-      <label class="field">
-        Time? Optional, in {new Intl.DateTimeFormat().resolvedOptions().timeZone} unless it ends in Z or an offset
-        <input type="text" name="at" placeholder="2027-01-31 03:00" maxLength={100} {...VERBATIM} />
-      </label>
-    </>
-  );
-  const action = (form: FormData): Action => {
-    const at = readField(form, "at");
-    return { action: "trigger", schedule, ...(at !== "" && { at: typedTime(at) }) };
-  };
-  return { title: "Trigger a schedule", body, button: "Trigger it", action };
 }
 
 function pause(): Confirmation {
