@@ -1,7 +1,8 @@
 /** R30: when the core asks whether a task is covered, and which runs it reports as repeats. */
 import { expect, test } from "bun:test";
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
-import { AttemptResult } from "../../src/core/protocol/events.ts";
+import { AttemptResult, type StartConditions } from "../../src/core/protocol/events.ts";
+import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
@@ -49,22 +50,34 @@ test("R30: a task that a former owner has reserved starts as a repeat", () => {
   expect(member.effects.flatMap((effect) => (effect.type === "execute" ? effect.repeats : []))).toEqual([true, false]);
 });
 
-test("R30: a first failure after its partition has moved uses an attempt, also in an outage", () => {
-  const member = coalescingMember().own();
-  deliver(member, [KEY], []);
+/** Returns the attempts that a task has used, if its run is refused in an outage after its partition has moved. */
+function failAfterMove(partitionId: number, conditions: StartConditions): number | undefined {
+  const member = coalescingMember().own({ partitionIds: [partitionId] });
+  member.fetched(0, [0], 1, { partitionId, keys: [KEY], findCover: () => null, waits: new Map([[0, conditions]]) });
+  member.claim();
   member.answerAll();
   member.commitAll();
+  expect(member.started).toEqual([0]);
   member.barrier();
   member.step({
     type: "results",
-    partitionId: 0,
+    partitionId,
     offsets: Float64Array.of(0),
     outcomes: Uint8Array.of(AttemptResult.failure),
     runMs: Uint32Array.of(0),
     handlerMs: 0,
     errorHints: new Map([[0, { retryAfterMs: null }]]),
   });
-  expect(member.core.member.state.revoked.get(0, 0)?.attempts).toBe(1);
+  return member.core.member.state.revoked.get(partitionId, 0)?.attempts;
+}
+
+test("R30: a first failure after its partition has moved uses an attempt, also in an outage", () => {
+  expect(failAfterMove(0, { attempts: 0, ms: 0 })).toBe(1);
+  expect(failAfterMove(LATER_FROM, { attempts: 0, ms: 0 })).toBe(1);
+});
+
+test("R30: such a failure uses no attempt if the task's record shows earlier failures", () => {
+  expect(failAfterMove(LATER_FROM, { attempts: 0, ms: 0, uncountedRetries: { count: 1, agoMs: 10 } })).toBe(0);
 });
 
 test("R30: a later batch does not set a task's attempts back to those of the former owner's commit", () => {

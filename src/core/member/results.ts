@@ -9,7 +9,7 @@
  * `invalid` and `notYet`: its record cannot be decoded, for good or for now. `snoozed`: it asks to be called later.
  */
 import { AttemptResult, type EventOf } from "../protocol/events.ts";
-import type { PartitionId } from "../protocol/identity.ts";
+import { isLater, type PartitionId } from "../protocol/identity.ts";
 import { JournalOutcome } from "../protocol/outcomes.ts";
 import { NO_RUNS } from "../protocol/runs.ts";
 import { LastRunEnd } from "../protocol/messages.ts";
@@ -168,8 +168,10 @@ function endRevokedAttempt(state: MemberState, results: EventOf<"results">, i: n
   const mustCount = mayRepeatEffect && order !== "key" && task.attempts + 1 < attemptsMax;
   const hasTimeLeft = outageAgeMs(state, partitionId, task.uncountedRetries?.since) < outageMaxMs;
   const isFree = retryHint === "free" || (isOutage && !isGuess && !mustCount && hasTimeLeft);
-  // With `coalesce`, so does a first failure: the new owner would take the retry for a first attempt (R30).
-  const isUncounted = isFree && !(task.coalesces === true && task.attempts === 0 && attemptsMax > 1);
+  // With `coalesce`, a task's first failure uses an attempt even then. Otherwise the new owner would take the retry for
+  // a first attempt, and let it stand for tasks that were sent since (R30). Earlier failures are in the task's record.
+  const isFirstFailure = task.attempts === 0 && !(isLater(partitionId) && task.uncountedRetries !== undefined);
+  const isUncounted = isFree && !(task.coalesces === true && isFirstFailure && attemptsMax > 1);
   const openRun = outcome === AttemptResult.unknown ? LastRunEnd.unknown : LastRunEnd.threw;
   const isInDoubt =
     outcome === AttemptResult.unknown || outcome === AttemptResult.threw || outcome === AttemptResult.snoozedInDoubt;

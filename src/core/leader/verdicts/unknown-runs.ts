@@ -94,7 +94,9 @@ function changesState({ outcome }: TaskRow): boolean {
 /**
  * A rerun (`decision`), or a parked record that was redriven, begins a new count. A redriven record names the parked
  * one (`decided`), or its headers state a doubt although it is not from `<topic>.later` (it has no `requeuedFrom`).
- * The letter of another record than the poisoned ones says nothing about these.
+ *
+ * If some records of this id are poisoned, the redriven record must name one of them. Example: offset 3 is dead, and
+ * offset 9, with the same id, was aborted. To redrive the dead letter of 3 does not lift the abort of 9.
  */
 function isRetryByOperator(question: Question, rows: readonly TaskRow[]): boolean {
   const { decision, decided, isInDoubtByHeader, requeuedFrom } = question;
