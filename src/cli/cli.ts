@@ -1,19 +1,18 @@
 /**
  * The command line: finds the command, shows help, and turns errors into exit codes. `node.ts` in the repository's root
- * calls `runCli`. To add a command, put it into `commands.ts`.
+ * calls `runCli`. To add a command, put it into `commands.ts` and `examples.ts`.
  */
 import packageJson from "../../package.json" with { type: "json" };
 import { beforeDashes, suggestClosest, withoutFlagsOf } from "../config/flags.ts";
 import { variableWarnings } from "../config/load.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../util/errors.ts";
-import { TERMINAL_COLUMNS, wrap } from "../text/layout.ts";
 import { escapeText } from "../util/escape.ts";
 import type { CliContext, Command } from "./command.ts";
 import { COMMAND_NAMES, loadCommand, loadCommandGroups } from "./commands.ts";
 import { withDevFolder } from "./dev-folder.ts";
 import { ExitCode } from "./exit-code.ts";
-import { optionHelp } from "./help.ts";
+import { fullHelp, shortHelp } from "./help.ts";
 import { warnAtStart } from "./own-process.ts";
 
 /** The git commit that the executable was built from. Undefined if the program runs from its sources. */
@@ -55,7 +54,7 @@ export async function runCli(context: CliContext): Promise<ExitCode> {
   }
   const flags = beforeDashes(argv);
   if (HELP.has(name) || flags.some((argument) => argument === "--help" || argument === "-h")) {
-    context.out(commandHelp(command, argv.at(-1) === "all"));
+    context.out(argv.at(-1) === "all" ? fullHelp(command) : shortHelp(command));
     return ExitCode.done;
   }
   return execute(command, { ...context, argv });
@@ -122,15 +121,7 @@ async function overviewText(): Promise<string> {
     "From the sources: bun run node.ts <command> [options]",
     "",
     ...lines,
-    '"vouch <command> --help" lists the options of a command.',
+    '"vouch <command> --help" shows examples and the main options of a command.',
     "",
   ].join("\n");
-}
-
-function commandHelp({ name, summary, details, positionals, options, mainOptions }: Command, all: boolean): string {
-  const usage = ["vouch", name, ...positionals, "[options]"].join(" ");
-  const about = `This command ${summary}. ${details ?? ""}`.trim();
-  const shown = all ? undefined : mainOptions;
-  const more = shown === undefined ? "" : `\n"vouch ${name} --help all" lists every option.\n`;
-  return `Usage: ${usage}\n\n${wrap(about, TERMINAL_COLUMNS, "")}\n\n${optionHelp(options, shown)}\n${more}`;
 }

@@ -1,9 +1,51 @@
-/** Formats a command's options for `--help`: by group, each with its default and its environment variable. */
+/**
+ * A command's help. `--help` fits on one screen: two examples and the main options. `--help all` has every option, by
+ * group, with its environment variables.
+ */
 import { type Option, type OptionTable, environmentNames, flagName } from "../config/option.ts";
 import { TERMINAL_COLUMNS, wrap } from "../text/layout.ts";
+import type { Command } from "./command.ts";
+import { EXAMPLES } from "./examples.ts";
 
-const FLAG_COLUMNS = 26;
+const FLAG_COLUMNS = 24;
 const INDENT = " ".repeat(FLAG_COLUMNS + 4);
+
+export function shortHelp(command: Command): string {
+  const { name, options, mainOptions = Object.keys(options) } = command;
+  const entries = mainOptions.map((key) => {
+    const entry = options[key]!;
+    const preset = defaultNote(entry).replace(" (default: none)", "");
+    return entryLines(flagColumn(key, entry), entry.description + preset);
+  });
+  const more = `"vouch ${name} --help all" lists every option, with its variable.`;
+  return `${[...introduction(command), ["Options:", ...entries].join("\n"), more].join("\n\n")}\n`;
+}
+
+export function fullHelp(command: Command): string {
+  return `${[...introduction(command), ...optionGroups(command.options)].join("\n\n")}\n`;
+}
+
+/** Returns paragraphs. */
+function introduction({ name, summary, details = "", positionals }: Command): string[] {
+  const examples = EXAMPLES[name]!.flatMap(([purpose, commandLine]) => [`  # ${purpose}`, `  ${commandLine}`]);
+  return [
+    ["Usage: vouch", name, ...positionals, "[options]"].join(" "),
+    wrap(`This command ${summary}. ${details}`.trim(), TERMINAL_COLUMNS, ""),
+    ["Examples:", ...examples].join("\n"),
+  ];
+}
+
+function optionGroups(table: OptionTable): string[] {
+  const groups = new Map<string, string[]>();
+  for (const [key, entry] of Object.entries(table)) {
+    const variables = entry.flagOnly === true ? "" : ` [${environmentNames(key, entry).join(", ")}]`;
+    const text = entry.description + defaultNote(entry) + variables;
+    groups.getOrInsert(entry.group, [`${entry.group}:`]).push(entryLines(flagColumn(key, entry), text));
+  }
+  const file = entryLines("--config FILE", "JSON object with option names as keys (leaseMs, …) [VOUCH_CONFIG]");
+  const variables = entryLines("--env-file FILE", "file with variables, in place of .env; may be repeated");
+  return [...groups.values(), ["File:", file, variables]].map((lines) => lines.join("\n"));
+}
 
 function flagColumn(key: string, entry: Option<unknown>): string {
   const flag = `--${flagName(key, entry)}`;
@@ -13,30 +55,17 @@ function flagColumn(key: string, entry: Option<unknown>): string {
   return entry.default === true ? `--no-${flagName(key, entry)}` : flag;
 }
 
+function defaultNote(entry: Option<unknown>): string {
+  return entry.type.placeholder === "" ? "" : ` (default: ${formatDefault(entry)})`;
+}
+
 function formatDefault(entry: Option<unknown>): string {
   if (entry.defaultText !== undefined) return entry.defaultText;
   const value = entry.type.format(entry.default) || "none";
   return entry.unit === undefined ? value : `${value} ${entry.unit}`;
 }
 
-function describe(key: string, entry: Option<unknown>): string {
-  const names = environmentNames(key, entry).join(", ");
-  const preset = entry.type.placeholder === "" ? "" : ` (default: ${formatDefault(entry)})`;
-  return `${entry.description}${preset}${entry.flagOnly === true ? "" : ` [${names}]`}`;
-}
-
 function entryLines(flag: string, text: string): string {
   const lines = wrap(text, TERMINAL_COLUMNS - INDENT.length, "").replaceAll("\n", `\n${INDENT}`);
   return flag.length > FLAG_COLUMNS ? `  ${flag}\n${INDENT}${lines}` : `  ${flag.padEnd(FLAG_COLUMNS)}  ${lines}`;
-}
-
-export function optionHelp(table: OptionTable, only?: readonly string[]): string {
-  const groups = new Map<string, string[]>();
-  for (const [key, entry] of Object.entries(table)) {
-    if (only !== undefined && !only.includes(key)) continue;
-    groups.getOrInsert(entry.group, [`${entry.group}:`]).push(entryLines(flagColumn(key, entry), describe(key, entry)));
-  }
-  const file = entryLines("--config FILE", "JSON object with option names as keys (leaseMs, …) [VOUCH_CONFIG]");
-  const variables = entryLines("--env-file FILE", "file with variables, in place of .env; may be repeated");
-  return [...groups.values(), ["File:", file, variables]].map((lines) => lines.join("\n")).join("\n\n");
 }

@@ -38,7 +38,7 @@ describe("help and usage", () => {
 
   test("each command has a help text on 80 columns", async () => {
     const main = (await cli("run", "--help")).out;
-    expect(main.match(/^  --/gm)).toHaveLength(21 + 2);
+    expect(main.match(/^  --/gm)).toHaveLength(10);
     expect(main).toContain('"vouch run --help all" lists every option');
     const all = (await cli("run", "--help", "all")).out;
     expect(all).toContain("--lease-ms N");

@@ -196,7 +196,7 @@ export function cliText(): string {
 
 _Written by \`npm run generate\` from the commands in \`src/cli\`; do not edit it here._
 
-\`vouch --version\` prints the version, and each command's \`--help\` says more about it.
+\`vouch --version\` prints the version, and each command's \`--help\` has two examples.
 All commands read flags, variables, \`--env-file FILE\` and \`--config FILE\` [as a node does](configuration.md).
 
 An option without a variable is a flag only. Arguments that begin with a dash go last, after \`--\`.

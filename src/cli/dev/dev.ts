@@ -69,6 +69,7 @@ export const devCommand: Command = {
   details: `It needs no servers and uses none: its one node keeps the tasks in ${DEV_FOLDER}. Delete that folder to start afresh.`,
   positionals: TASK_POSITIONALS,
   options,
+  mainOptions: ["dataDir", "httpListen", "concurrency", "inspect", "topic", "post", "check"],
   run: dev,
 };
 

@@ -65,9 +65,9 @@ export const askOptions = {
   kafkaGroupId,
 };
 
-/** For `--help`, which leaves out the many options for TLS and SASL with Kafka. */
-export function withoutKafkaAccess(options: OptionTable): readonly string[] {
-  return Object.keys(options).filter((key) => key === "kafkaBrokers" || !(key in kafkaOptions));
+/** For `--help`, which leaves out the many options that say how to reach the cell, apart from `--node`. */
+export function withoutConnection(options: OptionTable): readonly string[] {
+  return [...Object.keys(options).filter((key) => !(key in askOptions)), "node", "json"];
 }
 
 type AskValues = OptionValues<typeof askOptions>;

@@ -10,7 +10,7 @@ import { counted } from "../../text/words.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { failedTaskLine, failedText, taskCount } from "./failure-text.ts";
 import { nextCommands } from "./next-command.ts";
 import { ProgressLine } from "./progress-line.ts";
@@ -32,7 +32,7 @@ export const failedCommand: Command = {
   details: "It groups them by reason and error, and prints the commands that repair each group.",
   positionals: ["[topic]"],
   options,
-  mainOptions: withoutKafkaAccess(options),
+  mainOptions: withoutConnection(options),
   run: failed,
 };
 

@@ -13,7 +13,7 @@ import { historyLine, pauseLine } from "../../text/task-end-text.ts";
 import { exactTimeText } from "../../text/words.ts";
 import { storedHistory } from "../stored/stored-cell.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
-import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { HistoryReader } from "./history-reader.ts";
@@ -56,7 +56,7 @@ export const historyCommand: Command = {
   details: "It reads the journal of the cell, which also has the tasks from before the last start.",
   positionals: ["[topic]"],
   options,
-  mainOptions: withoutKafkaAccess(options),
+  mainOptions: withoutConnection(options),
   run: history,
 };
 

@@ -22,7 +22,7 @@ import { counted, exactTimeText } from "../../text/words.ts";
 import { escapedJson, escapeText, idText, quotedSearch } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { listCount } from "./list-count.ts";
 import { ProgressLine } from "./progress-line.ts";
 
@@ -82,7 +82,7 @@ export const listCommand: Command = {
   details: "It asks a running cell, and says on standard error how far it has looked.",
   positionals: ["[topic]"],
   options,
-  mainOptions: withoutKafkaAccess(options),
+  mainOptions: withoutConnection(options),
   run: list,
 };
 

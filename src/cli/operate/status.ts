@@ -9,7 +9,7 @@ import type { Summary } from "../../http-api/overview.ts";
 import { escapedJson } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
 import { countingText, numberText, openFailuresText } from "../../text/words.ts";
@@ -28,7 +28,7 @@ export const statusCommand: Command = {
     "Its first sentence says whether all is well. With --node, the tables of nodes and partitions have only that node.",
   positionals: [],
   options,
-  mainOptions: withoutKafkaAccess(options),
+  mainOptions: withoutConnection(options),
   run: status,
 };
 

@@ -13,7 +13,7 @@ import type { TaskStory } from "../../http-api/task-story.ts";
 import { reportText } from "../../text/task-text.ts";
 import { storedStory } from "../stored/stored-story.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
-import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
+import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { unresolvedTaskText } from "./failure-text.ts";
@@ -38,7 +38,7 @@ export const taskCommand: Command = {
     "Name the task by its task id, or by its position in Kafka: topic:partition:offset. It shows the key, the payload, how long it waited, the runs and checks with their errors, the parent, and what became of the follow-ups. For a task that is dead, parked or delayed, it also shows the stack and the due time.",
   positionals: ["<task id>"],
   options,
-  mainOptions: withoutKafkaAccess(options),
+  mainOptions: withoutConnection(options),
   run: task,
 };
 

@@ -111,6 +111,7 @@ export const produceCommand: Command = {
     'It reads JSON objects, one after the other or in an array: {"value" (JSON), "text" or "base64", "id"?, "key"?, "runAt"?, "headers"?, "partition"?}. With --id, it reads CSV or any objects.',
   positionals: ["<topic>", "[file, or - for standard input]"],
   options,
+  mainOptions: ["id", "key", "numbers", "at", "count", "partitions", "kafkaBrokers", "dataDir", "json"],
   run: produce,
 };
 

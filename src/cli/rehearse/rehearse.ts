@@ -67,6 +67,7 @@ export const rehearseCommand: Command = {
   details: "The handler has its real effects, so point it at a test system. The command asks first.",
   positionals: TASK_POSITIONALS,
   options,
+  mainOptions: ["payload", "samples", "kills", "laterMs", "harmless", "yes", "topic", "post", "check"],
   run: rehearse,
 };
 

@@ -17,7 +17,7 @@ import { escapedJson, escapeText } from "../../../util/escape.ts";
 import type { CliContext, Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { onFirstSignal } from "../../on-signal.ts";
-import { CellClient, NoNodeRespondsError, withoutKafkaAccess } from "../cell-client.ts";
+import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-client.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { actOptions, localOperatorName } from "./options.ts";
 import { countNotAsAsked, outcomesText, resultText } from "./outcome-text.ts";
@@ -67,7 +67,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
     if (!shared.values.json) context.out(resultText(last));
     return countNotAsAsked(last) === 0 ? ExitCode.done : ExitCode.partly;
   };
-  return { ...command, options, mainOptions: withoutKafkaAccess(options), run };
+  return { ...command, options, mainOptions: withoutConnection(options), run };
 }
 
 function argumentViolations({ positionals, hasStrayFlag }: Loaded<typeof actOptions>): string[] {
