@@ -12,7 +12,7 @@ import type { Runner } from "../execution/runner.ts";
 import type { HistoryPage, HistoryQuery } from "../http-api/history.ts";
 import type { HeldTasks } from "../inspect/held-tasks.ts";
 import type { TaskInMemory } from "../inspect/tasks-by-id.ts";
-import type { ListState } from "../http-api/task-list.ts";
+import type { ListName } from "../http-api/task-list.ts";
 import type { NodeStatus } from "../http-api/node-status.ts";
 import type { NodeTrust } from "../http-api/node-trust.ts";
 import type { KeyBacklog } from "../inspect/find-blockers.ts";
@@ -88,7 +88,7 @@ export interface RuntimeServices {
 export interface InspectedCore {
   /** How many partitions each topic had when the node started, by topic index. */
   readonly partitionCounts: readonly number[];
-  heldTasks(state: ListState, now: number): readonly HeldTasks[];
+  heldTasks(state: ListName, now: number): readonly HeldTasks[];
   keyBacklogs(): readonly KeyBacklog[];
   backlogs(now: number): readonly PartitionBacklog[];
   blockers(now: number): NodeBlockers;

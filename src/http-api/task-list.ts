@@ -7,13 +7,22 @@ import type { RelatedTask } from "./task-runs.ts";
 export const LIST_STATES = ["running", "waiting", "delayed", "in-doubt", "finished"] as const;
 export type ListState = (typeof LIST_STATES)[number];
 
+/**
+ * "retrying" is a list, but no state of its own. Each of its tasks is also on the list of its state, with `isRetrying`.
+ * A node of 0.9.0 refuses it.
+ */
+export const LIST_NAMES = ["running", "waiting", "retrying", "delayed", "in-doubt", "finished"] as const;
+export type ListName = (typeof LIST_NAMES)[number];
+
 export const LIST_LIMIT = 50;
 export const LIST_LIMIT_MAX = 1_000;
 
 export interface ListRequest {
   /** "" for all topics. */
   readonly topic: string;
-  readonly state: ListState;
+  readonly state: ListName;
+  /** Leaves the retrying tasks out of the list of a state. A node of 0.9.0 ignores it. */
+  readonly without?: "retrying";
   /** What the task ids begin with. */
   readonly prefix: string;
   /** `next` of the page before; "" for the first page. */
@@ -30,6 +39,8 @@ export interface ListedTask {
   /** ISO 8601: when it started, was ready to run, is due, came into doubt, or ended. */
   readonly at: string | null;
   readonly attempts: number;
+  /** The task has failed or is in doubt, and goes on by itself. */
+  readonly isRetrying?: true;
   /** Only for a task that waits in `<topic>.later` until it is due. */
   readonly canReschedule?: true;
   /** Only for a finished task. */

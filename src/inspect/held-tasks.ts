@@ -12,10 +12,13 @@ import { describeWaitWith, describeRevokedWait, describeUnfetchedWait } from "./
 import { WaitFinder } from "./why-waits.ts";
 import type { Wait } from "../http-api/task-view.ts";
 import { isDelayed } from "./read-topics.ts";
-import type { ListState } from "../http-api/task-list.ts";
+import type { ListName, ListState } from "../http-api/task-list.ts";
+import { retryingSince } from "./retrying-tasks.ts";
 
 export interface HeldTask {
   readonly offset: number;
+  readonly list: ListState;
+  readonly isRetrying: boolean;
   /** null if the record has no task id of its own. */
   readonly id: string | null;
   readonly attempts: number;
@@ -35,7 +38,7 @@ export interface HeldTasks {
 }
 
 /** Returns the tasks that belong on the list `wanted`, in the order of the partition ids. */
-export function heldTasks(member: MemberState, wanted: ListState, now: number): HeldTasks[] {
+export function heldTasks(member: MemberState, wanted: ListName, now: number): HeldTasks[] {
   const { partitions, revoked } = member;
   const finder = new WaitFinder(member, now);
   const ids = new Set([...partitions.keys(), ...(wanted === "running" ? revoked.partitions.keys() : [])]);
@@ -53,11 +56,16 @@ export function heldTasks(member: MemberState, wanted: ListState, now: number): 
     });
 }
 
-function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted: ListState): Generator<HeldTask> {
+function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted: ListName): Generator<HeldTask> {
   for (let offset = partition.committable; offset < partition.fetchPosition; offset++) {
-    if (listOf(partition, offset) !== wanted) continue;
+    const list = listOf(partition, offset);
+    if (list === null || (list !== wanted && wanted !== "retrying")) continue;
+    const isRetrying = retryingSince(finder, partition, offset) !== null;
+    if (wanted === "retrying" && !isRetrying) continue;
     yield {
       offset,
+      list,
+      isRetrying,
       id: partition.idOf(offset),
       attempts: partition.attemptsOf(offset),
       inDoubtSince: partition.doubts.get(offset)?.since,
@@ -82,6 +90,8 @@ function stillRunning({ revoked }: MemberState, partitionId: PartitionId): HeldT
     .filter(([, { state }]) => state === LocalTaskState.executing)
     .map(([offset, { id, attempts, state }]) => ({
       offset,
+      list: "running" as const,
+      isRetrying: false,
       id,
       attempts,
       wait: () => describeRevokedWait(state, null),

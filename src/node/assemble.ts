@@ -15,6 +15,7 @@ import { canRemember, type DerivedConfig } from "../config/relations.ts";
 import { NodeCore } from "../core/node.ts";
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import { ackTotals, coreStatus } from "../inspect/read-core-status.ts";
+import { findRetrying } from "../inspect/retrying-tasks.ts";
 import { heldTasks } from "../inspect/held-tasks.ts";
 import { hashesHeldBy, tasksById } from "../inspect/tasks-by-id.ts";
 import { findBacklogs } from "../inspect/find-backlogs.ts";
@@ -185,6 +186,7 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
     topicCounts: () => topicCounts(core),
     limitedTopics: (at) => limitedTopics(core, at),
     longWaits: (at) => findLongWaits(core, at),
+    retrying: (at) => findRetrying(core.member.state, at),
     overdue: (topic, at) => findOverdue(core.member, topic, at),
     query: (query, at) => lookUpTask(core, query, at),
     reportedLimitNumber: () => core.member.limits.reportedNumber,

@@ -6,6 +6,7 @@ import type { CellTopic, ProcessIdentity, TopicRecord } from "../coordinator/coo
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import type { CoreStatus } from "../http-api/core-status.ts";
 import type { TaskQuery, TaskView } from "../http-api/task-view.ts";
+import type { RetryingTask } from "../inspect/retrying-tasks.ts";
 import type { CoreWaits } from "../inspect/find-long-waits.ts";
 import type { OverdueTasks } from "../inspect/find-overdue.ts";
 import type { CoreTopic, LimitedTopic, TopicCounts } from "../inspect/read-topics.ts";
@@ -39,6 +40,7 @@ export interface RunningCore extends DrivenCore, InspectedCore {
   topicCounts(): readonly TopicCounts[];
   limitedTopics(now: number): readonly LimitedTopic[];
   longWaits(now: number): CoreWaits;
+  retrying(now: number): Iterable<RetryingTask>;
   overdue(topic: number, now: number): OverdueTasks;
   /** Searches whole tables, so call it only when an operator asks. */
   query(query: TaskQuery, now: number): TaskView;

@@ -64,6 +64,8 @@ export const STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
 export const RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
 /** Only in `<topic>.later`: see `DueRecord.renewal`. It has the prefix for the same reason. */
 export const RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
+/** Only in `<topic>.later`: see `retrying.ts`. It has the prefix for the same reason. */
+export const RETRYING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-retrying-since`;
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(DeadLetterHeader));
 

@@ -16,7 +16,6 @@
  *
  * The invariant: a share has every matching task of this node after the request's cursor, up to and including `stop`.
  */
-import { carriesTask } from "../../core/protocol/decisions.ts";
 import { LATER_FROM, formatPartition, type PartitionId, partitionOf } from "../../core/protocol/identity.ts";
 import type { HeldTask, HeldTasks } from "../../inspect/held-tasks.ts";
 import type { ListedTask, ListRequest } from "../../http-api/task-list.ts";
@@ -27,6 +26,8 @@ import type { TaskRecord } from "../../task-log/task-log.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, isInBacklog, readySinceMs, WAITING_PARTITION } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { isBareDecision } from "../../records/bare-decision.ts";
+import { parseRetryingSince } from "../../records/retrying.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
@@ -95,7 +96,8 @@ export class NodeShare {
     // away.
     const held = core.heldTasks(state, now()).filter(({ partitionId }) => isAsked(names.topicOf(partitionId)));
     // The topics whose partition 0 of `<topic>.later` this node owns.
-    const delaying = state === "delayed" ? [...parts.unresolvedTasks.indexes.keys()].filter(isAsked) : [];
+    const hasDelayed = state === "delayed" || state === "retrying";
+    const delaying = hasDelayed ? [...parts.unresolvedTasks.indexes.keys()].filter(isAsked) : [];
     const later = delaying.map((name) => this.#viewOf(name).partitionIdOf(LATER_FROM + WAITING_PARTITION));
     const owned = [...held.flatMap(({ partitionId, unfetched }) => (unfetched === null ? [] : partitionId)), ...later];
     const stop = (await this.#addHeld(held)) ?? (await this.#addDelayed(later));
@@ -111,6 +113,10 @@ export class NodeShare {
     return this.#bytesRead >= PAGE_BYTES || performance.now() >= this.#endsAt;
   }
 
+  #admits(isRetrying: boolean): boolean {
+    return isRetrying ? this.#question.without !== "retrying" : this.#question.state !== "retrying";
+  }
+
   /** Adds the tasks in the core's memory, and unfetched ones. Returns where it stopped, or null if it has added all. */
   async #addHeld(held: readonly HeldTasks[]): Promise<Stop | null> {
     for (const { partitionId, tasks, unfetched } of held) {
@@ -118,7 +124,7 @@ export class NodeShare {
       if (order < 0) continue;
       const first = order > 0 ? 0 : (this.#after[2] ?? -1) + 1;
       for (const task of tasks) {
-        if (task.offset < first) continue;
+        if (task.offset < first || !this.#admits(task.isRetrying)) continue;
         const id = task.id ?? this.#idAt(partitionId, task.offset);
         if (!this.#matches(id) || isBareDecision(this.#node.parts.consumption.record(partitionId, task.offset)))
           continue;
@@ -191,8 +197,11 @@ export class NodeShare {
               ? `sent at ${timeText(unresolved.record.timestampMs)}`
               : `due at ${timeText(unresolved.dueAtMs!)}`;
             searched = `up to a task ${time}`;
-            if (this.#matches(unresolved.taskId))
-              this.#rows.push({ cursor, searched, task: this.#listedDelayed(topic, unresolved) });
+            const isRetrying = parseRetryingSince(unresolved.record) !== null;
+            if (this.#matches(unresolved.taskId) && this.#admits(isRetrying)) {
+              const task = { ...this.#listedDelayed(topic, unresolved), ...(isRetrying && { isRetrying }) };
+              this.#rows.push({ cursor, searched, task });
+            }
           }
           if (this.#isFull || done === most) return { cursor, searched };
         }
@@ -208,14 +217,19 @@ export class NodeShare {
    */
   #nextDelayed(partitionIds: readonly PartitionId[], most: number, byOffset: boolean): Cursor[] {
     const { names, parts } = this.#node;
+    const isFiltered = !this.#admits(true) || !this.#admits(false);
     const found: Cursor[] = [];
     let bound: Cursor = [Infinity];
     for (const partitionId of partitionIds) {
       const cursor = [0, partitionId, 0];
-      parts.later.forEachWaiting(names.toTopicPartition(partitionId).topic, (offset, dueAtMs) => {
+      const { topic } = names.toTopicPartition(partitionId);
+      const retrying = isFiltered ? parts.later.retryingIn(topic) : undefined;
+      parts.later.forEachWaiting(topic, (offset, dueAtMs) => {
         cursor[0] = byOffset ? 1 : Math.min(Math.max(1, Math.ceil(dueAtMs)), Number.MAX_SAFE_INTEGER);
         cursor[2] = offset;
         if (compare(cursor, bound) > 0 || compare(cursor, this.#after) <= 0) return;
+        // Until the table is complete, only the records tell.
+        if (retrying?.isComplete === true && !this.#admits(retrying.has(offset))) return;
         // Whenever twice the needed number is collected, keep the lower half, and ignore higher cursors from then on.
         if (found.push([...cursor]) === 2 * most) bound = found.sort(compare).splice(most)[0]!;
       });
@@ -223,7 +237,8 @@ export class NodeShare {
     return found.sort(compare).slice(0, most);
   }
 
-  #listed(partitionId: PartitionId, { offset, attempts, inDoubtSince, wait }: HeldTask, id: string): ListedTask {
+  #listed(partitionId: PartitionId, task: HeldTask, id: string): ListedTask {
+    const { offset, list: state, isRetrying, attempts, inDoubtSince, wait } = task;
     const { names, parts, options, cellClock, now } = this.#node;
     const topic = names.topicOf(partitionId);
     const nowMs = cellClock.nowMs();
@@ -234,8 +249,8 @@ export class NodeShare {
       text,
       at: isoTime(atMs),
       attempts,
+      ...(isRetrying && { isRetrying }),
     });
-    const { state } = this.#question;
     if (state === "running") {
       const startedAtMs = nowMs - (parts.runner.findRun(partitionId, offset)?.ageMs ?? 0);
       const progress = parts.runner.activityOf(partitionId, offset)?.progress;
@@ -304,11 +319,6 @@ export class NodeShare {
     };
     return backgroundReader({ name, topic: { read, ends: () => topic.ends(partition) } }, partition);
   }
-}
-
-/** Whether the record is a cancel or a close. Those pass through a due partition like tasks, but are not listed. */
-export function isBareDecision(record: TaskRecord | null): boolean {
-  return record instanceof DueRecord && record.decision !== null && !carriesTask(record.decision.action);
 }
 
 /** Splits the cursors into runs of rising offsets in one partition, because each run can be read in one pass. */

@@ -6,7 +6,7 @@ import { COUNT_PATH, COUNT_WITH_PROGRESS } from "../../http-api/task-count.ts";
 import {
   LIST_LIMIT,
   LIST_LIMIT_MAX,
-  LIST_STATES,
+  LIST_NAMES,
   type ListedTask,
   type ListPage,
   type ListRequest,
@@ -110,11 +110,21 @@ function withoutProgress(task: ListedTask): ListedTask {
 
 function parseListRequest(query: URLSearchParams): ListRequest {
   const text = (name: string): string => query.get(name) ?? "";
-  const state = LIST_STATES.find((each) => each === text("state"));
+  const state = LIST_NAMES.find((each) => each === text("state"));
   if (state === undefined)
-    throw new HttpError(400, `state: expected one of ${LIST_STATES.join(", ")}, got ${escapedJson(text("state"))}`);
+    throw new HttpError(400, `state: expected one of ${LIST_NAMES.join(", ")}, got ${escapedJson(text("state"))}`);
   // Only to refuse a malformed cursor at once.
   parseCursor(text("from"));
   const limit = numberParameter(query, "limit", [1, LIST_LIMIT_MAX]) ?? LIST_LIMIT;
-  return { topic: text("topic"), state, prefix: text("prefix"), from: text("from"), limit };
+  const without = text("without");
+  if (without !== "" && without !== "retrying")
+    throw new HttpError(400, `without: expected retrying, got ${escapedJson(without)}`);
+  return {
+    topic: text("topic"),
+    state,
+    ...(without && { without }),
+    prefix: text("prefix"),
+    from: text("from"),
+    limit,
+  };
 }

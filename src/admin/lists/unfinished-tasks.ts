@@ -18,6 +18,7 @@ import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
 
 export const SHARE_PATH = "/list/share";
 const REQUEST_TIMEOUT_MS = 4_000;
+const BAD_REQUEST = 400;
 const NOT_FOUND = 404;
 
 interface Sources extends ShareSources {
@@ -76,6 +77,8 @@ async function fetchShare(sources: Sources, member: MemberInfo, question: ListRe
     REQUEST_TIMEOUT_MS,
     peerRequestOptions(options, signal),
   );
+  if (refusal === BAD_REQUEST && question.state === "retrying")
+    return missing("it is of an older release, which lists them as waiting, delayed or in doubt");
   if (error !== "") return missing(refusal === NOT_FOUND ? "it is of an older release, which has no lists" : error);
   const share = body as Share & { readonly bootId: string };
   return share.bootId === member.bootId ? share : missing("another process answers at its address");
@@ -92,7 +95,7 @@ function unownedWarnings(
     const length = Math.max(node.core.partitionCounts[index] ?? 0, topic === asked ? 1 : 0);
     if (length === 0 || (asked !== "" && topic !== asked)) return [];
     const lacks = (partition: number): boolean => !owned.has(toPartitionId(index, partition));
-    if (state === "delayed" && lacks(LATER_FROM + WAITING_PARTITION))
+    if ((state === "delayed" || state === "retrying") && lacks(LATER_FROM + WAITING_PARTITION))
       return `tasks of ${topic} may be missing: no node has read all its delayed tasks yet`;
     const partitions = Array.from({ length }, (_, partition) => partition).filter(lacks);
     if (partitions.length === 0) return [];

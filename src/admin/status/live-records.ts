@@ -8,7 +8,7 @@ import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import type { SeenRecord } from "../../reports/task-state/id-state.ts";
 import { stateOfEntry } from "../actions/lookup/stored-records.ts";
-import { isBareDecision } from "../lists/node-share.ts";
+import { isBareDecision } from "../../records/bare-decision.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
 import { PeerReplies } from "../peer-replies.ts";
 

@@ -8,8 +8,10 @@ import { choices, integer, moment, parsePastMoment, text } from "../../config/op
 import {
   LIST_LIMIT,
   LIST_LIMIT_MAX,
+  LIST_NAMES,
   LIST_STATES,
   type ListedTask,
+  type ListName,
   type ListPage,
   listPages,
 } from "../../http-api/task-list.ts";
@@ -18,7 +20,7 @@ import { progressBarText } from "../../text/activity-text.ts";
 import { callColumn } from "../../text/call-text.ts";
 import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
-import { counted, exactTimeText } from "../../text/words.ts";
+import { counted, exactTimeText, numberText } from "../../text/words.ts";
 import { escapedJson, escapeText, idText, quotedSearch } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -30,10 +32,10 @@ const WHICH = { group: "Which tasks", flagOnly: true } as const;
 
 const options = {
   state: option({
-    type: choices(LIST_STATES),
+    type: choices(LIST_NAMES),
     default: LIST_STATES,
     defaultText: "all",
-    description: `only some of ${LIST_STATES.join(", ")}`,
+    description: `only some of ${LIST_NAMES.join(", ")}`,
     ...WHICH,
   }),
   prefix: option({
@@ -107,20 +109,22 @@ async function list(context: CliContext): Promise<ExitCode> {
   using progress = new ProgressLine(context);
   for (const state of states) {
     let count = 0;
+    let retrying = 0;
     for await (const page of listPages({ topic, state, prefix, from: "", limit }, ask)) {
       progress[Symbol.dispose](); // erases the progress line before more is printed
       const lines = page.tasks.map(
-        (task) =>
-          `${json ? escapedJson({ state, ...task }) : formatLine(statusWord({ state, text: task.text }).padEnd(8), task)}\n`,
+        (task) => `${json ? escapedJson({ state, ...task }) : formatLine(wordOnList(state, task).padEnd(8), task)}\n`,
       );
       if (lines.length > 0) await stream(lines.join(""));
       count += lines.length;
+      if (state !== "retrying") retrying += page.tasks.filter((task) => task.isRetrying).length;
       isEmpty &&= count === 0;
       for (const problem of page.troubles) {
         if (!troubles.has(problem)) err(`${escapeText(problem)}\n`);
         troubles.add(problem);
       }
-      const summary = escapeText(`${state}: ${counted(count, "task")}; searched ${page.searched}`);
+      const ofThem = retrying === 0 ? "" : `, ${numberText(retrying)} of them retrying`;
+      const summary = escapeText(`${state}: ${counted(count, "task")}${ofThem}; searched ${page.searched}`);
       if (page.next === null) err(`${summary}\n`);
       else if (count === limit) err(`${summary}; for more, raise --limit\n`);
       else progress.show(summary);
@@ -169,6 +173,10 @@ async function listByKey(
   }
   for (const line of sampleKeyLines(found.sampleKeys ?? [])) context.err(`${escapeText(line)}\n`);
   return found.troubles.length === 0 ? ExitCode.done : ExitCode.partly;
+}
+
+function wordOnList(list: ListName, { text, isRetrying }: ListedTask): string {
+  return list === "retrying" || (isRetrying && list !== "running") ? "retrying" : statusWord({ state: list, text });
 }
 
 function formatLine(

@@ -90,6 +90,7 @@ function endOwnedAttempt(state: MemberState, partition: PartitionState, offset: 
   // `markNotRun` records that the attempt had no effect. `hold` makes the node claim the task from the leader again.
   if (isUnstarted(outcome) || isFailure(outcome)) partition.markNotRun(offset);
   if (!isUnstarted(outcome)) partition.waits.addToRuns(offset, "count");
+  if (countsAsFailedAttempt(outcome) && !isUnstarted(outcome)) partition.waits.noteFailure(offset, state.ctx.now);
   if (outcome === AttemptResult.notStarted) {
     partition.hold(offset);
     state.ctx.counters.heldAgain++;

@@ -48,6 +48,7 @@ function emitWrite(state: SharedState, partition: PartitionState, offset: number
     },
   };
   const runs = kind === "dead" ? undefined : partition.waits.runs.get(offset);
+  const failedAt = kind === "later" ? partition.waits.failedAt.get(offset) : undefined;
   const attempts = partition.attemptsOf(offset);
   const reason = reasonForOutcome(sideWrite.keepsDoubt ? JournalOutcome.postponedUnclear : outcome);
   const marker = kind === "later" ? undefined : partition.waits.cancelMarkers.byOffset.get(offset);
@@ -63,6 +64,7 @@ function emitWrite(state: SharedState, partition: PartitionState, offset: number
     ...(sideWrite.isBacklog && { isBacklog: true }),
     ...uncountedRetries,
     ...(runs && { runs }),
+    ...(failedAt !== undefined && { failedAgoMs: Math.max(0, state.ctx.now - failedAt) }),
     ...(marker &&
       (marker.formerOutcome === undefined ? { stopped: operatorOf(marker) } : { takenBack: operatorOf(marker) })),
   });

@@ -19,6 +19,11 @@ export function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }: BackOff, f
   return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
 }
 
+/** The longest wait after a counted failure that `isOwnBackOff` accepts. */
+export function longestOwnWaitMs({ retryBackoffMaxMs, retryDelaysMs = [] }: BackOff): number {
+  return Math.max(JITTER_MAX * retryBackoffMaxMs, ...retryDelaysMs) + 2 * SLACK_MS;
+}
+
 /**
  * Whether the definition's own back-off explains that a retry is due `waitMs` after the task's first uncounted retry, or
  * without any after its last failure. If not, its service has asked for that time, or an outage has set it. Only reports

@@ -47,6 +47,7 @@ import { garbage } from "../../util/garbage.ts";
 import { type DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
 import type { FailedWaits } from "./failed-waits.ts";
 import { MoveErrorLog } from "./move-errors.ts";
+import type { RetryingWaits } from "./retrying-waits.ts";
 import { SNAPSHOT_READ_BYTES_MAX } from "./snapshot-loader.ts";
 import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
 import { WaitingIndex, type WaitingIndexOptions } from "./waiting-index.ts";
@@ -150,6 +151,11 @@ export class LaterTopic {
     return this.#options.failed;
   }
 
+  /** Undefined until the partition has been read to its end in the present ownership. */
+  get retrying(): RetryingWaits | undefined {
+    return this.#hasCaughtUp ? this.#options.retrying : undefined;
+  }
+
   get isOwned(): boolean {
     return !this.#isPaused;
   }
@@ -201,6 +207,7 @@ export class LaterTopic {
           if (this.#options.unresolved?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
           else await this.#moveDue(ownership);
           if (this.#owns(ownership) && this.#tombstones.length === 0) await this.#index.advanceSnapshot();
+          if (this.retrying?.isComplete === false) await this.retrying.readSome(this.#dueReader, this.#options.nowMs());
         }
         const [why] = this.#refused.values();
         this.#reportError(
@@ -239,7 +246,8 @@ export class LaterTopic {
       // Many tasks wait, so some are due by now. The connection for their move is opened while the rest is read.
       if (this.#index.followsSnapshot) void producer.prepare?.(name).catch(() => undefined);
     }
-    const dueInMs = this.#index.backlogs?.hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
+    const hasWork = this.#index.backlogs?.hasWork === true || this.retrying?.isComplete === false;
+    const dueInMs = hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
     const pollMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
     // The snapshot's load may have fetched everything. Then this read only confirms the log's end, and must not wait.
     const waitMs = this.#index.followsSnapshot ? 1 : pollMs;

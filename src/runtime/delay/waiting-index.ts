@@ -9,11 +9,13 @@ import { deletedOffset, parseDueTime, roundUpToMoveTime, WAITING_PARTITION } fro
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
 import type { LogEnds, LogPart, TaskProducer, TaskRecord, WritePacer } from "../../task-log/task-log.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import { UNKNOWN } from "../unresolved/entry-table.ts";
 import type { UnresolvedTaskIndex } from "../unresolved/unresolved-task-index.ts";
 import { Backlogs, type HashKey } from "./backlogs.ts";
 import { DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
 import type { FailedWaits } from "./failed-waits.ts";
 import { HiddenDeletions } from "./hidden-deletions.ts";
+import type { RetryingWaits } from "./retrying-waits.ts";
 import { computeLabel, isSnapshotPointer, nameInSnapshot, type SnapshotPointer } from "./snapshot-format.ts";
 import { isSnapshotStored, readSnapshot } from "./snapshot-loader.ts";
 import { type SnapshotLimits, SnapshotWriter } from "./snapshot-writer.ts";
@@ -32,6 +34,7 @@ export interface WaitingIndexOptions extends NamedLog {
   /** The index of unresolved tasks. Its stored progress points to the snapshot, so without it there are none. */
   readonly unresolved?: UnresolvedTaskIndex | undefined;
   readonly failed?: FailedWaits;
+  readonly retrying?: RetryingWaits;
   readonly snapshotLimits?: SnapshotLimits | undefined;
   /** Called whenever the partition is read from its start. */
   readonly onWholeRead?: () => void;
@@ -112,7 +115,7 @@ export class WaitingIndex {
 
   /** Applies one record: a waiting record, a tombstone, a pull, or the entry of a dead or parked task. */
   take(record: TaskRecord): void {
-    const { group, unresolved, failed, nowMs } = this.#options;
+    const { group, unresolved, failed, retrying, nowMs } = this.#options;
     const dueAtMs = parseDueTime(record, group);
     const deleted = dueAtMs === null ? deletedOffset(record) : -1;
     const unconfirmed = this.#unconfirmed;
@@ -130,12 +133,14 @@ export class WaitingIndex {
       this.delayed.add(record.offset, roundUpToMoveTime(dueAtMs));
       failed?.take(record, dueAtMs, nowMs());
     }
+    if (dueAtMs !== null) retrying?.take(record, nowMs());
     this.backlogs?.takePull(record);
   }
 
   forget(offset: number): void {
     this.delayed.delete(offset);
     this.#options.failed?.delete(offset);
+    this.#options.retrying?.delete(offset);
     this.#options.unresolved?.forget(offset);
   }
 
@@ -172,14 +177,15 @@ export class WaitingIndex {
     this.delayed = new DelayedTasks();
     this.backlogs?.clear();
     this.#options.failed?.clear();
+    this.#options.retrying?.clear();
     this.#unreadDeletions.clear();
     this.#trustsSnapshot = false;
     this.#unconfirmed = this.#hiddenDeletions = this.#writer = null;
   }
 
   get #tables(): SavedTable[] {
-    const { unresolved, failed } = this.#options;
-    return [this.delayed, unresolved?.table, failed, this.backlogs].filter((table) => table !== undefined);
+    const { unresolved, failed, retrying } = this.#options;
+    return [this.delayed, unresolved?.table, failed, this.backlogs, retrying].filter((table) => table !== undefined);
   }
 
   /** Returns the offset up to which the tables are filled, or null if they are still empty. */
@@ -191,9 +197,22 @@ export class WaitingIndex {
     if (!index.hasCompared(pointer.from)) return this.#logUnused("its tasks must be compared with the journal again");
     const loaded = await readSnapshot(this.#options, pointer, ends);
     if (typeof loaded === "string") return this.#logUnused(loaded);
-    for (const table of this.#tables) table.load(loaded.columns);
+    for (const table of this.#tables) {
+      if (table === this.#options.retrying && loaded.columns.length === 0) this.#listPossibleRetries(index);
+      else table.load(loaded.columns);
+    }
     this.#unconfirmed = { pointer, responses: loaded.responses, hasReadEnd: false };
     return pointer.from;
+  }
+
+  /** For a snapshot of 0.9.0: see `retrying-waits.ts`. */
+  #listPossibleRetries({ table }: UnresolvedTaskIndex): void {
+    const { failed, retrying, nowMs } = this.#options;
+    const latestMs = nowMs() + retrying!.horizonMs;
+    this.delayed.forEach((offset, dueAtMs) => {
+      if (dueAtMs <= latestMs || failed?.has(offset) === true || ((table.at(offset)?.flags ?? 0) & UNKNOWN) !== 0)
+        retrying!.addUnread(offset);
+    });
   }
 
   #logUnused(why: string): null {

@@ -297,6 +297,7 @@ export class PartitionState extends Tracked {
     if (run.mayHaveRun === true) this.flags[slot]! |= Flag.mayHaveRun | Flag.mayHaveSideRecord;
     if (run.attempts !== undefined) {
       this.attempts[slot] = run.attempts;
+      if (run.attempts > 0) this.waits.noteFailure(offset, Infinity);
       this.flags[slot]! |= Flag.mayHaveSideRecord;
     }
     // The leader needs the id of a task that may have run, so it is claimed out of turn. And a task whose row now needs

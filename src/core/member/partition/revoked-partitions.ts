@@ -77,6 +77,7 @@ function toRevokedTask(partition: PartitionState, offset: number): RevokedTask |
     startsAt: hasFailed ? (partition.waits.startsAt.get(offset) ?? 0) : 0,
     uncountedRetries,
     retryPlan: partition.waits.retryPlans.get(offset),
+    failedAt: partition.waits.failedAt.get(offset),
     runs: partition.waits.runs.get(offset),
     coalesces: partition.fetching.coalesces,
   };

@@ -57,6 +57,8 @@ export class Waits {
   readonly startsAt = new Map<number, number>();
   /** By offset: the failures that used no attempt, because the task's service was down. */
   readonly uncountedRetries = new Map<number, UncountedRetries>();
+  /** By offset: the first failure since the last snooze; Infinity if its time is unknown. Only shown to operators. */
+  readonly failedAt = new Map<number, number>();
   /** By offset, for the tasks that have used attempts. Only a topic with `retry` reads it. */
   readonly retryPlans = new Map<number, RetryPlan>();
   /**
@@ -211,12 +213,14 @@ export class Waits {
     if (uncountedRetries !== undefined) {
       const { agoMs, ...retries } = uncountedRetries;
       this.uncountedRetries.set(offset, { ...retries, since: now - agoMs });
+      this.noteFailure(offset, now - agoMs);
     }
     this.startAt(offset, ms > 0 ? now + ms : 0);
   }
 
   /** Takes what this node knew about the task before a rebalance. */
-  restoreAfterRebalance(offset: number, { startsAt, uncountedRetries, runs, retryPlan }: RevokedTask): void {
+  restoreAfterRebalance(offset: number, { startsAt, uncountedRetries, runs, retryPlan, failedAt }: RevokedTask): void {
+    if (failedAt !== undefined) this.noteFailure(offset, failedAt);
     if (retryPlan !== undefined && retryPlan.attempts >= (this.retryPlans.get(offset)?.attempts ?? 0))
       this.retryPlans.set(offset, retryPlan);
     if (runs !== undefined) this.runs.set(offset, runs);
@@ -277,6 +281,10 @@ export class Waits {
     return (this.uncountedRetries.get(offset)?.count ?? 0) === 0;
   }
 
+  noteFailure(offset: number, at: number): void {
+    this.failedAt.set(offset, Math.min(at, this.failedAt.get(offset) ?? Infinity));
+  }
+
   /** Uses up one of the task's attempts. */
   attemptFailed(offset: number): void {
     this.#setAttempts(offset, this.#partition.attempts[this.#partition.slot(offset)]! + 1);
@@ -322,6 +330,7 @@ export class Waits {
   forgetBelow(base: number): void {
     forgetBelow(this.startsAt, base);
     forgetBelow(this.uncountedRetries, base);
+    forgetBelow(this.failedAt, base);
     forgetBelow(this.retryPlans, base);
     forgetBelow(this.#dueTimes, base);
     forgetBelow(this.runs, base);

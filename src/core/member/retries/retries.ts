@@ -238,6 +238,7 @@ function beginSnooze(state: MemberState, partition: PartitionState, offset: numb
   partition.waits.runs.getOrInsert(offset, NO_RUNS);
   if (staysInPlace(partition, offset)) partition.waits.snoozes.set(offset, at);
   partition.waits.uncountedRetries.delete(offset);
+  partition.waits.failedAt.delete(offset);
   storePause(state, partition, offset, at);
   return at;
 }
