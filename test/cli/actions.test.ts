@@ -161,6 +161,16 @@ test("a terminal gets one line of progress, which is gone at the end", async () 
   expect(err).toBe("\r120 of 500\u001b[K\r121\\nof 500\u001b[K\r\u001b[K");
 });
 
+test("a replay that breaks off tells what it has sent from what earlier commands have done", async () => {
+  await using failing = new ScriptedNode(async function* () {
+    yield { ...UNDER_WAY, action: "replay", sent: 0, outcomes: { checked: 300 } };
+    throw new VouchError("unavailable", "no broker answers");
+  });
+  expect((await failing.run("replay", "payments", "pay-1")).err).toContain(
+    "it had found 500 tasks and sent 0 replays. Results so far, also of earlier commands: 300 checked.",
+  );
+});
+
 test("an action that fails on the node, or whose node goes away, says what was done and ends with exit code 3", async () => {
   const said = "At least 120 of 500 tasks decided: 100 executed.\nIt is safe to repeat the command";
   await using failing = new ScriptedNode(async function* () {

@@ -20,7 +20,7 @@ import { onFirstSignal } from "../../on-signal.ts";
 import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-client.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { actOptions, localOperatorName } from "./options.ts";
-import { countNotAsAsked, outcomesText, resultText } from "./outcome-text.ts";
+import { brokenOffText, countNotAsAsked, resultText } from "./outcome-text.ts";
 import { ActionInterruptedError, sendAction } from "./send.ts";
 import type { Operator } from "../../../core/protocol/operator.ts";
 import { NOTHING_CHANGED_TEXT, SAFE_TO_REPEAT } from "../../../util/released-texts.ts";
@@ -51,7 +51,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
     const last = await perform(request, cell, context);
     if (shared.values.json) context.out(`${escapedJson(last)}\n`);
     if (last.state === "failed") {
-      const done = last.total === 0 || last.dryRun ? [] : [`At least ${outcomesText(last)}.`];
+      const done = last.total === 0 || last.dryRun ? [] : [brokenOffText(last)];
       const warning = REPEAT_WARNINGS[last.action];
       // Add advice on repeating the command, unless the error's text already has some.
       const hasAdvice =

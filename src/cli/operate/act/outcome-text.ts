@@ -42,6 +42,15 @@ export function outcomesText(progress: ActionProgress): string {
   return counts.length === 0 ? head : `${head}: ${counts.join(", ")}`;
 }
 
+/** How far an action had come when it broke off. A replay also has results for tasks for which it has sent nothing. */
+export function brokenOffText(progress: ActionProgress): string {
+  const { action, total, sent } = progress;
+  if (action !== "replay") return `At least ${outcomesText(progress)}.`;
+  const counts = listOutcomeCounts(progress).map(([outcome, count]) => `${numberText(count)} ${outcome}`);
+  const results = counts.length === 0 ? "" : ` Results so far, also of earlier commands: ${counts.join(", ")}.`;
+  return `By its last report, it had found ${counted(total, "task")} and sent ${counted(sent, "replay")}.${results}`;
+}
+
 /**
  * Lists tasks, and ends with the action's summary. Of a large action, it lists only the tasks that did not end as
  * asked, and at most `LISTED_MAX` with the same result.
