@@ -70,9 +70,11 @@ export function toReplayLetter(original: TaskRecord, task: ReplayedTask): TaskRe
     ([name]) =>
       !isBookkeepingHeader(name) && !isSameName(name, REPLAY_HEADER) && !(isEarly && isSameName(name, RUN_AT)),
   );
+  // The replay of a tick must be a tick too. Otherwise `filter`, which never saw the first run, could refuse it.
+  const offsetsFrom = OFFSETS_FROM + (isMadeUpOffset(original.offset) ? OFFSET_COUNT : 0);
   const added = Object.entries({
     [DeadLetterHeader.taskId]: replayId,
-    [DeadLetterHeader.origin]: `${topic}:${partition}:${OFFSETS_FROM + Math.floor(Math.random() * OFFSET_COUNT)}`,
+    [DeadLetterHeader.origin]: `${topic}:${partition}:${offsetsFrom + Math.floor(Math.random() * OFFSET_COUNT)}`,
     [DeadLetterHeader.dedupEpoch]: String(dedupEpoch),
     [REPLAY_HEADER]: JSON.stringify(header),
   }).map(([name, text]) => [name, Buffer.from(text)] as const);

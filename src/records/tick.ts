@@ -61,7 +61,14 @@ export function readTrigger({ origin, laterHeaders }: TaskRecord): Trigger | und
   return parseTrigger(parseObjectOrEmpty(readHeaderText(laterHeaders, DeadLetterHeader.trigger)));
 }
 
-function syntheticOriginal({ name, key, valueBase64 }: Schedule, tickMs: number, trigger?: Trigger): TaskRecord {
+/** Returns the time in the id of a tick of this schedule, or null if it is no such id. */
+export function parseTickId(name: string, id: string): number | null {
+  const tickMs = Date.parse(id.slice(name.length + 1));
+  return tickMs >= 0 && tickId(name, tickMs) === id ? tickMs : null;
+}
+
+/** The record that a tick would have in its topic. It has the schedule's present key and payload. */
+export function syntheticOriginal({ name, key, valueBase64 }: Schedule, tickMs: number, trigger?: Trigger): TaskRecord {
   const digest = createHash("sha256")
     .update(tickId(name, tickMs) + (trigger?.at ?? ""))
     .digest();

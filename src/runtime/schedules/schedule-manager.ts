@@ -28,10 +28,11 @@ import { ageText, counted } from "../../text/words.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { WakeUp } from "../../util/waiting.ts";
-import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
+import type { TaskLog, TaskProducer, TaskRecord } from "../../task-log/task-log.ts";
 import { checkedHeader } from "../../records/checked-header.ts";
-import { type Tick, tickId, tickRecord } from "../../records/tick.ts";
+import { parseTickId, syntheticOriginal, type Tick, tickId, tickRecord } from "../../records/tick.ts";
 import type { CellScope } from "../../records/redrive.ts";
+import { logChange, logRemoval } from "./schedule-log.ts";
 import {
   hasSameTimes,
   MISSED_AFTER_MS,
@@ -89,6 +90,12 @@ interface ManagedSchedule extends OwnSchedule {
   overlap?: { readonly of: string; readonly at: number; readonly isForTick: boolean; openTick: UnfinishedTick };
   /** How many ticks this node has skipped since its start. */
   skippedTotal: number;
+}
+
+/** The original record of a tick, and the partition that it counts to. */
+export interface RebuiltTick {
+  readonly partition: number;
+  readonly record: TaskRecord;
 }
 
 /** Returns one of `ids` whose task is unfinished, or null. */
@@ -191,6 +198,14 @@ export class ScheduleManager {
     });
     await this.#write(own, { tickMs, trigger }, { dedupEpoch, end: past?.checkedTo ?? Math.max(0, journalEnd()) });
     return tickId(name, tickMs);
+  }
+
+  /** Makes the record of a tick again, for its replay. Returns null unless this node has the schedule of that id. */
+  rebuildTick(topic: string, id: string): RebuiltTick | null {
+    const own = this.#own.get(keyOf({ topic, name: id.split(":", 1)[0]! }));
+    const tickMs = own === undefined ? null : parseTickId(own.schedule.name, id);
+    if (own === undefined || tickMs === null) return null;
+    return { partition: this.#partitionOf(own), record: syntheticOriginal(own.schedule, tickMs) };
   }
 
   statusOf(topic: string): readonly ScheduleStatus[] {
@@ -428,19 +443,27 @@ export class ScheduleManager {
   }
 
   async #write(
-    { schedule, laterTopic, definition }: ManagedSchedule,
+    own: ManagedSchedule,
     tick: Pick<Tick, "tickMs" | "trigger">,
     journal: ScheduleContext["journal"],
   ): Promise<void> {
-    const { taskLog, group, dedupEpoch, cellMs } = this.#options;
-    const { topic } = definition;
-    const partitions = Math.max(1, this.#list?.topics.find((each) => each.topic === topic)?.partitions ?? 1);
-    this.#producer ??= taskLog.producer();
-    const partition = this.#producer.partitionOfKey?.(schedule.key ?? schedule.name, partitions) ?? 0;
+    const { group, dedupEpoch, cellMs } = this.#options;
+    const { schedule, laterTopic } = own;
+    const { topic } = own.definition;
+    const partition = this.#partitionOf(own);
     const checked = checkedHeader(journal.dedupEpoch, journal.end);
-    await this.#producer.send(laterTopic, [
+    await this.#openProducer().send(laterTopic, [
       tickRecord({ ...tick, topic, schedule, partition, group, dedupEpoch, checked }, cellMs()),
     ]);
+  }
+
+  #partitionOf({ schedule, definition: { topic } }: ManagedSchedule): number {
+    const partitions = Math.max(1, this.#list?.topics.find((each) => each.topic === topic)?.partitions ?? 1);
+    return this.#openProducer().partitionOfKey?.(schedule.key ?? schedule.name, partitions) ?? 0;
+  }
+
+  #openProducer(): TaskProducer {
+    return (this.#producer ??= this.#options.taskLog.producer());
   }
 
   #idleMs(): number {
@@ -452,27 +475,10 @@ export class ScheduleManager {
 
   #logChanges(before: ReadonlyMap<string, ScheduleRecord>, after: ReadonlyMap<string, ScheduleRecord>): void {
     const { log } = this.#options;
-    const about = ({ name, topic }: ScheduleRecord): string => `the schedule ${name} of ${topic}`;
-    for (const [key, old] of before) if (!after.has(key)) log("info", `${about(old)} is removed: no node has it`, {});
-    for (const [key, record] of after) {
-      const { name, cron, timeZone, lastMs } = record;
-      const old = before.get(key);
-      if (old === undefined || !hasSameTimes(old, record)) {
-        log("info", `${about(record)} is ${old === undefined ? "new" : "changed"}: ${cron} in ${timeZone}`, {});
-      } else if (lastMs !== old.lastMs) {
-        const firstMs = this.#own.get(key)!.ticks.after(old.throughMs);
-        const text = `has missed its ticks from ${tickId(name, firstMs)} on; only ${tickId(name, lastMs!)} runs`;
-        const advice = "`vouch trigger --at` runs a missed one";
-        if (firstMs < lastMs!) log("warn", `${about(record)} ${text}; ${advice}`, {});
-      } else if (record.throughMs > old.throughMs) {
-        const skipped = skippedTicks(record);
-        if (skipped === undefined) continue;
-        this.#own.get(key)!.skippedTotal += skipped.count - (skippedTicks(old)?.count ?? 0);
-        const open = tickId(name, skipped.openMs);
-        log("info", `${about(record)} skips ${tickId(name, record.throughMs)}: an earlier tick is unfinished`, {
-          open,
-        });
-      }
+    for (const [key, old] of before) if (!after.has(key)) logRemoval(log, old);
+    for (const [key, own] of this.#own) {
+      const record = after.get(key);
+      if (record !== undefined) own.skippedTotal += logChange(log, own, before.get(key), record);
     }
   }
 }

@@ -5,6 +5,8 @@
  * payments:3:17, moved there, and succeeded a week later. The row of that success has the hash of its payload, and the
  * row of the move has the same hash and the position 3:17. The hash matters: the id may also have had a record with
  * another payload, which died or was cancelled.
+ *
+ * A tick has no record in the topic. Its record is made again from its schedule, for the time that its id has.
  */
 import { MOVE_ROWS_MAX } from "../../../core/journal/id-segment.ts";
 import { kindOfOutcome } from "../../../core/protocol/row-kinds.ts";
@@ -16,6 +18,8 @@ import { parsePosition } from "../../../records/redrive.ts";
 import { formatReplayId, isReplayId, parseReplayId } from "../../../records/replay-id.ts";
 import type { EarlierFollowUps } from "../../../records/replay.ts";
 import { hashedTaskId, isPositionId } from "../../../records/task-id.ts";
+import { isTickOffset } from "../../../records/tick.ts";
+import type { TaskRecord } from "../../../task-log/task-log.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
 import { findBestSuccess, type Success } from "./successes.ts";
@@ -27,6 +31,8 @@ export interface FirstRun extends Success {
   readonly firstSuccessMs: number;
   /** Null if the journal does not name the original record. */
   readonly origin: PositionInTopic | null;
+  /** Only for a tick or its replay: its record, or null if this node has no schedule that fits its id. */
+  readonly tick?: TaskRecord | null;
   /** The known rows of all runs that had the same reference. */
   readonly rows: readonly Row[];
 }
@@ -77,14 +83,26 @@ export async function findFirstRuns(
     const { firstId, agains } = parseReplayId(success.id);
     const sameEffect = relatedIds(success.id).filter((id) => parseReplayId(id).agains === agains);
     const first = firstId === success.id ? success.row : findBestSuccess(rowsOf(firstId));
-    return {
+    return withTick(view, {
       ...success,
       firstId: first?.id || firstId,
       firstSuccessMs: first?.endedMs ?? -Infinity,
       origin: originOf(success),
       rows: [success.row, ...sameEffect.flatMap(rowsOf)],
-    };
+    });
   });
+}
+
+/** An ordinary task can have the id of a tick. But it has a record in the topic, or the hash of a payload. */
+function withTick({ node, topic }: LocalTopicView, run: FirstRun): FirstRun {
+  const { name, row, origin } = run;
+  const hasTickOrigin = origin !== null && isTickOffset(origin[1]);
+  if (!hasTickOrigin && !isScheduled(row) && (origin !== null || row.payload !== 0)) return run;
+  // The journal may have only the hash of the id, so the time comes from the id as the operator gave it. But `firstId`
+  // stays: the first run had that hash in its reference too.
+  const rebuilt = node.parts.schedules.rebuildTick(topic, parseReplayId(name).firstId);
+  if (rebuilt === null) return hasTickOrigin || (origin === null && isScheduled(row)) ? { ...run, tick: null } : run;
+  return { ...run, origin: [rebuilt.partition, rebuilt.record.offset], tick: rebuilt.record };
 }
 
 /** Returns the id, and if it is that of a replay, also the first id and the last replays with the same reference. */
@@ -103,7 +121,7 @@ function isBeginning({ id, partition, outcome }: Row): boolean {
 }
 
 /** Only the ticks of schedules run with an id and without the hash of a payload (R29). */
-export function isScheduled({ partition, outcome, payload }: Row): boolean {
+function isScheduled({ partition, outcome, payload }: Row): boolean {
   return partition >= LATER_FROM && outcome === JournalOutcome.executed && payload === 0;
 }
 

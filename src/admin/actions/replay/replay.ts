@@ -38,7 +38,7 @@ import type { LocalTopicView } from "../lookup/topic-view.ts";
 import { listCautions } from "./cautions.ts";
 import { LateCancels, wasClosedByHand } from "./closes-and-cancels.ts";
 import { CANCELLED_MEANWHILE, describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
-import { findFirstRuns, type FirstRun, isScheduled, listFollowUps } from "./first-runs.ts";
+import { findFirstRuns, type FirstRun, listFollowUps } from "./first-runs.ts";
 import { hasForgottenSince } from "./follow-up-search.ts";
 import { JournalRows, type RowsById } from "./journal-rows.ts";
 import { findOpenReplays } from "./known-replays.ts";
@@ -56,8 +56,9 @@ const REFUSALS = {
   otherEpoch: "it ran under an earlier dedup epoch, of which the cell knows nothing",
   otherTopic: "it ran before the topic was moved or created again, so its record is gone",
   isReplay: "it is a replay itself, and no check protects it: to run it once more, name its id",
-  scheduled: "it is a scheduled run, which has no record: `vouch trigger` starts another",
-  noOrigin: "the journal no longer says where its record is, or it is a scheduled run, which has none",
+  scheduled: "it is a scheduled run, which a period leaves out: to replay it, name its id",
+  noSchedule: "it is a scheduled run, and no schedule of this node fits its id (expected NAME:TIME, and not its hash)",
+  noOrigin: "the journal no longer says where its record is; if it is a scheduled run, name it as NAME:TIME",
   gone: "its record is gone from the topic: send the task again under a new id",
   expired: "the journal's retention has deleted its row since the command began",
   otherRecord: "the record at its position has another id now: has `taskId` changed?",
@@ -75,6 +76,11 @@ const FOUND = "its effect has happened, before or in this replay";
 const HOLDS_BACK: Warning = {
   ofOne: "it sends no follow-up to a topic that has forgotten the ids of that time, and logs each",
   ofAll: "the journal may lack follow-ups of these tasks, so they send none to a topic that has forgotten their time",
+};
+
+const PRESENT_PAYLOAD: Warning = {
+  ofOne: "its replay is for the same time",
+  ofAll: "a scheduled run gets the payload that its schedule has now",
 };
 
 /** Whether a task runs only after its check has said "not-executed". Otherwise the operator's word stands for that. */
@@ -277,15 +283,18 @@ export class Replay {
   /** Counts the task if it returns false. */
   #admits(run: FirstRun): boolean {
     const { view } = this.#context;
-    const { row, origin } = run;
+    const { row, origin, tick } = run;
     const generation = view.node.parts.settings.topics[topicIndexOf(view.partitionIdOf(0))]?.topicGeneration ?? 1;
     // Older releases store no generation. Then only an id can show that the record is still the same.
     const isSameTopic = (row.topicGeneration ?? (row.id === "" ? 1 : generation)) === generation;
     if (row.dedupEpoch !== view.cell.dedupEpoch) this.#refuse(run.name, REFUSALS.otherEpoch);
     else if (!isSameTopic) this.#refuse(run.name, REFUSALS.otherTopic);
+    // A script that replays a period with `--again` does not expect the nightly payout among its tasks.
+    else if (tick !== undefined && this.#period !== null) this.#refuse(run.name, REFUSALS.scheduled);
+    else if (tick === null) this.#refuse(run.name, REFUSALS.noSchedule);
     else if (this.#period !== null && isReplayId(run.id) && !this.#needsCheck)
       this.#refuse(run.name, REFUSALS.isReplay);
-    else if (origin === null) this.#refuse(run.name, isScheduled(row) ? REFUSALS.scheduled : REFUSALS.noOrigin);
+    else if (origin === null) this.#refuse(run.name, REFUSALS.noOrigin);
     else return true;
     return false;
   }
@@ -305,7 +314,9 @@ export class Replay {
     const log = view.lazyIndex.open(view.topic);
     // A row without a generation can be from before the topic was created again.
     const isRenewed = view.node.parts.renewalOf(view.topic) !== undefined;
-    for (const [partition, some] of Map.groupBy(runs, ({ origin }) => origin![0])) {
+    for (const run of runs) if (run.tick) yield [run, run.tick];
+    const sent = runs.filter(({ tick }) => !tick);
+    for (const [partition, some] of Map.groupBy(sent, ({ origin }) => origin![0])) {
       const { logEnd } = await log.topic.ends(partition);
       const left = Map.groupBy(some, ({ origin }) => origin![1]);
       const offsets = [...left.keys()].filter((offset) => offset < logEnd).sort((a, b) => a - b);
@@ -340,6 +351,7 @@ export class Replay {
     const unlistedSinceMs = followUps?.unlistedSinceMs;
     if (unlistedSinceMs !== undefined && view.node.core.ids.windows.some((w) => hasForgottenSince(w, unlistedSinceMs)))
       tally.warn(run.name, HOLDS_BACK);
+    if (run.tick) tally.warn(run.name, PRESENT_PAYLOAD);
     const header = { id: run.firstId, offset, ...(followUps && { followUps }) };
     const letter = toReplayLetter(record, { topic, partition, replayId, header, dedupEpoch: cell.dedupEpoch });
     const target = { taskId: replayId, reason: "executed", origin: `${topic}:${partition}:${offset}`, checkedTo };

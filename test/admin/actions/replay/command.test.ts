@@ -54,7 +54,7 @@ test("bad input is refused with what was expected, and nothing runs", async () =
   expect(runs).toBe(1);
 });
 
-test("a scheduled run, and a task of an earlier dedup epoch, are refused with their reasons", async () => {
+test("a period refuses a scheduled run, and a task of an earlier dedup epoch, with their reasons", async () => {
   await using cell = await EmbeddedCell.open();
   const since = at(0);
   await (await start(cell, {})).node.stop();
