@@ -1542,6 +1542,8 @@ export declare interface NodeStatus {
     readonly longWaits?: readonly LongWait[];
     /** The part of `core.doubtful` that only waits for another record with the same task id. Missing if it is 0. */
     readonly waitingDuplicates?: number;
+    /** 0.9.0 and older lack this field. */
+    readonly retrying?: readonly RetryingShare[];
     /** For the topics of `openLetters`: the age of the oldest unresolved task of each kind. */
     readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
     /** The topics of the cell. A partition id refers to its topic by the index in this list. */
@@ -2060,6 +2062,17 @@ export declare interface Rescheduling {
     readonly outcome: "rescheduled" | "too-late" | "not-found";
     /** One sentence that explains the outcome to a reader. */
     readonly text: string;
+}
+
+/** The retrying tasks of one topic on one node, as JSON in `NodeStatus`. */
+export declare interface RetryingShare {
+    readonly topic: string;
+    /** True for those in partition 0 of `<topic>.later`, which count as delayed. The others are a part of the backlog. */
+    readonly isDelayed: boolean;
+    /** null while the node is still reading them. */
+    readonly count: number | null;
+    /** Since the first failure of the oldest. */
+    readonly oldestMs: number;
 }
 
 /** When a failing task runs again, and how often. */
