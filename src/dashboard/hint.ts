@@ -2,7 +2,8 @@
  * The nodes' advice is also written for terminals, so it can end with a command, such as "To go on: vouch resume
  * mails". The dashboard shows a link or a button in its place. Only the end counts, because the rest can quote an error.
  */
-const COMMAND = /To ([a-z ]+): vouch (failed|list|pause|resume|limit)(?:\.| ([\w.-]+)(?: --([\w-]+) ?([\w,-]*))?)$/;
+const COMMAND =
+  /To ([a-z ]+): vouch (failed|list|pause|resume|limit)(?:\.|(?: ([\w.-]+))??(?: --([\w-]+) ?([\w,-]*))?)$/;
 
 export interface Hint {
   readonly label: string;

@@ -35,6 +35,8 @@ export interface FailedReplay extends RelatedTask {
 /** What became of a task, in one line. */
 export interface TaskStatus {
   readonly state: ListState | "unknown";
+  /** As in `ListedTask`. */
+  readonly isRetrying?: true;
   /** Only for a finished task that has a row. */
   readonly outcome?: DisplayOutcome;
   readonly text: string;

@@ -64,6 +64,8 @@ export interface OwnView {
   readonly awaitsLeader?: boolean;
   /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
   readonly isUnstartedInQueue?: true;
+  /** the task has failed or is in doubt, and goes on by itself */
+  readonly isRetrying?: true;
   readonly doubt: DoubtView | null;
   /** why the task is being moved to a side topic; "" if it is not */
   readonly reason: string;

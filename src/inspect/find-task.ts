@@ -24,6 +24,8 @@ import {
   type Wait,
 } from "../http-api/task-view.ts";
 import { leaderView } from "./leader-view.ts";
+import { retryingSince } from "./retrying-tasks.ts";
+import { WaitFinder } from "./why-waits.ts";
 import { describeWait, describeRevokedWait } from "./task-waits.ts";
 import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
 import { type Operator, operatorOf } from "../core/protocol/operator.ts";
@@ -150,6 +152,7 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
       ...describeWait(state, partition, offset, now),
       ...describeStop(partition, offset),
       ...(isUnstartedInQueue(partition, offset) && { isUnstartedInQueue: true }),
+      ...(retryingSince(new WaitFinder(state, now), partition, offset) !== null && { isRetrying: true }),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
       reason: moveReason(partition.writes.get(offset)?.outcome, doubt?.openRun),
     });
@@ -174,7 +177,7 @@ function own(
   owned: boolean,
   attempts: number,
   grantNumber: number,
-  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue">,
+  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue" | "isRetrying">,
 ): OwnView {
   const ageMs = more.doubt?.ageMs ?? null;
   return {

@@ -18,13 +18,20 @@ export function limitTexts({ operatorLimits = {} }: NodeStatus): readonly string
 }
 
 /** The scheduler's reason for each topic whose tasks wait on this node. */
-export function topicWaitTexts({ topics, core: { topicWaits = [] } }: NodeStatus): readonly string[] {
-  return topicWaits
-    .filter(({ waiting }) => waiting > 0)
-    .map(({ topic, waiting, waitsFor }) => {
-      const tasks = `${countText(waiting)} delivered ${waiting === 1 ? "task waits" : "tasks wait"}`;
-      return `${topics[topic] ?? "?"}: ${tasks} for ${waitsFor}`;
-    });
+export function topicWaitTexts(status: NodeStatus): readonly string[] {
+  return cellWaitTexts([status]);
+}
+
+/** The same for several nodes: one sentence for each topic and reason. */
+export function cellWaitTexts(nodes: readonly NodeStatus[]): readonly string[] {
+  const waits = nodes.flatMap(({ topics, core: { topicWaits = [] } }) =>
+    topicWaits.filter(({ waiting }) => waiting > 0).map((wait) => ({ ...wait, topic: topics[wait.topic] ?? "?" })),
+  );
+  return [...Map.groupBy(waits, ({ topic, waitsFor }) => `${topic} ${waitsFor}`).values()].map((same) => {
+    const count = same.reduce((sum, { waiting }) => sum + waiting, 0);
+    const { topic, waitsFor } = same[0]!;
+    return `${topic}: ${countText(count)} delivered ${count === 1 ? "task waits" : "tasks wait"} for ${waitsFor}`;
+  });
 }
 
 export function dedupWindowTexts({ dedupWindows = [] }: NodeStatus): readonly string[] {

@@ -22,7 +22,8 @@ import {
   stoppedPartitions,
   waitsForCoordinator,
 } from "../http-api/node-status.ts";
-import { dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts } from "./node-notes.ts";
+import { cellWaitTexts, dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts } from "./node-notes.ts";
+import type { Problem } from "../http-api/overview.ts";
 import { newestSchedules, schedulesOfNode } from "../http-api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
 import { ageText, counted, withoutLaterTopic } from "./words.ts";
@@ -31,8 +32,9 @@ import { LAST_ERROR_IS } from "../util/released-texts.ts";
 
 const PARTITION_ROWS_MAX = 32;
 const NOTES_MAX = 10;
+const FURTHER_ALARMS_MAX = 3;
 
-/** Returns the text of `vouch status`. With `only`, the tables are limited to that node. */
+/** Returns the text of `vouch status --details`. With `only`, the tables are limited to that node. */
 export function cellText(view: CellView, allPartitions = false, only?: string): string {
   const answered = view.members.flatMap(({ status }) => (status === null ? [] : [status]));
   const leading = answered.filter(({ core }) => core.leaderStatus?.active).sort((a, b) => b.core.epoch - a.core.epoch);
@@ -67,6 +69,34 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
   ];
   if (notes.length > 0) parts.push(notes.map((note) => wrap(note, TERMINAL_COLUMNS)).join("\n"));
   return `${parts.join("\n\n")}\n`;
+}
+
+/** What `vouch status` prints without `--details`: only the notes that add something to the problems and the topics. */
+export function notesText({ members }: CellView, problems: readonly Problem[]): string {
+  const answered = members.flatMap(({ status }) => status ?? []);
+  const notes = [
+    ...furtherAlarmNotes(answered, problems),
+    ...cellWaitTexts(answered),
+    ...unhandledNotes(answered),
+    ...dropNotes(answered),
+    ...newestSchedules(answered.flatMap(schedulesOfNode)).map(scheduleText),
+  ];
+  return notes.map((note) => wrap(note, TERMINAL_COLUMNS)).join("\n");
+}
+
+/** A problem quotes one message of its alarm. These are the messages about the alarm's other subjects. */
+function furtherAlarmNotes(answered: readonly NodeStatus[], problems: readonly Problem[]): string[] {
+  const alarms = answered.flatMap(({ raised = [] }) => raised);
+  const bySubject = Map.groupBy(alarms, ({ alarm, subject, message }) =>
+    alarm === "later" ? withoutLaterTopic(message) : `${alarm} ${subject}`,
+  );
+  const notes = [...bySubject.values()]
+    .filter((same) => !same.some(({ message }) => problems.some(({ detail }) => detail === message)))
+    .map(([first]) => first!.message);
+  const more = notes.length - FURTHER_ALARMS_MAX;
+  return more <= 0
+    ? notes
+    : [...notes.slice(0, FURTHER_ALARMS_MAX), `and ${counted(more, "more alarm")}: see --details`];
 }
 
 function summary(view: CellView, leader: NodeStatus | null, answered: readonly NodeStatus[]): string {

@@ -103,7 +103,8 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 }
 
 /** The one word for a status, such as "waiting" or "dead". */
-export function statusWord({ state, outcome, text }: TaskStatus): string {
+export function statusWord({ state, outcome, text, isRetrying }: TaskStatus): string {
+  if (isRetrying && state !== "running") return "retrying";
   if (state === "in-doubt" && isWaitingDuplicate({ text })) return "waiting";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }

@@ -112,7 +112,7 @@ test("R19: a node with other parameters is refused, and /readyz, status and the 
   expect(JSON.parse(body).waitingFor).toBe(
     `waiting for a link to the leader a: no link to a: the other end refused: ${differing}`,
   );
-  const view = await vouch(["status", "--data-dir", path("data")]);
+  const view = await vouch(["status", "--details", "--data-dir", path("data")]);
   expect(view.code).toBe(0);
   // The command wraps its lines at 80 columns.
   expect(view.out.replace(/\n\s+/g, " ")).toContain(

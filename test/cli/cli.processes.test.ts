@@ -129,13 +129,13 @@ describe("status", () => {
     try {
       const httpAddress = `127.0.0.1:${server.port}`;
       await coordinator.start({ ...memberInfo("n1"), httpAddress }, () => undefined);
-      const table = await cli("status", "--data-dir", folder);
+      const table = await cli("status", "--details", "--data-dir", folder);
       expect(table.code).toBe(0);
       expect(table.out).toContain("leader n1   epoch 7");
       expect(table.out).toContain("payments/2");
       const json = await cli("status", "--data-dir", folder, "--json");
       expect(JSON.parse(json.out)).toMatchObject({ members: [{ nodeId: "n1", status: { core: { epoch: 7 } } }] });
-      const one = await cli("status", "--node", `http://${httpAddress}`);
+      const one = await cli("status", "--details", "--node", `http://${httpAddress}`);
       expect([one.code, one.out.includes("payments/2")]).toEqual([0, true]);
     } finally {
       await coordinator.close();

@@ -5,6 +5,7 @@ test.each([
   ["To see them: vouch failed.", "See them", "failed", "", ""],
   ["To see the errors: vouch failed a.b", "See the errors", "failed", "a.b", ""],
   ["To see the tasks: vouch list a --state delayed,in-doubt", "See the tasks", "list", "a", "delayed,in-doubt"],
+  ["To see them: vouch list --state retrying", "See them", "list", "", "retrying"],
   ["To go on: vouch resume a", "Resume a", "resume", "a", ""],
   ["To stop that: vouch pause a", "Pause a", "pause", "a", ""],
   ["To set a limit: vouch limit a --per-second N", "Set a limit", "limit", "a", ""],

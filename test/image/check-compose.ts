@@ -96,7 +96,7 @@ export async function checkCompose({
         const paid = (): string[] =>
           existsSync(join(data, "paid")) ? readFileSync(join(data, "paid"), "utf8").trim().split("\n") : [];
         await waitUntil("every task had its effect", () => new Set(paid()).size === TASKS, WAIT_MS);
-        const status = await runContainer("status", first.options, ["status"]);
+        const status = await runContainer("status", first.options, ["status", "--details"]);
         assert.equal(status.code, 0, status.output);
         for (const [name] of nodes) assert.match(status.output, new RegExp(`\\b${name}\\b`));
         for (const { container } of started) container.kill("SIGTERM");

@@ -96,7 +96,9 @@ test("a node of 0.4.0 keeps an operator's limit in the record, leads nodes that 
   await cell.stop("SIGTERM");
 
   const old = cell.start("old", { root, options });
-  await cell.waitFor("the old leader", async () => /^old .*(leader|activating)/m.test(await say("status")));
+  await cell.waitFor("the old leader", async () =>
+    /^old .*(leader|activating)/m.test(await say("status", "--details")),
+  );
   const today = cell.start("n1", { options });
   for (const node of [old, today]) await cell.waitFor("the cell", () => cell.isReady(node));
   // The old node rewrites the record to confirm each.

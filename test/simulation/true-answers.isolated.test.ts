@@ -67,7 +67,7 @@ describe("a warning has the number and the reason of the tasks that wait for min
       expect(watched.headlines(180_000).at(-1)).toBe(sentence);
       expect(watched.problems.find(({ text }) => text === sentence)).toMatchObject({
         detail: "The next attempt is due in 24 h.",
-        advice: expect.stringContaining(`vouch list ${TOPIC} --state delayed`),
+        advice: expect.stringContaining(`vouch list ${TOPIC} --state retrying`),
       });
     });
   });

@@ -130,7 +130,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ],
   [
     "/list?state=…",
-    "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, and as `from` the last page's `next`",
+    "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, `without=retrying`, and as `from` the last page's `next`",
   ],
   [
     "/list/count?prefix=…",

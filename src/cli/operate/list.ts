@@ -16,6 +16,7 @@ import {
   listPages,
 } from "../../http-api/task-list.ts";
 import { joinRecordsOfTasks, mergePages, SEARCH_PATH, type SearchPage } from "../../http-api/task-search.ts";
+import type { TaskStatus } from "../../http-api/task-story.ts";
 import { progressBarText } from "../../text/activity-text.ts";
 import { callColumn } from "../../text/call-text.ts";
 import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
@@ -152,9 +153,9 @@ async function listByKey(
     const request = { key, topic, from: found.next, limit: Math.min(LIST_LIMIT_MAX, limit - found.tasks.length) };
     const page = await cell.getList<SearchPage>(url, SEARCH_PATH, "tasks", request);
     // A task whose state is unknown may be in any of the states.
-    const tasks = page.tasks.filter(
-      ({ state, id }) => (state === "unknown" || states.includes(state)) && id.startsWith(prefix),
-    );
+    const isWanted = ({ state, isRetrying }: TaskStatus): boolean =>
+      state === "unknown" || states.includes(state) || (isRetrying === true && states.includes("retrying"));
+    const tasks = page.tasks.filter((task) => isWanted(task) && task.id.startsWith(prefix));
     found = mergePages(found, { ...page, tasks });
     progress.show(summary(found));
   }
@@ -176,7 +177,7 @@ async function listByKey(
 }
 
 function wordOnList(list: ListName, { text, isRetrying }: ListedTask): string {
-  return list === "retrying" || (isRetrying && list !== "running") ? "retrying" : statusWord({ state: list, text });
+  return list === "retrying" ? list : statusWord({ state: list, text, ...(isRetrying && { isRetrying }) });
 }
 
 function formatLine(

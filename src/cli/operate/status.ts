@@ -1,8 +1,9 @@
-/** `vouch status`: collects the status of the nodes, and prints a summary, the unresolved failures, and the tables. */
+/** `vouch status`: collects the status of the nodes, and prints the headline, the problems and the topics. */
 import { loadOptions } from "../../config/load.ts";
 import { offByDefault } from "../../config/option.ts";
 import { getStatus, type CellView, collectStatus } from "../../http-api/cell-status.ts";
-import { cellText } from "../../text/status-text.ts";
+import { cellText, notesText } from "../../text/status-text.ts";
+import { retryingNotice } from "../../text/retrying-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { buildSummary } from "../../reports/cell-health/cell-overview.ts";
 import type { Summary } from "../../http-api/overview.ts";
@@ -13,17 +14,19 @@ import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
 import { countingText, numberText, openFailuresText } from "../../text/words.ts";
-import { topicsText } from "./topics-text.ts";
-import { ANSWERED, BACKLOG_OF } from "../../util/released-texts.ts";
+import { problemLines } from "./problems-text.ts";
+import { topicsOf, topicsText } from "./topics-text.ts";
+import { ALL_WELL, ANSWERED } from "../../util/released-texts.ts";
 
 const options = {
   ...askOptions,
-  partitions: offByDefault("Status", "a line for each partition, however many there are"),
+  details: offByDefault("Status", "also the leader, its epoch, the nodes, the partitions and every alarm"),
+  partitions: offByDefault("Status", "like --details, with a line for each partition, however many there are"),
 };
 
 export const statusCommand: Command = {
   name: "status",
-  summary: "shows topics, nodes and partitions, and what they wait for",
+  summary: "shows what is wrong, and the tasks of each topic",
   details:
     "Its first sentence says whether all is well. With --node, the tables of nodes and partitions have only that node.",
   positionals: [],
@@ -41,7 +44,7 @@ interface UnresolvedCount {
 async function status(context: CliContext): Promise<ExitCode> {
   const { argv, environment, err } = context;
   const loaded = loadOptions(options, { argv, environment });
-  const { json, partitions } = loaded.values;
+  const { json, details, partitions } = loaded.values;
   const cell = new CellClient(loaded, [], err);
 
   const asked = await askNodes(cell);
@@ -54,16 +57,24 @@ async function status(context: CliContext): Promise<ExitCode> {
   const empty = view.members.length === 0 && view.leader === null;
   if (json) context.out(`${escapedJson({ ...view, sentence, problems, open, counting })}\n`);
   else if (!empty) {
+    const topics = isPartial ? [] : topicsOf(whole);
+    const next = nextCommands(argv);
+    // "Unresolved" names the parked tasks.
+    const shown = problems.filter(({ level, advice }) => level !== "notice" || !advice.includes("vouch failed"));
+    const retrying = retryingNotice(topics, problems);
     const total = (kind: "dead" | "parked"): number => open.reduce((sum, count) => sum + count[kind], 0);
     const failures = openFailuresText(sentence, total, uncounted);
-    const headline = failures === undefined ? sentence : `${failures.text}. ${failures.advice}`;
-    const head = [wrap(headline, TERMINAL_COLUMNS), ...unresolvedLines(open, counting === true, nextCommands(argv))];
+    const calm = sentence.startsWith(ALL_WELL) ? retrying?.text : undefined;
+    const headline = failures === undefined ? (calm ?? sentence) : `${failures.text}. ${failures.advice}`;
+    const unresolved = unresolvedLines(open, counting === true, next);
+    const [first, ...others] = problemLines(headline, [...shown, ...(retrying ? [retrying] : [])], next);
+    const head = failures === undefined ? [first, ...others, ...unresolved] : [first, ...unresolved, ...others];
     if (uncounted.length > 0 && failures?.text !== countingText(uncounted))
       head.push(wrap(countingText(uncounted), TERMINAL_COLUMNS));
-    head.push(...backlogLines(whole));
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
-    const parts = [head.join("\n"), isPartial ? "" : topicsText(whole), cellText(whole, partitions, only)];
-    context.out(parts.filter((part) => part !== "").join("\n\n"));
+    const rest = details || partitions || isPartial ? cellText(whole, partitions, only) : notesText(whole, problems);
+    const parts = [head.join("\n"), topicsText(whole, topics), rest.trimEnd()];
+    context.out(parts.filter((part) => part !== "").join("\n\n") + "\n");
   }
   if (empty) err(`${cell.noNodesText}\n`);
   // Scripts look only at the exit code. So the code must not be 0 if no node answered.
@@ -86,13 +97,6 @@ async function askNodes(cell: CellClient): Promise<CellView> {
   );
   if (answer.status === null) throw cell.toError(answer);
   return { leader: null, members: [answer] };
-}
-
-/** The tables show where tasks pile up, but not what would help. */
-function backlogLines({ sentence, problems }: Summary): string[] {
-  return problems
-    .filter(({ text }) => text.startsWith(BACKLOG_OF))
-    .map(({ text, advice }) => wrap(text === sentence ? advice : `${text}. ${advice}`, TERMINAL_COLUMNS));
 }
 
 /**

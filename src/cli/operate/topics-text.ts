@@ -1,19 +1,23 @@
-/** The first table of `vouch status`: the tasks of each topic, in the whole cell. */
+/** The table of `vouch status`: the tasks of each topic, in the whole cell. */
 import type { CellView } from "../../http-api/cell-status.ts";
 import { missingTopics } from "../../http-api/node-status.ts";
-import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
+import { tasksDelayed, tasksLeft, type TopicOverview } from "../../http-api/overview.ts";
 import { type CellFacts, takeCensus } from "../../reports/cell-health/cell-facts.ts";
 import { buildOverview } from "../../reports/cell-health/cell-overview.ts";
 import { countText, table, TERMINAL_COLUMNS } from "../../text/layout.ts";
 
-const HEADINGS = ["topic", "left", "running", "delayed", "dead", "parked", "state"];
+const HEADINGS = ["topic", "left", "running", "retrying", "delayed", "dead", "parked", "state"];
+
+const factsOf = (view: CellView): CellFacts => ({ ...view, histories: [], lost: [], cutOff: "" });
+
+export function topicsOf(view: CellView): readonly TopicOverview[] {
+  return buildOverview(factsOf(view), { cell: "", nodeId: "", at: new Date().toISOString() }).topics;
+}
 
 /** Returns "" if no node has answered. */
-export function topicsText(view: CellView): string {
-  const facts: CellFacts = { ...view, histories: [], lost: [], cutOff: "" };
-  const { topics } = buildOverview(facts, { cell: "", nodeId: "", at: new Date().toISOString() });
+export function topicsText(view: CellView, topics: readonly TopicOverview[]): string {
   if (topics.length === 0) return "";
-  const { answered, absent, unowned } = takeCensus(facts);
+  const { answered, absent, unowned } = takeCensus(factsOf(view));
   const isAnyHidden = absent.some(({ kind }) => kind === "hidden");
   const missing = missingTopics(answered);
   const unhandled = answered.flatMap(({ unhandledTopics = [] }) => unhandledTopics);
@@ -24,10 +28,10 @@ export function topicsText(view: CellView): string {
     return limit === undefined ? "" : "limited";
   };
   const rows = topics.map((overview) => {
-    const { topic, running, open } = overview;
+    const { topic, running, retrying, open } = overview;
     // Only a partition's owner knows its backlog, and a partial sum of 0 would say that all is done.
-    const left = isAnyHidden || unowned.has(topic) || unhandled.includes(topic) ? undefined : dueTasks(overview);
-    const counts = [left, running, open?.delayed.count, open?.dead.count, open?.parked.count];
+    const left = isAnyHidden || unowned.has(topic) || unhandled.includes(topic) ? undefined : tasksLeft(overview);
+    const counts = [left, running, retrying, tasksDelayed(overview), open?.dead.count, open?.parked.count];
     return [topic, ...counts.map((count) => (count === undefined ? "?" : countText(count))), stateOf(overview)];
   });
   return table(HEADINGS, rows, TERMINAL_COLUMNS);

@@ -1,6 +1,6 @@
 /** The figures and notices about a topic that both the overview's table and the topic's own view show. */
 import type { VNode } from "preact";
-import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
+import { dueTasks, tasksDelayed, tasksLeft, type TopicOverview } from "../../http-api/overview.ts";
 import { limitText } from "../../text/words.ts";
 import { useHasCalls } from "../cell.ts";
 import { count, duration, percent } from "../format.ts";
@@ -27,6 +27,7 @@ export const TOPIC_FACTS: readonly TopicFact[] = [
   { name: "Per minute", Value: PerMinute, layout: "number" },
   { name: "Failing", Value: Failing, layout: "number" },
   { name: "Running", Value: Running, layout: "number" },
+  { name: "Retrying", Value: Retrying, layout: "number" },
   { name: "Delayed", Value: Delayed, layout: "number" },
   { name: "Oldest unfinished", Value: Oldest, layout: "wide" },
 ];
@@ -39,9 +40,9 @@ export function None(): VNode {
   return <span class="muted">–</span>;
 }
 
-/** The number of tasks that are left. They may be running, waiting or in doubt, so the link lists all states. */
+/** The number of tasks that are left. They may be running, waiting, retrying or in doubt, so the link lists all states. */
 function Left({ of }: Props): VNode {
-  return <a href={linkTo("list", { topic: of.topic })}>{count(dueTasks(of))}</a>;
+  return <a href={linkTo("list", { topic: of.topic })}>{count(tasksLeft(of))}</a>;
 }
 
 export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
@@ -50,17 +51,17 @@ export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
 
 function DoneIn({ of }: Props): VNode {
   const { doneInMs, stuck, pause } = of;
-  if (dueTasks(of) === 0) return <None />;
+  if (tasksLeft(of) === 0) return <None />;
   if (pause !== null) return <span class="warning">paused</span>;
   if (stuck) return <span class="error strong">never</span>;
-  if (doneInMs === null) return <span class="muted">not known</span>;
+  if (doneInMs === null || dueTasks(of) === 0) return <span class="muted">not known</span>;
   return <>{doneInMs < 1_000 ? "a moment" : `about ${duration(Math.round(doneInMs / 1_000) * 1_000)}`}</>;
 }
 
-function Failing({ of: { failingShare, topic } }: Props): VNode {
+function Failing({ of: { failingShare, retrying, topic } }: Props): VNode {
   if (failingShare === 0) return <None />;
   return (
-    <a href={linkTo("list", { topic })}>
+    <a href={linkTo("list", retrying ? { topic, state: "retrying" } : { topic })}>
       <span class={failingShare >= FAILING_SHARE_NOTABLE ? "error strong" : ""}>{percent(failingShare)}</span>
     </a>
   );
@@ -74,16 +75,45 @@ function Running({ of: { running, slots, topic } }: Props): VNode {
   );
 }
 
-function Delayed({ of: { open, topic } }: Props): VNode {
-  if (open === null) return <span class="muted">unknown</span>;
-  return open.delayed.count === 0 ? (
-    <None />
-  ) : (
-    <a href={linkTo("list", { topic, state: "delayed" })}>{count(open.delayed.count)}</a>
+function Unknown(): VNode {
+  return (
+    <span class="muted" title="Not known just now">
+      ?
+    </span>
   );
 }
 
-function Oldest({ of: { oldest, topic } }: Props): VNode {
+function Retrying({ of: { retrying, topic } }: Props): VNode {
+  if (retrying === undefined) return <Unknown />;
+  if (retrying === 0) return <None />;
+  return (
+    <a href={linkTo("list", { topic, state: "retrying" })}>
+      <span class="warning strong">{count(retrying)}</span>
+    </a>
+  );
+}
+
+function Delayed({ of }: Props): VNode {
+  const delayed = tasksDelayed(of);
+  if (delayed === undefined) return <Unknown />;
+  return delayed === 0 ? (
+    <None />
+  ) : (
+    <a href={linkTo("list", { topic: of.topic, state: "delayed" })}>{count(delayed)}</a>
+  );
+}
+
+function Oldest({ of: { oldest, topic, retrying, retryingOldestMs = 0, open } }: Props): VNode {
+  if (retrying && retryingOldestMs >= (oldest?.ageMs ?? 0)) {
+    return (
+      <span class="oldest">
+        <a href={linkTo("list", { topic, state: "retrying" })}>retrying</a>
+        <span class="muted">{duration(retryingOldestMs)}</span>
+      </span>
+    );
+  }
+  // Any of the delayed tasks could be a retry.
+  if (oldest === null && retrying === undefined && open?.delayed.count !== 0) return <Unknown />;
   if (oldest === null) return <None />;
   return (
     <span class="oldest">

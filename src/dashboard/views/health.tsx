@@ -7,21 +7,25 @@ import { type Hint, splitHint } from "../hint.ts";
 import { linkTo } from "../route.ts";
 import { Sign, type Tone } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
+import { retryingNotice } from "../../text/retrying-text.ts";
 import { openFailuresText } from "../../text/words.ts";
-import { BACKLOG_OF } from "../../util/released-texts.ts";
+import { ALL_WELL, BACKLOG_OF } from "../../util/released-texts.ts";
 
 export function Health(): VNode {
   const { overview, isLive } = useCell();
   const { sentence, topics } = overview;
+  const retrying = retryingNotice(topics, overview.problems);
   // The overview shows the other notices in its section "For you".
   const problems = overview.problems.filter(({ level, text }) => level !== "notice" || text.startsWith(BACKLOG_OF));
   // The headline is the problem that the cell's summary sentence names, if there is one.
   const first =
     problems.find(({ text }) => text === sentence) ??
     problems.find(({ text }) => sentence.startsWith(`${text}. `)) ??
-    unresolvedFailuresNotice(topics, sentence);
-  const others = problems.filter((problem) => problem !== first);
-  const toneOf = ({ level }: Problem): Tone => (level === "error" ? "error" : "warning");
+    unresolvedFailuresNotice(topics, sentence) ??
+    (sentence.startsWith(ALL_WELL) ? retrying : undefined);
+  const others = [...problems, ...(retrying ? [retrying] : [])].filter((problem) => problem !== first);
+  const toneOf = (problem: Problem): Tone =>
+    problem === retrying ? "busy" : problem.level === "error" ? "error" : "warning";
   return (
     <div class="health">
       <Sign tone={!isLive ? "plain" : first === undefined ? "good" : toneOf(first)} />

@@ -1,4 +1,5 @@
 /** Turns the alarms of all nodes into problems of the overview: one for each alarm name, with a headline and advice. */
+import { isLater, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { AlarmName } from "../../http-api/alarm-names.ts";
 import type { NodeStatus } from "../../http-api/node-status.ts";
 import { listText } from "../../text/words.ts";
@@ -56,7 +57,29 @@ export function alarmProblems(
         errorsOf(new Map(raised.map(({ subject, message }) => [subject, message]))),
       ),
     };
+    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, answered)))
+      return { ...problem, ...inSomePartitions(topics, problem.advice), tasks: tasksIn(topics) };
     if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
     return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;
   });
+}
+
+/** Whether a partition of the topic has an owner without the alarm `topic-fails`. */
+function worksElsewhere(topic: string, answered: readonly NodeStatus[]): boolean {
+  return answered.some(
+    ({ core, topics, raised = [] }) =>
+      core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic) &&
+      !raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic),
+  );
+}
+
+/**
+ * It names no node. If one tenant's key is wrong, its tasks fail on whichever node owns their partition, and a restart
+ * only moves them. Nor does it name a key: in an outage for everybody, the largest tenant's would come first too.
+ */
+function inSomePartitions(topics: readonly string[], advice: string): Pick<ProblemWithCost, "text" | "advice"> {
+  return {
+    text: `Tasks of ${listText(topics)} keep failing in some partitions`,
+    advice: `Look first at what the failing tasks share, such as a key. ${advice}`,
+  };
 }

@@ -216,7 +216,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   },
   "topic-fails": {
     level: "error",
-    headline: "All tasks of {subjects} fail on {nodes}",
+    headline: "All tasks of {subjects} fail",
     advice: "{errors}",
     cause:
       "All tasks of a topic fail on this node, so it [slows the topic](../tasks/outages.md) until one succeeds. The" +

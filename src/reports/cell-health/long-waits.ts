@@ -37,7 +37,9 @@ export function longWaitProblems(overview: TopicOverview, facts: CellFacts, cens
     const [why, repair] = DESCRIPTIONS[cause] ?? DOUBT;
     const time = durationText(Math.max(...same.map(({ forMs }) => forMs)));
     const withinMs = Math.min(...same.map((each) => each.withinMs));
-    const lists = [...new Set(same.map(({ list }) => list))].sort().join();
+    // Without a check, a task in doubt is not retrying. And a node of 0.9.0 has no such list.
+    const areRetrying = cause !== "doubt" && overview.retrying !== undefined;
+    const lists = areRetrying ? "retrying" : [...new Set(same.map(({ list }) => list))].sort().join();
     return {
       level: "warning",
       text: `${tasks} ${count === 1 ? "has waited for" : "have waited for up to"} ${time}: ${why}`,

@@ -5,6 +5,8 @@ import { listText } from "../../text/words.ts";
 export interface ProblemWithCost extends Problem {
   /** About how many tasks wait or fail because of the problem. Missing if they cannot be counted. */
   readonly tasks?: number;
+  /** It counts tasks that have ended badly, which a healthy cell has too. So a lost node goes first in the headline. */
+  readonly isAboutEndedTasks?: true;
   /** The name of the alarm, if the problem is one. */
   readonly alarm?: string;
 }

@@ -76,6 +76,7 @@ export function findProblems(
     alarm === "verdicts" && (hasJustLostNode(census) || findUnlinked(census).length > 0);
   const [costliest] = all
     .filter((each) => each.level !== "notice" && each !== crashes && !isConsequence(each))
+    .filter(({ isAboutEndedTasks }) => !isAboutEndedTasks || census.gone.length === 0)
     .sort((a, b) => costOf(b) - costOf(a));
   // Repeated crashes cause most other problems, so they come first in the headline. The costliest other problem
   // follows, so that crashes cannot hide it.

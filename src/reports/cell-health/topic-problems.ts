@@ -1,6 +1,7 @@
 /** Finds what is wrong with one topic: it stands still, is paused or limited, its tasks fail, or they pile up. */
 import { dueTasks, type Problem, type TopicOverview } from "../../http-api/overview.ts";
 import { limitedText } from "../../text/operator-limits.ts";
+import { listRetryingCommand } from "../../text/retrying-text.ts";
 import { counted, numberText } from "../../text/words.ts";
 import { backlogProblems, clearAdvice } from "./backlog-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
@@ -111,17 +112,26 @@ function failingAdvice(overview: TopicOverview, error: string, rates: Rates): st
   const ended = rates.perMinute(topic, "dead") + rates.perMinute(topic, "parked");
   const areAllOver =
     open !== null && dueTasks(overview) + open.delayed.count === 0 && open.dead.count + open.parked.count > 0;
+  // A node of 0.9.0 has no list of retrying tasks.
+  const listFailing =
+    overview.retrying === undefined
+      ? `vouch list ${topic} --state waiting,delayed,in-doubt`
+      : listRetryingCommand(topic);
   const hint =
     areAllOver || ended > countFailures(topic, rates) / 2
       ? `To see the errors: vouch failed ${topic}`
-      : `To see the failing tasks: vouch list ${topic} --state waiting,delayed,in-doubt`;
+      : `To see the failing tasks: ${listFailing}`;
   return `Repair the handler, its service or the producer. ${hint}`;
 }
 
 function deadLetterProblems(topic: string, rates: Rates): ProblemWithCost[] {
   const warning = (count: number, ended: string): ProblemWithCost => {
     const text = `${counted(count, "task")} of ${topic} ${ended} in the last minute`;
-    return { ...problem("warning", text, `To see the errors: vouch failed ${topic}`), tasks: count };
+    return {
+      ...problem("warning", text, `To see the errors: vouch failed ${topic}`),
+      tasks: count,
+      isAboutEndedTasks: true,
+    };
   };
   const dead = rates.perMinute(topic, "dead");
   const parked = rates.perMinute(topic, "parked");

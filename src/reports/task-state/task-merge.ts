@@ -246,6 +246,7 @@ function liveReport(sources: Sources, state: TaskState, shortage: string): LiveR
     // `stamp` is the number of the grant.
     sequence: entry?.stamp ?? (own !== null && own.stamp > 0 ? own.stamp : null),
     attempts: Math.max(entry?.attempts ?? 0, own?.attempts ?? 0),
+    ...(own?.isRetrying && { isRetrying: true }),
     unknownRuns: entry?.unknownRuns ?? 0,
     ageMs: own?.ageMs ?? null,
     ...(shortage === "" || running !== undefined

@@ -1,10 +1,17 @@
 /** Reduces what the cell knows of a task to one line, for the tasks of a key and for the follow-ups in a story. */
 import type { TaskRecordReport } from "../../http-api/task-answer.ts";
 import type { TaskStatus } from "../../http-api/task-story.ts";
-import { endText } from "../../text/task-end-text.ts";
+import { endText, movedToRetry } from "../../text/task-end-text.ts";
 import { idText } from "../../util/escape.ts";
 
-export function statusOfRecord({ state, text, live, end, stopped }: TaskRecordReport): TaskStatus {
+export function statusOfRecord(record: TaskRecordReport): TaskStatus {
+  const { state, live, end, stopped } = record;
+  const hasMovedToRetry = state === "later" && end !== null && stopped === undefined && movedToRetry(end);
+  const isRetrying = live === null ? hasMovedToRetry : live.isRetrying === true;
+  return { ...stateAndText(record), ...(isRetrying && { isRetrying }) };
+}
+
+function stateAndText({ state, text, live, end, stopped }: TaskRecordReport): TaskStatus {
   if (state === "doubtful" || state === "adopted") return { state: "in-doubt", text };
   if (live !== null) {
     if (live.runsOn !== "") return { state: "running", text };

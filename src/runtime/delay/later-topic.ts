@@ -124,6 +124,8 @@ export class LaterTopic {
   #commitAtMs = 0;
   /** This ownership has read the log to its end once. */
   #hasCaughtUp = false;
+  /** Like `#hasCaughtUp`, but it outlasts a rebalance. */
+  #isIndexFilled = false;
   #closed = false;
   /** Why due tasks cannot move at the moment; "" if they can. */
   lastError = "";
@@ -151,9 +153,9 @@ export class LaterTopic {
     return this.#options.failed;
   }
 
-  /** Undefined until the partition has been read to its end in the present ownership. */
+  /** Undefined until the partition has been read to its end. */
   get retrying(): RetryingWaits | undefined {
-    return this.#hasCaughtUp ? this.#options.retrying : undefined;
+    return this.#isIndexFilled ? this.#options.retrying : undefined;
   }
 
   get isOwned(): boolean {
@@ -202,7 +204,7 @@ export class LaterTopic {
         // Another owner may have moved records meanwhile. Only a read that began in this ownership is sure to have seen
         // all of that owner's tombstones.
         if (isAtEnd && this.#owns(ownership)) {
-          this.#hasCaughtUp = true;
+          this.#hasCaughtUp = this.#isIndexFilled = true;
           void this.#commit(ownership);
           if (this.#options.unresolved?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
           else await this.#moveDue(ownership);
@@ -288,7 +290,7 @@ export class LaterTopic {
   /** Forgets everything and reads the partition from its start, because it lost its end or the topic was replaced. */
   #startOver(): void {
     this.#index.clear();
-    this.#hasCaughtUp = false;
+    this.#hasCaughtUp = this.#isIndexFilled = false;
     this.#readAhead = null;
     this.#refused.clear();
     this.#unconfirmed.reset();

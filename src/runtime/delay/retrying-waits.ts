@@ -8,12 +8,15 @@
  */
 import { type BackOff, longestOwnWaitMs } from "../../core/protocol/back-off.ts";
 import type { RetryingShare } from "../../http-api/retrying.ts";
+import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { peekHeaderText } from "../../records/headers.ts";
+import { isInBacklog } from "../../records/later.ts";
 import { parseRetryingSince } from "../../records/retrying.ts";
 import type { ScatteredReader } from "../../task-log/scattered-reader.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { OffsetTable } from "../../util/offset-table.ts";
 
-const COLUMNS = { sinceMs: Float64Array };
+const COLUMNS = { sinceMs: Float64Array, isInBacklog: Uint8Array };
 /** The `sinceMs` of an unread row. */
 const UNREAD = -1;
 /** Due tasks wait for one such read at most. */
@@ -42,12 +45,13 @@ export class RetryingWaits {
   /** Call this for each waiting record, in the order of their offsets. */
   take(record: TaskRecord, nowMs: number): void {
     const sinceMs = parseRetryingSince(record);
-    if (sinceMs !== null) this.#add(record.offset, Math.min(sinceMs, nowMs));
+    if (sinceMs !== null) this.#fill(this.#table.add(record.offset), record, Math.min(sinceMs, nowMs));
   }
 
   /** Offsets must rise. */
   addUnread(offset: number): void {
-    this.#add(offset, UNREAD);
+    const row = this.#table.add(offset);
+    this.#table.columns.sinceMs[row] = UNREAD;
     this.#unreadFrom = Math.min(this.#unreadFrom, offset);
   }
 
@@ -63,7 +67,7 @@ export class RetryingWaits {
     for (const record of records) {
       const sinceMs = parseRetryingSince(record);
       if (sinceMs === null) this.delete(record.offset);
-      else table.columns.sinceMs[table.rowOf(record.offset)] = Math.min(sinceMs, nowMs);
+      else this.#fill(table.rowOf(record.offset), record, Math.min(sinceMs, nowMs));
     }
   }
 
@@ -90,19 +94,26 @@ export class RetryingWaits {
     this.#unreadFrom = Infinity;
   }
 
-  /** An outage can leave a million rows, so the loop only compares local numbers. */
-  share(topic: string, nowMs: number): RetryingShare {
-    if (!this.isComplete) return { topic, isDelayed: true, count: null, oldestMs: 0 };
+  /** Only for a complete table. An outage can leave a million rows, so the loop only compares local numbers. */
+  shares(topic: string, nowMs: number): RetryingShare[] {
     const table = this.#table;
-    const { sinceMs } = table.columns;
+    const { sinceMs, isInBacklog: inBacklog } = table.columns;
     let firstMs = nowMs;
-    for (let row = 0, { length } = table; row < length; row++)
+    let due = 0;
+    for (let row = 0, { length } = table; row < length; row++) {
       if (sinceMs[row]! < firstMs && table.has(row)) firstMs = sinceMs[row]!;
-    return { topic, isDelayed: true, count: table.size, oldestMs: Math.round(nowMs - firstMs) };
+      if (inBacklog[row] === 1 && table.has(row)) due++;
+    }
+    const oldestMs = Math.round(nowMs - firstMs);
+    const delayed = { topic, isDelayed: true, count: table.size - due, oldestMs };
+    return due === 0 ? [delayed] : [delayed, { topic, isDelayed: false, count: due, oldestMs }];
   }
 
-  #add(offset: number, sinceMs: number): void {
-    const row = this.#table.add(offset);
-    this.#table.columns.sinceMs[row] = sinceMs;
+  #fill(row: number, record: TaskRecord, sinceMs: number): void {
+    const { columns } = this.#table;
+    columns.sinceMs[row] = sinceMs;
+    columns.isInBacklog[row] = Number(
+      peekHeaderText(record, DeadLetterHeader.backlog) !== "" && isInBacklog(record.headers),
+    );
   }
 }

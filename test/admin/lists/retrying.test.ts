@@ -112,3 +112,21 @@ test("the list of a state still has them, unless it is asked to leave them out",
   expect(await listed("topic=ledger&state=waiting&without=retrying")).toEqual(["second"]);
   expect(await (await get("/list?state=delayed&without=dead")).text()).toContain("without: expected retrying, got");
 });
+
+test("the age goes on through further attempts, and through the loss of the node that saw the first", async () => {
+  await using own = await EmbeddedCell.open();
+  await own.produce("orders", recordsOf(["again"]).slice(0, 1));
+  const failedAt: number[] = [];
+  const failing = tasksOf({
+    retry: { attempts: 9, delaysMs: [1_500, HOUR_MS] },
+    onError: "unknown",
+    execute: () => (failedAt.push(Date.now()), decline()),
+  });
+  const first = await own.start(failing, { startAt: "earliest" });
+  await waitUntil("the second attempt", () => failedAt.length === 2 && first.status()!.delayedTasks?.["orders"] === 1);
+  await first.stop();
+  const next = await own.start(failing);
+  const shares = () => next.status()!.retrying!.filter(({ count }) => count === 1);
+  await waitUntil("the count", () => shares().length === 1, PATIENCE_MS);
+  expect(shares()[0]!.oldestMs).toBeWithin(failedAt[1]! - failedAt[0]! - 100, Date.now() - failedAt[0]! + 100);
+});

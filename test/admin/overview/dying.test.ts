@@ -35,7 +35,7 @@ test("a schema or a handler refuses all tasks: they die at once, and the metric,
   for (const topic of topics) expect(metrics).toContain(`vouch_topic_attempts_failed_total{topic="${topic}"} 600`);
   while (alarms().length < 2) await Bun.sleep(20);
   for (const { message } of alarms()) expect(message).toMatch(/to is missing.*dead at once/);
-  expect((await problems())[0]).toMatch(/^All tasks of \w+ and \w+ fail on a$/);
+  expect((await problems())[0]).toMatch(/^All tasks of \w+ and \w+ fail$/);
 
   for (const topic of topics) await cell.produce(topic, [good]);
   while (alarms().length > 0) await Bun.sleep(20);

@@ -55,7 +55,7 @@ test("any node shows the whole cell; a node that stops is no problem, and ends i
   });
 
   const whom = ["--node", `http://${b!.httpAddress}`, "--admin-token-file", adminTokenFile];
-  const status = (await runHere(["status", ...whom])).out;
+  const status = (await runHere(["status", "--details", ...whom])).out;
   expect(status.match(/^[ab](?= +(leader|member))/gm)).toEqual(["b"]);
   expect(status).not.toMatch(/leader none|no node that answers/);
   const task = ["task", "orders:0:0", ...whom];
@@ -81,7 +81,7 @@ test("a task topic that does not exist is a problem until somebody creates it", 
   await until(() => node.status()!.core.partitions.length > 0);
   expect((await overview()).problems.map(({ text }) => text)).toContain("The topic mails does not exist");
   expect((await runHere(["status", "--node", `http://${node.httpAddress}`])).out).toContain(
-    "mails: this topic does not exist",
+    "The topic mails does not exist",
   );
   await until(async () => (await get(node, "/readyz")).ok, { everyMs: 25 });
 

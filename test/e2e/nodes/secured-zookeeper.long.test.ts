@@ -136,6 +136,7 @@ test("the client certificate is replaced under load, and ZooKeeper stops trustin
     ];
     const { out } = await vouch([
       "status",
+      "--details",
       "--zookeeper",
       tlsAddress,
       "--cell",

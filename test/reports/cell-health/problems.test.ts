@@ -59,7 +59,7 @@ describe("the sentence", () => {
     nodes[0].changes = { raised: [{ alarm: "event-loop", subject: "", message: "stood still" }] };
     for (const node of nodes.slice(1)) node.run(60, { fails: 100 }).changes = { raised: [fails] };
     expect(texts(nodes)).toEqual([
-      "error: All tasks of payments fail on n2 and n3",
+      "error: Tasks of payments keep failing in some partitions",
       "warning: The event loop of n1 stood still",
     ]);
     expect(overview(nodes).problems[0]!.detail).toBe(fails.message);
@@ -172,6 +172,17 @@ describe("nodes that do not answer", () => {
     expect(overview([n1, n2], lost(50_000)).sentence).toBe("n3 left without a clean stop, 50 s ago");
     expect(overview([n1, n2], lost(300_000)).sentence).toBe("The leader's answers are slow");
     expect(overview([n1, n2, n3]).sentence).toBe("The leader's answers are slow");
+  });
+
+  test("a killed node is the headline, however many cards were declined, but not before a failing topic", () => {
+    const nodes = cell();
+    const lost = [{ nodeId: "n4", url: "", agoMs: 5_000, hasReturned: false }];
+    nodes[1].topic = { dead: 30, parked: 40 };
+    for (const node of nodes) node.run(1, { executes: 70 });
+    expect(overview(nodes).sentence).toBe("40 tasks of payments were parked in the last minute");
+    expect(overview(nodes, { lost }).sentence).toBe("n4 left without a clean stop, 5 s ago");
+    for (const node of nodes) node.run(60, { fails: 100 });
+    expect(overview(nodes, { lost }).sentence).toContain("of the attempts in payments fail");
   });
 
   test("a backlog without an owner is not blamed on busy handlers", () => {
@@ -353,7 +364,7 @@ test("the 429 of one failing topic does not suggest a limit for another", () => 
   const fails = (subject: string, message: string) => [{ alarm: "topic-fails" as const, subject, message }];
   n1.changes = { topics: ["payments", "mails"], raised: fails("mails", "HTTP 429") };
   n2.run(60, { fails: 100 }).changes = { raised: fails("payments", "TypeError") };
-  expect(overview([n1, n2]).problems[0]!.advice).toMatch(/^Repair the handler.* vouch list payments/);
+  expect(overview([n1, n2]).problems[0]!.advice).toMatch(/^Look first .* Repair the handler.* vouch list payments/);
 });
 
 describe("a hot partition", () => {
@@ -402,4 +413,22 @@ describe("a hot partition", () => {
     expect(overview(nodes).sentence).toContain("n2 answers slowly");
     expect(overview(nodes).problems.at(-1)!.advice).toBe("First repair or stop n2.");
   });
+});
+
+test("the retrying tasks of all nodes add up, but are unknown if one part is", () => {
+  const nodes = cell();
+  const share = (count: number | null, isDelayed: boolean, oldestMs = 0) => ({
+    topic: "payments",
+    count,
+    isDelayed,
+    oldestMs,
+  });
+  const counted = () => overview(nodes).topics[0]!;
+  nodes[0].changes = { retrying: [share(2, false, 9_000), share(30, true, 5_000)] };
+  nodes[1].changes = { retrying: [share(1, false)] };
+  expect(counted()).not.toHaveProperty("retrying"); // the third node is of 0.9.0
+  nodes[2].changes = { retrying: [] };
+  expect(counted()).toMatchObject({ retrying: 33, retryingDelayed: 30, retryingOldestMs: 9_000 });
+  nodes[0].changes = { retrying: [share(null, true)] };
+  expect(counted()).not.toHaveProperty("retrying");
 });

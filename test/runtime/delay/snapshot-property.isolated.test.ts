@@ -71,6 +71,7 @@ class Run implements AsyncDisposable {
       waiting,
       keyBacklog: mover.waiting.keyBacklog,
       failed: mover.failed!.save().map((column) => Buffer.from(column).toHex()),
+      retrying: mover.retrying!.save().map((column) => Buffer.from(column).toHex()),
       entries: [...new Float64Array(offsets!)],
       // If the log has lost an entry's replacement, only a snapshot has this flag. It keeps `vouch-checked` low.
       flags: [...new Uint8Array(flags!)].map((each) => (this.#wasCut ? each & ~SETTLED : each)),

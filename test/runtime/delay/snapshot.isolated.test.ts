@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { RETRYING_SINCE_HEADER } from "../../../src/records/dead-letter.ts";
 import { buildTombstone } from "../../../src/records/later.ts";
 import { OldestUnresolvedTasks } from "../../../src/runtime/unresolved/oldest-tasks.ts";
 import { estimateRecordBytes } from "../../../src/task-log/split.ts";
@@ -53,6 +54,50 @@ test("a new owner reads only the payloads after the snapshot, and moves each tas
   await owner.settle();
   const ids = world.moved.map((record) => headerOf(record, "vouch-task-id"));
   expect([ids.length, new Set(ids).size, owner.mover.count]).toEqual([103, 103, 0]);
+});
+
+/** An owner without the table of retrying tasks writes and reads the columns of 0.9.0. */
+const WITHOUT_RETRYING = { retrying: undefined } as unknown as OwnerOptions;
+
+function retry(world: World, id: string, inMs: number, headers: Record<string, string>): void {
+  const record = buildRequeuedRecord(id, world.logEnd, world.nowMs + inMs, world.journal.length, world.dedupEpoch);
+  world.write({ ...record, headers: [...toHeaderList(record.headers), ...Object.entries(headers)] });
+}
+
+test("after a snapshot of 0.9.0, only possible retries are read, and their count is unknown until then", async () => {
+  const world = new World();
+  delay(world, 100);
+  delay(world, 2, 5_000);
+  retry(world, "failed", 5_000, { "vouch-error": "Error: declined" });
+  const since = new Date(world.nowMs - HOUR_MS).toISOString();
+  retry(world, "throttled", 24 * HOUR_MS, { "vouch-excuses": "1", "vouch-excused-since": since });
+  {
+    await using old = new SteppedOwner(world, WITHOUT_RETRYING);
+    await old.settle();
+  }
+  await using owner = new SteppedOwner(world, READS_ONLY);
+  await owner.catchUp();
+  expect(owner.mover.retrying!.isComplete).toBe(false);
+  await owner.step(3);
+  expect(owner.mover.retrying!.isComplete).toBe(true);
+  expect(owner.mover.retrying!.shares("orders", world.nowMs)).toMatchObject([{ count: 2, oldestMs: HOUR_MS }]);
+  expect(owner.wholeReads).toBe(0);
+  expect(owner.payloadsRead).toBeLessThan(20);
+});
+
+test("a snapshot keeps the retrying tasks, and an owner without their table loads it too", async () => {
+  const world = new World();
+  delay(world, 100);
+  retry(world, "failed", HOUR_MS, { [RETRYING_SINCE_HEADER]: String(world.nowMs - 7_000) });
+  {
+    await using first = new SteppedOwner(world);
+    await first.settle();
+  }
+  await using owner = new SteppedOwner(world, READS_ONLY);
+  await owner.catchUp();
+  expect(owner.mover.retrying!.shares("orders", world.nowMs)).toMatchObject([{ count: 1, oldestMs: 7_000 }]);
+  expect(owner.payloadsRead).toBe(0);
+  expect(await takeOver(world, WITHOUT_RETRYING)).toMatchObject({ waiting: 101, wholeReads: 0, payloadsRead: 0 });
 });
 
 test("a snapshot has no task id, and compaction leaves at most two", async () => {

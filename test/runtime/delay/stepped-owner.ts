@@ -2,6 +2,7 @@
 import type { UnresolvedTasksRecord } from "../../../src/coordinator/coordinator.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import type { JournalEntry } from "../../../src/core/protocol/rows.ts";
+import { RetryingWaits } from "../../../src/runtime/delay/retrying-waits.ts";
 import { FailedWaits } from "../../../src/runtime/delay/failed-waits.ts";
 import { LaterTopic, type LaterTopicOptions } from "../../../src/runtime/delay/later-topic.ts";
 import type { SnapshotPointer } from "../../../src/runtime/delay/snapshot-format.ts";
@@ -168,6 +169,7 @@ export class SteppedOwner implements AsyncDisposable {
       nowMs: () => world.nowMs,
       unresolved: this.index,
       failed: new FailedWaits({ retryBackoffMs: 1, retryBackoffMaxMs: 1 } as never),
+      retrying: new RetryingWaits({ retryBackoffMs: 1, retryBackoffMaxMs: 1 }),
       hashKey: (key) => Bun.hash.xxHash32(key ?? ""),
       snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, bytesPerRecord: 512, restMs: 0, partBytesMax: 256 },
       onWholeRead: () => this.wholeReads++,

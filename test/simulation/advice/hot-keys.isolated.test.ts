@@ -157,7 +157,7 @@ test("vouch status prints the hot partition and the advice", () => {
   underLoad({}, (cell) => {
     cell.advance(20_000);
     const { out } = runApplication(cell, () => runHere(["status", "--node", nodeUrls(cell)[0]!]));
-    expect(out.replace(/\s+/g, " ")).toMatch(/wait in partition tasks\/1 on \w\. One node runs .* finer keys/);
+    expect(out.replace(/\s+/g, " ")).toMatch(/wait in partition tasks\/1 on \w One node runs .* finer keys/);
   });
 });
 

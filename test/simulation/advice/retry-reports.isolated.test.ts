@@ -49,7 +49,7 @@ test.each([{}, { order: "key" }])("a Retry-After far beyond the delay is a warni
 });
 
 test.each([
-  [30, `All tasks of ${TOPIC} fail on a`],
+  [30, `All tasks of ${TOPIC} fail`],
   [10, `The last 10 attempts in ${TOPIC} have all failed`],
 ])("a topic whose %i tasks all fail is a problem, until one succeeds", (tasks, sentence) => {
   inCell({ execute: ({ id }: { id: string }) => id === "healthy" || hitBug() }, tasks, (cell) => {

@@ -18,9 +18,10 @@ test("a limit that is set while no node runs shows in status and in the log, unt
 
   await cell.start(tasksOf(), { httpListen: LOCAL });
   expect(await vouch("limit orders --per-second 0.5 --by bob")).toContain("confirmed by 1 node");
-  expect(await vouch("status")).toMatch(/^orders: limited to 0.5 per second by ann at \S+Z$/m);
+  expect(await vouch("status")).toMatch(/^orders is limited to 0.5 per second by ann$/m);
+  expect(await vouch("status --details")).toMatch(/^orders: limited to 0.5 per second by ann at \S+Z$/m);
   expect(await vouch("limit orders --clear --by bob")).toStartWith("orders is without an operator's limit");
-  expect(await vouch("status")).not.toContain("orders: limited");
+  expect(await vouch("status")).not.toContain("limited");
   expect(cell.logged.flatMap(({ by }) => by ?? [])).toEqual(["ann", "bob"]);
 });
 

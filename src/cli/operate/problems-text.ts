@@ -1,0 +1,31 @@
+/** The beginning of `vouch status`: the headline, and each problem once, with what to do about it. */
+import type { Problem } from "../../http-api/overview.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import { escapeText } from "../../util/escape.ts";
+import type { NextCommand } from "./next-command.ts";
+
+const INDENT = "  ";
+/** Advice can end with a command. Only the end counts, because the rest can quote an error. */
+const COMMAND = /(To [a-z ]+): vouch ([a-z]+)((?: [\w.,-]+)*)$/;
+
+/** `headline` can join the texts of several problems. Their advice follows it, and then the other problems. */
+export function problemLines(headline: string, problems: readonly Problem[], next: NextCommand): string[] {
+  const isInHeadline = ({ text }: Problem): boolean => `. ${headline}. `.includes(`. ${text}. `);
+  return [
+    wrap(headline, TERMINAL_COLUMNS),
+    ...problems.filter(isInHeadline).flatMap((problem) => adviceLines(problem, next)),
+    ...problems
+      .filter((problem) => !isInHeadline(problem))
+      .flatMap((problem) => [wrap(problem.text, TERMINAL_COLUMNS), ...adviceLines(problem, next)]),
+  ];
+}
+
+/** A command gets a line of its own, which is never broken, so that it can be copied. */
+function adviceLines({ detail, advice }: Problem, next: NextCommand): string[] {
+  const command = COMMAND.exec(advice);
+  const texts = [detail, advice.slice(0, command?.index)].filter((text) => text !== "");
+  const lines = texts.map((text) => wrap(INDENT + text, TERMINAL_COLUMNS));
+  if (command === null) return lines;
+  const [, purpose, name, words] = command;
+  return [...lines, escapeText(`${INDENT}${purpose}: ${next(name!, [], words!.split(" ").slice(1))}`)];
+}
