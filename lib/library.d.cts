@@ -987,6 +987,7 @@ export declare interface LiveReport {
     readonly epoch: number | null;
     readonly sequence: number | null;
     readonly attempts: number;
+    readonly isRetrying?: true;
     readonly unknownRuns: number;
     readonly ageMs: number | null;
     readonly waitsFor: string;
@@ -1801,6 +1802,8 @@ export declare interface OwnView {
     readonly awaitsLeader?: boolean;
     /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
     readonly isUnstartedInQueue?: true;
+    /** the task has failed or is in doubt, and goes on by itself */
+    readonly isRetrying?: true;
     readonly doubt: DoubtView | null;
     /** why the task is being moved to a side topic; "" if it is not */
     readonly reason: string;
@@ -2067,7 +2070,7 @@ export declare interface Rescheduling {
 /** The retrying tasks of one topic on one node, as JSON in `NodeStatus`. */
 export declare interface RetryingShare {
     readonly topic: string;
-    /** True for those in partition 0 of `<topic>.later`, which count as delayed. The others are a part of the backlog. */
+    /** True for those that wait for their time in `<topic>.later`. The others are a part of the backlog, or of a key's. */
     readonly isDelayed: boolean;
     /** null while the node is still reading them. */
     readonly count: number | null;
@@ -2830,6 +2833,8 @@ export declare type TaskState = (typeof TASK_STATES)[number];
 /** What became of a task, in one line. */
 export declare interface TaskStatus {
     readonly state: ListState | "unknown";
+    /** As in `ListedTask`. */
+    readonly isRetrying?: true;
     /** Only for a finished task that has a row. */
     readonly outcome?: DisplayOutcome;
     readonly text: string;
