@@ -13,6 +13,7 @@ import { FailedTasks } from "./failed/failed-tasks.ts";
 import { createListing } from "./failed/listing-lag.ts";
 import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
+import { RecentRuns, withoutBacklog } from "./overview/recent-runs.ts";
 import { TaskCounter } from "./lists/count/task-counter.ts";
 import { ShareTurns } from "./lists/share-turns.ts";
 import type { NodeHandle } from "./node-handle.ts";
@@ -74,7 +75,13 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.failureGate.closer.close());
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
-    this.monitor = this.#stack.use(new CellMonitor(node));
+    const tickSearch = new StatusSearch({
+      node,
+      monitor: { members: () => this.monitor.members() },
+      decisions: withoutBacklog(this.decisions),
+    });
+    const recentRuns = new RecentRuns(node, (topic, ids, onSome) => tickSearch.find(topic, ids, onSome));
+    this.monitor = this.#stack.use(new CellMonitor(node, recentRuns));
     this.keySearch = new KeySearch(this);
     this.counter = new TaskCounter({
       node,

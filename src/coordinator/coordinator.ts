@@ -280,6 +280,11 @@ export interface ScheduleRecord {
   readonly throughMs: number;
   /** The scheduled time of the last tick that a node has begun to send. */
   readonly lastMs?: number;
+  /** Since when the schedule has this cron text and zone. Release 0.9.0 neither sets this nor updates it. */
+  readonly sinceMs?: number;
+  /** The times of the last ticks that were not sent: after an outage or a pause, and for `overlap: "skip"`. */
+  readonly missedMs?: readonly number[];
+  readonly skippedMs?: readonly number[];
   /** The times of the last ticks that an operator has triggered, in the order of the commands. */
   readonly triggeredMs?: readonly number[];
   /** Absent in dedup epoch 0. No tick that is scheduled after `atMs` was sent in an earlier epoch than this one. */

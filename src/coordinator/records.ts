@@ -197,6 +197,9 @@ const isSchedule = isShaped<ScheduleRecord>({
   node: isName,
   throughMs: isCount,
   lastMs: orAbsent(isCount),
+  sinceMs: orAbsent(isCount),
+  missedMs: orAbsent(areCounts),
+  skippedMs: orAbsent(areCounts),
   triggeredMs: orAbsent(areCounts),
   epochStart: orAbsent(isShaped<NonNullable<ScheduleRecord["epochStart"]>>({ dedupEpoch: isCount, atMs: isCount })),
   skipped: orAbsent(

@@ -23,3 +23,19 @@ export function splitHint(advice: string): { readonly text: string; readonly hin
   const label = words[0]!.toUpperCase() + words.slice(1);
   return { text: advice.slice(0, found.index), hint: { label, action, topic, state: flag === "state" ? value : "" } };
 }
+
+const RUN_COMMAND = /To ([a-z ]+): vouch (?:task (\S+) --topic ([\w.-]+)|trigger ([\w.-]+) ([\w.-]+) --at (\S+))$/;
+
+/** A command about one run of a schedule: to show it, or to send it. */
+export type RunHint = { readonly label: string; readonly topic: string } & (
+  { readonly id: string } | { readonly schedule: string; readonly time: string }
+);
+
+export function splitRunHint(advice: string): { readonly text: string; readonly hint: RunHint } | null {
+  const found = RUN_COMMAND.exec(advice);
+  if (found === null) return null;
+  const [, purpose = "", id, ofTask = "", topic = "", schedule = "", time = ""] = found;
+  const label = purpose[0]!.toUpperCase() + purpose.slice(1);
+  const hint = id === undefined ? { label, topic, schedule, time } : { label, topic: ofTask, id };
+  return { text: advice.slice(0, found.index), hint };
+}

@@ -24,6 +24,6 @@ export interface DeadLetterSelection {
 export type Proposal =
   | (DeadLetterSelection & { readonly action: "rerun" | "close" })
   | { readonly action: "cancel" | "abort" | "run-now" | "replay"; readonly topic: string; readonly id: string }
-  | { readonly action: "trigger"; readonly topic: string; readonly schedule: string }
+  | { readonly action: "trigger"; readonly topic: string; readonly schedule: string; readonly time?: string }
   | { readonly action: "limit"; readonly topic: string; readonly present: OperatorLimit | undefined }
   | { readonly action: "pause" | "resume" | "clear-limit"; readonly topic: string };

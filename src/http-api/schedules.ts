@@ -14,6 +14,37 @@ export interface ScheduleStatus {
   readonly blocked?: { readonly by: string; readonly skipped: number };
   /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
   readonly skippedTotal?: number;
+  /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
+  readonly runs?: readonly ScheduleRun[];
+}
+
+type UnfinishedState = "waiting" | "delayed" | "running" | "retrying";
+type EndState = "executed" | "dead" | "parked" | "dropped" | "cancelled" | "closed";
+
+export interface ScheduleRun {
+  readonly id: string;
+  /** The scheduled time, in ISO 8601. */
+  readonly at: string;
+  /**
+   * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or a node of an older
+   * release has left it out.
+   */
+  readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
+}
+
+export interface ScheduleRuns {
+  readonly topic: string;
+  readonly name: string;
+  readonly runs: readonly ScheduleRun[];
+}
+
+export function hasFailed({ state }: ScheduleRun): boolean {
+  return state === "retrying" || state === "dead" || state === "parked";
+}
+
+/** The time as the run's id has it, and as `vouch trigger --at` takes it. */
+export function timeOfRun({ id }: ScheduleRun): string {
+  return id.slice(id.indexOf(":") + 1);
 }
 
 export interface TopicSchedule extends ScheduleStatus {

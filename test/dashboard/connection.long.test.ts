@@ -104,6 +104,7 @@ test("behind a proxy with basic authentication, an operator enters the password 
   await tab.page.getByLabel("Admin token").fill(token);
   await tab.press("Open");
   await tab.press("Trigger");
+  await tab.dialog.getByLabel("An extra run").check();
   await tab.page.getByLabel("Your name").fill("Ada");
   await tab.press("Trigger it");
   await tab.shows("1 triggered", tab.dialog);

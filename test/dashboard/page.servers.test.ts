@@ -352,6 +352,7 @@ test("a task's page says that it is marked as cancelled, and later that its repl
 test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.go("topic", { name: payments });
   await tab.press("Trigger");
+  await tab.dialog.getByLabel("An extra run").check();
   await tab.dialog.getByLabel("Why?").fill("<img src=x> the bank asks");
   await tab.press("Trigger it");
   await tab.dialog.getByRole("link", { name: "leap-day:" }).click();
@@ -372,6 +373,7 @@ test("a schedule is triggered for a past time, in the browser's zone, only after
   };
   await ada.press("Trigger");
   await ada.dialog.getByLabel("Your name").fill("Ada");
+  await ada.dialog.getByLabel("another past time").check();
   await show("2024-02-30 15:00", /expected a time .* got "2024-02-30 15:00"/);
   await show("2024-02-29 06:00", "or 2024-02-29T06:00:00Z, got 2024-02-28T21:00:00Z");
   await show("2020-02-29T06:00:00Z", "leap-day:2020-02-29T06:00:00Z is the tick of");

@@ -24,6 +24,7 @@ import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
 import { findCommonErrors } from "./common-errors.ts";
 import { Departures } from "./departures.ts";
 import { OverviewFeed } from "./overview-feed.ts";
+import type { RecentRuns } from "./recent-runs.ts";
 
 type WatchedNode = NodeWith<
   "options" | "core" | "now" | "status",
@@ -43,6 +44,7 @@ export interface CellSnapshot {
 export class CellMonitor implements Disposable {
   readonly feed: OverviewFeed;
   readonly #node: WatchedNode;
+  readonly #recentRuns: RecentRuns;
   readonly #closed = new AbortController();
   readonly #ring = new SampleRing(cpuMs());
   readonly #departures: Departures;
@@ -51,7 +53,8 @@ export class CellMonitor implements Disposable {
   #pendingSnapshot: Promise<CellSnapshot> | null = null;
   #samplesAt = 0;
 
-  constructor(node: WatchedNode) {
+  constructor(node: WatchedNode, recentRuns: RecentRuns) {
+    this.#recentRuns = recentRuns;
     this.#node = node;
     this.#departures = new Departures((incarnation) => node.parts.journal.stopped.get(incarnation) === true);
     const compute = async (): Promise<string> => `data: ${escapedJson((await this.snapshot()).overview)}\n\n`;
@@ -130,9 +133,10 @@ export class CellMonitor implements Disposable {
       parts.journal.pace.hurry();
       return Bun.sleep(waitMs);
     };
-    const [all, lost] = await Promise.all([
+    const [all, lost, recentRuns] = await Promise.all([
       collectStatus({ leader, members: this.members(), ask }),
       this.#departures.confirmed(at, readOn),
+      this.#recentRuns.find(),
     ]);
     // A node that stops cleanly closes its port a moment before it leaves the list. It must not be shown as silent.
     const members = all.members.filter(({ nodeId, status }) => status !== null || !stopped.has(nodeId));
@@ -141,7 +145,7 @@ export class CellMonitor implements Disposable {
     });
     const cutOff = parts.coordination.registered === null ? options.nodeId : "";
     const missingTopic = cutOff === "" ? undefined : options.coordinator.missingTopic?.();
-    const facts: CellFacts = { leader, members, histories, lost, cutOff, missingTopic };
+    const facts: CellFacts = { leader, members, histories, lost, cutOff, missingTopic, recentRuns };
     const asked = { cell: options.cell, nodeId: options.nodeId, at: new Date(options.self.wallMs()).toISOString() };
     return {
       view: { leader, members },

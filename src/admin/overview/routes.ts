@@ -3,6 +3,7 @@ import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { HttpError, json, type Route } from "../http/route.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
+import { listRecentRuns } from "../../http-api/overview.ts";
 import type { CellMonitor } from "./cell-monitor.ts";
 
 interface RouteContext {
@@ -35,7 +36,15 @@ export const cellRoute: Route<RouteContext> = {
     );
     const uncounted = uncountedTopics(view.members.flatMap(({ status }) => status ?? []));
     const counting = uncounted.length > 0 || (await failed.isCounting(withDeadLetters.map(({ topic }) => topic)));
-    return json({ ...view, sentence: overview.sentence, problems: overview.problems, ...(counting && { counting }) });
+    const { sentence, problems } = overview;
+    const recentRuns = listRecentRuns(overview);
+    return json({
+      ...view,
+      sentence,
+      problems,
+      ...(counting && { counting }),
+      ...(recentRuns.length > 0 && { recentRuns }),
+    });
   },
 };
 

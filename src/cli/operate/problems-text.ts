@@ -6,7 +6,7 @@ import type { NextCommand } from "./next-command.ts";
 
 const INDENT = "  ";
 /** Advice can end with a command. Only the end counts, because the rest can quote an error. */
-const COMMAND = /(To [a-z ]+): vouch ([a-z]+)((?: [\w.,-]+)*)$/;
+const COMMAND = /(To [a-z ]+): vouch ([a-z]+)((?: [\w.,:-]+)*)$/;
 
 /** `headline` can join the texts of several problems. Their advice follows it, and then the other problems. */
 export function problemLines(headline: string, problems: readonly Problem[], next: NextCommand): string[] {

@@ -7,6 +7,7 @@ import { retryingNotice } from "../../text/retrying-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { buildSummary } from "../../reports/cell-health/cell-overview.ts";
 import type { Summary } from "../../http-api/overview.ts";
+import type { ScheduleRuns } from "../../http-api/schedules.ts";
 import { escapedJson } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -15,6 +16,7 @@ import { type NextCommand, nextCommands } from "./next-command.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
 import { countingText, numberText, openFailuresText } from "../../text/words.ts";
 import { problemLines } from "./problems-text.ts";
+import { recentRunsText } from "./recent-runs-text.ts";
 import { topicsOf, topicsText } from "./topics-text.ts";
 import { ALL_WELL, ANSWERED } from "../../util/released-texts.ts";
 
@@ -73,7 +75,8 @@ async function status(context: CliContext): Promise<ExitCode> {
       head.push(wrap(countingText(uncounted), TERMINAL_COLUMNS));
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
     const rest = details || partitions || isPartial ? cellText(whole, partitions, only) : notesText(whole, problems);
-    const parts = [head.join("\n"), topicsText(whole, topics), rest.trimEnd()];
+    const runs = recentRunsText(whole.recentRuns ?? [], next, problems);
+    const parts = [head.join("\n"), topicsText(whole, topics), runs, rest.trimEnd()];
     context.out(parts.filter((part) => part !== "").join("\n\n") + "\n");
   }
   if (empty) err(`${cell.noNodesText}\n`);
@@ -82,7 +85,8 @@ async function status(context: CliContext): Promise<ExitCode> {
 }
 
 /** `isPartial` is set if `members` has only the node that was asked. */
-type WholeCell = CellView & Summary & { readonly counting?: true; readonly isPartial?: true };
+type WholeCell = CellView &
+  Summary & { readonly counting?: true; readonly isPartial?: true; readonly recentRuns?: readonly ScheduleRuns[] };
 
 /**
  * Fetches the status of each member that the coordinator lists, or else of the one node. The command asks the members

@@ -18,6 +18,7 @@ import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { unresolvedTaskText } from "./failure-text.ts";
 import { nextCommands } from "./next-command.ts";
+import { fetchRecentRuns, recentRunsText } from "./recent-runs-text.ts";
 import { storyTexts } from "./story-text.ts";
 
 const options = {
@@ -61,6 +62,8 @@ async function task(context: CliContext): Promise<ExitCode> {
     ...storyTexts(story, next),
     ...story.open.map((each) => unresolvedTaskText(each, next, isStopped(story, each.topic))),
   ];
+  const runs = values.json ? "" : recentRunsText(await fetchRecentRuns(cell, story), next);
+  if (runs !== "") more.push(runs);
   if (values.json) context.out(`${escapedJson(story)}\n`);
   else if (answered) context.out([reportText(story), ...more.map((text) => `${text}\n`)].join("\n"));
   else

@@ -1,7 +1,7 @@
 /**
  * The dialog that asks for a confirmation, sends the action, and shows its progress. Closing it stops the action.
  *
- * A trigger with a time takes two presses, because a wrong year or zone would do old work again. The first is a dry run,
+ * A trigger with a typed time takes two presses, because a wrong year or zone would do old work again. The first is a dry run,
  * which shows the tick. The second sends it, if the time is still the same.
  */
 import type { VNode } from "preact";
@@ -21,6 +21,7 @@ import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { buildConfirmation } from "./confirmations.tsx";
 import { Progress, TickPreview } from "./progress.tsx";
+import { typedTickTime } from "./trigger.tsx";
 import type { Proposal } from "../proposal.ts";
 
 interface Props {
@@ -87,7 +88,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
     setRunning(true);
     setErrorText("");
     const asked = { ...action(form), topic: proposal.topic, by, ...(why !== "" && { why }) };
-    const at = tickTimeOf(asked);
+    const at = typedTickTime(form);
     if (needsDryRun(at)) {
       const show = (result: ActionProgress): void => setDryRun(result.state === "running" ? undefined : { at, result });
       setErrorText(await send({ ...asked, dryRun: true }, stop.signal, show));
@@ -108,7 +109,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
     >
       <form
         class="stack"
-        onInput={({ currentTarget }) => setTickTime(tickTimeOf(action(new FormData(currentTarget))))}
+        onInput={({ currentTarget }) => setTickTime(typedTickTime(new FormData(currentTarget)))}
         onSubmit={submitTo((form) => isAsking && confirm(form))}
       >
         <div>

@@ -3,11 +3,12 @@ import type { VNode } from "preact";
 import type { Problem, TopicOverview } from "../../http-api/overview.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
-import { type Hint, splitHint } from "../hint.ts";
+import { type Hint, splitHint, splitRunHint } from "../hint.ts";
 import { linkTo } from "../route.ts";
 import { Sign, type Tone } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { retryingNotice } from "../../text/retrying-text.ts";
+import { RunHintControl } from "./scheduled-runs.tsx";
 import { openFailuresText } from "../../text/words.ts";
 import { ALL_WELL, BACKLOG_OF } from "../../util/released-texts.ts";
 
@@ -89,9 +90,11 @@ function Advice({
 
 function WithHint({ of }: { readonly of: string }): VNode {
   const { text, hint } = splitHint(of);
+  const run = splitRunHint(of);
   return (
     <>
-      <Text of={text} />
+      <Text of={run?.text ?? text} />
+      {run !== null && <RunHintControl of={run.hint} />}
       {hint !== null && <HintControl of={hint} />}
     </>
   );

@@ -7,6 +7,7 @@ import { useCell } from "../cell.ts";
 import { count, duration, percent } from "../format.ts";
 import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
+import { ScheduledRuns } from "./scheduled-runs.tsx";
 import { Badge, Empty, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Clock, Text, TopicLink } from "../parts/text.tsx";
 import { CallsBadge, waitReasonItems, deadLetterLinks, PerMinute, TOPIC_FACTS } from "../parts/topic-facts.tsx";
@@ -43,6 +44,7 @@ export function OverviewView(): VNode {
       <Section title="Topics">
         {topics.length === 0 ? <Empty>No node has named a topic yet.</Empty> : <Topics topics={topics} />}
       </Section>
+      <ScheduledRuns topics={topics} />
       {held.length > 0 && (
         <Section title="What holds it up">
           <dl class="card held">

@@ -11,6 +11,7 @@ import { Ago, Clock, TaskLink, Text } from "../parts/text.tsx";
 import { CallsBadge, waitReasonItems, deadLetterLinks, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { Times } from "../parts/topic-times.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
+import { LastRuns } from "./scheduled-runs.tsx";
 
 /** A tick counts as late only after this time, because a node learns of another node's tick with a delay of seconds. */
 const LATE_MS = 5_000;
@@ -86,7 +87,7 @@ export function TopicView({ query }: ViewProps): VNode {
 }
 
 function Schedule({ of, topic }: { readonly of: ScheduleStatus; readonly topic: string }): VNode {
-  const { name, cron, timeZone, next, last, blocked } = of;
+  const { name, cron, timeZone, next, blocked } = of;
   const isLate = next.inMs < -LATE_MS;
   return (
     <li class="schedule">
@@ -99,11 +100,7 @@ function Schedule({ of, topic }: { readonly of: ScheduleStatus; readonly topic: 
         <span class="muted">
           (<Text of={`${cron} in ${timeZone}`} />)
         </span>
-        {last !== null && (
-          <div class="last-tick">
-            Last tick: <TaskLink id={last} topic={topic} />
-          </div>
-        )}
+        <LastRuns of={of} topic={topic} />
         {blocked !== undefined && (
           <div class="last-tick">
             It has skipped {counted(blocked.skipped, "tick")}, because <TaskLink id={blocked.by} topic={topic} /> is

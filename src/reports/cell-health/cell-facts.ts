@@ -7,6 +7,7 @@ import type { CellView, MemberStatus } from "../../http-api/cell-status.ts";
 import type { NodeStatus } from "../../http-api/node-status.ts";
 import type { PartitionBacklog } from "../../http-api/partition-backlog.ts";
 import type { NodeBlockers } from "../../http-api/partition-blockers.ts";
+import type { ScheduleRuns } from "../../http-api/schedules.ts";
 import type { History } from "./samples.ts";
 import { ANSWERED, STARTING } from "../../util/released-texts.ts";
 
@@ -48,6 +49,7 @@ export interface LostNode {
 
 export interface CellFacts extends CellView {
   readonly histories: readonly NodeHistory[];
+  readonly recentRuns?: readonly ScheduleRuns[];
   /** The newest first. */
   readonly lost: readonly LostNode[];
   /** The id of the node that collected the facts, if it cannot reach the coordinator; otherwise "". */

@@ -20,6 +20,7 @@ import { alarmProblems } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { idsText, problem, type ProblemWithCost } from "./problem.ts";
 import type { Rates } from "./rates.ts";
+import { scheduleProblems } from "./schedule-problems.ts";
 import { hadSlowMember, slowMemberProblem } from "./slow-members.ts";
 import { countFailures, failingTopicsAdvice, topicProblems } from "./topic-problems.ts";
 import { LEADER_SUSPECTED, NO_ANSWER, NO_LEADER_LINK, WAITING_FOR } from "../../util/released-texts.ts";
@@ -66,6 +67,7 @@ export function findProblems(
     ...memberProblems(facts, census),
     ...missingTopicProblems(census),
     ...topics.flatMap((topic) => topicProblems(topic, facts, census, rates)),
+    ...scheduleProblems(topics),
     ...unownedProblems(census),
     ...rowSecurityProblems(census),
     ...hiddenProblems(census),

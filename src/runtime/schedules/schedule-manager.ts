@@ -230,6 +230,11 @@ export class ScheduleManager {
     });
   }
 
+  /** The records of all schedules of the cell, as this node has last read them. */
+  get records(): readonly ScheduleRecord[] {
+    return this.#list?.schedules ?? [];
+  }
+
   /** A message for each schedule whose ticks are not sent, by `topic/name`. */
   get problems(): ReadonlyMap<string, string> {
     const problems = new Map<string, string>();
@@ -245,7 +250,7 @@ export class ScheduleManager {
   /** A message for each schedule that has skipped several ticks in a row, by `topic/name`. */
   get blocked(): ReadonlyMap<string, string> {
     const blocked = new Map<string, string>();
-    for (const record of this.#list?.schedules ?? []) {
+    for (const record of this.records) {
       const { topic, name } = record;
       const skipped = skippedTicks(record);
       if (skipped === undefined || skipped.count < SKIPPED_ALARM_COUNT || !this.#own.has(keyOf(record))) continue;

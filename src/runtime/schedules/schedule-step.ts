@@ -8,6 +8,7 @@
  */
 import { Cron } from "../../api/schedules/cron.ts";
 import type { ScheduleRecord } from "../../coordinator/coordinator.ts";
+import { withUnsentTicks } from "./recent-ticks.ts";
 
 /** A tick that is older than this was missed. */
 export const MISSED_AFTER_MS = 60_000;
@@ -54,7 +55,8 @@ export function hasSameTimes(record: Definition | undefined, { cron, timeZone }:
 /** Returns the record after this node's next step, or `stored` itself if there is nothing to write. */
 export function step(stored: ScheduleRecord | undefined, own: OwnSchedule, context: ScheduleContext): ScheduleRecord {
   const { node, nowMs, openSinceMs, sentMs, journal, openTick = "none" } = context;
-  if (stored === undefined) return withEpochStart({ ...own.definition, node, throughMs: nowMs }, context);
+  if (stored === undefined)
+    return withEpochStart({ ...own.definition, node, throughMs: nowMs, sinceMs: nowMs }, context);
   let record = takeOverIfAllowed(stored, own, context);
   if (record.node !== node) return record;
   record = withEpochStart(record, context);
@@ -72,11 +74,15 @@ export function step(stored: ScheduleRecord | undefined, own: OwnSchedule, conte
   // After an outage or a pause, only the newest of the missed ticks runs.
   const wasMissed = firstMs < Math.max(openSinceMs, nowMs - MISSED_AFTER_MS);
   const tickMs = wasMissed ? own.ticks.newest(record.throughMs, nowMs)! : firstMs;
-  if (openTick === "none") return { ...record, throughMs: tickMs, lastMs: tickMs, sending: journal };
+  if (openTick === "none") {
+    if (tickMs > firstMs) record = withUnsentTicks(record, "missedMs", own.ticks, tickMs - 1);
+    return { ...record, throughMs: tickMs, lastMs: tickMs, sending: journal };
+  }
   // An earlier tick is unfinished, so all due ticks are skipped.
   const throughMs = own.ticks.newest(record.throughMs, nowMs)!;
   let count = skippedTicks(record)?.count ?? 0;
   for (let ms = tickMs; ms <= throughMs; ms = own.ticks.after(ms)) count++;
+  record = withUnsentTicks(record, "skippedMs", own.ticks, throughMs);
   return { ...record, throughMs, skipped: { count, openMs: openTick, afterMs: record.lastMs ?? 0 } };
 }
 
@@ -106,7 +112,7 @@ function takeOverIfAllowed(stored: ScheduleRecord, own: OwnSchedule, context: Sc
   // A changed schedule begins now. But if its newest due tick is also an unsent tick of the old one, that still runs.
   const dueMs = ticks.newest(stored.throughMs, nowMs);
   const throughMs = dueMs !== null && wasTick(stored, dueMs) ? dueMs - 1 : Math.max(stored.throughMs, nowMs);
-  return { ...stored, ...definition, node, throughMs };
+  return { ...stored, ...definition, node, throughMs, sinceMs: throughMs };
 }
 
 /** Returns a text that changes with each tick that begins, is skipped or is triggered. */

@@ -53,5 +53,12 @@ export function oldTriggeredTicks(record: ScheduleRecord | undefined): readonly 
 
 export function withTriggeredTick(record: ScheduleRecord, tickMs: number, ended: readonly number[]): ScheduleRecord {
   const kept = (record.triggeredMs ?? []).filter((ms) => ms !== tickMs && !ended.includes(ms));
-  return { ...record, triggeredMs: [...kept, tickMs].slice(-TRIGGERED_MAX) };
+  const isOther = (ms: number): boolean => ms !== tickMs;
+  return {
+    ...record,
+    triggeredMs: [...kept, tickMs].slice(-TRIGGERED_MAX),
+    // `triggeredMs` will forget this tick, and it must not count as unsent then.
+    ...(record.missedMs && { missedMs: record.missedMs.filter(isOther) }),
+    ...(record.skippedMs && { skippedMs: record.skippedMs.filter(isOther) }),
+  };
 }

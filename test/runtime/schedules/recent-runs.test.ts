@@ -1,0 +1,83 @@
+/** The last runs of a schedule, in the overview and in the commands, on a real node. */
+import { expect, test } from "bun:test";
+import { EmbeddedCell } from "../../support/embedded-cell.ts";
+import { startPayouts } from "./payout-node.ts";
+
+test("a missed run is a warning but no alarm, and the command in its advice clears it", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell);
+  node.jumpTo("02T03:00");
+  await node.untilRuns("executed");
+  node.jumpTo("04T09:00");
+  await node.untilRuns("executed missed executed");
+
+  const { sentence, problems } = await node.overview();
+  expect(sentence).toBe("The schedule nightly in payouts has missed a run");
+  expect(await (await fetch(`${node.url}/metrics`)).text()).not.toMatch(/^vouch_alarm\S* [1-9]/m);
+  const command = "vouch trigger payouts nightly --at 2100-03-03T03:00:00Z";
+  expect(problems[0]!.advice).toBe(`To run it: ${command}`);
+  const runs = `Last runs of nightly in payouts, up to 2100-03-04T03:00:00Z: executed, missed, executed`;
+  const status = await node.vouch("status");
+  expect(status).toContain(runs);
+  expect(status.split(`${command} --node`)).toHaveLength(2);
+  expect(await node.vouch("task", "nightly")).toContain(`${runs} missed: ${command} --node`);
+
+  await node.vouch(...command.split(" ").slice(1));
+  await node.untilRuns("executed executed executed");
+  expect((await node.overview()).sentence).toStartWith("All well");
+  expect(node.bank.paid).toEqual(["2100-03-02T03:00", "2100-03-04T03:00", "2100-03-03T03:00"]);
+});
+
+test("with hashed ids, a dead run is a warning until it is closed, and only five runs are shown", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, {}, { journalIds: "hashed" });
+  node.bank.answer = "declines";
+  node.jumpTo("20T09:00");
+  await node.untilRuns("missed missed missed missed dead");
+  const texts = async (): Promise<string[]> => (await node.overview()).problems.map(({ text }) => text);
+  const dead = "The last run of the schedule nightly in payouts is dead";
+  expect(await texts()).toContain(dead);
+  const id = "nightly:2100-03-20T03:00:00Z";
+  const status = await node.vouch("status");
+  expect(status).toContain(`vouch task ${id} --topic payouts --node`);
+  expect(status).toContain("missed: vouch trigger payouts nightly --at 2100-03-16T03:00:00Z --node");
+
+  await node.vouch("close", "payouts", id, "--did-not-happen");
+  await node.untilRuns("missed missed missed missed closed");
+  expect(await texts()).not.toContain(dead);
+});
+
+test("a schedule that ticks each minute shows its missed runs, and the cell stays well", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, { schedules: { often: { cron: "* * * * *" } } });
+  node.jumpTo("01T12:04");
+  await node.untilRuns("missed missed missed executed");
+  expect(await node.overview()).toMatchObject({
+    sentence: expect.stringMatching(/^All well/),
+    problems: [{ level: "notice", text: "The schedule often in payouts has missed several runs" }],
+  });
+});
+
+test("a run that is skipped for a retrying one is not called missed", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, { schedules: { often: { cron: "* * * * *", overlap: "skip" } } });
+  node.bank.answer = "is down";
+  node.jumpTo("01T12:01");
+  await node.untilRuns("retrying");
+  node.jumpTo("01T12:03");
+  await node.untilRuns("retrying skipped skipped");
+  const { problems } = await node.overview();
+  expect(problems.map(({ text }) => text)).toContain("The last run of the schedule often in payouts is retrying");
+});
+
+test("a missed run shows also if nobody has created the schedule's topic", async () => {
+  await using cell = await EmbeddedCell.open();
+  await using node = await startPayouts(cell);
+  node.jumpTo("03T09:00");
+  await node.untilRuns("missed executed");
+  expect(await node.vouch("status")).toContain("vouch trigger payouts nightly --at 2100-03-02T03:00:00Z");
+});
