@@ -456,6 +456,8 @@ export declare interface EndFields {
 
 export declare type EndName = keyof typeof JournalOutcome;
 
+export declare type EndState = "executed" | "dead" | "parked" | "dropped" | "cancelled" | "closed";
+
 /**
  * Stores a task in the outbox. It is sent if `tx` commits, and never if it is rolled back. With a type argument, topic
  * and payload are checked: `enqueue<typeof tasks>(tx, "mails", …)`.
@@ -2166,6 +2168,17 @@ export declare interface ScheduleDefinition {
     readonly overlap?: "allow" | "skip" | undefined;
 }
 
+export declare interface ScheduleRun {
+    readonly id: string;
+    /** The scheduled time, in ISO 8601. */
+    readonly at: string;
+    /**
+     * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or a node of an older
+     * release has left it out.
+     */
+    readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
+}
+
 /** The state of a schedule (a recurring task) as JSON, in a node's status, the overview and the report about a task. */
 export declare interface ScheduleStatus {
     readonly name: string;
@@ -2188,6 +2201,8 @@ export declare interface ScheduleStatus {
     };
     /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
     readonly skippedTotal?: number;
+    /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
+    readonly runs?: readonly ScheduleRun[];
 }
 
 export declare interface SchemaIssue {
@@ -3024,6 +3039,8 @@ export declare interface Trigger extends Operator {
     /** When that was, in ISO 8601, by the clock of the node. */
     readonly at: string;
 }
+
+export declare type UnfinishedState = "waiting" | "delayed" | "running" | "retrying";
 
 /** The error for everything that goes wrong outside of Vouch. `retriable`: the same call may succeed later. */
 export declare class VouchError extends Error {
