@@ -53,7 +53,7 @@ test("force cancels what had no effect, its dry run changes nothing, and an id c
     cell.produce(1, "running", 1);
     cell.advance(500);
     const preview = say(cell, "cancel", TOPIC, "previewed", "--force", "--dry-run");
-    expect(preview).toContain("1 would be cancelled");
+    expect(preview).toContain("1 would be too late, or cancelled if the check finds no effect");
     expect(preview).toContain("previewed: it would get no further attempt, but may have had its effect");
     expect(force(cell, ["in-doubt", "delayed", "running", "unknown"]).outcomes).toEqual({
       cancelled: 3,

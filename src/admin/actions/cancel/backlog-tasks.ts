@@ -9,6 +9,7 @@ import { type Commits, isUntouched } from "../lookup/unfinished-records.ts";
 import { ACTION_TIMEOUT_MS, newMarker, readCancels, storeMarkers } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import { splitByReason } from "../markers/marker-reasons.ts";
+import { previewInDoubt } from "./cancel-preview.ts";
 import { findQueuedDuplicates } from "./queued-duplicates.ts";
 import type { CancelOrRescheduleOptions, RequestedTasks } from "./requested-tasks.ts";
 
@@ -70,7 +71,8 @@ export class BacklogTasks {
         tally.count(this.#tasks.takeRequestedId(id), "not-open", NOT_MOVED, { mayStillRun: true });
       else if (refusal !== null)
         tally.count(this.#tasks.takeRequestedId(id), "refused", refusal, { mayStillRun: true });
-      else if (request.dryRun === true) tally.countSelected(this.#tasks.takeRequestedId(id));
+      else if (request.dryRun === true)
+        tally.countSelected(this.#tasks.takeRequestedId(id), isInDoubt ? previewInDoubt(view) : undefined);
       else waiting.push(each);
     }
     if (waiting.length > 0) await this.#cancelWithMarker(waiting, commits);

@@ -31,6 +31,7 @@ import {
 import { isSettled } from "../markers/marker-cleaner.ts";
 import type { Commits, RecordStatus } from "../lookup/unfinished-records.ts";
 import { type DecisionRequest, Tally } from "../progress/tally.ts";
+import { WaitingPreview } from "./cancel-preview.ts";
 import { PositionSet } from "./position-set.ts";
 import { SparedTasks } from "./spared-tasks.ts";
 
@@ -127,6 +128,7 @@ export class CancelWaiting {
     const others = new CancelMarkers(older);
     const used = new Set<string>();
     const spared = new SparedTasks(view, marker);
+    const preview = this.#request.dryRun === true ? new WaitingPreview(this.#context, commits) : null;
     const take = (record: TaskRecord, first: PositionInTopic, id: () => string): void => {
       const other = others.findNeededMarker(record, first[0]);
       if (other !== undefined) used.add(other.id);
@@ -135,11 +137,12 @@ export class CancelWaiting {
       // If an older marker covers the task too, its row may already exist. So read the journal from that marker on.
       this.#position = Math.min(this.#position, other?.since ?? Infinity);
       tally.total++;
-      if (this.#request.dryRun === true) tally.countSelected(id());
-      else tally.sent++;
+      if (preview === null) tally.sent++;
+      else preview.add(record, first, id());
     };
     const removable = older.filter((each) => isSettled(each, marker) && this.#request.dryRun !== true);
     await records.forEachUnfinished(commits, signal, take, keysOf([marker, ...removable]));
+    await preview?.finish();
     tally.advice = spared.describe({ withReruns: this.#request.reruns === undefined });
     return used;
   }

@@ -29,6 +29,7 @@ import { newMarker, type Patience, storeMarkers } from "../markers/cancel-marker
 import { CancelOrReschedule } from "./cancel-or-reschedule.ts";
 import type { CancelOrRescheduleOptions } from "./requested-tasks.ts";
 import { closeDeadLetters } from "./close-dead.ts";
+import { previewInDoubt } from "./cancel-preview.ts";
 import { type ForcedResult as Result, withClosing, withCloseAdvice, STAYS_FAILED } from "./forced-results.ts";
 import { splitByReason } from "../markers/marker-reasons.ts";
 import { endReruns, findOpenReruns, newRerunMarker, previewTakeBack, type Reruns } from "./cancel-reruns.ts";
@@ -71,7 +72,7 @@ const NOT_RECORDED: Result = {
   outcome: "pending",
   text: "it is stopped, and gets no further attempt, but the cell has not recorded its end yet: repeat the call",
 };
-const WOULD_STOP: Result = { outcome: "pending", text: "it would get no further attempt, but may have had its effect" };
+const WOULD_STOP = "it would get no further attempt, but may have had its effect";
 const OTHER_EPOCH =
   "it is from an earlier dedup epoch or from before `vouch recover`, and cannot be stopped by its id; " +
   "`vouch pause --why TEXT` holds it back";
@@ -267,12 +268,12 @@ export class ForcedCancel {
     if (isExecuted(rows)) return { outcome: "too-late", text: HAS_HAPPENED };
     const open = results.filter(({ outcome, was }) => outcome !== "cancelled" && was !== "cancelled");
     if (this.#options.request.dryRun === true && open.every(({ outcome }) => outcome === "pending"))
-      return open.length > 0 && mayHaveRun(rows) ? WOULD_STOP : pick(open[0] ?? results[0]!);
+      return open.length > 0 && mayHaveRun(rows) ? this.#wouldStop() : pick(open[0] ?? results[0]!);
     if (open.length === 0) return ofRerun ?? { outcome: "cancelled" };
     if (open.every(({ was }) => was === "ended"))
       return ofRerun && !mayHaveRun(rows) ? ofRerun : this.#ofEnded(open[0]!);
     if (refusal !== undefined) return { outcome: "refused", text: refusal, mayStillRun: true };
-    if (this.#options.request.dryRun === true) return WOULD_STOP;
+    if (this.#options.request.dryRun === true) return this.#wouldStop();
     if (open.every(({ hasFailed }) => hasFailed) && ofRerun === undefined && !mayHaveRun(rows)) return STAYS_FAILED;
     if (open.some(({ isRunning }) => isRunning))
       return { outcome: "too-late", text: STOPPED_AND_RUNNING, isRunning: true };
@@ -280,6 +281,10 @@ export class ForcedCancel {
     const isUndecided = open.every(({ outcome }) => outcome === "pending" || outcome === "stale");
     if (isUndecided && !mayHaveRun(rows) && !this.#perhapsBegun.has(id)) return NOT_RECORDED;
     return { outcome: "too-late", text: open.some(({ foundEffect }) => foundEffect) ? STOPPED_WITH_EFFECT : STOPPED };
+  }
+
+  #wouldStop(): Result {
+    return { ...previewInDoubt(this.#options.view), outcome: "pending", text: WOULD_STOP };
   }
 
   /** A plain cancel refuses a dead or parked task, but `#markReruns` has covered it if the cell allows that. */

@@ -11,10 +11,12 @@ import {
   HAS_HUNG,
   MARKED_AND_DUE,
   MARKED_IN_DOUBT,
+  mayHaveRun,
   STOPPED_WITH_EFFECT,
 } from "../lookup/too-late.ts";
 import type { Commits, LaterRecord } from "../lookup/unfinished-records.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
+import { previewInDoubt } from "./cancel-preview.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
 import { findCoveredTime, isNow } from "./new-times.ts";
 import type { CancelOrRescheduleOptions, RequestedTasks } from "./requested-tasks.ts";
@@ -103,6 +105,7 @@ export async function selectForDecision(
     // -1: the task has left partition 0, so it has no entry there.
     const entry = due === null ? unresolved.record.offset : -1;
     const needsCheck = request.action === "cancel" && view.mayHaveCheck && mayBeInDoubt;
+    const isInDoubt = doubtFrom !== undefined || mayHaveRun(rows.get(id)!);
     const waitsText = isMarked ? MARKED_IN_DOUBT : tasks.tooLateText("in-doubt");
     const inDoubtText = unresolved.reason === "hangs" ? HAS_HUNG : waitsText;
     chosen.set(name, {
@@ -111,6 +114,7 @@ export async function selectForDecision(
       tooLateText: mayBeInDoubt ? inDoubtText : ENDED_OR_IN_DOUBT,
       foundEffectText: isMarked ? STOPPED_WITH_EFFECT : FOUND_EFFECT,
       needsCheck,
+      preview: request.action === "cancel" && isInDoubt ? previewInDoubt(view) : undefined,
       rescheduledText: isMarked ? MARKED_AND_DUE : undefined,
       decide: (partition) => recordOf(target, { ...sender, partition }),
     });

@@ -28,7 +28,7 @@ import { coPartitionForOrigin, WAITING_PARTITION } from "../../../records/later.
 import { DeadLetterHeader } from "../../../records/dead-letter.ts";
 import { toHeaderList, type OutgoingRecord } from "../../../task-log/task-log.ts";
 import type { TailReadPacer } from "../../../runtime/journal/tail-read-pacer.ts";
-import type { DecisionRequest, Tally } from "./tally.ts";
+import type { DecisionRequest, Preview, Tally } from "./tally.ts";
 
 /** A task that gets a decision. */
 export interface SelectedTask {
@@ -45,6 +45,8 @@ export interface SelectedTask {
   readonly rescheduledText?: string | undefined;
   /** The decision is a cancel of a task in doubt, so it may have to wait for a slot, and for the check's answer. */
   readonly needsCheck?: boolean | undefined;
+  /** Replaces the usual words of a dry run. */
+  readonly preview?: Preview | undefined;
   /** Replaces the usual sentences about these outcomes. */
   readonly texts?: Partial<Record<ActionOutcome, string>> | undefined;
   /** Takes over the counting of the task if another decision came first. */
@@ -140,7 +142,7 @@ export class DecisionRun {
   async run(tasks: AsyncIterable<SelectedTask> | Iterable<SelectedTask>): Promise<void> {
     const { request, tally } = this.#options;
     try {
-      if (request.dryRun === true) for await (const { id } of tasks) tally.countSelected(id);
+      if (request.dryRun === true) for await (const { id, preview } of tasks) tally.countSelected(id, preview);
       else {
         await this.#sendAll(tasks);
         await this.#awaitResults();

@@ -34,6 +34,12 @@ export interface CountedResult extends TaskActionResult {
   readonly countedAs?: string | null;
 }
 
+/** What a dry run says about a task for which the action may not do what was asked: alone, and after a count. */
+export interface Preview {
+  readonly text: string;
+  readonly countedAs: string;
+}
+
 /** The first ids of some tasks, and how many they are. */
 interface NamedTasks {
   readonly ids: string[];
@@ -146,8 +152,9 @@ export class Tally {
   }
 
   /** Counts a task that a dry run has selected. Its outcome is "pending". */
-  countSelected(id: string): void {
-    this.count(id, "pending", `it would ${WOULD_BE[this.#request.action]}`);
+  countSelected(id: string, preview?: Preview): void {
+    if (preview === undefined) this.count(id, "pending", `it would ${WOULD_BE[this.#request.action]}`);
+    else this.count(id, "pending", preview.text, { countedAs: preview.countedAs });
   }
 
   /** Call this once for an id and a warning, before or after the id is counted. */
