@@ -25,11 +25,14 @@ const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 24 24">
 </svg>
 `;
 
+/** `minify` also shortens the names. The transpiler has that option of the bundler, although its type lacks it. */
+const MINIFYING = { loader: "js", minifyWhitespace: true, minify: true } as const;
+
 let compactScript: string | undefined;
 
-/** The stored script is made to be read. A browser gets it without the white space. */
+/** The stored script is made to be read. A browser gets it minified. */
 function getCompactScript(): string {
-  return (compactScript ??= new Bun.Transpiler({ loader: "js", minifyWhitespace: true }).transformSync(script));
+  return (compactScript ??= new Bun.Transpiler(MINIFYING).transformSync(script));
 }
 
 function file(path: string, type: string, text: string | (() => string)): Route {
