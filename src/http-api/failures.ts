@@ -45,7 +45,7 @@ export interface FailureGroup {
   readonly rerunNeeds: "nothing" | "did-not-happen" | "new-id";
 }
 
-/** `GET /failed/tasks?topic=&group=&from=&limit=`: the oldest first. */
+/** `GET /failed/tasks?topic=&group=&kind=&from=&limit=&previews=`: the oldest first. */
 export interface FailedPage {
   readonly tasks: readonly FailedTask[];
   /** `from` for the next page; null on the last one. */
@@ -72,10 +72,12 @@ export interface FailedTask extends Pick<FailureGroup, "topic" | "kind" | "reaso
   readonly failedTask?: RelatedTask;
   /** As in `ListedTask`. */
   readonly key?: ShownBytes | null;
+  /** As in `ListedTask`. */
+  readonly preview?: ShownBytes | null;
 }
 
 /** A dead, parked or delayed task, with the details from its dead letter or its requeued record. */
-export interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
+export interface OpenTask extends Omit<FailedTask, "kind" | "key" | "preview"> {
   readonly kind: "dead" | "parked" | "delayed";
   /** "" if there is none. */
   readonly stack: string;
@@ -96,7 +98,7 @@ export interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
 }
 
 export interface ShownBytes {
-  /** The first 64 KiB at most; of a key in a list, the first 256 bytes. */
+  /** The first 64 KiB at most; of a key or a preview in a list, the first 256 bytes. */
   readonly text: string;
   readonly encoding: "utf8" | "base64";
   /** The size of the whole value, also if `text` is cut. */

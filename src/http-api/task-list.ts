@@ -47,6 +47,8 @@ export interface ListedTask {
   readonly outcome?: DisplayOutcome;
   /** null if the record has no key. Missing if the caller may not see payloads, or the record could not be read. */
   readonly key?: ShownBytes | null;
+  /** The beginning of the payload; null if the record has none. Only with `key`, and with `previews=true`. */
+  readonly preview?: ShownBytes | null;
   /** Only for a call of `onFailed`, and only with `key`: the task that the call is about. */
   readonly failedTask?: RelatedTask;
   /** Only for a running task that has reported it, and a caller who may see payloads. */

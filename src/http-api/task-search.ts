@@ -14,6 +14,7 @@ export interface SearchRequest {
   /** `next` of the page before; "" for the first page. */
   readonly from: string;
   readonly limit: number;
+  readonly previews?: boolean;
 }
 
 export interface FoundTask extends TaskStatus {
@@ -27,6 +28,8 @@ export interface FoundTask extends TaskStatus {
   readonly sentAt: string | null;
   /** Only for a call of `onFailed`: the task that it is about. */
   readonly failedTask?: RelatedTask;
+  /** The beginning of the payload; null if the record has none. Only with `previews`. */
+  readonly preview?: ShownBytes | null;
 }
 
 /** The key of a task that did not match; null if it has none. */

@@ -15,7 +15,7 @@ import { LazyFailureIndex, type LocateEntries } from "./lazy-failure-index.ts";
 import type { FailureIndex } from "./failure-index.ts";
 import type { UpdatedIndex } from "./updated-index.ts";
 import type { Listing, ListingLag } from "./listing-lag.ts";
-import { plannedAttempts, type RetriedType, shownKey, toFailedTask, toOpenTask } from "./shown-tasks.ts";
+import { plannedAttempts, type RetriedType, shownKey, shownPreview, toFailedTask, toOpenTask } from "./shown-tasks.ts";
 
 export interface FailedTasksOptions extends CellScope {
   readonly taskLog: Pick<TaskLog, "journal" | "admin">;
@@ -36,6 +36,9 @@ export interface PageRequest {
   readonly limit?: number | undefined;
   /** Whether the caller may see keys. */
   readonly withKeys?: boolean;
+  /** Counts only together with `withKeys`. */
+  readonly withPreviews?: boolean;
+  readonly kind?: FailedTask["kind"] | undefined;
 }
 
 export interface UnresolvedRequest {
@@ -109,18 +112,24 @@ export class FailedTasks {
   }
 
   /** @throws VouchError "usage" if the cell has no such topic; "unavailable" during the topic's first read */
-  async page({ topic, group, from = 0, limit = PAGE_TASKS, withKeys = false }: PageRequest): Promise<FailedPage> {
+  async page(request: PageRequest): Promise<FailedPage> {
+    const { topic, group, kind, from = 0, limit = PAGE_TASKS, withKeys = false, withPreviews = false } = request;
     if ((await this.#update(topic, RESPONSE_WITHIN_MS)).indexes.length === 0) return { tasks: [], next: null };
     const { index, updatedAtMs } = this.indexOf(topic).failures;
     // Negative until the first update has ended.
     if (updatedAtMs < 0)
       throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
     index.requireEntries();
-    const entries = index.list(from, limit + 1, ({ key }) => group === undefined || key === group);
+    const entries = index.list(
+      from,
+      limit + 1,
+      (its) => (group ?? its.key) === its.key && (kind ?? its.kind) === its.kind,
+    );
     const found = new Map<number, FailedTask>();
     for await (const loaded of index.load(entries.slice(0, limit))) {
-      const key = withKeys && loaded.deadLetter !== null && { key: shownKey(loaded.deadLetter.key) };
-      found.set(loaded.unresolved.record.offset, { ...toFailedTask(loaded, topic), ...key });
+      const letter = withKeys ? loaded.deadLetter : null;
+      const content = letter && { key: shownKey(letter.key), ...(withPreviews && shownPreview(letter)) };
+      found.set(loaded.unresolved.record.offset, { ...toFailedTask(loaded, topic), ...content });
     }
     return { tasks: entries.flatMap((entry) => found.get(entry) ?? []), next: entries[limit] ?? null };
   }

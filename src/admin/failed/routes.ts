@@ -2,7 +2,7 @@
  * The routes `GET /failed` (groups of dead and parked tasks) and `GET /failed/tasks` (the tasks of a group, in pages).
  */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
-import { HttpError, json, numberParameter, type Route } from "../http/route.ts";
+import { asksForPreviews, choiceParameter, HttpError, json, numberParameter, type Route } from "../http/route.ts";
 import { olderNodesText } from "../../wire/revision.ts";
 import { PAGE_TASKS_MAX, type FailedTasks } from "./failed-tasks.ts";
 
@@ -35,6 +35,8 @@ export const failedTasksRoute: Route<RouteContext> = {
     if (topic === "") throw new HttpError(400, "which topic? expected /failed/tasks?topic=<name>");
     const from = numberParameter(query, "from", [0, Number.MAX_SAFE_INTEGER]);
     const limit = numberParameter(query, "limit", [1, PAGE_TASKS_MAX]);
-    return json(await failed.page({ topic, group, from, limit, withKeys: seesPayloads }));
+    const kind = choiceParameter(query, "kind", ["dead", "parked"]);
+    const withPreviews = asksForPreviews(query);
+    return json(await failed.page({ topic, group, kind, from, limit, withKeys: seesPayloads, withPreviews }));
   },
 };

@@ -15,7 +15,7 @@ import { DEAD_LETTER_UNREAD, type LoadedEntry } from "./failure-index.ts";
 export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "retryDelaysMs" | "attemptsMax">>;
 
 const SHOWN_BYTES_MAX = 64 * 1024;
-const LISTED_KEY_BYTES_MAX = 256;
+const LISTED_BYTES_MAX = 256;
 /** If the limit cuts a UTF-8 character, at most this many of its bytes are left, and must be removed too. */
 const CUT_BYTES_MAX = 3;
 
@@ -93,7 +93,12 @@ export function shownCall(
 
 /** A key as a list has it. */
 export function shownKey(key: Uint8Array | null): ShownBytes | null {
-  return shownBytes(key, LISTED_KEY_BYTES_MAX);
+  return shownBytes(key, LISTED_BYTES_MAX);
+}
+
+/** The beginning of a payload, as a list has it. */
+export function shownPreview({ value }: TaskRecord): Pick<FailedTask, "preview"> {
+  return { preview: shownBytes(value, LISTED_BYTES_MAX) };
 }
 
 function shownBytes(whole: Uint8Array | null, bytesMax = SHOWN_BYTES_MAX): ShownBytes | null {

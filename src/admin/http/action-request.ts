@@ -90,8 +90,8 @@ export function readResultsRequest(bytes: Uint8Array): {
 
 /** Reads the body of `POST /tasks/search`. @throws HttpError */
 export function readSearchRequest(bytes: Uint8Array): SearchRequest {
-  const body = { topic: "", from: "", limit: LIST_LIMIT, ...parseObject(bytes) };
-  requireFields(body, { key: anyText, topic: anyText, from: anyText, limit });
+  const body = { topic: "", from: "", limit: LIST_LIMIT, previews: false, ...parseObject(bytes) };
+  requireFields(body, { key: anyText, topic: anyText, from: anyText, limit, previews: flag });
   return body as SearchRequest;
 }
 

@@ -82,3 +82,20 @@ export function numberParameter(
   if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
   throw new HttpError(400, `${name}: expected a whole number from ${min} to ${max}, got ${escapedJson(text)}`);
 }
+
+/** Returns undefined if the parameter is missing. @throws HttpError */
+export function choiceParameter<const Choice extends string>(
+  query: URLSearchParams,
+  name: string,
+  choices: readonly Choice[],
+): Choice | undefined {
+  const text = query.get(name);
+  const choice = choices.find((each) => each === text);
+  if (text === null || choice !== undefined) return choice;
+  throw new HttpError(400, `${name}: expected ${choices.join(" or ")}, got ${escapedJson(text)}`);
+}
+
+/** A list has payloads only on request, because scripts write its JSON into logs. */
+export function asksForPreviews(query: URLSearchParams): boolean {
+  return choiceParameter(query, "previews", ["true", "false"]) === "true";
+}

@@ -1,6 +1,7 @@
 /**
- * Adds the Kafka keys to a page of `GET /list`. The journal has no keys, and neither have the shares of other nodes. So
- * the node that serves the page reads each task's record, and only for a caller who may see payloads.
+ * Adds the Kafka keys, and if asked the payloads' previews, to a page of `GET /list`. The journal has none, and neither
+ * have the shares of other nodes. So the node that serves the page reads each task's record, and only for a caller
+ * who may see payloads.
  */
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
 import { positionText, type NamedPosition } from "../../http-api/task-end.ts";
@@ -9,7 +10,7 @@ import { DueRecord } from "../../records/later.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
-import { shownCall, shownKey } from "../failed/shown-tasks.ts";
+import { shownCall, shownKey, shownPreview } from "../failed/shown-tasks.ts";
 import { PAGE_MS } from "./paging.ts";
 
 /** A page whose tasks still have the positions of their records. */
@@ -21,8 +22,9 @@ export interface PlacedPage extends Omit<ListPage, "tasks"> {
 export async function withKeys(
   rows: PlacedPage["rows"],
   viewOf: (topic: string) => LocalTopicView,
+  withPreviews: boolean,
 ): Promise<ListedTask[]> {
-  const keys = new Map<string, Pick<ListedTask, "key" | "failedTask">>();
+  const keys = new Map<string, Pick<ListedTask, "key" | "preview" | "failedTask">>();
   const endsAt = performance.now() + PAGE_MS;
   const read = async (some: PlacedPage["rows"]): Promise<void> => {
     const { topic, partition } = some[0]!.position;
@@ -42,7 +44,11 @@ export async function withKeys(
         if (task === null || (task instanceof DueRecord && task.decision !== null && task.key === null)) continue;
         // In a topic that was created again, another task can have the offset.
         if (partition >= LATER_FROM || !hasHandler || [idOf(task, partition), place].includes(ids.get(offset)!))
-          keys.set(place, { key: shownKey(task.key), ...shownCall(task, topic, node.options.tasks) });
+          keys.set(place, {
+            key: shownKey(task.key),
+            ...(withPreviews && shownPreview(task)),
+            ...shownCall(task, topic, node.options.tasks),
+          });
       }
       if (performance.now() >= endsAt) return;
     }

@@ -15,7 +15,7 @@ import { CLOCKS_DIFFER_MS } from "../../runtime/journal/journal-times.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { parseIsoTime } from "../../util/iso-time.ts";
 import type { Decisions } from "../actions/decisions.ts";
-import { HttpError, json, numberParameter, type Route } from "../http/route.ts";
+import { asksForPreviews, HttpError, json, numberParameter, type Route } from "../http/route.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { TaskCounter } from "./count/task-counter.ts";
@@ -41,6 +41,7 @@ export const listRoute: Route<RouteContext> = {
   async respond({ query, signal, seesPayloads }, { node, monitor, decisions, shareTurns }) {
     const question = parseListRequest(query);
     const { topic, state, prefix } = question;
+    const withPreviews = asksForPreviews(query);
     refuseUnknownTopic(topic, node.names.topics);
     const sources = {
       node,
@@ -52,7 +53,9 @@ export const listRoute: Route<RouteContext> = {
     const { rows, ...rest } = await (state === "finished"
       ? finishedTasks(node.parts.journal.search, question)
       : unfinishedTasks(sources, question));
-    const tasks = seesPayloads ? await withKeys(rows, sources.viewOf) : rows.map(({ task }) => withoutProgress(task));
+    const tasks = seesPayloads
+      ? await withKeys(rows, sources.viewOf, withPreviews)
+      : rows.map(({ task }) => withoutProgress(task));
     const page: ListPage = { tasks, ...rest };
     const isHashed = prefix !== "" && node.options.journalIds === "hashed";
     return json(isHashed ? { ...page, troubles: [...page.troubles, HASHED] } : page);

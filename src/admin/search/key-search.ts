@@ -79,7 +79,9 @@ export class KeySearch {
       const match = scan.take(position);
       if (match !== undefined) {
         const place = positionText(match);
-        if (!tasks.has(place)) tasks.set(place, await describe(match, lookUp, node.options.self.wallMs()));
+        if (tasks.has(place)) continue;
+        const task = await describe(match, lookUp, node.options.self.wallMs());
+        tasks.set(place, request.previews === true ? { ...task, preview: match.preview } : task);
         continue;
       }
       if (isLate) break;

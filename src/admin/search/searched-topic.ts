@@ -15,11 +15,11 @@ import type { NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
-import { shownCall, shownKey } from "../failed/shown-tasks.ts";
+import { shownCall, shownKey, shownPreview } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";
 
 /** A task with the key. The position is that of its original record. */
-export interface KeyMatch extends NamedPosition, Pick<FoundTask, "failedTask"> {
+export interface KeyMatch extends NamedPosition, Pick<FoundTask, "failedTask" | "preview"> {
   readonly id: string;
   readonly sentMs: number;
   /** Its header `run-at`; 0 if it has none. */
@@ -87,7 +87,7 @@ export class SearchedTopic {
       return null;
     const match = log.name === topic ? this.#matchOriginal(task, partition) : this.#matchCopy(task);
     if (match === null) return null;
-    if (hasKey) return { ...match, ...shownCall(task, topic, this.#view.node.options.tasks) };
+    if (hasKey) return { ...match, ...shownPreview(task), ...shownCall(task, topic, this.#view.node.options.tasks) };
     const key = shownKey(task.key);
     if (!this.sampleKeys.some((each) => each.key?.text === key?.text)) this.sampleKeys.push({ topic, key });
     return null;
