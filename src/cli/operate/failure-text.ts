@@ -4,6 +4,7 @@
  */
 import type { FailedReport, FailedTask, FailureGroup, OpenTask } from "../../http-api/failures.ts";
 import { callColumn } from "../../text/call-text.ts";
+import { attemptsText } from "../../text/failure-words.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { markedCancelledText } from "../../text/task-end-text.ts";
@@ -74,9 +75,10 @@ function groupText(group: FailureGroup, next: NextCommand): string {
 }
 
 /** One line, with the id first. */
-export function failedTaskLine({ id, failedTask, key, at, attempts, cancelled, error }: FailedTask): string {
+export function failedTaskLine(task: FailedTask): string {
+  const { id, failedTask, key, at, cancelled, error } = task;
   const mark = cancelled === undefined ? "" : "cancelled  ";
-  return `${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${timeText(at)}  ${counted(attempts, "attempt")}  ${mark}${escapeText(error)}`.trimEnd();
+  return `${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${timeText(at)}  ${attemptsText(task)}  ${mark}${escapeText(error)}`.trimEnd();
 }
 
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped: boolean = false): string {
