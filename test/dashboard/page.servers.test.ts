@@ -97,7 +97,7 @@ test("a topic fails: the overview says so, and leads to the topic, the errors an
   await tab.follow("Next page");
   await tab.shows("First page");
   await ids.first().waitFor();
-  expect(new Set([...firstPage, ...(await ids.allInnerTexts())]).size).toBe(50);
+  expect(new Set([...firstPage, ...(await ids.allInnerTexts())]).size).toBe(100);
 });
 
 test("an id and an error with <script> stay text, also in the URL, and the task can be closed", async () => {
@@ -192,19 +192,22 @@ test("500 dead and 10 parked tasks run again once, though two tabs on two nodes 
   expect(await tab.problems()).toEqual([]);
   await both((each) => each.press("Done"));
 
-  await both((each) => propose(each, "10 parked"));
+  await both((each) => each.follow("Decide for each task"));
+  await both((each) => each.page.getByLabel("Select all on this page").check());
+  await both((each) => each.press("They did not: run 10"));
   await tab.press("Run 10 again");
   expect(tab.actions).toHaveLength(1); // nobody has said yet that they did not happen
   await both((each) => each.page.getByLabel("none of them happened").check());
   await both((each) => each.press("Run 10 again"));
   await both((each) => each.press("Done"));
 
-  const rerun = { action: "rerun", all: true, group: expect.any(String), asOf: expect.any(Number) };
+  const rerun = { action: "rerun", group: expect.any(String), asOf: expect.any(Number) };
   const sentBy = (by: string): object[] => [
-    { ...rerun, by, topic: webhooks, didNotHappen: false },
-    { ...rerun, by, topic: payments, didNotHappen: true },
+    { ...rerun, all: true, by, topic: webhooks, didNotHappen: false },
+    { ...rerun, ids: expect.arrayContaining(parked.map(({ id }) => id)), by, topic: payments, didNotHappen: true },
   ];
   expect([tab.actions.splice(0), second.actions]).toEqual([sentBy("Ada"), sentBy("Grace")]);
+  await both((each) => each.follow(/^Failures/));
   await both((each) => each.shows("No task is dead or parked"));
   await cell.settled();
   expect([...dead, ...parked].filter(({ id }) => runsOf(id).join() !== "2,1")).toEqual([]);
@@ -454,7 +457,9 @@ test("with the keyboard alone, a topic is paused and resumed; a task that is can
   await watcher.go("task", { id: "mistake" });
   await watcher.press("Cancel task");
   await watcher.dialog.getByLabel("Force it").check();
-  const forced = watcher.page.waitForRequest((request) => request.url().includes("/actions"));
+  const forced = watcher.page.waitForRequest(
+    (request) => request.url().includes("/actions") && !request.postDataJSON().dryRun,
+  );
   await watcher.press("Cancel it");
   expect((await forced).postDataJSON()).toMatchObject({ ids: ["mistake"], force: true });
   await watcher.shows("1 cancelled", watcher.dialog);

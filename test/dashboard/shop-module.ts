@@ -18,6 +18,8 @@ export interface ShopWork {
   readonly succeedsAt?: number;
   /** An export of this many pages. After page N of `waitsAfter`, it waits for the gate `page-N`. */
   readonly report?: { readonly pages: number; readonly waitsAfter: readonly number[] };
+  /** Until the test fixes the handlers, an attempt stands still at this point. */
+  readonly stalls?: "before its effect" | "after its effect";
   /** A follow-up for the cell's last topic. */
   readonly mail?: ShopWork & { readonly to: string };
 }
@@ -42,6 +44,10 @@ async function exportPages(
   }
 }
 
+async function untilFixed(): Promise<void> {
+  while (!existsSync(gateFile(folder, FIXED))) await sleep(50);
+}
+
 export default topics.map((topic, index) =>
   defineTasks<ShopWork>({
     topic,
@@ -49,7 +55,7 @@ export default topics.map((topic, index) =>
     retryBackoffMs: 100,
     handlerTimeoutMs: 600_000, // an export runs for as long as a test watches it
     ...(index === 0 && { schedules: { "leap-day": { cron: "0 6 29 2 *", timeZone: "UTC", payload: {} } } }),
-    async execute({ id, payload: { ms = 0, error, fails = "for good", succeedsAt, mail, report } }, context) {
+    async execute({ id, payload: { ms = 0, error, fails = "for good", succeedsAt, mail, report, stalls } }, context) {
       const { token, signal, attempt } = context;
       const line = { taskId: encodeURIComponent(id), node, pid: process.pid, token: token.toString() };
       writer.append({ ...line, kind: "start" });
@@ -58,8 +64,10 @@ export default topics.map((topic, index) =>
       const isOver = succeedsAt === undefined ? existsSync(gateFile(folder, FIXED)) : attempt >= succeedsAt;
       if (error !== undefined && !isOver) throw new ERRORS[fails](error);
       if (mail !== undefined) await context.send(topics.at(-1)!, mail, { key: mail.to });
+      if (stalls === "before its effect") await untilFixed();
       signal.throwIfAborted();
       writer.append({ ...line, kind: "effect" });
+      if (stalls === "after its effect") await untilFixed();
     },
     ...(index > 0 && {
       check({ id }) {

@@ -4,6 +4,7 @@
 import type { VNode } from "preact";
 import type { TopicOverview } from "../../http-api/overview.ts";
 import { useCell } from "../cell.ts";
+import { count } from "../format.ts";
 import type { DeadLetterSelection, Proposal } from "../proposal.ts";
 import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";
 
@@ -29,7 +30,18 @@ export function PauseButton({ of: { topic, pause } }: { readonly of: TopicOvervi
   return <ActionButton proposal={{ action: "resume", topic }} label="Resume" isMain />;
 }
 
-/** "Run again" and "Close", for dead or parked tasks. A rerun needs the dead letter, and an id of its own. */
+/** If the tasks may have run, each button names the answer that it stands for. */
+export function failureLabel(action: "rerun" | "close", { count: tasks, rerunNeeds }: DeadLetterSelection): string {
+  const number = count(tasks);
+  if (rerunNeeds !== "did-not-happen") return action === "rerun" ? `Run ${number} again` : `Close ${number}`;
+  const they = tasks === 1 ? "It" : "They";
+  return action === "rerun" ? `${they} did not: run ${number}` : `${they} happened: close ${number}`;
+}
+
+/**
+ * "Run again" and "Close", for dead or parked tasks. A rerun needs the dead letter, and an id of its own. It never
+ * stands out for tasks that may have run.
+ */
 export function DeadLetterButtons({
   of,
   isMain = false,
@@ -38,11 +50,12 @@ export function DeadLetterButtons({
   readonly isMain?: boolean;
 }): VNode {
   const isCancelled = of.cancelled === of.count;
+  const isHarmless = of.kind === "dead" && of.rerunNeeds === "nothing" && !isCancelled;
   const mayRerun = of.rerunNeeds !== "new-id" && of.error !== DEAD_LETTER_GONE;
   return (
     <>
       {mayRerun && !(isCancelled && of.selection.ids === undefined) && (
-        <ActionButton proposal={{ ...of, action: "rerun" }} label="Run again" isMain={isMain && !isCancelled} />
+        <ActionButton proposal={{ ...of, action: "rerun" }} label="Run again" isMain={isMain && isHarmless} />
       )}
       <ActionButton proposal={{ ...of, action: "close" }} label={of.count === 1 ? "Close task" : "Close tasks"} />
     </>
@@ -59,8 +72,8 @@ interface WaitingTask {
 export function WaitingButtons({ topic, id, isDelayed }: WaitingTask): VNode {
   return (
     <>
-      {isDelayed && <ActionButton proposal={{ action: "run-now", topic, id }} label="Run now" />}
-      <ActionButton proposal={{ action: "cancel", topic, id }} label="Cancel task" />
+      {isDelayed && <ActionButton proposal={{ action: "run-now", topic, tasks: [{ id }] }} label="Run now" />}
+      <ActionButton proposal={{ action: "cancel", topic, tasks: [{ id }] }} label="Cancel task" />
     </>
   );
 }

@@ -9,7 +9,9 @@ import { count } from "../format.ts";
 import { readField } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Id, Text } from "../parts/text.tsx";
-import type { DeadLetterSelection, Proposal } from "../proposal.ts";
+import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
+import { CancelFields } from "./cancel.tsx";
+import { Subjects } from "./subjects.tsx";
 import { TriggerFields, triggerAction } from "./trigger.tsx";
 
 export interface Confirmation {
@@ -31,11 +33,11 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "close":
       return close(proposal);
     case "cancel":
-      return cancel(proposal.id);
+      return cancel(proposal);
     case "abort":
       return abort(proposal.id);
     case "run-now":
-      return runNow(proposal.id);
+      return runNow(proposal);
     case "trigger":
       return {
         title: "Trigger a schedule",
@@ -54,11 +56,14 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
   }
 }
 
-/** Shows which tasks are meant: the id of a single task, or the error of a group. */
-function Subject({ of: { selection, error } }: { readonly of: DeadLetterSelection }): VNode | null {
-  const id = selection.ids?.[0];
-  if (id === undefined && error === "") return null;
-  return <p class="subject">{id === undefined ? <Text of={error} /> : <Id of={id} />}</p>;
+/** Shows which tasks are meant: their ids, or the error of a group. */
+function Subject({ of: { selection, tasks, error } }: { readonly of: DeadLetterSelection }): VNode | null {
+  if (selection.ids !== undefined) return <Subjects of={tasks ?? selection.ids.map((id) => ({ id }))} />;
+  return error === "" ? null : (
+    <p class="subject">
+      <Text of={error} />
+    </p>
+  );
 }
 
 interface ChoiceProps {
@@ -84,7 +89,7 @@ function FailureCallWarning({ topic }: { readonly topic: string }): VNode | null
 }
 
 function rerun(deadLetters: DeadLetterSelection): Confirmation {
-  const { selection, kind, rerunNeeds, refused = 0, cancelled = 0 } = deadLetters;
+  const { selection, kind, rerunNeeds, refused = 0, skipped = 0, cancelled = 0 } = deadLetters;
   const leftOut = selection.ids === undefined ? cancelled : 0;
   const total = deadLetters.count - leftOut;
   const isOne = total === 1;
@@ -101,6 +106,7 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
       <FailureCallWarning topic={deadLetters.topic} />
       {cancelled > leftOut && <Notice tone="warning">This task was cancelled. A rerun overrules that.</Notice>}
       {leftOut > 0 && <p>Not included: {counted(leftOut, "task")} marked as cancelled.</p>}
+      {skipped > 0 && <p>Not included: {counted(skipped, "task")} marked as cancelled, or that can only be closed.</p>}
       {refused > 0 && <p>Not included: {counted(refused, "task")} that may have run, or whose id is taken.</p>}
       {didNotHappen && (
         <Choice type="checkbox" name="looked" value="yes">
@@ -191,25 +197,14 @@ function about(name: string, text: string): VNode {
   );
 }
 
-function cancel(id: string): Confirmation {
-  const body = (
-    <>
-      {about(id, "The task will not run, unless an attempt may have had its effect by now. Its id can be used again.")}
-      <label class="choice">
-        <input type="checkbox" name="force" value="yes" />
-        <span>
-          <b>Force it:</b> no further attempt starts, whatever its state. A rerun is taken back, which calls onFailed
-          again.
-        </span>
-      </label>
-    </>
-  );
-  const action = (form: FormData): Action => ({
-    action: "cancel",
-    ids: [id],
-    ...(form.has("force") && { force: true }),
-  });
-  return { title: "Cancel a task", body, button: "Cancel it", action };
+function cancel(waiting: WaitingSelection): Confirmation {
+  const ids = waiting.tasks.map(({ id }) => id);
+  return {
+    title: ids.length === 1 ? "Cancel a task" : `Cancel ${ids.length} tasks`,
+    body: <CancelFields of={waiting} />,
+    button: `Cancel ${ids.length === 1 ? "it" : "them"}`,
+    action: (form) => ({ action: "cancel", ids, ...(form.has("force") && { force: true }) }),
+  };
 }
 
 function abort(id: string): Confirmation {
@@ -220,10 +215,22 @@ function abort(id: string): Confirmation {
   return { title: "Abort a running task", body, button: "Abort it", action: () => ({ action: "abort", id }) };
 }
 
-function runNow(id: string): Confirmation {
-  const body = about(id, "The task becomes due now, and does not run at its old time. Pauses and limits still hold.");
-  const action = (): Action => ({ action: "reschedule", ids: [id], runAt: "now" });
-  return { title: "Run a delayed task now", body, button: "Run it now", action };
+function runNow({ tasks }: WaitingSelection): Confirmation {
+  const isOne = tasks.length === 1;
+  const body = (
+    <>
+      <Subjects of={tasks} />
+      <p>
+        {isOne ? "The" : "Each"} task becomes due now, and does not run at its old time. Pauses and limits still hold.
+      </p>
+    </>
+  );
+  return {
+    title: isOne ? "Run a delayed task now" : `Run ${tasks.length} delayed tasks now`,
+    body,
+    button: `Run ${isOne ? "it" : "them"} now`,
+    action: () => ({ action: "reschedule", ids: tasks.map(({ id }) => id), runAt: "now" }),
+  };
 }
 
 function pause(): Confirmation {

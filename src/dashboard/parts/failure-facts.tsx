@@ -5,6 +5,7 @@ import type { DeadLetterSelection } from "../proposal.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { withQuery } from "../route.ts";
 import { RequestStatus, Badge, Notice, Notices } from "./layout.tsx";
+import { wasInterrupted } from "../../text/failure-words.ts";
 import { reasonWord } from "../../text/words.ts";
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -17,7 +18,8 @@ const REASONS: Readonly<Record<string, string>> = {
   conflict: "Its id belongs to a task with another payload; to run, it needs a new id",
 };
 
-export function reasonText(failure: Pick<OpenTask, "reason" | "error">): string {
+export function reasonText(failure: Pick<OpenTask, "reason" | "error" | "deadLetterGone">): string {
+  if (wasInterrupted(failure)) return "Interrupted, as by a crash: it may have run, and no check could say";
   const reason = reasonWord(failure);
   return Object.hasOwn(REASONS, reason) ? REASONS[reason]! : reason;
 }

@@ -97,7 +97,14 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
               </p>
             </div>
             <div class="buttons">
-              <DeadLetterButtons of={selectGroup(group, report)} />
+              {group.rerunNeeds === "did-not-happen" ? (
+                // Some of these tasks may have happened and others not, so no button decides for all.
+                <a class="button" href={linkTo("group", { topic, key: group.key })}>
+                  Decide for each task
+                </a>
+              ) : (
+                <DeadLetterButtons of={selectGroup(group, report)} />
+              )}
             </div>
           </li>
         ))}

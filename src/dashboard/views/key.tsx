@@ -1,22 +1,26 @@
 /**
  * The view of all tasks that have one Kafka key, from `/tasks/search`. A search reads the topics, so it is not repeated
- * unless the user asks for that.
+ * unless the user asks for that, or has acted on its tasks.
  */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import type { FailedReport } from "../../http-api/failures.ts";
+import type { Overview } from "../../http-api/overview.ts";
 import { type FoundTask, joinRecordsOfTasks, mergePages, type SearchPage } from "../../http-api/task-search.ts";
 import { sampleKeyLines } from "../../text/key-text.ts";
+import { statusWord } from "../../text/story-events.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
-import { describeRequestError, Refused, request } from "../node/request.ts";
+import type { Row } from "../lists/row.ts";
+import { TaskTable } from "../lists/task-table.tsx";
+import { describeRequestError, Refused, request, requestJson } from "../node/request.ts";
 import { sleep } from "../node/while-visible.ts";
-import { Badge, Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
-import { StatusBadge } from "../parts/status.tsx";
-import { Clock, ListedId, Text } from "../parts/text.tsx";
-import { None } from "../parts/topic-facts.tsx";
+import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
+import { toneOf } from "../parts/status.tsx";
+import { Text } from "../parts/text.tsx";
 import { TopicSelect } from "../parts/topic-select.tsx";
-import { linkTo, type ViewProps } from "../route.ts";
+import { linkTo, type ViewProps, withQuery } from "../route.ts";
 
 /** One press of a button searches until it has found this many more tasks, or for this long. */
 const TASKS_PER_ROUND = 25;
@@ -57,18 +61,22 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
   // Each press of a button makes a new object, which starts a round.
   const [round, startRound] = useState<{ readonly after: SearchPage | null }>({ after: null });
   const [found, setFound] = useState<SearchPage | null>(null);
+  const [report, setReport] = useState<FailedReport | null>(null);
+  const { actionsEnded, overview } = useCell();
   const [isSearching, setIsSearching] = useState(true);
   const [errorText, setErrorText] = useState("");
   useEffect(() => {
     const stop = new AbortController();
     const search = async (): Promise<void> => {
+      const before = round.after === null ? await fetchReport(overview, topic, stop.signal) : report;
       const endsAt = performance.now() + ROUND_MS;
       let all = round.after;
       const wanted = (all?.tasks.length ?? 0) + TASKS_PER_ROUND;
       do {
         const body = { key: typed, topic, from: all?.next ?? "", limit: wanted - (all?.tasks.length ?? 0) };
-        all = mergePages(all, await requestPage(body, stop.signal));
+        all = mergePages(all, await requestPage({ ...body, previews: true }, stop.signal));
         setFound(all);
+        setReport(before);
       } while (all.next !== null && all.tasks.length < wanted && performance.now() < endsAt);
     };
     setIsSearching(true);
@@ -78,6 +86,9 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
       .then(() => setIsSearching(false));
     return () => stop.abort();
   }, [round]);
+  useEffect(() => {
+    if (found !== null) startRound({ after: null });
+  }, [actionsEnded]);
   const button = (label: string, after: SearchPage | null): VNode => (
     <button type="button" onClick={() => isSearching || startRound({ after })} aria-disabled={isSearching}>
       {label}
@@ -92,7 +103,14 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
     <section>
       <Notices tone="error" of={[errorText]} />
       <Notices tone="warning" of={found?.troubles ?? []} />
-      {found !== null && (tasks.length > 0 ? <Table tasks={tasks} /> : <Empty>{none}</Empty>)}
+      {found !== null && (
+        <TaskTable
+          rows={tasks.map((task) => toRow(task, report))}
+          topic={topic}
+          headings={{ text: "What became of it", time: "Sent" }}
+          empty={<Empty>{none}</Empty>}
+        />
+      )}
       {sampleKeyLines(found?.sampleKeys ?? []).map((line) => (
         <p key={line}>
           <Text of={line} />
@@ -114,6 +132,13 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
   );
 }
 
+/** Without a report, dead and parked tasks are found all the same, but cannot be selected. */
+async function fetchReport({ topics }: Overview, topic: string, signal: AbortSignal): Promise<FailedReport | null> {
+  const searched = topics.filter((each) => topic === "" || each.topic === topic);
+  if (searched.every(({ open }) => open?.dead.count === 0 && open.parked.count === 0)) return null;
+  return requestJson<FailedReport>(withQuery("failed", { topic }), signal).catch(() => null);
+}
+
 async function requestPage(body: object, signal: AbortSignal): Promise<SearchPage> {
   for (let retries = 0; ; retries++) {
     try {
@@ -125,42 +150,24 @@ async function requestPage(body: object, signal: AbortSignal): Promise<SearchPag
   }
 }
 
-function Table({ tasks }: { readonly tasks: readonly FoundTask[] }): VNode {
-  return (
-    <table class="card tasks list">
-      <thead>
-        <tr>
-          <th>Task</th>
-          <th class="time">Sent</th>
-          <th class="state">State</th>
-          <th class="text">What became of it</th>
-        </tr>
-      </thead>
-      <tbody>
-        {tasks.map((task) => (
-          <tr key={task.place}>
-            <th scope="row">
-              <ListedId id={task.id} topic={task.topic} failedTask={task.failedTask} />
-              <small>
-                <Text of={task.topic} />
-              </small>
-            </th>
-            <td data-name="Sent">{task.sentAt === null ? <None /> : <Clock at={task.sentAt} />}</td>
-            <td>
-              {task.failedTask && task.outcome === "executed" ? (
-                <Badge tone="plain">finished</Badge>
-              ) : (
-                <StatusBadge of={task} />
-              )}
-            </td>
-            <td class="text">
-              <span>
-                <Text of={task.text} />
-              </span>
-            </td>
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  );
+/**
+ * The search does not say as of when a task has failed, nor what its rerun needs. So both are taken from the topic's
+ * groups in `report`, which is from before the search: an action leaves out a task that has failed since.
+ */
+function toRow(task: FoundTask, report: FailedReport | null): Row {
+  const { topic, outcome, state } = task;
+  const word = task.failedTask && outcome === "executed" ? "finished" : statusWord(task);
+  const groups = report?.groups.filter((group) => group.topic === topic && group.kind === outcome) ?? [];
+  const isInDoubt = groups.some(({ rerunNeeds }) => rerunNeeds === "did-not-happen");
+  // A rerun by id overrules a cancel, and the search does not say which tasks have one.
+  const kind = groups.some(({ cancelledCount }) => cancelledCount !== undefined) ? undefined : groups[0]?.kind;
+  const asOf = Math.max(...groups.map((group) => group.asOf));
+  return {
+    ...task,
+    at: task.sentAt,
+    state: { word: word.replace("-", " "), tone: toneOf(word) },
+    canCancel: state === "waiting" || state === "delayed" || state === "in-doubt",
+    canReschedule: state === "delayed",
+    ...(kind && { failure: { kind, rerunNeeds: isInDoubt ? "did-not-happen" : "nothing", asOf } }),
+  };
 }
