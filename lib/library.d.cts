@@ -521,6 +521,8 @@ export declare interface FailedTask extends Pick<FailureGroup, "topic" | "kind" 
     readonly failedTask?: RelatedTask;
     /** As in `ListedTask`. */
     readonly key?: ShownBytes | null;
+    /** As in `ListedTask`. */
+    readonly preview?: ShownBytes | null;
 }
 
 /** Unresolved tasks with the same reason, whose errors differ only in numbers and ids. */
@@ -1647,7 +1649,7 @@ export declare type OnUnknown = "execute" | "drop" | "park";
 export declare type OpenAges = Readonly<Record<"delayed" | "dead" | "parked", number>>;
 
 /** A dead, parked or delayed task, with the details from its dead letter or its requeued record. */
-export declare interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
+export declare interface OpenTask extends Omit<FailedTask, "kind" | "key" | "preview"> {
     readonly kind: "dead" | "parked" | "delayed";
     /** "" if there is none. */
     readonly stack: string;
@@ -2292,7 +2294,7 @@ export declare interface SentRecord {
 }
 
 export declare interface ShownBytes {
-    /** The first 64 KiB at most; of a key in a list, the first 256 bytes. */
+    /** The first 64 KiB at most; of a key or a preview in a list, the first 256 bytes. */
     readonly text: string;
     readonly encoding: "utf8" | "base64";
     /** The size of the whole value, also if `text` is cut. */
