@@ -357,7 +357,7 @@ test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.press("Trigger");
   await tab.dialog.getByLabel("An extra run").check();
   await tab.dialog.getByLabel("Why?").fill("<img src=x> the bank asks");
-  await tab.press("Trigger it");
+  await confirmAsAda(tab, "Trigger it");
   await tab.dialog.getByRole("link", { name: "leap-day:" }).click();
   await tab.shows("leap-day:", tab.page.locator("h1"));
   const id = await tab.page.innerText("h1");

@@ -103,7 +103,9 @@ test("a missed night runs once, with its own id and timestamp, and the schedule 
     expect(reports.runs[1]!.header("vouch-trigger")).toBeNull();
     for (const day of [15, 17])
       expect(reports.trigger(day)).toEqual({ code: 0, text: expect.stringContaining("1 done already") });
-    expect(decodeTopicList(reports.cell.coordinator.read("topic-list"))!.schedules).toMatchObject([before!]);
+    // The night that was made up no longer counts as missed.
+    const after = { ...before!, missedMs: before!.missedMs!.slice(1) };
+    expect(decodeTopicList(reports.cell.coordinator.read("topic-list"))!.schedules).toMatchObject([after]);
 
     const at = (time: string): Output => reports.act("trigger", "nightly", "--at", time);
     expectRefusal(at("2023-11-16T04:00:00Z"), `such as ${night(16)} or ${night(17)}, got 2023-11-16T04:00:00Z`);
