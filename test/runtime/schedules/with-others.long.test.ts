@@ -182,10 +182,10 @@ test("the page says when a schedule is due, and what waits for a key or a limit"
 
   await tab.go("topic", { name: "orders" });
   await tab.shows(/nightly is due in .*\(0 3 \* \* \* in Europe\/Berlin\)/);
-  await tab.shows("Last tick: often:");
+  await tab.shows("✓", tab.page.getByRole("list", { name: "Last runs" }));
   await tab.shows("order-7, which comes before it");
   expect(await tab.problems()).toEqual([]);
-  await tab.follow(/^often:/);
+  await tab.follow(/ executed$/);
   await tab.shows("executed");
   await tab.go("task", { id: "order-8", topic: "orders" });
   await tab.shows("waits for order-7, which comes before it");
