@@ -101,7 +101,7 @@ test("one tenant's key is wrong: no node is blamed, and the link lists only that
   expect(await tab.page.locator(".health").innerText()).not.toMatch(/\bn[12]\b/);
   const status = (await vouch(url, "status")).replaceAll(/\s+/g, " ");
   expect(status).not.toMatch(/\bn[12]\b/);
-  expect(status.match(/slows the topic/g)).toHaveLength(1);
+  for (const words of [/slows the topic/g, /HTTP 401/g]) expect(status.match(words)).toHaveLength(1);
   expect(status).toContain("To see the failing tasks: vouch list payments --state retrying");
 
   await tab.follow("See the failing tasks");

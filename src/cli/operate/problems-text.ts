@@ -2,11 +2,14 @@
 import type { Problem } from "../../http-api/overview.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
+import { LAST_ERROR_IS } from "../../util/released-texts.ts";
 import type { NextCommand } from "./next-command.ts";
 
 const INDENT = "  ";
 /** Advice can end with a command. Only the end counts, because the rest can quote an error. */
 const COMMAND = /(To [a-z ]+): vouch ([a-z]+)((?: [\w.,:-]+)*)$/;
+/** The first sentence of the alarm `topic-fails`. */
+const ALL_FAIL = new RegExp(String.raw`^all tasks of \S+ fail${LAST_ERROR_IS}"(.*)"\. `, "s");
 
 /** `headline` can join the texts of several problems. Their advice follows it, and then the other problems. */
 export function problemLines(headline: string, problems: readonly Problem[], next: NextCommand): string[] {
@@ -23,9 +26,15 @@ export function problemLines(headline: string, problems: readonly Problem[], nex
 /** A command gets a line of its own, which is never broken, so that it can be copied. */
 function adviceLines({ detail, advice }: Problem, next: NextCommand): string[] {
   const command = COMMAND.exec(advice);
-  const texts = [detail, advice.slice(0, command?.index)].filter((text) => text !== "");
+  const texts = [withoutRepeat(detail, advice), advice.slice(0, command?.index)].filter((text) => text !== "");
   const lines = texts.map((text) => wrap(INDENT + text, TERMINAL_COLUMNS));
   if (command === null) return lines;
   const [, purpose, name, words] = command;
   return [...lines, escapeText(`${INDENT}${purpose}: ${next(name!, [], words!.split(" ").slice(1))}`)];
+}
+
+/** Leaves out a sentence that only repeats the problem's text, and the error that its advice quotes. */
+function withoutRepeat(detail: string, advice: string): string {
+  const [sentence = "", error = ""] = ALL_FAIL.exec(detail) ?? [];
+  return advice.includes(error) ? detail.slice(sentence.length) : detail;
 }

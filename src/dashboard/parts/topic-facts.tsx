@@ -1,7 +1,7 @@
 /** The figures and notices about a topic that both the overview's table and the topic's own view show. */
 import type { VNode } from "preact";
 import { dueTasks, tasksDelayed, tasksLeft, type TopicOverview } from "../../http-api/overview.ts";
-import { limitText } from "../../text/words.ts";
+import { counted, limitText } from "../../text/words.ts";
 import { useHasCalls } from "../cell.ts";
 import { count, duration, percent } from "../format.ts";
 import { linkTo } from "../route.ts";
@@ -146,14 +146,24 @@ export function deadLetterLinks(topics: readonly TopicOverview[]): VNode[] {
   );
 }
 
-/** List items that explain why a topic's tasks wait: an operator's pause and limit, then the scheduler's reasons. */
-export function waitReasonItems({ topic, pause, limit, waits }: TopicOverview): VNode[] {
+/** List items that explain why a topic's tasks wait: an operator's pause and limit, the scheduler's reasons, and retries. */
+export function waitReasonItems({ topic, pause, limit, waits, retrying }: TopicOverview): VNode[] {
   const items = waits.map((wait, index) => (
     <li key={`${topic} ${index}`}>
       <Sign tone="busy" />
       <Text of={wait} />
     </li>
   ));
+  if (retrying) {
+    items.push(
+      <li key={`${topic} retrying`}>
+        <Sign tone="busy" />
+        <a href={linkTo("list", { topic, state: "retrying" })}>
+          {counted(retrying, "task")} {retrying === 1 ? "is" : "are"} retrying
+        </a>
+      </li>,
+    );
+  }
   if (limit !== undefined) {
     items.unshift(
       <li key={`${topic} limit`}>
