@@ -106,7 +106,7 @@ test("one tenant's key is wrong: no node is blamed, and the link lists only that
 
   await tab.follow("See the failing tasks");
   await tab.shows("globex-", tab.page.locator("tbody"));
-  expect(tab.page.url()).toContain("state=retrying");
+  expect(await tab.page.locator("main").innerText()).not.toContain("acme");
 });
 
 test("a node is killed, and one card was declined: the node is the headline", async () => {
