@@ -52,6 +52,21 @@ export function clockTime(at: string, nowMs: number): string {
   return `${date.toLocaleDateString("en-GB", { dateStyle: "medium" })}, ${time}`;
 }
 
+/** The name of the zone in which the dashboard shows all times, such as "Europe/Berlin". */
+export function zoneName(): string {
+  return new Intl.DateTimeFormat().resolvedOptions().timeZone;
+}
+
+/** A quoted text, or a time as `timeText` and `exactTimeText` write it. */
+const QUOTED_OR_TIME = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{3})?) UTC/g;
+
+/** Writes the times in a sentence of Vouch as `clockTime` does. What it quotes, such as an error, is a user's text. */
+export function inLocalTime(sentence: string, nowMs: number = Date.now()): string {
+  return sentence.replace(QUOTED_OR_TIME, (found, date?: string, time?: string) =>
+    date === undefined ? found : clockTime(`${date}T${time}Z`, nowMs),
+  );
+}
+
 /** The next of 1, 2, 4, 6, 8, 10, 20, 40 and so on, for the top of an axis. */
 export function roundUp(value: number): number {
   const unit = 10 ** Math.floor(Math.log10(Math.max(1, value)));

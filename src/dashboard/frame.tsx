@@ -4,7 +4,7 @@
  */
 import type { VNode } from "preact";
 import type { Overview } from "../http-api/overview.ts";
-import { count, typedId } from "./format.ts";
+import { count, typedId, zoneName } from "./format.ts";
 import { readField, submitTo, VERBATIM } from "./forms.ts";
 import { storedToken } from "./node/stored.ts";
 import { Notice } from "./parts/layout.tsx";
@@ -39,6 +39,7 @@ export function TopBar({ overview, route }: { readonly overview: Overview | null
               </a>
             )}
           </nav>
+          <span class="zone">Times in {zoneName()}</span>
           <Search />
         </>
       )}

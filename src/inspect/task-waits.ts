@@ -64,7 +64,7 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "over-reserved": ({ partition }) =>
     `room in a commit: ${partition.running} tasks of its partition run, scattered among tasks that wait for their keys`,
   "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
-  "leader-silent": () => "the leader's verdict, which is late",
+  "leader-silent": () => "the leader's answer, which is late",
   "table-full": () => "room in the leader's table (--table-slots-max)",
   repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
   turn: ({ state, partition, topic: { slotsMax, used } }) =>
@@ -73,13 +73,13 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
       : TURN_WAIT,
   "turn-under-rate": cellRateText,
   "turn-under-slots": cellSlotsText,
-  verdict: () => "the leader's verdict",
+  verdict: () => "the leader's answer",
 
   handler: () => "its handler to end",
   check: () => "its check to answer",
   "side-write": () => "the log to acknowledge its record in a side topic",
   "side-write-failed": () => "the next try to write its record to a side topic: the last one was not acknowledged",
-  "settling-before-move": () => "its last attempt to settle (effectSettleMs); then it moves to .later",
+  "settling-before-move": () => "late effects of its last attempt; then it moves to .later",
   commit: () => "its commit",
 
   "run-at": () => "its time (run-at)",
@@ -127,7 +127,7 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   duplicate: () => DUPLICATE_WAIT,
   settling: (context) =>
     context.partition.doubts.get(context.offset)!.followsFailure
-      ? "its last attempt to settle (effectSettleMs)"
+      ? "late effects of its last attempt"
       : nextQuestionText(context),
   "first-commit": () => "the first commit of this node in the partition",
   "leader-answer": () => "the leader's answer",

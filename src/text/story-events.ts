@@ -2,12 +2,16 @@
  * Turns a `TaskStory` into one list of events (sends, attempts, checks and ends), for the dashboard and `vouch task`.
  */
 import { LATER_FROM } from "../core/protocol/identity.ts";
+import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
+import { plainOutcome } from "./task-end-text.ts";
 import { counted, durationText, isWaitingDuplicate, measuredText } from "./words.ts";
 import type { TaskRun } from "../http-api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../http-api/task-story.ts";
 
 export interface StoryEvent extends TaskEvent {
   readonly error?: string;
+  /** Only for an attempt or a check: the same for those that have ended alike, on whichever node. */
+  readonly likeness?: string;
 }
 
 type SentTasks = Pick<TaskStory, "followUpStates" | "hasMoreFollowUps">;
@@ -26,7 +30,7 @@ export function buildStoryEvents({ timeline, records, sent = [], runs = [], text
   const calls = runs
     .filter(({ kind, result }) => kind === "check" || result !== "executed")
     .flatMap((run) => (!isReplay && beginsWithCheck(runs, run) ? [doubtEvent(run), runEvent(run)] : [runEvent(run)]));
-  const events: StoryEvent[] = [...timeline];
+  const events: StoryEvent[] = timeline.map((event) => ({ ...event, text: plainOutcome(event.text) }));
   // Insert each event by its time. The timeline is not sorted again, because it ends with the present state and the due
   // times, which must stay last.
   for (const event of [...sends.slice(1), ...calls].reverse()) {
@@ -40,6 +44,13 @@ export function buildStoryEvents({ timeline, records, sent = [], runs = [], text
   return [...sends.slice(0, 1), ...events];
 }
 
+/** Returns groups of events that are alike. Each decision of an operator stands alone. */
+export function foldEvents(events: readonly StoryEvent[]): StoryEvent[][] {
+  return foldRepeats(events, ({ topic, kind, text, likeness }, index) =>
+    kind === "decision" ? String(index) : `${topic} ${likeness ?? withoutNumbers(text)}`,
+  );
+}
+
 /** Whether `run` is a check with no call before it. A node that dies leaves no note of the run that it had begun. */
 function beginsWithCheck(runs: readonly TaskRun[], run: TaskRun): boolean {
   return run.kind === "check" && runs.find(({ topic }) => topic === run.topic) === run;
@@ -51,7 +62,7 @@ function doubtEvent({ at, topic }: TaskRun): StoryEvent {
 
 function runEvent({ at, topic, kind, attempt, node, tookMs, result, error }: TaskRun): StoryEvent {
   const where = `on ${node}${tookMs === 0 ? "" : ` after ${tookMs < 1_000 ? `${tookMs} ms` : durationText(tookMs)}`}`;
-  const event = { at, topic, error };
+  const event = { at, topic, error, likeness: `${kind} ${result} ${withoutIds(error)}` };
   if (kind === "check" && error !== "") return { ...event, kind: "failed", text: `check: gave no answer ${where}` };
   if (kind === "check") return { ...event, kind: "skipped", text: `check: answered "${result}" ${where}` };
   if (result === "snoozed") return { ...event, kind: "waiting", text: `attempt ${attempt}: snoozed ${where}` };
@@ -106,6 +117,7 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 export function statusWord({ state, outcome, text, isRetrying }: TaskStatus): string {
   if (isRetrying && state !== "running") return "retrying";
   if (state === "in-doubt" && isWaitingDuplicate({ text })) return "waiting";
+  if (state === "delayed" && plainOutcome(text).startsWith("retrying")) return "retrying";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }
 

@@ -7,7 +7,7 @@ import { idText } from "../util/escape.ts";
 import { TERMINAL_COLUMNS, wrap } from "./layout.ts";
 import { newestSchedules } from "../http-api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
-import { ageText, isWaitingDuplicate, timeText } from "./words.ts";
+import { ageText, counted, timeText } from "./words.ts";
 import type {
   NodeTaskAnswer,
   TaskMemberAnswer,
@@ -17,15 +17,16 @@ import type {
   TaskState,
 } from "../http-api/task-answer.ts";
 import type { LiveReport } from "../http-api/flat-fields.ts";
-import type { TaskStory } from "../http-api/task-story.ts";
 import type { TaskEnd } from "../http-api/task-end.ts";
-import { endText, nameText, operatorText } from "./task-end-text.ts";
+import { endText, nameText, operatorText, plainOutcome } from "./task-end-text.ts";
+import { findHeadline, type ToldTask } from "./task-headline.ts";
+import { foldRepeats, withoutNumbers } from "./fold.ts";
 import type { LeaderView, OwnState, PartitionView } from "../http-api/task-view.ts";
 import { DUPLICATE_WAIT, HISTORY_HINT, IF_UNREAD } from "../util/released-texts.ts";
 
 const PHASES: Partial<Record<OwnState, string>> = {
   held: "delivered, not granted",
-  asked: "asked for, no verdict yet",
+  asked: "asked for, no answer yet",
   granted: "granted, not started",
   writing: "being moved to a side topic",
 };
@@ -130,27 +131,25 @@ function checksText({ checks }: LiveReport): string {
 }
 
 /** One task id can name a task in each of several topics. Then the text has the state in each topic. */
-function stateText({ records, state, text, folder }: TaskReport): string {
-  if (records.length === 0) return text;
-  if (folder !== undefined && state === "unknown") return "not finished";
-  if (state !== records[0]!.state) return text; // `text` is about a record that no node has read
-  const states = new Map<string, TaskState>();
-  for (const record of records) if (record.asked && !states.has(record.topic)) states.set(record.topic, record.state);
-  if (states.size < 2) return isWaitingDuplicate(records[0]!) ? "a duplicate that waits" : state;
-  return [...states].map(([topic, each]) => `${each} in ${topic}`).join(", ");
+function headlineText(story: ToldTask): string {
+  const { records, open = [], sent = [], state, text, folder } = story;
+  if (records.length > 0 && folder !== undefined && state === "unknown") return "not finished";
+  const topics = new Set([...records.filter(({ asked }) => asked), ...open, ...sent].map(({ topic }) => topic));
+  const headlines = [...topics].map((topic) => ({ topic, found: findHeadline(story, topic) }));
+  const first = headlines[0]?.found;
+  if (!first) return plainOutcome(text);
+  if (headlines.length === 1) return first.word + first.rest;
+  return headlines.map(({ topic, found }) => `${found?.word ?? "unknown"} in ${topic}`).join(", ");
 }
 
-/** Follows the state of a task that has succeeded, as in "executed, but its replay is dead". "" if there is none. */
-export function failedReplayText({ failedReplays = [] }: Pick<TaskStory, "failedReplays">, topic: string = ""): string {
-  const replay = failedReplays.findLast((each) => topic === "" || each.topic === topic);
-  return replay === undefined ? "" : `, but its replay is ${replay.state}`;
-}
-
-export function reportText(report: TaskReport & Pick<TaskStory, "failedReplays">): string {
+export function reportText(report: ToldTask): string {
   const { id, topic, records } = report;
-  const state = stateText(report) + (records.length > 0 ? failedReplayText(report) : "");
-  const paragraphs = [wrap(`${idText(id)}${topic === "" ? "" : ` in ${topic}`}: ${state}`, TERMINAL_COLUMNS)];
-  paragraphs.push(...records.map(recordText));
+  const headline = `${idText(id)}${topic === "" ? "" : ` in ${topic}`}: ${headlineText(report)}`;
+  const paragraphs = [wrap(headline, TERMINAL_COLUMNS)];
+  // Then `text` is about a record that only Kafka has.
+  if (report.state !== records[0]?.state && !headline.endsWith(plainOutcome(report.text)))
+    paragraphs.push(wrap(plainOutcome(report.text), TERMINAL_COLUMNS));
+  paragraphs.push(...foldRepeats(records, ({ topic, text }) => `${topic} ${withoutNumbers(text)}`).map(recordsText));
   const schedules = newestSchedules(report.nodes.flatMap(({ answer }) => answer?.schedules ?? []));
   if (records.length > 0)
     paragraphs.push(...schedules.map((schedule) => wrap(scheduleText(schedule), TERMINAL_COLUMNS)));
@@ -164,12 +163,17 @@ export function reportText(report: TaskReport & Pick<TaskStory, "failedReplays">
   return `${[...paragraphs, notes.join("\n")].join("\n\n")}\n`;
 }
 
-function recordText(record: TaskRecordReport): string {
+function recordsText(alike: readonly TaskRecordReport[]): string {
+  const record = alike[0]!;
   const { asked, text, live, end } = record;
   const same = asked ? "" : ", another record of the same task";
-  const lines = [wrap(`${nameText(record)}${same}`, TERMINAL_COLUMNS), wrap(`  ${text}`, TERMINAL_COLUMNS, "  ")];
+  const lines = [
+    wrap(`${nameText(record)}${same}`, TERMINAL_COLUMNS),
+    wrap(`  ${plainOutcome(text)}`, TERMINAL_COLUMNS, "  "),
+  ];
   if (live !== null && end !== null)
-    lines.push(wrap(`  the journal says: ${timeText(end.at)}: ${endText(end)}`, TERMINAL_COLUMNS, "  "));
+    lines.push(wrap(`  the journal says: ${timeText(end.at)}: ${plainOutcome(endText(end))}`, TERMINAL_COLUMNS, "  "));
+  if (alike.length > 1) lines.push(`  and ${counted(alike.length - 1, "more record")} like it (--json has all)`);
   return lines.join("\n");
 }
 

@@ -39,7 +39,7 @@ test("history and task show ids with their control characters escaped, and exact
     const text = await ask("task", id);
     const report = await ask("task", id, "--json");
     expect(text.out + report.out).not.toMatch(CONTROL);
-    expect(JSON.parse(text.out.slice(0, text.out.indexOf(": executed\n")))).toBe(id);
+    expect(JSON.parse(text.out.slice(0, text.out.indexOf(": executed,")))).toBe(id);
     expect(JSON.parse(report.out).id).toBe(id);
   }
 

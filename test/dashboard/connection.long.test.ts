@@ -139,7 +139,7 @@ test("a task whose node was killed during its run is in doubt, and does not wait
   const [partition] = (await cell.owners()).get(victim!.name)!;
   await victim!.kill();
   await tab.go("task", { id: `p-${partition}` });
-  expect(await tab.page.innerText(".summary .badge")).toBe("in doubt");
+  expect(await tab.page.textContent(".task-headline b")).toBe("in doubt");
 });
 
 test("with the read token, the page shows keys, payloads and progress, and searches, but offers no action", async () => {

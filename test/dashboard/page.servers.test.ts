@@ -246,9 +246,9 @@ test("an address leads to her dead mail, and to the order that has sent it", asy
 
   await tab.follow("order-17~");
   await tab.shows(mail.error, tab.page.locator("pre"));
-  await tab.shows(/Statedead.*Waited[\d.]+ m?s/, tab.page.locator(".summary"));
+  await tab.shows(/^dead.*Waited[\d.]+ m?s/, tab.page.locator(".summary"));
   await tab.follow(/^order-17$/);
-  await tab.shows("StateexecutedFollow-ups1 dead", tab.page.locator(".summary"));
+  await tab.shows(/^executed, but 1 follow-up did not succeed.*Follow-ups1 dead/, tab.page.locator(".summary"));
   await tab.shows("no attempt can succeed", tab.page.locator(".follow-ups"));
   expect(await tab.problems()).toEqual([]);
 
@@ -300,7 +300,7 @@ test("an export's progress is watched from another node; it is aborted, and runs
   await watcher.press("Abort it");
   await watcher.shows("1 aborted", watcher.dialog);
   await watcher.press("Done");
-  await watcher.shows("parked", watcher.page.locator(".summary .badge"));
+  await watcher.shows("parked", watcher.page.locator(".task-headline b"));
   await watcher.shows("aborted by Ada");
   expect([runsOf(id), await bar.count()]).toEqual([[1, 0], 0]);
 

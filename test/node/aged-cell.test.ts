@@ -159,7 +159,7 @@ test("the client and `vouch task` know a task that is older than the journal", a
     text: "dead: its record at orders:1:7 waits for an operator",
   });
   expect(await reminded).toContain("no end of the task is known");
-  expect((await runHere(["task", ANCIENT.id, "--node", node])).out).toStartWith("ancient: dead: its record at");
+  expect((await runHere(["task", ANCIENT.id, "--node", node])).out).toMatch(/^ancient: dead\b.*\ndead: its record at/s);
   expect(JSON.parse((await runHere(["task", id, "--node", node, "--json"])).out).state).toBe("later");
 });
 

@@ -242,8 +242,8 @@ test("`task` says that a dead id's planned record waits, with a node and from th
   await committed(cell, "orders", 1);
   await cell.produce("orders", [order("a")]);
   await listed(node, "orders", "RangeError");
-  expect((await command(node, "task", "a")).out).toStartWith("a: later");
+  expect((await command(node, "task", "a")).out).toStartWith("a: delayed");
   expect(JSON.parse((await command(node, "task", "a", "--json")).out).state).toBe("later");
   await node.stop();
-  expect((await runHere(["task", "a", "--data-dir", cell.path])).out).toStartWith("a: later");
+  expect((await runHere(["task", "a", "--data-dir", cell.path])).out).toStartWith("a: delayed");
 });

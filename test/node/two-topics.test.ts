@@ -36,7 +36,7 @@ test("the e-mail and the payment of one order both run, and each is found by its
     { topic: "payments", offset: 0, state: "in-flight" },
     { topic: "emails", offset: 0, state: "executed" },
   ]);
-  expect(reportText(both)).toStartWith("order-17: in-flight in payments, executed in emails\n\npayments:0:0 ");
+  expect(reportText(both)).toStartWith("order-17: running in payments, executed in emails\n\npayments:0:0 ");
   expect((await ask("order-17", "emails")).records).toMatchObject([{ topic: "emails", state: "executed" }]);
   expect((await ask("payments:0:0", "emails")).records).toEqual([]);
   gate.resolve();

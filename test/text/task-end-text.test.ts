@@ -52,7 +52,7 @@ test("E3: a finished task is reported with its time, node, duration and attempt"
   const report = merged(ended("executed"));
   expect(report).toMatchObject({ state: "executed", records: [{ live: null, end: { node: "n1", tookMs: 32 } }] });
   expect(reportText(report)).toStartWith(
-    "payment-7: executed\n\npayments:3:17 (task payment-7)\n" +
+    "payment-7: executed, so there is nothing to do.\n\npayments:3:17 (task payment-7)\n" +
       "  2026-12-23 21:40:03 UTC (12 min ago): executed by n1 in 32 ms, at attempt 2\n",
   );
 });

@@ -8,6 +8,8 @@ import { attemptsText } from "../../text/failure-words.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { markedCancelledText } from "../../text/task-end-text.ts";
+import { isRetrying } from "../../text/task-headline.ts";
+import { wasInterrupted } from "../../text/failure-words.ts";
 import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
@@ -84,8 +86,9 @@ export function failedTaskLine(task: FailedTask): string {
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped: boolean = false): string {
   const task: OpenTask = shown.deadLetterGone ? { ...shown, error: DEAD_LETTER_GONE } : shown;
   const { topic, kind, attempts, error, stack, dueAt } = task;
-  const state =
-    dueAt === null ? `${kind} in ${topic} (${reasonWord(task)})` : `${isStopped ? "stopped" : "delayed"} in ${topic}`;
+  const waiting = isStopped ? "stopped" : isRetrying(task) ? "retrying" : "delayed";
+  const reason = wasInterrupted(task) ? "interrupted" : reasonWord(task);
+  const state = dueAt === null ? `${kind} in ${topic} (${reason})` : `${waiting} in ${topic}`;
   const retry = dueAt === null || task.waitsForKey || isStopped ? "" : retryText(task, dueAt);
   const time =
     dueAt === null ? `since ${timeText(task.at)}` : `${retry || `due at ${timeText(dueAt)}`} (${dueText(dueAt)})`;

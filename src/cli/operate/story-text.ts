@@ -6,6 +6,7 @@ import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import {
   buildStoryEvents,
   failureCallsText,
+  foldEvents,
   followUpsText,
   mainRecords,
   missingRunsText,
@@ -13,6 +14,7 @@ import {
 } from "../../text/story-events.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
 import type { FollowUpState, SentRecord, TaskStory } from "../../http-api/task-story.ts";
+import { plainOutcome } from "../../text/task-end-text.ts";
 import { counted, timeText } from "../../text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { quoted, stepLines } from "./failure-text.ts";
@@ -73,14 +75,13 @@ function runLines(story: TaskStory): string[] {
     return missing === "" ? [] : [wrap(missing, TERMINAL_COLUMNS)];
   const events = buildStoryEvents(story);
   const hasSeveralTopics = events.some(({ topic }) => topic !== events[0]!.topic);
-  const lines = events.flatMap(({ at, topic, text, error = "" }) => [
-    wrap(
-      `  ${at === null ? "now" : timeText(at)}  ${hasSeveralTopics ? `${topic}: ` : ""}${text}`,
-      TERMINAL_COLUMNS,
-      "    ",
-    ),
-    ...quoted(error),
-  ]);
+  const lines = foldEvents(events).flatMap((alike) => {
+    const { at, topic, text, error = "" } = alike.at(-1)!;
+    const since = alike[0]!.at === null ? "" : ` since ${timeText(alike[0]!.at)}`;
+    const repeats = alike.length === 1 ? "" : ` (${counted(alike.length, "time")}${since})`;
+    const line = `  ${at === null ? "now" : timeText(at)}  ${hasSeveralTopics ? `${topic}: ` : ""}${text}${repeats}`;
+    return [wrap(line, TERMINAL_COLUMNS, "    "), ...quoted(error)];
+  });
   return ["time line", ...lines, ...(missing === "" ? [] : [wrap(`  ${missing}`, TERMINAL_COLUMNS, "  ")])];
 }
 
@@ -110,7 +111,7 @@ function treeLines(title: string, rootLabel: string, tasks: readonly FollowUpSta
     const more = hasMoreFollowUps ? "; it has sent more follow-ups" : "";
     return [
       `${indent}${depth === 1 ? rootLabel : "follow-up"}: ${next("task", [id], ["--topic", topic])}`,
-      wrap(`${indent}  ${text}${more}`, TERMINAL_COLUMNS, `${indent}  `),
+      wrap(`${indent}  ${plainOutcome(text)}${more}`, TERMINAL_COLUMNS, `${indent}  `),
     ];
   });
   return lines.length === 0 ? [] : [wrap(title, TERMINAL_COLUMNS), ...lines];

@@ -36,7 +36,7 @@ export const taskCommand: Command = {
   name: "task",
   summary: "says what became of one task, and why",
   details:
-    "Name the task by its task id, or by its position in Kafka: topic:partition:offset. It shows the key, the payload, how long it waited, the runs and checks with their errors, the parent, and what became of the follow-ups. For a task that is dead, parked or delayed, it also shows the stack and the due time.",
+    "Name the task by its task id, or by its position in Kafka: topic:partition:offset. The first sentence says what is the case, and what to do. Then come the payload, the runs and checks with their errors, and related tasks. Repeats are folded; --json has them all.",
   positionals: ["<task id>"],
   options,
   mainOptions: withoutConnection(options),

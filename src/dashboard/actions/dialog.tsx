@@ -15,6 +15,7 @@ import {
   WHY_LENGTH_MAX,
 } from "../../http-api/actions.ts";
 import { readField, submitTo } from "../forms.ts";
+import { parseAnswer } from "../node/parse-answer.ts";
 import { readLines, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
@@ -47,7 +48,7 @@ async function send(asked: ActionRequest, signal: AbortSignal, show: (line: Acti
   try {
     const path = asked.action === "cancel" ? `actions?waitMs=${CANCEL_WAIT_MS_MAX}` : "actions";
     for await (const line of readLines(await request(path, signal, asked))) {
-      const progress = JSON.parse(line) as ActionProgress;
+      const progress = parseAnswer<ActionProgress>(line);
       show(progress);
       if (progress.state !== "running") return "";
     }

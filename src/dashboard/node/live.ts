@@ -5,6 +5,7 @@
 import { useState } from "preact/hooks";
 import type { Access } from "../../http-api/access.ts";
 import type { Overview } from "../../http-api/overview.ts";
+import { parseAnswer } from "./parse-answer.ts";
 import { readLines, Refused, request, requestJson, describeRequestError } from "./request.ts";
 import { sleep, useWhileVisible } from "./while-visible.ts";
 
@@ -55,7 +56,7 @@ async function* overviews(ended: AbortSignal): AsyncGenerator<{ access: Access; 
     for await (const line of readLines(await request("events", signal))) {
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), SILENCE_MS);
-      if (line.startsWith("data:")) yield { access, overview: JSON.parse(line.slice("data:".length)) as Overview };
+      if (line.startsWith("data:")) yield { access, overview: parseAnswer<Overview>(line.slice("data:".length)) };
     }
   } finally {
     clearTimeout(timer);

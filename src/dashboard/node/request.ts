@@ -1,5 +1,6 @@
 /** Requests to the node that served the page. Paths are relative, because a proxy may put a prefix before them. */
 import { NO_TOKEN } from "../../http-api/access.ts";
+import { parseAnswer } from "./parse-answer.ts";
 import { storedToken } from "./stored.ts";
 
 /** The node, or a proxy in front of it, has responded with an error status. */
@@ -33,7 +34,7 @@ export async function request(path: string, signal: AbortSignal, body?: object):
 }
 
 export async function requestJson<Answer>(path: string, signal: AbortSignal): Promise<Answer> {
-  return (await (await request(path, signal)).json()) as Answer;
+  return parseAnswer<Answer>(await (await request(path, signal)).text());
 }
 
 /** Yields the complete lines of a streamed response, as they arrive. */

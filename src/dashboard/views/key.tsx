@@ -15,6 +15,7 @@ import { readField, submitTo, VERBATIM } from "../forms.ts";
 import type { Row } from "../lists/row.ts";
 import { TaskTable } from "../lists/task-table.tsx";
 import { describeRequestError, Refused, request, requestJson } from "../node/request.ts";
+import { parseAnswer } from "../node/parse-answer.ts";
 import { sleep } from "../node/while-visible.ts";
 import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
 import { toneOf } from "../parts/status.tsx";
@@ -142,7 +143,7 @@ async function fetchReport({ topics }: Overview, topic: string, signal: AbortSig
 async function requestPage(body: object, signal: AbortSignal): Promise<SearchPage> {
   for (let retries = 0; ; retries++) {
     try {
-      return (await (await request("tasks/search", signal, body)).json()) as SearchPage;
+      return parseAnswer<SearchPage>(await (await request("tasks/search", signal, body)).text());
     } catch (error) {
       if (!(error instanceof Refused && error.status === 429) || retries === BUSY_RETRIES) throw error;
       await sleep(BUSY_PAUSE_MS);

@@ -75,7 +75,7 @@ test.concurrent(
     Object.assign(project.environment, { KAFKA_BROKERS: "", ZOOKEEPER_CONNECT: "" });
     await project.vouch(["produce", "payments"], '{"id":"f","value":{}}');
     const [dead, waiting] = await Promise.all(["c", "f"].map((id) => project.vouch(["task", id])));
-    expect(dead!.out).toMatch(/^c: dead\n.*no node runs; read from \.vouch\n.*the bank says no/s);
+    expect(dead!.out).toMatch(/^c: dead\b.*no node runs; read from \.vouch\n.*the bank says no/s);
     expect(waiting!.out).toContain("stored, and not finished: it waits for a node");
     expect(project.lines(".vouch/.gitignore")).toEqual(["*"]);
     expect(project.lines("pids").map(Number).filter(isAlive)).toEqual([]);

@@ -41,12 +41,12 @@ const FILES = { "tasks.ts": `${PAYMENTS}export default payments;`, paid: "" };
 const tried = new Set<string>();
 
 test.concurrent("the examples of demo prove what they say", async () => {
-  await using shell = new Shell(tried);
+  await using shell = new Shell({}, tried);
   await Promise.all([shell.example("demo 1", /2,?000/), shell.example("demo 2", "200")]);
 });
 
 test.concurrent.each(["dev 1", "dev 2"])("the example %s runs the module", async (name) => {
-  await using shell = new Shell(tried, FILES);
+  await using shell = new Shell(FILES, tried);
   const dev = await shell.startExample(name);
   await dev.prints(/payments/);
   await shell.untilReady();
@@ -54,7 +54,7 @@ test.concurrent.each(["dev 1", "dev 2"])("the example %s runs the module", async
 });
 
 test.concurrent("the examples of rehearse find nothing wrong with a right check", async () => {
-  await using shell = new Shell(tried, { ...FILES, "samples.jsonl": '{"value":{"order":"{{id}}"}}\n' });
+  await using shell = new Shell({ ...FILES, "samples.jsonl": '{"value":{"order":"{{id}}"}}\n' }, tried);
   const asking = await shell.startExample("rehearse 1");
   await asking.prints(/Go on\?/);
   asking.type("y\n");
@@ -64,7 +64,7 @@ test.concurrent("the examples of rehearse find nothing wrong with a right check"
 
 test.concurrent("the examples for operators do what they say", async () => {
   const orders = "order,cents\norder-2,700\norder-3,900\n";
-  await using shell = new Shell(tried, { "tasks.ts": SHOP, paid: "", "orders.csv": orders });
+  await using shell = new Shell({ "tasks.ts": SHOP, paid: "", "orders.csv": orders }, tried);
   const ask = async (path: string): Promise<string> =>
     (await fetch(`http://${shell.httpAddress}/${path}`).catch(() => null))?.text() ?? "";
   const shows = (path: string, text: RegExp): Promise<void> =>

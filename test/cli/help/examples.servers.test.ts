@@ -9,7 +9,7 @@ test("a cell is checked, moved to Kafka, run and recovered by the examples", asy
   const tasks = `import { defineTasks } from "vouch";
     export default defineTasks({ topic: "${name}", onUnknown: "park", execute() {} });`;
   const tried = new Set<string>();
-  await using shell = new Shell(tried, { "tasks.ts": tasks });
+  await using shell = new Shell({ "tasks.ts": tasks }, tried);
   shell.hosts.set("kafka:9092", kafka.brokers).set("zookeeper:2181", zookeeper.address);
   Object.assign(shell.environment, { VOUCH_CELL: name, KAFKA_GROUP_ID: name, VOUCH_SINGLE_NODE: "true" });
 

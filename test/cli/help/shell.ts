@@ -39,7 +39,7 @@ export class Shell implements AsyncDisposable {
   readonly #started: Started[] = [];
 
   /** The names of the examples that are run are added to `tried`. */
-  constructor(tried: Set<string>, files: Readonly<Record<string, string>> = {}) {
+  constructor(files: Readonly<Record<string, string>> = {}, tried: Set<string> = new Set()) {
     this.#tried = tried;
     for (const name of ["bin", "node_modules"]) mkdirSync(join(this.folder, name));
     const vouch = `#!/bin/sh\nexec ${VOUCH.map((word) => $.escape(word)).join(" ")} "$@"\n`;
@@ -122,17 +122,18 @@ class Started {
     this.ended = child.stdout.bytes().then((bytes) => (collect(bytes), child.exited));
   }
 
-  prints(text: RegExp): Promise<void> {
+  async prints(text: RegExp): Promise<void> {
     const what = (): string => `${text} in:\n${this.output}`;
-    return waitUntil(what, () => text.test(this.output), WAIT_MS);
+    await waitUntil(what, () => text.test(this.output) || this.#child.exitCode !== null, WAIT_MS);
+    expect(this.output).toMatch(text);
   }
 
   type(text: string): void {
     this.#child.terminal!.write(text);
   }
 
-  async stop(): Promise<number> {
-    this.#child.kill();
+  async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<number> {
+    this.#child.kill(signal);
     const code = await this.ended;
     this.#child.terminal?.close();
     return code;

@@ -42,7 +42,7 @@ test("a task that moves to .later after an unknown outcome waits for its effect 
   const node = new BusyNode([{ hasCheck: true, effectSettleMs: 5_000 }]);
   const [task] = node.send(1, () => ({ outcome: "threw", trouble: { retryAfterMs: 20_000 } }));
   node.run(1_000);
-  expect(node.why(task!)).toBe("its last attempt to settle (effectSettleMs); then it moves to .later");
+  expect(node.why(task!)).toBe("late effects of its last attempt; then it moves to .later");
 });
 
 test("a topic is stalled after 30 s in which its claims bring nothing, until a task starts", () => {

@@ -190,8 +190,8 @@ test("a task without a verdict is reported with the member that must acknowledge
   cell.advance(500);
   const found = one(cell, "order-1");
   expect(found).toMatchObject({ state: "in-flight", phase: "asked", owner: "owner", holder: "owner", runsOn: "" });
-  expect(found.waitsFor).toBe("the leader's verdict, which other must acknowledge");
-  expect(found.text).toStartWith("owner has it: asked for, no verdict yet; waits for the leader's verdict");
+  expect(found.waitsFor).toBe("the leader's answer, which other must acknowledge");
+  expect(found.text).toStartWith("owner has it: asked for, no answer yet; waits for the leader's answer");
 });
 
 test("a task that still runs after its partition has moved is reported with both nodes", () => {

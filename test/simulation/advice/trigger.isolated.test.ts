@@ -241,7 +241,7 @@ test("the story names who has triggered a tick: while it waits, while it runs, a
     expectOnce(id);
     reports.next.push(() => Bun.sleep(8_000).then(snooze(DAY_MS)));
     reports.act("resume");
-    expect(reports.story(id)).toContain("in-flight");
+    expect(reports.story(id)).toContain("running on");
     expectOnce(id);
     reports.cell.advance(10_000);
     reports.act("reschedule", id, "--now");

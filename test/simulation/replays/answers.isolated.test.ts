@@ -52,11 +52,11 @@ test.each(["dead", "parked"] as const)("a task whose replay is %s says so beside
     const story = await shop.client.task("pay");
     expect([story.state, reportText(story).split("\n")[0]]).toEqual([
       "executed",
-      `pay: executed, but its replay is ${state}`,
+      `pay: executed, but its replay is ${state}: look at pay~vouch-replay-1.`,
     ]);
     Object.assign(shop, { before() {}, cannotTell: false });
     await shop.act({ action: "rerun", ids: ["pay~vouch-replay-1"] });
-    expect(reportText(await shop.client.task("pay"))).toStartWith("pay: executed\n");
+    expect(reportText(await shop.client.task("pay"))).toStartWith("pay: executed, so there is nothing to do.\n");
   });
 });
 

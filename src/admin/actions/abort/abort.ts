@@ -185,7 +185,7 @@ export class Abort {
           mayStillRun: true,
           ...(stillRuns && { isRunning: true }),
         });
-      tally.activity ||= stillRuns ? "waiting for its handler to end" : "waiting for effectSettleMs and the commit";
+      tally.activity ||= stillRuns ? "waiting for its handler to end" : "waiting for late effects and the commit";
       await Bun.sleep(Math.min(POLL_MS.most, POLL_MS.perAction * this.#options.countActions()));
     }
   }

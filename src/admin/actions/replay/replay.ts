@@ -207,7 +207,7 @@ export class Replay {
     const untilMs = performance.now() + effectSettleMs - Math.max(0, cellClock.nowMs() - endedMs);
     while (performance.now() < untilMs) {
       signal.throwIfAborted();
-      tally.activity = "waiting for late effects of the newest tasks (effectSettleMs)";
+      tally.activity = "waiting for late effects of the newest tasks";
       await Bun.sleep(Math.min(POLL_MS, untilMs - performance.now()));
     }
   }
