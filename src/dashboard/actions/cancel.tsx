@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ActionProgress, ActionRequest } from "../../http-api/actions.ts";
+import { parseAnswer } from "../node/parse-answer.ts";
 import { describeRequestError, readLines, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notice } from "../parts/layout.tsx";
@@ -44,7 +45,7 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
 
 async function dryRun(asked: ActionRequest, signal: AbortSignal): Promise<string> {
   for await (const line of readLines(await request("actions?waitMs=0", signal, { ...asked, dryRun: true }))) {
-    const { state, text } = JSON.parse(line) as ActionProgress;
+    const { state, text } = parseAnswer<ActionProgress>(line);
     if (state !== "running") return text;
   }
   throw new Error("the response has no last line");

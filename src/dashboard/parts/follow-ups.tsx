@@ -2,7 +2,6 @@
 import type { VNode } from "preact";
 import type { FollowUpState, TaskStory } from "../../http-api/task-story.ts";
 import { callWord } from "../../text/story-events.ts";
-import { plainOutcome } from "../../text/task-end-text.ts";
 import { linkTo } from "../route.ts";
 import { Badge, Section } from "./layout.tsx";
 import { StatusBadge, toneOf } from "./status.tsx";
@@ -53,7 +52,7 @@ function FollowUp({ of, isCall = false }: { readonly of: FollowUpState; readonly
         {of.depth > 1 && <span class="unseen">Follow-up of a task above: </span>}
         {isCall ? <a href={linkTo("task", { id: of.id, topic: of.topic })}>Call of onFailed</a> : <Related of={of} />}
         <p class="muted">
-          <Text of={`${plainOutcome(of.text)}${of.hasMoreFollowUps ? "; it has sent more follow-ups" : ""}`} />
+          <Text of={`${of.text}${of.hasMoreFollowUps ? "; it has sent more follow-ups" : ""}`} />
         </p>
       </div>
       {isCall ? <Badge tone={toneOf(callWord(of))}>{callWord(of)}</Badge> : <StatusBadge of={of} />}

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import type { RelatedTask } from "../../../http-api/task-runs.ts";
 import type { SentRecord, TaskStory } from "../../../http-api/task-story.ts";
 import { failureCallsText, followUpsText, lacksFollowUps, statusWord, waitText } from "../../../text/story-events.ts";
-import { operatorText, plainOutcome } from "../../../text/task-end-text.ts";
+import { operatorText } from "../../../text/task-end-text.ts";
 import { findHeadline, mainUnresolvedRecord } from "../../../text/task-headline.ts";
 import { isWaitingDuplicate } from "../../../text/words.ts";
 import { ActionButton, WaitingButtons } from "../../actions/buttons.tsx";
@@ -42,7 +42,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
         <span>
           {/* The success of a call of `onFailed` must not read like that of the failed task. */}
           <b>{isCall && state === "executed" ? "finished" : headline?.word}</b>
-          <Text of={inLocalTime(headline?.rest ?? plainOutcome(story.text))} />
+          <Text of={inLocalTime(headline?.rest ?? story.text)} />
         </span>
       </p>
       <dl class="facts">
