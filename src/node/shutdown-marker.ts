@@ -5,6 +5,7 @@
 import { type Incarnation, toIncarnation } from "../core/protocol/identity.ts";
 import { recordShutdown } from "../runtime/journal/journal-topic.ts";
 import { describeError } from "../util/errors.ts";
+import type { Tally } from "../wire/journal-throughput.ts";
 import type { RuntimeOptions } from "./options.ts";
 import type { NodeParts } from "./start-up.ts";
 
@@ -12,13 +13,14 @@ import type { NodeParts } from "./start-up.ts";
 export async function writeShutdownMarker(
   incarnation: Incarnation,
   journal: NodeParts["journal"],
+  tally: Tally,
   { coordinator, log }: Pick<RuntimeOptions, "coordinator" | "log">,
 ): Promise<void> {
   try {
     const { members } = await coordinator.observe();
     const registered = members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId));
     const others = registered.filter((other) => other !== incarnation);
-    await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }));
+    await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }, tally));
   } catch (error) {
     log("warn", `the journal has no shutdown marker of this node: ${describeError(error)}`, {});
   }

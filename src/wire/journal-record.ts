@@ -3,7 +3,7 @@
  * `src/runtime/journal` writes and replays them. docs/reference/journal-format.md describes the format for users.
  *
  * A record is one msgpack map: a `JournalHead`, and either rows or one special field (a checkpoint, a part of a
- * snapshot, a pause or a shutdown marker). `journal-columns.ts` has the form of the rows.
+ * snapshot, a pause, a tally or a shutdown marker). `journal-columns.ts` has the form of the rows.
  *
  * Invariants:
  * - The keys are a stored and public format. Some types here are encoded as they are, so renaming one of their
@@ -20,6 +20,7 @@ import { type NamedRows, type PackedRows, packRows, unpackRows } from "./journal
 import { type JournalError, parseErrors } from "./journal-errors.ts";
 import { type JournalPause, parsePause } from "./journal-pause.ts";
 import { type SnapshotEnd, parseSnapshot, type SnapshotPart } from "./journal-snapshot.ts";
+import { type DaySum, isDaySum, isTally, type Tally } from "./journal-throughput.ts";
 import { decodeStored, isCount, readByteColumn, readWordColumn, writeColumn } from "./stored-value.ts";
 import { truncateNotes } from "./journal-notes.ts";
 
@@ -130,6 +131,9 @@ export interface DecodedRecord extends JournalHead {
   readonly snapshot?: SnapshotPart | SnapshotEnd;
   readonly pause?: JournalPause;
   readonly errors?: readonly JournalError[];
+  /** Alone, or beside `closing`. */
+  readonly tally?: Tally;
+  readonly day?: DaySum;
 }
 
 /** The msgpack map of a record. */
@@ -246,8 +250,17 @@ export function withFormerOffset(record: Uint8Array, formerOffset: number): Uint
   return encoder.encode({ formerOffset, ...decodeFields(record) });
 }
 
-export function encodeShutdownMarker(head: JournalHead, closing: ShutdownMarker): Uint8Array {
-  return encodeRecord(head, [], { closing });
+export function encodeShutdownMarker(head: JournalHead, closing: ShutdownMarker, tally?: Tally): Uint8Array {
+  return encodeRecord(head, [], { closing, tally });
+}
+
+export function encodeThroughput(head: JournalHead, field: Pick<DecodedRecord, "tally" | "day">): Uint8Array {
+  return encodeRecord(head, [], field);
+}
+
+/** True for a record that exists only for the dashboard's chart. */
+export function isOnlyThroughput({ tally, day, closing, rows }: DecodedRecord): boolean {
+  return (tally ?? day) !== undefined && closing === null && rows.length === 0;
 }
 
 export function encodePause(head: JournalHead, pause: JournalPause): Uint8Array {
@@ -326,7 +339,7 @@ function parseRecord(record: Fields): DecodedRecord | null {
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
   const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
   const list = record["list"] === undefined ? null : parseCheckpoint(record["list"]);
-  const { boot, newestList, formerOffset, identity, revision } = record;
+  const { boot, newestList, formerOffset, identity, revision, tally, day } = record;
   const snapshot = parseSnapshot(record["snapshot"]);
   const pause = parsePause(record["pause"]);
   const window = parseWindowStart(record["window"]);
@@ -343,6 +356,8 @@ function parseRecord(record: Fields): DecodedRecord | null {
   };
   if (pause !== null) decoded.pause = pause;
   if (record["errors"] !== undefined) decoded.errors = parseErrors(record["errors"]);
+  if (isTally(tally)) decoded.tally = tally;
+  if (isDaySum(day)) decoded.day = day;
   if (window !== null) decoded.window = window;
   if (snapshot !== null) decoded.snapshot = snapshot;
   if (isCount(revision)) decoded.revision = revision;

@@ -1,9 +1,11 @@
 /** Fuzz targets for the records of the journal. Another program can write anything into its topic. */
 import assert from "node:assert/strict";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { Day } from "../../src/runtime/throughput/day.ts";
 import { NewerFormatError } from "../../src/util/errors.ts";
 import * as journal from "../../src/wire/journal-record.ts";
 import { packRecords, unpackRecords } from "../../src/wire/journal-snapshot.ts";
+import type { DaySum } from "../../src/wire/journal-throughput.ts";
 import { mutateBytes } from "./mutate.ts";
 import { mutateMsgpack, type Target } from "./target.ts";
 
@@ -49,7 +51,21 @@ const CHECKPOINT: journal.Checkpoint = {
   earlier: [1, 3],
 };
 
-function assertUsable({ rows }: journal.DecodedRecord): void {
+const DAY: DaySum = {
+  sinceMs: 1,
+  firstStep: 4,
+  topics: [["orders", [1, 7, 2]]],
+  processes: [["n1", 1, 1]],
+  uncounted: [["n2", 3, 4]],
+  gaps: [[5, 6]],
+};
+
+function assertUsable({ rows, tally, day }: journal.DecodedRecord): void {
+  if (tally !== undefined || day !== undefined) {
+    const summed = Day.of(day ?? DAY, 0);
+    if (tally !== undefined) summed.addTally("n1", tally, 0);
+    assert(summed.report("orders", 0).ended.every((count) => count >= 0));
+  }
   assert(rows.reduce((sum, { offsets }) => sum + offsets.count, 0) <= ROWS_MAX, "too many rows");
   for (const { offsets, ends, attempts, runMs, agoMs, hashes, payloads, ids } of rows) {
     const lengths = [offsets.deltas, ends, attempts, runMs, agoMs].map(({ length }) => length);
@@ -64,6 +80,8 @@ export const journalRecords: Target = {
     ...journal.encodeJournal({ ...HEAD, newestList: 3, window: { from: 1, readOffset: 2, readMs: 3 } }, [FULL, PLAIN]),
     journal.encodeCheckpoint(HEAD, CHECKPOINT),
     journal.encodeShutdownMarker(HEAD, { incarnation: "n1/1", others: ["n2/2"] }),
+    journal.encodeThroughput(HEAD, { tally: { startedMs: 1, toMs: 9, batches: [[1, 5, [["orders", 7, 2]]]] } }),
+    journal.encodeThroughput(HEAD, { day: DAY }),
     journal.encodePause(HEAD, { topic: "orders", action: "pause", by: "ops", why: "", at: 5, number: 1 }),
     journal.encodeSnapshot(HEAD, { id: "s", number: 0, records: packRecords([]) }),
     journal.encodeSnapshot(HEAD, { id: "s", to: 9, parts: [[0, 12]] }),

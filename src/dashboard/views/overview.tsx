@@ -5,6 +5,7 @@ import { counted } from "../../text/words.ts";
 import { PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import { count, duration, percent } from "../format.ts";
+import { History } from "../history/history.tsx";
 import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
 import { ScheduledRuns } from "./scheduled-runs.tsx";
@@ -41,6 +42,7 @@ export function OverviewView(): VNode {
           </div>
         </Section>
       )}
+      <History topic="" />
       <Section title="Topics">
         {topics.length === 0 ? <Empty>No node has named a topic yet.</Empty> : <Topics topics={topics} />}
       </Section>

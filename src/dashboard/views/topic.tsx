@@ -5,7 +5,7 @@ import { counted } from "../../text/words.ts";
 import type { TopicOverview } from "../../http-api/overview.ts";
 import { ActionButton, PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
-import { Chart } from "../parts/curves.tsx";
+import { History } from "../history/history.tsx";
 import { Badge, Empty, Fact, Head, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, TaskLink, Text } from "../parts/text.tsx";
 import { CallsBadge, waitReasonItems, deadLetterLinks, TOPIC_FACTS } from "../parts/topic-facts.tsx";
@@ -56,6 +56,7 @@ export function TopicView({ query }: ViewProps): VNode {
           </Fact>
         ))}
       </dl>
+      <History topic={name} />
       <Section
         title="What holds it up"
         aside={<a href={linkTo("list", { topic: name, state: "waiting" })}>Waiting tasks</a>}
@@ -72,9 +73,6 @@ export function TopicView({ query }: ViewProps): VNode {
         </Section>
       )}
       {topic.times !== undefined && <Times of={topic.times} />}
-      <Section title="Per minute">
-        <Chart curve={topic.curve} />
-      </Section>
       <Section title="What failed">
         {failureLinks.length > 0 ? (
           <div class="cards">{failureLinks}</div>

@@ -13,6 +13,7 @@ const UNREAD_MAX = 100;
 /** If another node wrote the last lost record, that node gets this much time to repair the journal first. */
 const OTHERS_WAIT_MS = 3_000;
 const AGAIN_MS = 5_000;
+const READ_AGAIN_MS = 250;
 
 /** Who wrote a record, and when. `formerOffset` is set if a repair has written it again: its offset before the loss. */
 type Origin = Pick<DecodedRecord, "node" | "atMs" | "formerOffset">;
@@ -78,6 +79,23 @@ export class JournalRepair {
     const { logEnd } = await this.#topic.ends();
     for (const [offset, record] of unread)
       if (offset >= logEnd && this.#unread.delete(offset)) this.#markLost([record]);
+  }
+
+  async reaches(position: number): Promise<boolean> {
+    return position <= (await this.#topic.ends()).logEnd;
+  }
+
+  /** J10: false if the journal lost this record. A new record can have its offset, so the time is compared too. */
+  async stillHas({ offset, timestampMs }: RecordStamp): Promise<boolean> {
+    for (;;) {
+      const { logStart, records } = await this.#topic.read(offset, 0);
+      if (offset < logStart) return true; // the topic's retention deleted it
+      const [found] = records;
+      if (found !== undefined) return found.offset === offset && found.timestampMs === timestampMs;
+      // A broker can leave out a record that exists, for example soon after an election.
+      if (offset >= (await this.#topic.ends()).logEnd) return false;
+      await Bun.sleep(READ_AGAIN_MS);
+    }
   }
 
   /**

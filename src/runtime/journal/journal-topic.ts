@@ -9,7 +9,12 @@ import type { RowsEnd } from "../../core/protocol/rows.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
 import type { DurableTopic, LogEnds, DirectTopic, TaskAdmin } from "../../task-log/task-log.ts";
-import { type ShutdownMarker, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
+import {
+  type ShutdownMarker,
+  isOnlyThroughput,
+  readJournalRecord,
+  type DecodedRecord,
+} from "../../wire/journal-record.ts";
 import { REPLICAS_MIN } from "../topics/side-topics.ts";
 
 type RecordStore = Pick<Coordinator, "ensureTopic" | "replaceTopic">;
@@ -190,7 +195,7 @@ function refuseForeign(tail: readonly TailRecord[], { name, group, dedupEpoch, j
 /**
  * Whether a copied journal is complete (J11): only shutdown markers follow the one of `closedAtMs`, and every node that
  * these list as still running has written its own. A shutdown marker (`closing`) is the record that a node writes when
- * it stops cleanly.
+ * it stops cleanly. A tally does not count, because nobody waits for its write, and so it can arrive late.
  */
 function endsWithLastStop(tail: readonly TailRecord[], closedAtMs: number): boolean {
   const at = tail.findIndex((record) => record?.closing != null && record.atMs === closedAtMs);
@@ -198,7 +203,7 @@ function endsWithLastStop(tail: readonly TailRecord[], closedAtMs: number): bool
   const closings = (records: readonly TailRecord[]): ShutdownMarker[] =>
     records.flatMap((record) => (record?.closing == null ? [] : [record.closing]));
   const closed = new Set(closings(tail).map(({ incarnation }) => incarnation));
-  const last = tail.slice(at);
+  const last = tail.slice(at).filter((record) => record === null || !isOnlyThroughput(record));
   return (
     closings(last).length === last.length &&
     closings(last).every(({ others }) => others.every((other) => closed.has(other)))

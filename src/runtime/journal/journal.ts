@@ -20,7 +20,7 @@ import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import type { JournalEntry, JournalRows, RowsEnd } from "../../core/protocol/rows.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
-import { describeError, NewerFormatError, VouchError } from "../../util/errors.ts";
+import { describeError, NewerFormatError, RecordRefusedError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { partBefore } from "../../task-log/partition-reader.ts";
 import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
@@ -35,6 +35,8 @@ import {
   type JournalHead,
 } from "../../wire/journal-record.ts";
 import type { JournalPause } from "../../wire/journal-pause.ts";
+import type { Tally } from "../../wire/journal-throughput.ts";
+import { ThroughputReader } from "../throughput/throughput-reader.ts";
 import type { Age } from "./journal-ages.ts";
 import { findReplayStart, countNewIds } from "./replay-start.ts";
 import { type IdentitySource, IdentityStamps } from "./identity-stamps.ts";
@@ -83,6 +85,7 @@ export class Journal {
   /** Keeps the rows of the dedup window (the remembered task ids) from the retention, by writing snapshots. */
   readonly window: JournalWindow;
   readonly start: JournalStart;
+  readonly throughput: ThroughputReader;
   readonly pace = new TailReadPacer();
   /** How many journal records this node still has to read. */
   unread = 0;
@@ -130,6 +133,7 @@ export class Journal {
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.start = new JournalStart({ window: this.window, checkpoints: this.#checkpoints, rows, post: options.post });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
+    this.throughput = new ThroughputReader(options.remember);
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     this.taskErrors = new ErrorHandOver({
@@ -212,6 +216,15 @@ export class Journal {
     return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
   }
 
+  /**
+   * The head for a record that can wait; null if it must. Before the journal is read, the head may not point to the
+   * checkpoints yet. A journal that lacks records should stay as it is, so that it can be restored.
+   */
+  get headIfSettled(): JournalHead | null {
+    const isSettled = this.start.percent === null && this.#repair.isDone && !this.#lacksRows && !this.#isClosing;
+    return isSettled ? this.#head() : null;
+  }
+
   async #writeCheckpoint(list: NewCheckpoint): Promise<void> {
     const contents = this.search.blocks.summarizeRange(list.from, list.to);
     // An error does no harm: without the checkpoint, a starting node reads the records.
@@ -231,7 +244,7 @@ export class Journal {
    * Writes this node's shutdown marker, and returns the time in it. The marker shows that a copy of the journal is
    * complete (J11).
    */
-  async writeShutdownMarker(closing: ShutdownMarker): Promise<number> {
+  async writeShutdownMarker(closing: ShutdownMarker, tally?: Tally): Promise<number> {
     await this.taskErrors.written;
     // A shutdown marker claims that the journal is complete, so lost records are written again first.
     await this.#repair.writeLost();
@@ -239,7 +252,11 @@ export class Journal {
     this.#isClosing = true;
     await this.window.stop();
     const head = { ...this.#head(), identity: this.#stamps.stamp() };
-    await this.#options.topic.append([encodeShutdownMarker(head, closing)]);
+    const { topic } = this.#options;
+    await topic.append([encodeShutdownMarker(head, closing, tally)]).catch((error: unknown) => {
+      if (tally === undefined || !(error instanceof RecordRefusedError)) throw error;
+      return topic.append([encodeShutdownMarker(head, closing)]); // the tally may have made it too large
+    });
     return head.atMs;
   }
 
@@ -302,7 +319,7 @@ export class Journal {
         if (position > 0 && performance.now() >= checkAt) {
           checkAt = performance.now() + CHECK_MS;
           await this.#repair.checkUnread();
-          if (!(await (last === null ? this.#reaches(position) : this.#stillHas(last)))) {
+          if (!(await (last === null ? this.#repair.reaches(position) : this.#repair.stillHas(last)))) {
             position = await this.#rewindAfterLoss();
             last = null;
             post({ type: "journal-read", entries: [], next: position, again: true });
@@ -314,6 +331,7 @@ export class Journal {
           const listed = await this.#checkpoints.take(list);
           this.search.blocks.addPart(position, list.to, list.contents);
           this.window.ages.add(position, list.details.bytes, list.details.fromMs);
+          this.throughput.skip();
           position = list.to;
           last = null;
           post({ type: "journal-read", entries: [], next: position, listed });
@@ -350,6 +368,7 @@ export class Journal {
         this.end = part.logEnd;
         this.pace.recordEnd(this.end);
         if (this.#closed) break;
+        if (part.logStart > position) this.throughput.skip();
         const entries = this.#decodeEntries(part, this.search.blocks);
         if (next !== position) post({ type: "journal-read", entries, next, skipped: part.logStart > position });
         position = next;
@@ -369,7 +388,7 @@ export class Journal {
   /** The journal lost records that this node has read (J10). Returns where to read on. */
   async #rewindAfterLoss(): Promise<number> {
     const { name, log } = this.#options;
-    const from = await this.#repair.findLoss((record) => this.#stillHas(record));
+    const from = await this.#repair.findLoss((record) => this.#repair.stillHas(record));
     if (from === null) {
       this.#lacksRows = true;
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
@@ -397,6 +416,7 @@ export class Journal {
         }
         const offset = await this.start.load(replayStart);
         this.search.blocks.beginAt(offset, ends);
+        if (offset > 0) this.throughput.skip();
         // `skipped` tells the core that it gets no records before `next`.
         if (offset > 0) post({ type: "journal-read", entries: [], next: offset, skipped: true });
         return offset;
@@ -406,24 +426,6 @@ export class Journal {
       }
     }
     return 0;
-  }
-
-  async #reaches(position: number): Promise<boolean> {
-    return position <= (await this.#options.topic.ends()).logEnd;
-  }
-
-  /** J10: false if the journal lost this record. A new record can have its offset, so the time is compared too. */
-  async #stillHas({ offset, timestampMs }: RecordStamp): Promise<boolean> {
-    const { topic } = this.#options;
-    for (;;) {
-      const { logStart, records } = await topic.read(offset, 0);
-      if (offset < logStart) return true; // the topic's retention deleted it
-      const [found] = records;
-      if (found !== undefined) return found.offset === offset && found.timestampMs === timestampMs;
-      // A broker can leave out a record that exists, for example soon after an election.
-      if (offset >= (await topic.ends()).logEnd) return false;
-      await Bun.sleep(AGAIN_MS);
-    }
   }
 
   #reportReadError(error: unknown): void {
@@ -445,6 +447,7 @@ export class Journal {
       if (record?.group === this.#options.head.group && blocks !== undefined) {
         blocks.add(offset, record);
         this.#countIds(offset, record);
+        this.throughput.read(offset, record);
       }
       const isOurs = record !== null && this.#isOurs(record);
       if (blocks !== undefined) this.window.read(each, isOurs ? record : null);

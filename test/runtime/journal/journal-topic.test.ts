@@ -9,7 +9,12 @@ import {
 } from "../../../src/runtime/journal/journal-topic.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
 import type { NamedRows } from "../../../src/wire/journal-columns.ts";
-import { encodeShutdownMarker, encodeJournal, withFormerOffset } from "../../../src/wire/journal-record.ts";
+import {
+  encodeShutdownMarker,
+  encodeJournal,
+  encodeThroughput,
+  withFormerOffset,
+} from "../../../src/wire/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
 
 const NAME = "vouch.journal";
@@ -204,6 +209,23 @@ test("J11: a cell moves with a copy of its journal that has the shutdown markers
   expect([lost, moved]).toEqual(["", expect.objectContaining({ topicId: "B" })]);
   await recordMove(coordinator, moved!);
   expect(await after.open(coordinator)).toEqual({ lost: "", moved: null });
+});
+
+test("J11: a tally after the last shutdown marker does not spoil a copy, and hides no row", async () => {
+  const coordinator = new Records();
+  await using before = await Cluster.start("A");
+  await before.open(coordinator);
+  await before.stops(coordinator, "n1/1", 7);
+  await before.topic.append([
+    encodeThroughput({ ...HEAD, atMs: 6 }, { tally: { startedMs: 1, toMs: 6, batches: [] } }),
+  ]);
+  await using complete = await Cluster.start("B");
+  await before.copyTo(complete);
+  expect((await complete.open(coordinator)).lost).toBe("");
+  await before.rows();
+  await using unfinished = await Cluster.start("C");
+  await before.copyTo(unfinished);
+  expect((await unfinished.open(coordinator)).lost).toContain("not a complete copy");
 });
 
 test("J11: a copy does not count if a node crashed after the others had stopped", async () => {

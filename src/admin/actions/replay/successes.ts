@@ -51,19 +51,24 @@ export function periodOf({ since, until }: ReplayRequest): Period {
   return { sinceMs: parseZonedTime(since!), untilMs: parseZonedTime(until!) };
 }
 
+/** From this time on, the journal has all tasks. */
+export async function earliestSinceMs(node: LocalTopicView["node"]): Promise<number> {
+  const nowMs = node.cellClock.nowMs();
+  const { search, scan } = node.parts.journal;
+  const [{ logStart }, first] = await Promise.all([scan.ends(), search.firstRecord()]);
+  // An idle cell writes nothing, so a whole journal also covers the time since this node has started.
+  return logStart > 0
+    ? (first?.atMs ?? nowMs)
+    : Math.min(first ? findEarliestEndMs(first) : nowMs, nowMs - node.status().uptimeMs) - START_SLACK_MS;
+}
+
 /** @throws VouchError if the journal cannot have all tasks of the period. */
 export async function requirePeriod({ node }: LocalTopicView, period: Period): Promise<void> {
   const nowMs = node.cellClock.nowMs();
   const text = (ms: number): string => new Date(ms).toISOString();
   if (period.untilMs > nowMs + FUTURE_SLACK_MS)
     throw new VouchError("usage", `until: expected a time up to now, ${text(nowMs)}, got ${text(period.untilMs)}`);
-  const { search, scan } = node.parts.journal;
-  const [{ logStart }, first] = await Promise.all([scan.ends(), search.firstRecord()]);
-  // An idle cell writes nothing, so a whole journal also covers the time since this node has started.
-  const beginsMs =
-    logStart > 0
-      ? (first?.atMs ?? nowMs)
-      : Math.min(first ? findEarliestEndMs(first) : nowMs, nowMs - node.status().uptimeMs) - START_SLACK_MS;
+  const beginsMs = await earliestSinceMs(node);
   if (period.sinceMs < beginsMs) {
     const expected = `a time from ${text(Math.ceil(beginsMs / 1_000) * 1_000)} on, where the journal begins`;
     throw new VouchError("usage", `since: expected ${expected}, got ${text(period.sinceMs)}`);

@@ -1,0 +1,26 @@
+/** The JSON of the dashboard's chart. Its routes are internal. Times are milliseconds since 1970. */
+
+export const STEP_MS = 300_000;
+export const DAY_STEPS = 288;
+
+/** `GET /throughput?topic=`: the last day of one topic, or of all. */
+export interface Throughput {
+  /** Where the first step begins. The last step is the present one. */
+  readonly fromMs: number;
+  readonly nowMs: number;
+  /** For each step: the tasks that ended, and the attempts that failed. */
+  readonly ended: readonly number[];
+  readonly failed: readonly number[];
+  /** In these spans, the counts can be too low. They are in order, and do not overlap. */
+  readonly unknown: readonly (readonly [fromMs: number, toMs: number])[];
+  /** The oldest first. */
+  readonly starts: readonly { readonly node: string; readonly atMs: number }[];
+}
+
+/** `GET /replay-terms?topic=`: what the replay of a period must respect. */
+export interface ReplayTerms {
+  /** The earliest `--since`. */
+  readonly sinceMs: number;
+  /** Without a check, a replay needs `--did-not-happen` or `--again`. */
+  readonly hasCheck: boolean;
+}

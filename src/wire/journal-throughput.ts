@@ -1,0 +1,73 @@
+/**
+ * The fields `tally` and `day` of a journal record: how many tasks ended and how many attempts failed, for the
+ * dashboard's chart. No decision depends on them, so a damaged one is dropped, and its record stays valid.
+ *
+ * A step is five minutes. Its number is the time since 1970, divided by that.
+ */
+import { isCount, TIME_MAX } from "./stored-value.ts";
+
+/** In place of a topic's name: all topics together. */
+export const ALL_TOPICS = "";
+
+export type TopicCount = readonly [topic: string, ended: number, failed: number];
+/** A process numbers its batches from 1 on, so that a reader can count a repeated one only once. */
+export type Batch = readonly [number: number, step: number, counts: readonly TopicCount[]];
+export type TimeSpan = readonly [fromMs: number, toMs: number];
+
+/** What one process has counted since its last tally. The tally at its start has no batches. */
+export interface Tally {
+  /** With the record's `node`, this names the process. */
+  readonly startedMs: number;
+  /** The batches of this and the earlier tallies have all that the process did up to this time. */
+  readonly toMs: number;
+  readonly batches: readonly Batch[];
+}
+
+/** The sum of a day's tallies, for a starting node that does not read them all. */
+export interface DaySum {
+  /** Nothing is known about the time before this. */
+  readonly sinceMs: number;
+  readonly firstStep: number;
+  /** Three numbers for each step that has counts: its distance from `firstStep`, `ended` and `failed`. */
+  readonly topics: readonly (readonly [topic: string, triples: readonly number[]])[];
+  readonly processes: readonly (readonly [node: string, startedMs: number, lastBatch: number])[];
+  /** When nodes wrote rows that no tally has covered yet. */
+  readonly uncounted: readonly (readonly [node: string, fromMs: number, toMs: number])[];
+  /** When nodes wrote rows that no tally will cover. */
+  readonly gaps: readonly TimeSpan[];
+}
+
+type Check = (value: unknown) => boolean;
+
+const isText: Check = (value) => typeof value === "string";
+const isTime: Check = (value) => isCount(value) && value <= TIME_MAX;
+
+function listOf(isItem: Check): Check {
+  return (value) => Array.isArray(value) && value.every(isItem);
+}
+
+/** A later release may add items at the end. */
+function tupleOf(...checks: readonly Check[]): Check {
+  return (value) => Array.isArray(value) && checks.every((isItem, i) => isItem(value[i]));
+}
+
+function mapOf<Shape>(checks: Readonly<Record<keyof Shape, Check>>): (value: unknown) => value is Shape {
+  const entries = Object.entries<Check>(checks);
+  return (value): value is Shape =>
+    typeof value === "object" && value !== null && entries.every(([key, isValid]) => isValid(Reflect.get(value, key)));
+}
+
+export const isTally: (value: unknown) => value is Tally = mapOf<Tally>({
+  startedMs: isTime,
+  toMs: isTime,
+  batches: listOf(tupleOf(isCount, isCount, listOf(tupleOf(isText, isCount, isCount)))),
+});
+
+export const isDaySum: (value: unknown) => value is DaySum = mapOf<DaySum>({
+  sinceMs: isTime,
+  firstStep: isCount,
+  topics: listOf(tupleOf(isText, listOf(isCount))),
+  processes: listOf(tupleOf(isText, isTime, isCount)),
+  uncounted: listOf(tupleOf(isText, isTime, isTime)),
+  gaps: listOf(tupleOf(isTime, isTime)),
+});

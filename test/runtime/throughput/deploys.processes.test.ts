@@ -1,0 +1,29 @@
+import { expect, test } from "bun:test";
+import { openShop, send, tasksOf } from "../../dashboard/shop.ts";
+import { dayOf, expectExactThroughDeploys, hasStarts, totalsOf } from "./deploys.ts";
+
+test("the day's counts are exact through a rolling deploy and a stop of all nodes", () =>
+  expectExactThroughDeploys(true));
+
+test("the work that a killed node has not written down is unknown, and not zero", async () => {
+  await using cell = await openShop({ embedded: true, nodes: 1, options: { singleNode: true } });
+  const node = cell.nodes[0]!;
+  // A tally at the next full minute would cover the work.
+  if (Date.now() % 60_000 > 50_000) await Bun.sleep(62_000 - (Date.now() % 60_000));
+  const sentMs = Date.now();
+  await send(
+    cell,
+    cell.topics[0]!,
+    tasksOf(10, (index) => ({ id: `task-${index}` })),
+  );
+  await cell.settled();
+  await node.kill();
+  const killedMs = Date.now();
+  await cell.restartAll();
+  await cell.ready();
+  await hasStarts(cell, 2);
+  const day = await dayOf(node);
+  expect(totalsOf(day)).toEqual([0, 0]);
+  expect(day.unknown).toHaveLength(2);
+  expect(day.unknown[1]!.every((ms) => ms >= sentMs && ms <= killedMs)).toBe(true);
+});
