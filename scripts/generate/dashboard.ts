@@ -7,6 +7,22 @@ import { withRelativeImports } from "../../src/admin/dashboard/preact-files.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const GENERATED_NOTICE = "Made from src/dashboard by `npm run generate`; do not edit it here.";
+const JSX_IMPORT = 'import { createElement, Fragment as JsxFragment } from "preact";';
+const JSX_PRAGMAS = "/** @jsxRuntime classic @jsx createElement @jsxFrag JsxFragment */";
+
+/**
+ * Calls of `createElement` need no key "children", which makes the served script much smaller. Only a pragma overrules
+ * the `jsx` of tsconfig.json, which the type check needs.
+ */
+const CLASSIC_JSX: Bun.BunPlugin = {
+  name: "classic JSX",
+  setup(build) {
+    build.onLoad({ filter: /\.tsx$/ }, async ({ path }) => ({
+      contents: `${JSX_PRAGMAS}\n${await Bun.file(path).text()}`,
+      loader: "tsx",
+    }));
+  },
+};
 
 /** Returns the content of each generated file, by its path. */
 export async function pageTexts(): Promise<Map<string, string>> {
@@ -25,7 +41,8 @@ async function bundled(entry: string, { minify }: { readonly minify: boolean }):
     target: "browser",
     packages: "external",
     minify,
-    jsx: { runtime: "automatic", importSource: "preact", development: false },
+    plugins: [CLASSIC_JSX],
+    ...(entry.endsWith(".tsx") && { banner: JSX_IMPORT }),
   });
   return outputs[0]!.text();
 }

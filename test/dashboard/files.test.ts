@@ -22,10 +22,9 @@ test("the page's script has no copy of Preact, and each script imports only file
     ].sort();
   }
   expect(imports).toEqual({
-    "/page.js": ["./preact-hooks.js", "./preact-jsx-runtime.js", "./preact.js"],
+    "/page.js": ["./preact-hooks.js", "./preact.js"],
     "/preact.js": [],
     "/preact-hooks.js": ["./preact.js"],
-    "/preact-jsx-runtime.js": ["./preact.js"],
   });
 });
 

@@ -5,6 +5,5 @@
  */
 import core from "vouch-preact" with { type: "text" };
 import hooks from "vouch-preact/hooks" with { type: "text" };
-import jsxRuntime from "vouch-preact/jsx-runtime" with { type: "text" };
 
-export const PREACT_TEXTS = { preact: core, "preact/hooks": hooks, "preact/jsx-runtime": jsxRuntime };
+export const PREACT_TEXTS = { preact: core, "preact/hooks": hooks };
