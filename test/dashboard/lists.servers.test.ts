@@ -218,3 +218,36 @@ test("the cancel of retrying tasks that may have had their effect warns that it 
   await tab.shows(/Dry run: .*too late/, tab.dialog);
   expect(await tab.dialog.innerText()).not.toContain("would be cancelled");
 });
+
+test("a selection's rerun leaves out a task that is marked as cancelled [long]", async () => {
+  const tasks = tasksOf(2, (index) => ({ id: `letter-${index}`, fails: "unknown", error: "silence", succeedsAt: 100 }));
+  await send(cell, "mails", tasks);
+  await tab.page.goto(`${url()}/#/failed`);
+  await tab.follow("silence");
+  await tab.shows("2 parked tasks");
+  await vouch(["cancel", "mails", "letter-0", "--force", "--close-dead", "--node", url()]);
+  await tab.shows("Cancelled", rows());
+  await tab.page.getByLabel("Select all on this page").check();
+  await tab.press("It did not: run 1");
+  await tab.shows("Not included: 1 task marked as cancelled", tab.dialog);
+  await tab.dialog.getByLabel("it did not happen").check();
+  await confirm("Run it again", "1 failed again");
+  expect(tasks.map(({ id }) => cell.starts(id).length)).toEqual([1, 2]);
+});
+
+test("the tasks of a group's other pages are selected only on request [long]", async () => {
+  await send(
+    cell,
+    "payments",
+    tasksOf(70, (index) => ({ id: `card-${index}`, error: "declined", succeedsAt: 100 })),
+  );
+  await tab.page.goto(`${url()}/#/failed`);
+  await tab.shows("70 dead");
+  await tab.follow("declined");
+  await tab.page.getByLabel("Select all on this page").check();
+  await tab.shows("50 selected");
+  await tab.press("Select all 70");
+  await tab.press("Close tasks");
+  await tab.dialog.getByLabel("It did not happen").check();
+  await confirm("Close 70", "70 closed");
+});
