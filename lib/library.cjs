@@ -7214,7 +7214,7 @@ function listHeaders(record) {
 function isBookkeepingHeader(name) {
   return OWN_HEADERS.has(name.toLowerCase()) || name.startsWith(CONNECT_PREFIX);
 }
-var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, RENEWAL_HEADER, RETRYING_SINCE_HEADER, OWN_HEADERS, REASONS;
+var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, RENEWAL_HEADER, RETRYING_SINCE_HEADER, MOVED_HEADER, OWN_HEADERS, REASONS;
 var init_dead_letter = __esm(() => {
   init_identity();
   init_headers2();
@@ -7257,6 +7257,7 @@ var init_dead_letter = __esm(() => {
   RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
   RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
   RETRYING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-retrying-since`;
+  MOVED_HEADER = `${CONNECT_PREFIX}vouch-moved`;
   OWN_HEADERS = new Set(Object.values(DeadLetterHeader));
   REASONS = {
     attempts: "every attempt failed",

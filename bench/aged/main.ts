@@ -4,6 +4,7 @@
  *
  * For each number of `--tasks`, it writes a journal of so many tasks in twelve topics, two in each record, over 30 days.
  * For each 100 tasks there are 12 reminders and one closed dead letter, and for each 100 of those an open one.
+ * In a further topic, the nodes run a task of each kind, for `vouch task`.
  *
  * | start  | one node starts alone, after the leader has written the journal's snapshot, if one is due. This comes   |
  * |        | before the reminders and the dead letters are written, so that it shows the cost of the journal          |
@@ -26,8 +27,9 @@ import { nodeConfig } from "../../src/config/node-config.ts";
 import { openCoordinator } from "../../src/node/backends.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { decodeJournal } from "../../src/wire/journal-record.ts";
-import { ageJournal, ageSideTopics, type StoppedCell } from "../../test/support/aged-cell/aged-cell.ts";
+import { ageJournal, ageSideTopics, type StoppedCell, storeProgress } from "../../test/support/aged-cell/aged-cell.ts";
 import type { Past } from "../../test/support/aged-cell/past.ts";
+import { RECENT_TOPIC, runRecentTasks } from "../../test/support/aged-cell/recent-tasks.ts";
 import { NEVER_KILLED } from "../../test/support/cluster-servers.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { temporaryFolder, waitUntil } from "../../test/support/servers/processes.ts";
@@ -39,7 +41,7 @@ import { ROOT } from "../harness/vouch-process.ts";
 import { CountingProxy } from "../waiting/reads.ts";
 import { ALL, Nodes, PATIENCE_MS, type Version } from "./nodes.ts";
 import { Probes } from "./probes.ts";
-import { command, type Cost, deploy, kill, readsOf, type Scene, start, untilQuiet } from "./scenes.ts";
+import { command, type Cost, deploy, kill, readsOf, type Scene, start, untilQuiet, vouch } from "./scenes.ts";
 
 const TOPICS = Array.from({ length: 12 }, (_, i) => `topic-${i + 1}`);
 const PARTITIONS = 3;
@@ -96,7 +98,7 @@ async function openCell(stack: AsyncDisposableStack): Promise<{ scene: Scene; ce
   const log = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "bench", onWarning: say });
   stack.defer(() => log.close());
   const admin = log.admin();
-  for (const topic of TOPICS) await admin.createTopic(topic, PARTITIONS);
+  for (const topic of [...TOPICS, RECENT_TOPIC]) await admin.createTopic(topic, PARTITIONS);
   await admin.createTopic(JOURNAL, 1, { like: TOPICS, partitionBytesMax: RETENTION_BYTES_PER_ID * remember });
   const config = { ...nodeConfig({ dataDir: "unused" }), zookeeper: zookeeper.address };
   const coordinator = stack.adopt(openCoordinator(config, say), (opened) => opened.close());
@@ -156,6 +158,7 @@ async function measure(tasks: number): Promise<void> {
   await runAlone(scene, () => Promise.resolve());
   note(`writing a journal of ${numberText(tasks)} tasks`);
   const letterRows = await ageJournal(cell, past);
+  await storeProgress(cell, { topics: [RECENT_TOPIC] });
   // A task takes about 200 bytes, so the snapshot is certainly due.
   if (tasks >= 1.5 * remember) {
     note("the leader writes the journal's snapshot");
@@ -169,6 +172,10 @@ async function measure(tasks: number): Promise<void> {
   note("three nodes read them for the first time");
   for (const node of ALL) scene.nodes.start(node, versions[0]!);
   await scene.nodes.untilOwned();
+  if (parts.has("reads")) {
+    note("they run a task of each kind");
+    await runRecentTasks({ producer: cell.log.producer(), vouch: (args) => vouch(scene, args) });
+  }
   await untilQuiet(scene);
   for (const version of versions) {
     if (version !== versions[0]) record(past, "upgrade", version, await deploy(scene, version, "/readyz"));

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import { RECENT_TOPIC } from "../../test/support/aged-cell/recent-tasks.ts";
 import { type ChildProcess, startProcess, waitUntil } from "../../test/support/servers/processes.ts";
 import { sum } from "../harness/report.ts";
 import { cpuMs, megabytesOf, ROOT, statusOf } from "../harness/vouch-process.ts";
@@ -88,7 +89,7 @@ export class Nodes implements AsyncDisposable {
   untilOwned(): Promise<void> {
     const isOwned = async (): Promise<boolean> => {
       const owned = (await this.#statuses()).flatMap(([, status]) => Object.keys(status?.openLetters ?? {}));
-      return new Set(owned).size === this.#options.topics.length;
+      return [...this.#options.topics, RECENT_TOPIC].every((topic) => owned.includes(topic));
     };
     return this.#until("the owners of the delayed tasks", isOwned);
   }

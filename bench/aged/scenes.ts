@@ -1,6 +1,8 @@
 /** What `bench aged` does to its cell. Each function returns what it has cost. */
 import { join } from "node:path";
-import { executedTask, letter, type Past, reminder } from "../../test/support/aged-cell/past.ts";
+import { oldTasksByKind, type Past } from "../../test/support/aged-cell/past.ts";
+import { RECENT_TASKS } from "../../test/support/aged-cell/recent-tasks.ts";
+import { ROOT } from "../harness/vouch-process.ts";
 import { ALL, type Nodes, type Version } from "./nodes.ts";
 import type { Probes } from "./probes.ts";
 
@@ -118,6 +120,12 @@ export async function command(scene: Scene, { root }: Version, args: readonly st
   return { megabytes, cpuSeconds: cpuSeconds + ownSeconds, waitSeconds, isCut, exitCode };
 }
 
+/** Runs a command of these sources, and returns its output. */
+export function vouch({ nodes }: Scene, args: readonly string[]): Promise<string> {
+  const command = [process.execPath, join(ROOT, "node.ts"), ...args, "--node", nodes.urlOf(0)];
+  return Bun.spawn(command, { stdio: ["ignore", "pipe", "inherit"] }).stdout.text();
+}
+
 /** By the name of their row. `task` comes last, because in older releases it keeps the nodes busy for minutes. */
 export function readsOf(past: Past): Readonly<Record<string, readonly string[]>> {
   const [topic] = past.topics as [string];
@@ -127,8 +135,7 @@ export function readsOf(past: Past): Readonly<Record<string, readonly string[]>>
     "list --count --since 1h": ["list", topic, "--count", "--since", "1h"],
     "history --limit 10": ["history", "--limit", "10"],
     "history --since 1d --json": ["history", "--since", "1d", "--json"],
-    "task, executed": ["task", executedTask(past, Math.floor(0.9 * past.executed)).id],
-    "task, a reminder": ["task", reminder(past, 1).id],
-    "task, the oldest dead": ["task", letter(past, 0).id],
+    ...Object.fromEntries(Object.entries(oldTasksByKind(past)).map(([kind, [id]]) => [`task, ${kind}`, ["task", id]])),
+    ...Object.fromEntries(Object.keys(RECENT_TASKS).map((id) => [`task, recent: ${id}`, ["task", id]])),
   };
 }

@@ -66,6 +66,8 @@ export const RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
 export const RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
 /** Only in `<topic>.later`: see `retrying.ts`. It has the prefix for the same reason. */
 export const RETRYING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-retrying-since`;
+/** Only in `<topic>.later`: see `WaitingState.journalEnd`. It has the prefix for the same reason. */
+export const MOVED_HEADER = `${CONNECT_PREFIX}vouch-moved`;
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(DeadLetterHeader));
 

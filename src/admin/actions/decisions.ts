@@ -28,7 +28,7 @@ import {
   WIDE_MARKERS_FROM,
 } from "../../wire/revision.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
-import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
+import type { ActionIndex, LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import { createListing } from "../failed/listing-lag.ts";
 import { Abort, type AbortingNode } from "./abort/abort.ts";
 import { BulkCancelQueue } from "./cancel/bulk-cancel-queue.ts";
@@ -40,6 +40,7 @@ import { CancelOrReschedule } from "./cancel/cancel-or-reschedule.ts";
 import { type TopicReaders, UnfinishedRecords } from "./lookup/unfinished-records.ts";
 import { type ActingNode, LocalTopicView } from "./lookup/topic-view.ts";
 import { MarkerCleaner } from "./markers/marker-cleaner.ts";
+import { findDelayed } from "./rerun/find-delayed.ts";
 import { isMarkedCancelled, wasCancelledSince } from "./rerun/open-dead-letters.ts";
 import { MarkerWriter } from "./markers/marker-writer.ts";
 import { RunningAttempts } from "./lookup/running-attempts.ts";
@@ -242,10 +243,13 @@ export class Decisions {
       case "rerun":
       case "close": {
         if (request.action === "rerun" && request.ids === undefined) await catchUp(context);
+        tally.activity = `reading the unresolved tasks of ${topic}`;
+        const open = await view.lazyIndex.openForAction();
         const selector = new TaskSelector({
           ...view.cell,
           request,
-          lazyIndex: view.lazyIndex,
+          lazyIndex: open,
+          findDelayed: (ids) => findDelayed({ view, records }, ids, signal),
           tally,
           journal: node.parts.journal,
           order,
@@ -257,7 +261,7 @@ export class Decisions {
           stored: () => node.parts.unresolvedTasks.stored(topic),
           signal,
         });
-        await context.decide(selector.tasks(), tally);
+        await this.#decider(request, view, signal, waitMs, open)(selector.tasks(), tally);
         await warnOfReplays(context, request.action, request.ids);
         if (action === "rerun" && dryRun && tally.total > 0 && view.hasFailureCalls)
           tally.advice = `take care: ${RERUN_AFTER_CALL}; \`vouch task ID\` shows what it has sent`;
@@ -288,6 +292,7 @@ export class Decisions {
     { node: { parts, options }, topic, lazyIndex }: LocalTopicView,
     signal: AbortSignal,
     waitMs: number,
+    open: ActionIndex = lazyIndex,
   ): ActionContext["decide"] {
     return (tasks, tally, { patience, beforeSend } = {}) =>
       new DecisionRun({
@@ -299,7 +304,7 @@ export class Decisions {
         // them too, because that is correct for every topic.
         usesCoPartitions: options.tasks.every((task) => task.topic !== topic || usesKeys(task)),
         send: (records) => (this.#producer ??= options.taskLog.producer()).send(lazyIndex.later.name, records),
-        open: lazyIndex,
+        open,
         isPaused: () => parts.pauses.has(topic),
         beforeSend,
         patienceMs: patience?.quietMs,

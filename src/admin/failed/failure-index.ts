@@ -47,7 +47,7 @@ import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-l
 import { type FirstPark, FirstParks } from "./first-parks.ts";
 import { LetterPositions } from "./letter-positions.ts";
 import { countGroups, createFailureTable, visitFailures } from "./failure-table.ts";
-import { LetterSearch } from "./letter-search.ts";
+import { LetterSearch, listWantedLetters } from "./letter-search.ts";
 import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";
 
 type Kind = "dead" | "parked";
@@ -92,7 +92,8 @@ export class FailureIndex {
   #delayedKeys = new DelayedKeys();
   #groups: FailureGroups;
   #follower: PartitionFollower;
-  readonly #isPartial: boolean;
+  /** See `LetterSearchOptions`. */
+  #trustsExpiry: boolean;
   /** Until they have been read. An index that starts over later reads the whole partition. */
   #locations: EntryLocations | undefined;
   /** Which `<topic>.later` the index was built from. null makes the next read start over. */
@@ -117,7 +118,7 @@ export class FailureIndex {
   constructor({ locations, ...options }: FailureIndexOptions) {
     this.#options = options;
     this.#locations = locations;
-    this.#isPartial = locations !== undefined;
+    this.#trustsExpiry = locations !== undefined;
     this.#firstParks = new FirstParks(options);
     this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
     this.#reader = backgroundReader(options.later, WAITING_PARTITION);
@@ -148,6 +149,12 @@ export class FailureIndex {
       );
     this.#updatedBelow = this.#follower.position;
     this.troubles = [...new Set(troubles)];
+  }
+
+  /** A rerun must not be refused because of a hint. So the next update searches the letters that seemed to have expired. */
+  distrustExpiry(): void {
+    if (this.#trustsExpiry) this.#searchedIn.dead = this.#searchedIn.parked = "";
+    this.#trustsExpiry = false;
   }
 
   /** @throws VouchError if the last update could not read the entries */
@@ -430,10 +437,10 @@ export class FailureIndex {
       table,
       lacking: byKey,
       positions: this.#positions,
-      // Actions use the whole index. They must not refuse a rerun because of a hint.
-      trustsExpiry: this.#isPartial,
+      trustsExpiry: this.#trustsExpiry,
       take,
       isDone,
+      listWanted: () => listWantedLetters(byKey, firstParks, (offsets) => this.entries(offsets)),
     });
     const errors = await search.run(logs);
     for (const { entry, pattern, packedPosition } of repeats) if (packedPosition >= 0) this.#regroup(entry, pattern);

@@ -12,6 +12,8 @@ export interface FirstPark {
   readonly entry: number;
   readonly taskId: string;
   readonly key: number;
+  /** Of the record that was parked first. */
+  readonly position: string;
   packedPosition: number;
   pattern: string;
 }
@@ -29,7 +31,14 @@ export class FirstParks {
     if (origin === unresolved.origin) return;
     const entry = unresolved.record.offset;
     const { key } = entryKeys({ ...unresolved, origin }, this.#rules);
-    this.byEntry.set(entry, { entry, taskId: unresolved.taskId, key, packedPosition: -1, pattern: "" });
+    this.byEntry.set(entry, {
+      entry,
+      taskId: unresolved.taskId,
+      key,
+      position: origin,
+      packedPosition: -1,
+      pattern: "",
+    });
   }
 
   /** Returns the headers of the first parks of these entries, by entry. */

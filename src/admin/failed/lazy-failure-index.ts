@@ -2,9 +2,9 @@
  * Holds one topic's `FailureIndex`es with their Kafka connections, and tracks their use, so that `FailedTasks` can drop
  * them when they are idle.
  *
- * The whole index reads all of partition 0 of `<topic>.later`, which can have millions of delayed tasks. Reruns and
- * closes need it. A request that only shows tasks asks the partition's owner where their entries are, and gets a partial
- * index: of all failures, or of one task. It uses the whole index if that has been read, or if no owner answers.
+ * The whole index reads all of partition 0 of `<topic>.later`, which can have millions of delayed tasks. A cancel of
+ * all waiting tasks needs it. Other requests ask the partition's owner where their entries are, and get a partial index: of
+ * all failures, or of one task. They use the whole index if that has been read, or if no owner answers.
  */
 import type { TaskType } from "../../api/task-type.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
@@ -31,6 +31,12 @@ type WantedTasks = ReadonlySet<string> | "failures";
 
 /** Asks the owner of partition 0 of `<topic>.later`. Returns null if the whole index must be used. */
 export type LocateEntries = (topic: string, wanted: WantedTasks, signal: AbortSignal) => Promise<EntryLocations | null>;
+
+/** An index with all dead and parked tasks. It need not have the delayed ones. */
+export interface ActionIndex {
+  readonly index: FailureIndex;
+  readonly update: () => Promise<void>;
+}
 
 const SLOW_TASKS_MAX = 16;
 /** An index must read all that was written since its last update. After these times, a new one is cheaper. */
@@ -109,6 +115,17 @@ export class LazyFailureIndex {
   /** Updates `failures`. */
   async updateFailures(): Promise<void> {
     using _ = this.hold();
+    await (await this.#openFailures()).update();
+  }
+
+  /** Returns `failures` for a rerun or a close, which must update it, and keeps it even if it is replaced here. */
+  async openForAction(): Promise<ActionIndex> {
+    const opened = await this.#openFailures();
+    opened.index.distrustExpiry();
+    return opened;
+  }
+
+  async #openFailures(): Promise<ActionIndex> {
     if (this.#failures?.isOlderThan(FAILURES_KEPT_MS) === true) this.#failures = null;
     if (this.#failures === null && !this.#whole.isRead) {
       this.#locating ??= this.#locate("failures", this.#closing.signal).then((locations) => {
@@ -117,7 +134,8 @@ export class LazyFailureIndex {
       });
       await this.#locating;
     }
-    await (this.failures === this.#whole ? this.update() : this.#use(this.failures));
+    const { failures } = this;
+    return { index: failures.index, update: () => (failures === this.#whole ? this.update() : this.#use(failures)) };
   }
 
   /** Returns an index that has the task's entries. `signal` says that the request has stopped waiting. */

@@ -3,20 +3,21 @@
  * tasks that were resolved long ago. So there are three steps, each for the dead letters that are still lacking:
  *
  * 1. The batches that the entries name. That usually finds all.
- * 2. For a few entries that name none, as those of older releases: the records around the time of each failure. That can
- *    miss, because a dead letter usually has the time of the task's original record.
+ * 2. For a few entries that name none, as those of older releases: the likely places (`seek-letter.ts`).
  * 3. The whole topic, from its end.
  *
  * Invariant: only the last step gives a dead letter up, unless `trustsExpiry` is set.
  */
 import { readFailedAtMs } from "../../records/failure-call.ts";
 import { CLOCKS_DIFFER_MS } from "../../runtime/journal/journal-times.ts";
+import { readSinceMs, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import { backgroundReader, type NamedLog, rangesBackwards } from "../../task-log/partition-reader.ts";
 import { ScatteredReader } from "../../task-log/scattered-reader.ts";
-import type { LogEnds, TaskRecord } from "../../task-log/task-log.ts";
-import { bisectByTime, SAMPLE_BYTES } from "./bisect-by-time.ts";
+import type { TaskRecord } from "../../task-log/task-log.ts";
+import type { FirstPark } from "./first-parks.ts";
 import type { FailureTable } from "./failure-table.ts";
 import type { LetterPositions } from "./letter-positions.ts";
+import { type LetterLog, seekLetter, type WantedLetter } from "./seek-letter.ts";
 
 export interface LetterSearchOptions {
   readonly table: FailureTable;
@@ -29,18 +30,12 @@ export interface LetterSearchOptions {
   readonly trustsExpiry: boolean;
   readonly take: (packedPosition: number, deadLetter: TaskRecord) => void;
   readonly isDone: () => boolean;
+  /** Reads the entries of the lacking dead letters. */
+  readonly listWanted: () => Promise<readonly Omit<WantedLetter, "distanceMax">[]>;
 }
 
-interface OpenedLog {
-  readonly log: NamedLog;
-  readonly ends: readonly LogEnds[];
-  readonly take: (partition: number, deadLetter: TaskRecord) => void;
-}
-
-/** A bisection pays only if a partition has at least this many records for each lacking dead letter. */
-const RECORDS_PER_BISECTION = 1_000;
-/** How far it reads on each side of a bisection's result. */
-const NEAR_RECORDS = 32;
+/** Seeking pays only if a partition has at least this many records for each lacking dead letter. */
+const RECORDS_PER_SEEK = 1_000;
 
 export class LetterSearch {
   readonly #options: LetterSearchOptions;
@@ -53,7 +48,7 @@ export class LetterSearch {
   /** `logs`: the likeliest first. Returns the errors of those that could not be read. */
   async run(logs: readonly NamedLog[]): Promise<unknown[]> {
     const { isDone, trustsExpiry } = this.#options;
-    const opened = new Set<OpenedLog>();
+    const opened = new Set<LetterLog>();
     for (const log of logs) {
       if (isDone()) break;
       try {
@@ -68,7 +63,7 @@ export class LetterSearch {
       await this.#dropExpired([...opened]).catch((error: unknown) => this.#errors.push(error));
     for (const each of opened)
       try {
-        if (!isDone()) await this.#readAroundFailures(each);
+        if (!isDone()) await this.#seek(each);
         if (!isDone()) await this.#readBackwards(each);
       } catch (error) {
         this.#errors.push(error);
@@ -76,7 +71,7 @@ export class LetterSearch {
     return this.#errors;
   }
 
-  async #open(log: NamedLog): Promise<OpenedLog> {
+  async #open(log: NamedLog): Promise<LetterLog> {
     const { partitionsOf, positions, take } = this.#options;
     const partitions = await partitionsOf(log.name);
     const ends = await Promise.all(Array.from({ length: partitions }, (_, partition) => log.topic.ends(partition)));
@@ -93,7 +88,7 @@ export class LetterSearch {
     }
   }
 
-  async #readNamedBatches({ log, ends, take }: OpenedLog): Promise<void> {
+  async #readNamedBatches({ log, ends, take }: LetterLog): Promise<void> {
     const { batchPartition, batchOffset, batchCount } = this.#options.table.columns;
     // For each partition, the lengths of the batches by their first offsets.
     const batches = ends.map(() => new Map<number, number>());
@@ -112,41 +107,43 @@ export class LetterSearch {
   /**
    * Gives up the dead letters whose batch lies before its partition's start. The offset alone proves nothing, because a
    * copy of the topic has other offsets. So the oldest record that is left must also be younger than the failure.
+   * If an entry names no batch, the retention must have passed its failure in every partition.
    */
-  async #dropExpired(logs: readonly OpenedLog[]): Promise<void> {
+  async #dropExpired(logs: readonly LetterLog[]): Promise<void> {
     const { table, lacking } = this.#options;
-    const isBeforeStart = (row: number): boolean => {
+    const allEnds = logs.flatMap(({ ends }) => ends);
+    const hasLostStarts = allEnds.every(({ logStart, logEnd }) => logStart > 0 || logEnd === 0);
+    const everyPartition = [...new Set(logs.flatMap(({ ends }) => [...ends.keys()]))];
+    const partitionsOf = (row: number): number[] => {
       const { batchPartition, batchOffset, batchCount } = table.columns;
-      const startIn = ({ ends }: OpenedLog): number => ends[batchPartition[row]!]?.logStart ?? 0;
-      return batchCount[row]! > 0 && logs.some((log) => batchOffset[row]! < startIn(log));
+      const partition = batchPartition[row]!;
+      if (batchCount[row]! > 0)
+        return logs.some(({ ends }) => batchOffset[row]! < (ends[partition]?.logStart ?? 0)) ? [partition] : [];
+      return hasLostStarts ? everyPartition : [];
     };
-    const suspects = () => this.#lackingRows().filter(isBeforeStart);
-    for (const partition of new Set(suspects().map((row) => table.columns.batchPartition[row]!))) {
-      const oldestMs = Math.min(...(await Promise.all(logs.map((log) => readOldestMs(log, partition)))));
-      const { key, atMs, batchPartition } = table.columns;
-      for (const row of suspects())
-        if (batchPartition[row] === partition && atMs[row]! + CLOCKS_DIFFER_MS < oldestMs) lacking.delete(key[row]!);
+    const oldestMs = new Map<number, number>();
+    for (const partition of new Set(this.#lackingRows().flatMap(partitionsOf)))
+      oldestMs.set(partition, Math.min(...(await Promise.all(logs.map((log) => readOldestMs(log, partition))))));
+    const { key, atMs } = table.columns;
+    for (const row of this.#lackingRows()) {
+      const partitions = partitionsOf(row);
+      const isOlder = (partition: number): boolean => atMs[row]! + CLOCKS_DIFFER_MS < oldestMs.get(partition)!;
+      if (partitions.length > 0 && partitions.every(isOlder)) lacking.delete(key[row]!);
     }
   }
 
-  async #readAroundFailures({ log, ends, take }: OpenedLog): Promise<void> {
-    const { table, lacking } = this.#options;
-    const longest = Math.max(...ends.map(({ logStart, logEnd }) => logEnd - logStart));
-    if (lacking.size * RECORDS_PER_BISECTION > longest) return;
-    for (const [key, entry] of lacking)
-      for (let partition = 0; partition < ends.length && lacking.has(key); partition++) {
-        const atMs = table.columns.atMs[table.rowOf(entry)];
-        if (atMs === undefined) break;
-        const { offset, logStart, logEnd } = await bisectByTime(log, partition, atMs);
-        const from = Math.max(logStart, offset - NEAR_RECORDS);
-        const to = Math.min(logEnd, offset + NEAR_RECORDS);
-        for await (const { records } of backgroundReader(log, partition).readRange(from, to))
-          for (const record of records) take(partition, record);
-      }
+  async #seek(letters: LetterLog): Promise<void> {
+    const { lacking, listWanted } = this.#options;
+    const longest = Math.max(0, ...letters.ends.map(({ logStart, logEnd }) => logEnd - logStart));
+    if (Math.max(1, lacking.size) * RECORDS_PER_SEEK > longest) return;
+    const wanted = await listWanted();
+    // If all of them miss, they have together read less than the last step will.
+    const distanceMax = longest / (4 * wanted.length);
+    for (const each of wanted) if (!each.isFound()) await seekLetter(letters, { ...each, distanceMax });
   }
 
   /** The partitions take turns, so that the records come roughly the newest first. */
-  async #readBackwards({ log, ends, take }: OpenedLog): Promise<void> {
+  async #readBackwards({ log, ends, take }: LetterLog): Promise<void> {
     const firstLength = 16 + Math.ceil(this.#options.lacking.size / ends.length);
     const turns = ends
       .flatMap((each, partition) =>
@@ -161,10 +158,28 @@ export class LetterSearch {
   }
 }
 
+/** Both maps are by `key`, and lose a letter when it is found. */
+export async function listWantedLetters(
+  lacking: ReadonlyMap<number, number>,
+  firstParks: ReadonlyMap<number, FirstPark>,
+  readEntries: (offsets: readonly number[]) => AsyncIterable<UnresolvedEntry>,
+): ReturnType<LetterSearchOptions["listWanted"]> {
+  const keys = new Map(lacking.entries().map(([key, entry]) => [entry, key]));
+  const parks = new Map(firstParks.values().map((park) => [park.entry, park]));
+  const entries = await Array.fromAsync(readEntries([...new Set([...keys.keys(), ...parks.keys()])]));
+  return entries.flatMap((entry) => {
+    const [key, park, atMs] = [keys.get(entry.record.offset), parks.get(entry.record.offset), readSinceMs(entry)];
+    return [
+      ...(key === undefined ? [] : [{ position: entry.origin, atMs, isFound: () => !lacking.has(key) }]),
+      ...(park === undefined ? [] : [{ position: park.position, atMs, isFound: () => !firstParks.has(park.key) }]),
+    ];
+  });
+}
+
 /** The partition's first dead letter was written at this time or later. Infinity if it has none. */
-async function readOldestMs({ log, ends }: OpenedLog, partition: number): Promise<number> {
+async function readOldestMs({ log, ends }: LetterLog, partition: number): Promise<number> {
   const { logStart = 0, logEnd = 0 } = ends[partition] ?? {};
   if (logStart >= logEnd) return Infinity;
-  const [letter] = (await backgroundReader(log, partition).read(logStart, SAMPLE_BYTES)).records;
+  const [letter] = (await backgroundReader(log, partition).read(logStart, 1)).records;
   return letter === undefined ? -Infinity : readFailedAtMs(letter);
 }

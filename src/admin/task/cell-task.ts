@@ -10,6 +10,7 @@ import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
 import { PeerReplies } from "../peer-replies.ts";
 import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
 import { withStop } from "./stopped-report.ts";
+import type { LocatedQuestion } from "./task-query.ts";
 
 export type AskingNode = NodeWith<"options" | "task", "coordination" | "self">;
 
@@ -41,11 +42,12 @@ export function askCell(
 export async function askCellPromptly(
   node: AskingNode,
   members: readonly MemberInfo[],
-  question: TaskQuestion,
+  located: LocatedQuestion,
   signal: AbortSignal,
 ): Promise<TaskReport> {
+  const question = { id: located.id, topic: located.topic };
   using replies = new PeerReplies(members, async (member, unneeded) =>
-    parseTaskReply(await askMember(node, member, question, AbortSignal.any([signal, unneeded]))),
+    parseTaskReply(await askMember(node, member, located, AbortSignal.any([signal, unneeded]))),
   );
   const merge = (): TaskReport => {
     const late = replies.missing.map((member) => ({
@@ -77,12 +79,14 @@ function isStateKnown({ records, nodes }: TaskReport): boolean {
 async function askMember(
   node: AskingNode,
   member: MemberInfo,
-  question: TaskQuestion,
+  question: LocatedQuestion,
   signal: AbortSignal,
 ): Promise<NodeReply> {
+  const { rowsAt, ...asked } = question;
+  const path = taskPath(asked) + (rowsAt === undefined ? "" : `&rowsAt=${rowsAt.join(".")}`);
   return member === node.parts.self
     ? { nodeId: member.nodeId, url: memberUrl(member), error: "", body: await node.task(question) }
-    : getFromMember(member, taskPath(question), REQUEST_TIMEOUT_MS, peerRequestOptions(node.options, signal));
+    : getFromMember(member, path, REQUEST_TIMEOUT_MS, peerRequestOptions(node.options, signal));
 }
 
 /** Looks up many tasks for one response. A node that has failed to respond once is not waited for again. */

@@ -2,9 +2,8 @@
  * Finds the calls of `onFailed` about one task, for its story. A call is known by the position of its dead letter, and
  * the row of the failed task names at most its batch. So the dead letter is searched, also if the task is resolved by now.
  *
- * Example: a row says that payouts:3:17 died at 10:05, and names no batch. Dead letters lie roughly in the order of their
- * failures, so each partition of `payouts.dead` is bisected for 10:05. From there, all are read in widening ranges, until
- * one has the dead letter of payouts:3:17. Its position, payouts.dead:3:88, leads to the call's rows and follow-ups.
+ * Example: a row says that payouts:3:17 has died, and names no batch. `seek-letter.ts` finds its dead letter at
+ * payouts.dead:3:88. That position leads to the call's rows and follow-ups.
  */
 import { isDeadOrParked, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { LetterBatch } from "../../core/protocol/runs.ts";
@@ -15,11 +14,11 @@ import type { FollowUpState, TaskStatus } from "../../http-api/task-story.ts";
 import { readFailedRecordFacts, readFailureSource } from "../../records/failure-call.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import { type FollowUpFacts, followUpStates } from "../../reports/task-state/follow-up-states.ts";
-import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
-import type { LogEnds, TaskRecord } from "../../task-log/task-log.ts";
+import type { NamedLog } from "../../task-log/partition-reader.ts";
+import type { TaskRecord } from "../../task-log/task-log.ts";
 import { describeError } from "../../util/errors.ts";
 import { answerWithin } from "../../util/waiting.ts";
-import { bisectByTime } from "../failed/bisect-by-time.ts";
+import { type LetterLog, readRange, seekLetter } from "../failed/seek-letter.ts";
 
 export interface CallSource {
   readonly group: string;
@@ -39,8 +38,8 @@ interface FoundLetter extends RelatedTask {
 /** An id can fail any number of times, and each failure costs a search. */
 const FAILURES_MAX = 4;
 const SEARCH_MS = 2_000;
-/** How many offsets on each side of the bisection's result are read by the end of each round. */
-const DISTANCES = [16, 256, 2_048, 16_384] as const;
+/** How many offsets on each side of a dead letter are read for its repeats. */
+const NEAR_RECORDS = 16;
 const NO_DETAILS = "onFailed may have sent follow-ups that are not shown: the journal has no details of its call";
 const SKIPPED: TaskStatus = {
   state: "finished",
@@ -88,32 +87,32 @@ export async function findFailureCalls(
 async function findLetters(failure: TaskEnd, source: CallSource, signal: AbortSignal): Promise<FoundLetter[]> {
   const topic = failure.letterTopic;
   const log = source.logOf(topic);
-  const partitions = Array.from({ length: await source.partitionsOf(topic) }, (_, partition) => partition);
-  const found: FoundLetter[] = [];
-  const search = async (partition: number, { logStart, logEnd }: LogEnds, from: number, to: number): Promise<void> => {
-    const parts = backgroundReader(log, partition).readRange(Math.max(logStart, from), Math.min(logEnd, to));
-    for await (const { records } of parts) {
-      signal.throwIfAborted();
-      for (const letter of records.filter((each) => isLetterOf(each, failure, source.group))) {
-        const id = positionText({ topic, partition, offset: letter.offset });
-        found.push({ topic, id, expectsCall: readFailureSource(letter).expectsCall });
-      }
-    }
+  const length = await source.partitionsOf(topic);
+  const ends = await Promise.all(Array.from({ length }, (_, partition) => log.topic.ends(partition)));
+  const found = new Map<string, FoundLetter & { readonly partition: number; readonly offset: number }>();
+  const take: LetterLog["take"] = (partition, letter) => {
+    signal.throwIfAborted();
+    if (!isLetterOf(letter, failure, source.group)) return;
+    const { offset } = letter;
+    const id = positionText({ topic, partition, offset });
+    found.set(id, { topic, id, partition, offset, expectsCall: readFailureSource(letter).expectsCall });
   };
+  const letters = { log, ends, take };
   const [named = -1, first = 0, count = 0] = (await source.batchOf?.(failure)) ?? [];
-  if (partitions.includes(named))
-    await search(named, await log.topic.ends(named), first - DISTANCES[0], first + count + DISTANCES[0]);
-  if (found.length > 0) return found;
-  const starts = await Promise.all(partitions.map((each) => bisectByTime(log, each, Date.parse(failure.at))));
-  for (let round = 0; round < DISTANCES.length && found.length === 0; round++) {
-    const [near, far] = [DISTANCES[round - 1] ?? 0, DISTANCES[round]!];
-    const searches = starts.map(async ({ offset, ...ends }, partition) => {
-      await search(partition, ends, offset - far, offset - near);
-      await search(partition, ends, offset + near, offset + far);
+  if (ends[named] !== undefined) await readRange(letters, named, first - NEAR_RECORDS, first + count + NEAR_RECORDS);
+  if (found.size === 0) {
+    const isFound = (): boolean => found.size > 0;
+    await seekLetter(letters, {
+      position: positionText(failure),
+      atMs: Date.parse(failure.at),
+      isFound,
+      distanceMax: Infinity,
     });
-    await Promise.all(searches);
+    const [hit] = found.values();
+    if (hit !== undefined)
+      await readRange(letters, hit.partition, hit.offset - NEAR_RECORDS, hit.offset + NEAR_RECORDS);
   }
-  return found;
+  return [...found.values()].sort((a, b) => a.offset - b.offset);
 }
 
 /** Cells can share a dead-letter topic. And in a topic that was created again, another task can have the position. */

@@ -1,12 +1,14 @@
 /** The routes `/task`, `/history` and `/tasks/results`. */
 import { parseHistoryPath } from "../../http-api/history.ts";
 import type { TaskQuestion } from "../../http-api/task-answer.ts";
+import { shown } from "../../util/values.ts";
 import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { addError, type LastErrors } from "../status/last-errors.ts";
 import type { ResultSearch } from "../status/result-search.ts";
+import { type LocatedQuestion, ROWS_AT_MAX } from "./task-query.ts";
 
 interface RouteContext {
   readonly node: NodeWith<"task" | "history" | "names" | "cellClock">;
@@ -20,8 +22,17 @@ export const taskRoute: Route<RouteContext> = {
   access: "read",
   forClients: true,
   unlimited: true,
-  respond: async ({ query }, { node }) => json(await node.task(parseTaskQuestion(query))),
+  respond: async ({ query }, { node }) => json(await node.task(parseLocatedQuestion(query))),
 };
+
+/** Only other nodes give `rowsAt`. */
+function parseLocatedQuestion(query: URLSearchParams): LocatedQuestion {
+  const text = query.get("rowsAt");
+  const rowsAt = text === null ? undefined : (text.match(/\d{1,15}/g) ?? []).map(Number);
+  if (rowsAt !== undefined && (rowsAt.join(".") !== text || rowsAt.length > ROWS_AT_MAX))
+    throw new HttpError(400, `rowsAt: expected up to ${ROWS_AT_MAX} offsets, such as 7.12, got ${shown(text)}`);
+  return { ...parseTaskQuestion(query), rowsAt };
+}
 
 export const historyRoute: Route<RouteContext> = {
   path: "/history",

@@ -26,6 +26,7 @@ import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.t
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
+import { locateRows } from "./task-query.ts";
 
 interface RouteContext {
   readonly node: AskingNode & ActivityNode & IndexingNode & NodeWith<"names", "waitingTopics">;
@@ -51,7 +52,9 @@ export const taskStoryRoute: Route<RouteContext> = {
     const findOpen: FindOpen = ({ id, topic }) =>
       failed.open({ id, topic: topic || undefined, withRecord: seesPayloads });
     const [report, openById] = await Promise.all([
-      askCellPromptly(node, monitor.members(), question, signal),
+      locateRows(question, { journal: node.parts.journal, names: node.names, decisions: context.decisions }).then(
+        (located) => askCellPromptly(node, monitor.members(), located, signal),
+      ),
       findOpen(question),
     ]);
     const [records, unresolved, related, running, replays] = await Promise.all([

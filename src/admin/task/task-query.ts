@@ -3,7 +3,7 @@
  * this too. `task-merge.ts` merges the responses of all nodes.
  */
 import { parseRunAt } from "../../records/later.ts";
-import { readFailureOffset } from "../../runtime/unresolved/entry-records.ts";
+import { readFailureOffset, readMoveOffset } from "../../runtime/unresolved/entry-records.ts";
 import {
   LATER_FROM,
   type PartitionId,
@@ -28,19 +28,34 @@ import { answerWithin } from "../../util/waiting.ts";
 import type { BatchHasher } from "../../runtime/hashing/batch-hasher.ts";
 import type { SideTopicMonitor } from "../alarms/side-topic-monitor.ts";
 import type { Journal } from "../../runtime/journal/journal.ts";
+import type { PositionQuestion } from "../../runtime/journal/position-search.ts";
+import type { CellTopics } from "../../runtime/topics/cell-topics.ts";
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { noteToDetails, mergeDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import type { TaskNotes } from "../../execution/task-notes.ts";
-import { markOpenRows, type OpenRowSources } from "./open-rows.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import { markOpenRows } from "./open-rows.ts";
+import { findRowHints } from "./row-hints.ts";
 
 /** Matches `topic:partition:offset`, and the default task id `topic@identity:partition:offset`. */
 const POSITION = /^(?<topic>[^:@]+)(@[^:]+)?:(?<partition>\d{1,5}):(?<offset>\d{1,16})$/;
 const PARTITION_MAX = 65_535;
 const JOURNAL_MS = 2_500;
+const LOCATE_MS = 1_000;
+export const ROWS_AT_MAX = 16;
 /** Each unresolved record costs a search of the journal, and one task id can have very many. */
 const UNRESOLVED_MAX = 4;
+const UNFINISHED: readonly string[] = ["held", "asked", "granted", "executing", "adopted", "doubtful", "writing"];
 
-interface Sources extends Pick<OpenRowSources, "decisions"> {
+/** A story searches the journal for a position once, and tells all nodes where the rows are. */
+export interface LocatedQuestion extends TaskQuestion {
+  readonly rowsAt?: readonly number[] | undefined;
+}
+
+interface Sources extends Pick<LocatedQuestion, "rowsAt"> {
+  /** Undefined while the node starts. */
+  readonly decisions: Pick<Decisions, "findStored" | "viewOf"> | undefined;
+  readonly topics: Pick<CellTopics, "find">;
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly journal: Journal;
@@ -53,7 +68,8 @@ interface Sources extends Pick<OpenRowSources, "decisions"> {
 /** A promise of the whole response. It also has the response's fields itself, as far as they need no journal. */
 export type InstantAnswer = NodeTaskAnswer & Promise<NodeTaskAnswer>;
 
-export async function answerTask(question: TaskQuestion, sources: Sources): Promise<NodeTaskAnswer> {
+export async function answerTask({ rowsAt, ...question }: LocatedQuestion, given: Sources): Promise<NodeTaskAnswer> {
+  const sources = { ...given, rowsAt };
   await sources.journal.pace.catchUp();
   const details: TaskDetails[] = [];
   const found = await findTask(question, sources, details);
@@ -128,11 +144,10 @@ async function readJournal(
   const { hasher, journal, names, decisions } = sources;
   const { search, unread } = journal;
   const { record } = query;
-  // `place` describes the record's partition. Its tasks below `watermark` are committed, and `from` is -1 if the node
-  // knows nothing about it.
-  const place = view.records.find(({ partitionId }) => partitionId === record?.partitionId)?.place;
-  const isUncommitted = record !== null && place !== undefined && place.from >= 0 && record.offset >= place.watermark;
-  const here = record === null ? [] : await search.findByPosition(toPosition(record, names), !isUncommitted, details);
+  const hasEnded = record !== null && mayHaveEnded(record, view, sources);
+  const shortcuts = record && { findHints: hintsOf(toPosition(record, names), sources), rowsAt: sources.rowsAt };
+  const here =
+    shortcuts === null ? [] : await search.findByPosition(toPosition(record!, names), hasEnded, details, shortcuts);
   // Also look for other records with the same task id, such as a duplicate or a redriven dead letter.
   const named = new Set(here.map(({ taskId }) => taskId));
   if (record !== null) named.add(view.records.find(({ asked }) => asked)?.taskId ?? null);
@@ -148,7 +163,7 @@ async function readJournal(
   );
   const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
   const found = [
-    ...(await markOpenRows(remembered, { decisions, readRowsAt: (at) => search.findByPosition(at, true) })),
+    ...(await markOpenRows(remembered, { decisions, readRowsAt: (at) => findAt(at, sources) })),
     ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources, details)))).flat(),
   ];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
@@ -163,30 +178,77 @@ async function readJournal(
   };
 }
 
+function findAt(position: NamedPosition, sources: Sources, details?: TaskDetails[]): Promise<readonly TaskEnd[]> {
+  return sources.journal.search.findByPosition(position, true, details, { findHints: hintsOf(position, sources) });
+}
+
+function hintsOf(position: NamedPosition, { decisions }: Pick<Sources, "decisions">): PositionQuestion["findHints"] {
+  return decisions && (() => findRowHints(decisions.viewOf(position.topic), position));
+}
+
+/** Adds `rowsAt` if the question can be about a position, and this node has read the journal. */
+export async function locateRows(
+  question: TaskQuestion,
+  sources: Pick<Sources, "journal" | "names" | "decisions">,
+): Promise<LocatedQuestion> {
+  const { journal, names } = sources;
+  const record = parsePosition(question.id, names);
+  if (record === null) return question;
+  const position = toPosition(record, names);
+  const locate = async (): Promise<number[] | undefined> => {
+    await journal.pace.catchUp();
+    return journal.unread > 0 ? undefined : journal.search.locatePosition(position, hintsOf(position, sources));
+  };
+  const rowsAt = await answerWithin(locate(), LOCATE_MS).catch(() => undefined);
+  return rowsAt === undefined || rowsAt.length > ROWS_AT_MAX ? question : { ...question, rowsAt };
+}
+
+/** False if this node sees no end of the record's task, and would see one. */
+function mayHaveEnded(
+  { partitionId, offset }: NonNullable<TaskQuery["record"]>,
+  view: TaskView,
+  { topics, names }: Pick<Sources, "topics" | "names">,
+): boolean {
+  const { place, own, entry } =
+    view.records.find((each) => each.partitionId === partitionId && each.offset === offset) ?? {};
+  // `place` describes the record's partition. Its tasks below `watermark` are committed, and `from` is -1 if the node
+  // knows nothing about it.
+  if (place === undefined || place.from < 0) {
+    const partition = partitionOf(partitionId);
+    return partition >= LATER_FROM || partition < (topics.find(names.topicOf(partitionId))?.partitions ?? Infinity);
+  }
+  if (offset < place.watermark) return true;
+  if (own) return !UNFINISHED.includes(own.state);
+  return entry ? !UNFINISHED.includes(entry.phase) : false;
+}
+
 /**
  * Finds the rows of an unresolved task whose id the dedup window has forgotten. A task can be delayed, dead or parked
  * for longer than that. The entry in `<topic>.later` says where to look, unless the journal no longer has the row:
  *
  * - A failure's row is at the entry's `vouch-checked`.
  * - For a delayed task, that offset is the journal's end at its delivery. A task that waits for its `run-at` moves at once,
- *   but a snooze or a retry only after its run. The entry has the time of the original record, and not of the move.
+ *   but a snooze or a retry only after its run. Its entry then has the journal's end at the move too, unless an older
+ *   release wrote it.
  * - An entry of another dedup epoch has only the record's position.
  */
 async function findRowsOfUnresolved(
   { topic, id }: { readonly topic: string; readonly id: string },
-  { sideTopics, journal, names }: Pick<Sources, "sideTopics" | "journal" | "names">,
+  sources: Sources,
   details: TaskDetails[],
 ): Promise<readonly TaskEnd[]> {
+  const { sideTopics, journal, names } = sources;
   const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
   const searches = entries.map(async (entry) => {
     const rowOffset = readFailureOffset(entry);
     if (rowOffset !== null) {
-      const near = await journal.search.findSoonAfter(rowOffset, { topic, id }, details);
+      const movedAt = readMoveOffset(entry) ?? rowOffset;
+      const near = await journal.search.findSoonAfter(movedAt, { topic, id }, details);
       const mayBeFar = entry.kind === "later" && entry.dueAtMs !== parseRunAt(entry.record);
       return near.length === 0 && mayBeFar ? journal.search.findMoveAfter(rowOffset, { topic, id }, details) : near;
     }
     const record = parsePosition(entry.origin, names);
-    return record === null ? [] : journal.search.findByPosition(toPosition(record, names), true, details);
+    return record === null ? [] : findAt(toPosition(record, names), sources, details);
   });
   const ends = await Promise.all(searches);
   return ends.flat().filter(({ taskId }) => taskId === id);

@@ -83,7 +83,7 @@ export class WaitingIndex {
     const { unresolved: index, group, hashKey, snapshotLimits: limits, onWholeRead } = this.#options;
     if (index === undefined) return ends.logStart;
     if (!(await index.begin(ends))) return null;
-    const label = computeLabel([group, ends.topicId, index.hashing, hashKey?.(Buffer.from("snapshot"))]);
+    const label = labelOf(group, ends, index.hashing, hashKey);
     const from = await this.#loadSnapshot(index, label, ends);
     const copyColumns = (): ArrayBuffer[] => this.#tables.flatMap((table) => table.save());
     this.#writer = new SnapshotWriter({
@@ -220,4 +220,14 @@ export class WaitingIndex {
     log("info", `${name} is read from its start, without its snapshot: ${why}`, {});
     return null;
   }
+}
+
+/** The label that a snapshot must have. */
+export function labelOf(
+  group: string,
+  ends: LogEnds,
+  hashing: readonly number[],
+  hashKey: HashKey | undefined,
+): string {
+  return computeLabel([group, ends.topicId, hashing, hashKey?.(Buffer.from("snapshot"))]);
 }

@@ -185,6 +185,10 @@ export class Checkpoints {
     return this.#knownOffsets.at(-1);
   }
 
+  isAt(offset: number): boolean {
+    return this.#knownOffsets.includes(offset);
+  }
+
   /** Finds the checkpoints that this node can read. `begin`: the offset where it begins to read the journal. */
   async find(begin: number, { logEnd, topicId = "" }: LogEnds): Promise<void> {
     this.#collector.beginAt(begin);

@@ -38,8 +38,8 @@ export class JournalReader {
    * Reads one chunk, and keeps the records of this cell's consumer group. At the end of the journal, the chunk's `to`
    * equals `from`.
    */
-  async read(from: number): Promise<Chunk> {
-    const { records, next } = await this.#enqueueRead(from);
+  async read(from: number, bytesMax?: number): Promise<Chunk> {
+    const { records, next } = await this.#enqueueRead(from, bytesMax);
     const found = records.flatMap((each) => {
       const record = this.#decode(each);
       return record === null ? [] : [{ offset: each.offset, record }];
@@ -110,8 +110,8 @@ export class JournalReader {
     }
   }
 
-  async #enqueueRead(position: number): Promise<LogPart> {
-    const part = this.#reading.then(() => this.#reader.read(position));
+  async #enqueueRead(position: number, bytesMax?: number): Promise<LogPart> {
+    const part = this.#reading.then(() => this.#reader.read(position, bytesMax));
     this.#reading = part.then(
       () => Bun.sleep(PAUSE_MS),
       () => undefined,

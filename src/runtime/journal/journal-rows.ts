@@ -46,6 +46,12 @@ export class RowTranslator {
     return partitionId === null ? null : topicIndexOf(partitionId);
   }
 
+  /** False if the rows' topic was created again after they were written. */
+  isOfPresentGeneration({ topic, topicGeneration = 1 }: NamedRows): boolean {
+    const { names, generationOf } = this.#options;
+    return topicGeneration >= (generationOf?.(names.topics.indexOf(topic)) ?? 1);
+  }
+
   /** Like `toNamedRows`, for tasks that have just ended: adds what only operators need. Notes are handed out once. */
   withDetails(rows: JournalRows): NamedRows {
     const notes = this.#options.takeNotes?.(rows);

@@ -126,7 +126,14 @@ export class Journal {
     this.#options = options;
     this.#lacksRows = options.lost !== "";
     const oldRecordAt = (offset: number): Promise<DecodedRecord | null> => this.window.readDeletedRecord(offset);
-    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt, codec: this.#codec });
+    this.search = new JournalSearch({
+      ...options,
+      group: options.head.group,
+      oldRecordAt,
+      codec: this.#codec,
+      isCheckpoint: (offset) => this.#checkpoints.isAt(offset),
+      isCurrent: (record, some) => this.#isOurs(record) && rows.isOfPresentGeneration(some),
+    });
     const rows = (this.#rows = new RowTranslator(options));
     const records = new CellRecordReader(options.topic, (record) => this.#isOurs(record), this.#codec);
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });

@@ -14,7 +14,7 @@ import type { PartitionReader } from "../../task-log/partition-reader.ts";
 import { checkedHeader, parseCheckedText } from "../../records/checked-header.ts";
 import { peekHeaderText } from "../../records/headers.ts";
 import { parseDueTime, WAITING_PARTITION } from "../../records/later.ts";
-import { listHeaders, DeadLetterHeader } from "../../records/dead-letter.ts";
+import { listHeaders, DeadLetterHeader, MOVED_HEADER } from "../../records/dead-letter.ts";
 import { type CellScope, reasonMeansMayHaveRun } from "../../records/redrive.ts";
 import { endName } from "../../http-api/task-end.ts";
 import type { OutgoingHeader, OutgoingRecord, TaskRecord } from "../../task-log/task-log.ts";
@@ -109,6 +109,12 @@ export function readFailureOffset({ record, checkedTo }: UnresolvedEntry): numbe
   const text = peekHeaderText(record, CANCELLED_HEADER);
   const { failedAt } = text === "" || checkedTo === null ? { failedAt: undefined } : parseObjectOrEmpty(text);
   return typeof failedAt === "number" ? failedAt : checkedTo;
+}
+
+/** See `WaitingState.journalEnd`. Returns null if the entry does not say. */
+export function readMoveOffset({ record }: UnresolvedEntry): number | null {
+  const text = peekHeaderText(record, MOVED_HEADER);
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
 /**

@@ -104,6 +104,19 @@ const ENTRIES_PER_WRITE = 500;
 /** Counts for all indexes, because a node that gets a partition back may have a new one. */
 let lastVersion = 0;
 
+/** Differs if a table would have other hashes for the same entries. */
+export function describeHashing(
+  options: Pick<UnresolvedTaskIndexOptions, "dedupEpoch" | "hashOf" | "storedId">,
+): number[] {
+  return [options.dedupEpoch, ...options.hashOf(options.storedId("snapshot"))];
+}
+
+export function findEntries(table: EntryTable, wanted: WantedEntries): number[] {
+  return wanted === "failures"
+    ? table.list("dead", 0, Infinity).concat(table.list("parked", 0, Infinity))
+    : wanted.flatMap(([hi, lo]) => table.find(hi, lo));
+}
+
 export class UnresolvedTaskIndex {
   /** The pointer to a snapshot, which is stored with the progress. `runtime/delay` checks and replaces it. */
   snapshot: unknown;
@@ -177,10 +190,8 @@ export class UnresolvedTaskIndex {
     return this.#table;
   }
 
-  /** Differs if the table would have other hashes for the same entries. */
   get hashing(): readonly number[] {
-    const { dedupEpoch, hashOf, storedId } = this.#options;
-    return [dedupEpoch, ...hashOf(storedId("snapshot"))];
+    return describeHashing(this.#options);
   }
 
   /**
@@ -221,11 +232,7 @@ export class UnresolvedTaskIndex {
   }
 
   locate(wanted: WantedEntries): EntryLocations {
-    const offsets =
-      wanted === "failures"
-        ? this.#table.list("dead", 0, Infinity).concat(this.#table.list("parked", 0, Infinity))
-        : wanted.flatMap(([hi, lo]) => this.#table.find(hi, lo));
-    return { offsets, lastRead: this.#lastRead, version: this.#version };
+    return { offsets: findEntries(this.#table, wanted), lastRead: this.#lastRead, version: this.#version };
   }
 
   /**

@@ -77,8 +77,8 @@ test("a copy of the topic has higher offsets, and begins after the named batch: 
 });
 
 test.each([
-  ["soon after it was sent: its dead letter is found by its time", 0, 1_000],
-  ["long after it was sent: its dead letter is found from the end", 2_000_000, Infinity],
+  ["soon after it was sent: its dead letter is found with few reads", 0, 1_000],
+  ["long after it was sent: so is that one", 2_000_000, 1_000],
 ])("the task of an older release's entry has died %s", async (_, waitedMs, readsMax) => {
   const all = failures(6_000, (i) => ({ error: i === 700 ? "own" : "other" }));
   await using cell = await openWithOwner([], [{ ...all[700]!, atMs: 700_000 + waitedMs }]);
@@ -88,6 +88,34 @@ test.each([
   );
   expect(await cell.counts()).toEqual({ "Error: own": 1 });
   expect(cell.reads.get("orders.dead")).toBeLessThan(readsMax);
+});
+
+test("the task of an older release's entry has died in .later, days after it was sent: few letters are read", async () => {
+  // Failures come in bursts, and their records' times are in no order.
+  const all = failures(9_000, (i) => ({
+    error: i === 2_345 ? "own" : "other",
+    dueOffset: i + 50 * Math.floor(i / 700) ** 2,
+  }));
+  await using cell = await openWithOwner([], [all[2_345]!]);
+  await cell.send(
+    "orders.dead",
+    all.map((each, i) => ({ ...deadLetterFor(each), timestampMs: 1 + ((i * 7_919) % 9_000) })),
+  );
+  expect(await cell.open("order-2345")).toMatchObject([{ error: "Error: own" }]);
+  expect(cell.reads.get("orders.dead")).toBeLessThan(500);
+});
+
+test("the letter of an older release's entry lies where neither order puts it: it is found", async () => {
+  const all = failures(6_000, (i) => ({ error: i === 30 ? "own" : "other" }));
+  await using cell = await openWithOwner(all.toSpliced(30, 1).toSpliced(3_000, 0, all[30]!), [all[30]!]);
+  expect(await cell.open("order-30")).toMatchObject([{ error: "Error: own" }]);
+});
+
+test("the retention has passed the failure of an older release's entry: its story does not search the topic", async () => {
+  const all = failures(6_000);
+  await using cell = await openWithOwner(all, [{ ...all[30]!, atMs: Date.now() - WEEK_MS }], 20);
+  expect(await cell.open("order-30")).toMatchObject([{ deadLetterGone: true }]);
+  expect(cell.reads.get("orders.dead")).toBeLessThan(20);
 });
 
 test("a search that outlasts its request goes on, and the next request does not begin another", async () => {

@@ -17,11 +17,11 @@ const countRequests = (part: string): number =>
   network().mock.calls.filter(([url]) => String(url).includes(part)).length;
 
 /** One task is dead, and so many wait that there is a snapshot. Returns the owner's name, and another node's URL. */
-async function fill(shop: Shop): Promise<{ owner: string; url: string }> {
+async function fill(shop: Shop, reminders: number = 1_600): Promise<{ owner: string; url: string }> {
   const { cell } = shop;
   shop.before = () => Promise.reject(new FailedForGood("declined"));
   await shop.send(["dead"]);
-  await shop.send(idsOf("reminder", 1_600), { delayMs: 86_400_000 });
+  await shop.send(idsOf("reminder", reminders), { delayMs: 86_400_000 });
   await Bun.sleep(10_000);
   const urls = nodeUrls(cell);
   const replies = await Promise.all(urls.map((url) => fetch(`${url}/task/entries?topic=${FIRST_TOPIC}&failures`, {})));
@@ -44,6 +44,24 @@ test("the owner of a small partition is frozen: the first story is complete", ()
     shop.cell.stop(owner);
     const story = await readJson<TaskStory>(fetch(`${url}/task/story?id=dead`, {}));
     expect(story).toMatchObject({ open: [{ error: "FailedForGood: declined" }], troubles: [] });
+  }));
+
+test("the owner of a large partition is frozen: its snapshot makes the first story complete", () =>
+  inShop({ nodes: 3 }, async (shop) => {
+    const { owner, url } = await fill(shop, 5_500);
+    // These come after the snapshot.
+    await shop.send(["new"]);
+    await shop.client.cancel(FIRST_TOPIC, "reminder-9");
+    await Bun.sleep(5_000);
+    shop.cell.stop(owner);
+    const ids = ["dead", "reminder-7", "new", "reminder-9"];
+    const stories = await Promise.all(ids.map((id) => readJson<TaskStory>(fetch(`${url}/task/story?id=${id}`, {}))));
+    expect(stories).toMatchObject([
+      { state: "dead", open: [{ error: "FailedForGood: declined" }], troubles: [] },
+      { state: "later", open: [{ kind: "delayed" }], troubles: [] },
+      { state: "dead", open: [{ error: "FailedForGood: declined" }], troubles: [] },
+      { state: "cancelled", open: [], troubles: [] },
+    ]);
   }));
 
 test("the owner is of a release that cannot list failures: it is asked once, and the first list is complete", () =>

@@ -73,10 +73,10 @@ async function writeLetters(cell: StoppedCell, past: Past, head: CellHead, rows:
   await send(cell, `${topic}.dead`, { count, isAlone }, (n) => [deadLetterOf(letter(past, n), past, head)]);
   let { logEnd: nextOffset } = await withTopic(cell, `${topic}.later`, (later) => later.ends());
   await send(cell, `${topic}.later`, { count, isAlone }, (n) => {
-    const { id, offset, isOpen, before } = letter(past, n);
+    const { id, offset, isOpen, isOfOlderRelease, before } = letter(past, n);
     const taskId = head.hashing.endsWith(HASHED_SUFFIX) ? hashedTaskId(id) : id;
     const row = { taskId, end: JournalOutcome.dead, position: `${topic}:0:${offset}`, payload: "0-0" };
-    const batch = past.isOfOlderRelease === true ? undefined : ([0, firstLetter + n, 1] as const);
+    const batch = isOfOlderRelease ? undefined : ([0, firstLetter + n, 1] as const);
     const entry = buildDeadLetterEntry(
       { ...row, offset: rows[n]!, atMs: endedAtMs(past, before), letter: batch },
       head,

@@ -1,10 +1,17 @@
 /**
  * Asks the node that owns partition 0 of `<topic>.later` where the entries of some tasks are. It has them in its index
  * of unresolved tasks, and any other node would have to read the whole partition. `entry-lookup.ts` checks the answer.
+ *
+ * If a node is silent, it may be the owner. The partition's snapshot then gives the answer in its place.
  */
 import type { MemberInfo } from "../../../coordinator/coordinator.ts";
 import { getFromMember } from "../../../http-api/node-request.ts";
-import type { EntryLocations, WantedEntries } from "../../../runtime/unresolved/unresolved-task-index.ts";
+import { loadSnapshotIndex, type SnapshotIndex } from "../../../runtime/delay/snapshot-index.ts";
+import {
+  type EntryLocations,
+  findEntries,
+  type WantedEntries,
+} from "../../../runtime/unresolved/unresolved-task-index.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
 import { answerWithin } from "../../../util/waiting.ts";
@@ -27,6 +34,10 @@ const ASK_EVERY_MS = 100;
 const SOON_MS = 300;
 /** So many reminders have about 2 MB. */
 const FEW_RECORDS = 5_000;
+/** Leaves a story the time to read the snapshot. */
+const SILENT_MS = 600;
+/** Each look-up reads what was written since the snapshot was loaded. After this time, a new load is cheaper. */
+const SNAPSHOT_KEPT_MS = 60_000;
 const BAD_REQUEST = 400;
 
 /** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
@@ -65,7 +76,7 @@ interface View {
   readonly node: Node;
   readonly topic: string;
   /** This node's own index, whose first update reads the whole partition. */
-  readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "update">;
+  readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "update" | "later" | "index">;
 }
 
 interface LocateOptions {
@@ -83,8 +94,14 @@ interface Inquiry extends LocateOptions {
    * hold up the others. And those that a node of an older release has refused.
    */
   readonly open: Map<string, Promise<OwnerAnswer>>;
+  /** By boot id and `performance.now`: when a node was asked that has given no response since. */
+  readonly unansweredSinceMs: Map<string, number>;
   /** A node that may be the owner is not worth waiting for. */
   isInVain: boolean;
+}
+
+function hasSilentNode({ unansweredSinceMs }: Inquiry): boolean {
+  return unansweredSinceMs.values().some((sinceMs) => performance.now() >= sinceMs + SILENT_MS);
 }
 
 export class IndexOwner {
@@ -96,6 +113,8 @@ export class IndexOwner {
    * would otherwise never begin the own read.
    */
   #unansweredSinceMs: number | null = null;
+  /** All look-ups share it, until an owner answers again. `atMs` is by `performance.now`. */
+  #snapshot: { readonly index: Promise<SnapshotIndex | null>; readonly atMs: number } | null = null;
 
   constructor({ node, topic, lazyIndex }: View) {
     this.#node = node;
@@ -119,18 +138,24 @@ export class IndexOwner {
     const wanted =
       storedIds === "failures" ? storedIds : [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
     const awaitedMs = this.#expectsOwner ? OWNER_AWAITED_MS : 0;
-    const inquiry: Inquiry = { ...options, wanted, open: new Map(), isInVain: false };
+    const inquiry: Inquiry = { ...options, wanted, open: new Map(), unansweredSinceMs: new Map(), isInVain: false };
     const askOnce = (): Promise<OwnerAnswer | null> => {
       const answer = Promise.any(this.#askOthers(inquiry)).catch(() => null);
       const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
       return Promise.race([answer.then((each) => each ?? pause), pause]);
     };
     let ownRead: Promise<void> | undefined;
+    let hasTriedSnapshot = false;
     do {
-      const found = locateHere(this.#node, this.#topic, wanted) ?? (await askOnce());
+      let found = locateHere(this.#node, this.#topic, wanted) ?? (await askOnce());
+      if (found === null && hasSnapshot && !hasTriedSnapshot && hasSilentNode(inquiry)) {
+        hasTriedSnapshot = true;
+        found = await this.#locateInSnapshot(wanted);
+      }
       signal.throwIfAborted();
       if (found !== null || !hasSnapshot) {
         this.#unansweredSinceMs = null;
+        if (!hasTriedSnapshot) this.#snapshot = null;
         return found;
       }
       this.#unansweredSinceMs ??= performance.now();
@@ -152,6 +177,32 @@ export class IndexOwner {
     const isSmall = progress !== null && progress.end - progress.first <= FEW_RECORDS;
     const answer = this.locate(storedIds, { hasSnapshot, isSmall, signal });
     return hasSnapshot ? answer : answerWithin(answer, SOON_MS).catch(() => null);
+  }
+
+  async #locateInSnapshot(wanted: WantedEntries): Promise<OwnerAnswer | null> {
+    if (this.#snapshot === null || performance.now() >= this.#snapshot.atMs + SNAPSHOT_KEPT_MS)
+      this.#snapshot = { index: this.#loadSnapshot().catch(() => null), atMs: performance.now() };
+    const { index, atMs } = this.#snapshot;
+    const loaded = await index;
+    if (loaded === null) return null;
+    // Each load has a version of its own, which no owner's index has.
+    const { bootId } = this.#node.parts.self;
+    return { offsets: findEntries(loaded.table, wanted), lastRead: loaded.lastRead, bootId, version: -atMs };
+  }
+
+  async #loadSnapshot(): Promise<SnapshotIndex | null> {
+    const { names, options, parts } = this.#node;
+    const { later, index } = this.#ownIndex;
+    const topicIndex = names.topics.indexOf(this.#topic);
+    return loadSnapshotIndex({
+      later,
+      group: options.consumer.groupId,
+      dedupEpoch: options.dedupEpoch,
+      pointer: (await parts.unresolvedTasks.stored(this.#topic)).snapshot,
+      storedId: (id) => index.storedId(id),
+      hashOf: (id) => parts.hasher.taskIdPair(topicIndex, id),
+      hashKey: (key) => parts.hasher.hashKey(key),
+    });
   }
 
   /** Whether the topic will have an owner that this node can ask. Without the topic's handler, it cannot know that. */
@@ -180,10 +231,12 @@ export class IndexOwner {
     const answers: OwnerAnswer[] = [];
     for (const parameter of toParameters(wanted)) {
       const path = `${entryLocationsRoute.path}?topic=${this.#topic}&${parameter}`;
+      inquiry.unansweredSinceMs.getOrInsert(member.bootId, performance.now());
       const { body, refusal } = await getFromMember(member, path, isSmall ? SOON_MS : REQUEST_TIMEOUT_MS, options);
       const answer = body as OwnerAnswer | null;
+      const isSilent = answer === null && refusal === undefined;
+      if (!isSilent) inquiry.unansweredSinceMs.delete(member.bootId);
       if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version) {
-        const isSilent = answer === null && refusal === undefined;
         inquiry.isInVain ||= refusal === BAD_REQUEST || (isSmall && isSilent);
         if (refusal !== BAD_REQUEST) inquiry.open.delete(member.bootId);
         throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);

@@ -183,6 +183,13 @@ export class UnfinishedRecords {
       }
   }
 
+  /** Returns the entries in partition 0 of `<topic>.later` that have these stored ids. */
+  async inWaitingPartition(ids: ReadonlySet<string>, signal: AbortSignal): Promise<WaitingEntries["entries"]> {
+    const stored = await this.#view.node.parts.unresolvedTasks.stored(this.#view.topic);
+    const found = await this.#searchThroughOwner(ids, stored, signal);
+    return (found ?? (await this.#searchOwnIndex(ids, stored, signal, undefined))).entries;
+  }
+
   /** Returns null if the owner of partition 0 cannot help, or this node has already built an index of its own. */
   async #searchThroughOwner(
     ids: ReadonlySet<string>,

@@ -31,7 +31,7 @@ import { verifiedJournalOffset } from "../../../runtime/unresolved/verified-jour
 import { hasPlaceholder } from "../../failed/error-pattern.ts";
 import type { GroupIdentity } from "../../failed/failure-groups.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "../../failed/failure-index.ts";
-import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
+import type { ActionIndex } from "../../failed/lazy-failure-index.ts";
 import type { Listing } from "../../failed/listing-lag.ts";
 import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
 import type { DecisionRequest, Tally } from "../progress/tally.ts";
@@ -43,7 +43,9 @@ import type { RerunOrder } from "./rerun-order.ts";
 
 export interface TaskSelectorOptions extends CellScope {
   readonly request: SelectionRequest;
-  readonly lazyIndex: LazyFailureIndex;
+  readonly lazyIndex: ActionIndex;
+  /** Finds the entries of those ids that are delayed, which the index may lack. By the id as it was given. */
+  readonly findDelayed?: (ids: readonly string[]) => Promise<ReadonlyMap<string, LoadedEntry["unresolved"]>>;
   readonly tally: Tally;
   /** False if this node has no handler for the topic. */
   readonly knowsDefinition: boolean;
@@ -199,6 +201,8 @@ export class TaskSelector {
     const named = new Map<number, string>();
     const misses = new Map<string, readonly ["not-open" | "stale" | "refused", string?]>();
     for (const id of await this.#awaitEntries(ids)) misses.set(id, ["refused", NOT_LISTED]);
+    const refuseDelayed = (id: string, { reason }: LoadedEntry["unresolved"]): void =>
+      void misses.set(id, ["refused", `it is neither dead nor parked, but delayed: ${adviceForDelayed(reason)}`]);
     const conflicts = new Map<string, string>(); // the key of the group, by id
     const tasks = new Map<string, string>(); // the key of the group, by id
     const asked = this.#findCandidates(ids.filter((id) => !misses.has(id)));
@@ -206,11 +210,7 @@ export class TaskSelector {
       const { unresolved } = loaded;
       const id = asked.get(unresolved.record.offset)!.find((each) => lazyIndex.index.isTask(unresolved, each));
       if (id === undefined) continue;
-      if (loaded.group === null)
-        misses.set(id, [
-          "refused",
-          `it is neither dead nor parked, but delayed: ${adviceForDelayed(unresolved.reason)}`,
-        ]);
+      if (loaded.group === null) refuseDelayed(id, unresolved);
       else if ((readFailureOffset(unresolved) ?? -1) > asOf)
         misses.set(id, ["stale", "it has failed again since: look at it again"]);
       else if (
@@ -231,7 +231,11 @@ export class TaskSelector {
       const choices = `--group ${tasks.get(id)} for the task, or --group ${conflicts.get(id)} for the conflict`;
       misses.set(id, ["refused", `an unresolved task and a conflict have this id: add ${choices}`]);
     }
-    for (const id of new Set(ids).difference(new Set(named.values()))) {
+    const missed = new Set(ids).difference(new Set(named.values()));
+    const unknown = [...missed].filter((id) => !misses.has(id));
+    if (unknown.length > 0)
+      (await this.#options.findDelayed?.(unknown))?.forEach((entry, id) => refuseDelayed(id, entry));
+    for (const id of missed) {
       const [outcome, text] = misses.get(id) ?? ["not-open"];
       tally.total++;
       tally.count(id, outcome, text);
