@@ -217,6 +217,7 @@ test("the cancel of retrying tasks that may have had their effect warns that it 
   await tab.press("Cancel 1");
   await tab.shows(/Dry run: .*too late/, tab.dialog);
   expect(await tab.dialog.innerText()).not.toContain("would be cancelled");
+  await tab.press("Back");
 });
 
 test("a selection's rerun leaves out a task that is marked as cancelled [long]", async () => {
