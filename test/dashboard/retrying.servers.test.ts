@@ -104,6 +104,8 @@ test("one tenant's key is wrong: no node is blamed, and the link lists only that
   for (const words of [/slows the topic/g, /HTTP 401/g]) expect(status.match(words)).toHaveLength(1);
   expect(status).toContain("To see the failing tasks: vouch list payments --state retrying");
 
+  // Until the page has the count of retrying tasks, its link leads to all unfinished ones.
+  await tab.shows("See the failing tasks", tab.page.locator("a[href*=retrying]"));
   await tab.follow("See the failing tasks");
   await tab.shows("globex-", tab.page.locator("tbody"));
   expect(await tab.page.locator("main").innerText()).not.toContain("acme");
