@@ -32,7 +32,7 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   await tab.shows("executed by dev", timeline);
   expect(project.lines("values")).toEqual(['{"account":12345678901234567891,"note":"two  words"}']);
   await tab.go("list");
-  await tab.shows("order-1", page.locator(".list"));
+  await tab.shows("order-1", page.locator("main table"));
   expect(await tab.problems()).toEqual([]);
   await tab.follow("Overview");
   await tab.follow("Send a task");
