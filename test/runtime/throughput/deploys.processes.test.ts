@@ -5,11 +5,11 @@ import { dayOf, expectExactThroughDeploys, hasStarts, totalsOf } from "./deploys
 test("the day's counts are exact through a rolling deploy and a stop of all nodes", () =>
   expectExactThroughDeploys(true));
 
-test("the work that a killed node has not written down is unknown, and not zero", async () => {
+/** Returns false if a full minute came between the work and the kill, so that a tally may have covered the work. */
+async function killAfterWork(): Promise<boolean> {
   await using cell = await openShop({ embedded: true, nodes: 1, options: { singleNode: true } });
   const node = cell.nodes[0]!;
-  // A tally at the next full minute would cover the work.
-  if (Date.now() % 60_000 > 50_000) await Bun.sleep(62_000 - (Date.now() % 60_000));
+  await hasStarts(cell, 1);
   const sentMs = Date.now();
   await send(
     cell,
@@ -19,6 +19,8 @@ test("the work that a killed node has not written down is unknown, and not zero"
   await cell.settled();
   await node.kill();
   const killedMs = Date.now();
+  // A node notices a new minute some seconds late.
+  if (Math.floor((sentMs - 5_000) / 60_000) !== Math.floor(killedMs / 60_000)) return false;
   await cell.restartAll();
   await cell.ready();
   await hasStarts(cell, 2);
@@ -26,4 +28,9 @@ test("the work that a killed node has not written down is unknown, and not zero"
   expect(totalsOf(day)).toEqual([0, 0]);
   expect(day.unknown).toHaveLength(2);
   expect(day.unknown[1]!.every((ms) => ms >= sentMs && ms <= killedMs)).toBe(true);
+  return true;
+}
+
+test("the work that a killed node has not written down is unknown, and not zero", async () => {
+  for (let isJudged = false; !isJudged;) isJudged = await killAfterWork();
 });
