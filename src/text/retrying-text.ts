@@ -10,12 +10,16 @@ export function listRetryingCommand(topic: string): string {
   return `vouch list ${topic && `${topic} `}--state retrying`;
 }
 
-/** Leaves out a paused topic, whose tasks do not go on, and one about whose retries a problem speaks already. */
+/**
+ * Leaves out a paused topic, whose tasks do not go on. It also leaves out a topic whose retries the problems name
+ * already: as failing tasks, or one by one as the last runs of its schedules.
+ */
 export function retryingNotice(topics: readonly TopicOverview[], problems: readonly Problem[]): Problem | undefined {
   const shown = topics.filter(
-    ({ topic, pause, retryingOldestMs = 0 }) =>
+    ({ topic, pause, retrying = 0, retryingOldestMs = 0 }) =>
       retryingOldestMs >= NOTABLE_MS &&
       pause === null &&
+      retrying > problems.filter(({ text }) => text.endsWith(` in ${topic} is retrying`)).length &&
       !problems.some(({ advice }) => advice.endsWith(listRetryingCommand(topic))),
   );
   if (shown.length === 0) return undefined;

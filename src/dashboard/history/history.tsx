@@ -60,10 +60,10 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
       <div class="history-head">
         <p class="legend">
           <span class="ended">
-            <b>{figure(ended)}</b> tasks ended
+            <b>{figure(ended)}</b> {ended === 1 ? "task" : "tasks"} ended
           </span>
           <span class="failed">
-            <b>{figure(failed)}</b> attempts failed
+            <b>{figure(failed)}</b> {failed === 1 ? "attempt" : "attempts"} failed
           </span>
           <span class="muted">{when}</span>
           {day.unknown.some(([, toMs]) => toMs > view.sinceMs) && <span class="unknown muted">unknown</span>}
