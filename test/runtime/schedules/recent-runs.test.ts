@@ -81,3 +81,32 @@ test("a missed run shows also if nobody has created the schedule's topic", async
   await node.untilRuns("missed executed");
   expect(await node.vouch("status")).toContain("vouch trigger payouts nightly --at 2100-03-02T03:00:00Z");
 });
+
+test("with hashed ids, the dry run of a trigger says who has stopped that run, and why", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, {}, { journalIds: "hashed" });
+  node.bank.answer = "declines";
+  node.jumpTo("02T03:00");
+  await node.untilRuns("dead");
+  const dryRun = (): Promise<string> =>
+    node.vouch("trigger", "payouts", "nightly", "--at", "2100-03-02T03:00:00Z", "--dry-run");
+  expect(await dryRun()).not.toContain("overrules");
+  const flags = ["--force", "--close-dead", "--by", "Ada", "--why", "by hand"];
+  await node.vouch("cancel", "payouts", "nightly:2100-03-02T03:00:00Z", ...flags);
+  expect(await dryRun()).toMatch(/this run was (cancelled|closed) by Ada \("by hand"\) at .* a trigger overrules that/);
+});
+
+test("the dry run of a trigger warns of a run that a forced cancel has stopped in doubt", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, { onError: "unknown", check: () => "unknown" });
+  node.bank.answer = "is down";
+  node.jumpTo("02T03:00");
+  await node.untilRuns("retrying");
+  await node.vouch("cancel", "payouts", "nightly:2100-03-02T03:00:00Z", "--force", "--by", "Ada");
+  await node.untilRuns("parked");
+  expect(await node.vouch("trigger", "payouts", "nightly", "--at", "2100-03-02T03:00:00Z", "--dry-run")).toContain(
+    "this run was cancelled by Ada",
+  );
+});

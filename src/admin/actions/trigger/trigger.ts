@@ -25,6 +25,7 @@ import {
   type PastTick,
   whyNotPastTick,
 } from "../../../runtime/schedules/triggered-ticks.ts";
+import { operatorText } from "../../../text/task-end-text.ts";
 import { durationText, timeText } from "../../../text/words.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
@@ -56,11 +57,12 @@ export async function runTrigger(context: ActionContext, request: TriggerRequest
   const storedId = view.lazyIndex.index.storedId(id);
   const { readTo } = core.ids;
   // All three look at the dedup index before they first wait, so it forgets nothing in between.
-  const [success, doubtOffset, whyUnknown] = await Promise.all([
-    findSuccess(view, storedId),
+  const [ends, doubtOffset, whyUnknown] = await Promise.all([
+    readEnds(view, storedId),
     findFirstDoubt(view, storedId),
     whyIndexMayLackRows(context, storedId, tickMs),
   ]);
+  const success = ends.find(({ end }) => toDedupClass(JournalOutcome[end]) === DedupClass.executed);
   if (success !== undefined) {
     tally.total = 1;
     return tally.count(id, "checked", `it does not run again: it was done at ${timeText(success.at)}`);
@@ -68,6 +70,7 @@ export async function runTrigger(context: ActionContext, request: TriggerRequest
   if (whyUnknown !== null) throw forgotten(id, whyUnknown);
   tally.advice = [
     `its time was ${durationText(Math.max(0, view.node.cellClock.nowMs() - tickMs))} ago`,
+    ...warnOfOverruling(ends),
     ...(doubtOffset < Infinity ? [IN_DOUBT] : []),
     ...(request.dryRun === true ? [OTHER_IDS_WARNING] : []),
   ].join("; ");
@@ -96,11 +99,22 @@ function forgotten(id: string, why: string): VouchError {
   return new VouchError("refused", `the cell may have forgotten whether ${id} has run: ${why}; ${advice}`);
 }
 
-async function findSuccess(view: LocalTopicView, id: string): Promise<TaskEnd | undefined> {
-  const executed = view.locateRows(id).filter(({ outcomeClass }) => outcomeClass === DedupClass.executed);
-  const offsets = executed.map(({ offset }) => offset).sort((a, b) => a - b);
-  const ends = await view.node.parts.journal.search.findByIds(offsets, [{ topic: view.topic, id }]);
-  return ends.find(({ end }) => toDedupClass(JournalOutcome[end]) === DedupClass.executed);
+function readEnds(view: LocalTopicView, id: string): Promise<readonly TaskEnd[]> {
+  const offsets = new Set(view.locateRows(id).map(({ offset }) => offset));
+  const rising = [...offsets].sort((a, b) => a - b);
+  return view.node.parts.journal.search.findByIds(rising, [{ topic: view.topic, id }]);
+}
+
+/** Returns a warning if a person has decided that the run shall not happen. */
+function warnOfOverruling(ends: readonly TaskEnd[]): string[] {
+  for (const row of ends.toReversed()) {
+    const isClosed = row.outcome === "closed";
+    const operator = isClosed || row.outcome === "cancelled" || row.forced ? row : (row.stopped ?? row.takenBack);
+    if (operator === undefined) continue;
+    const what = `${isClosed ? "closed" : "cancelled"} by ${operatorText(operator.by, operator.why)}`;
+    return [`take care: this run was ${what} at ${timeText(row.at)}, and a trigger overrules that`];
+  }
+  return [];
 }
 
 /**
