@@ -64,10 +64,37 @@ test("the dialog offers the missed runs, but none that was cancelled or closed, 
   await tab.press("Run 4 Mar");
   expect(await choicesOf(tab)).toEqual([expect.stringContaining("The missed run of 4 Mar"), ...ALWAYS]);
   await tab.dialog.getByLabel("Your name").fill("Ada");
+
+  // An operator can still type their times, and is told who has ended these runs.
+  await tab.dialog.getByLabel("The regular run of another past time").check();
+  for (const [time, end] of Object.entries({ "2100-03-02 03:00": "closed", "2100-03-03 03:00": "cancelled" })) {
+    await tab.dialog.getByLabel("Its time").fill(time);
+    await tab.press("Show the tick");
+    await tab.shows(`${time.replace(" ", "T")}:00Z is the tick`, tab.dialog);
+    expect(await tab.dialog.innerText()).toMatch(new RegExp(`this run was ${end} by .* a trigger overrules that`));
+  }
+  await tab.dialog.getByLabel("The missed run of 4 Mar").check();
   await tab.press("Trigger it");
   await tab.shows("1 triggered", tab.dialog);
   await tab.press("Done");
   await tab.shows("4 Mar ✓", tab.page.locator(".scheduled"));
   expect(await tab.page.getByRole("button", { name: /^Run / }).count()).toBe(0);
   expect([node.bank.paid, tab.faults]).toEqual([["2100-03-05T03:00", "2100-03-04T03:00"], []]);
+});
+
+test("with hashed ids, the page of a scheduled run replays it for its own time", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, {}, { journalIds: "hashed" });
+  node.jumpTo("02T03:00");
+  await node.untilRuns("executed");
+  await using context = await browser.newContext({ viewport: WIDE, timezoneId: "UTC" });
+  await using tab = await Tab.open(context, node.url);
+  await tab.go("task", { topic: "payouts", id: "nightly:2100-03-02T03:00:00Z" });
+  await tab.press("Replay");
+  await tab.dialog.getByLabel("it did not happen").check();
+  await tab.dialog.getByLabel("Your name").fill("Ada");
+  await tab.press("Replay it");
+  await tab.shows(/1 (ran|refused)/, tab.dialog);
+  expect([node.bank.paid, tab.faults]).toEqual([["2100-03-02T03:00", "2100-03-02T03:00"], []]);
 });

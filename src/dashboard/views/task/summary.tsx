@@ -34,6 +34,8 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
   const wait = story.waits?.find((each) => each.topic === topic);
   const isCall = useHasCalls()(topic);
   const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
+  const storedId = record?.taskId || id;
+  const isHashed = storedId.startsWith("sha256:");
   const headline = findHeadline(story, topic);
   return (
     <div class="card padded summary">
@@ -76,15 +78,14 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
       {open !== undefined && <UnresolvedButtons task={open} />}
       {hasSucceeded && !isCall && (
         <div class="buttons">
-          <ActionButton proposal={{ action: "replay", topic, id: record?.taskId || id }} label="Replay" />
+          {/* The record may have only the hash of its id, which does not tell the time of a scheduled run. */}
+          <ActionButton proposal={{ action: "replay", topic, id: isHashed ? id : storedId }} label="Replay" />
         </div>
       )}
       {(isRunning || (isUnfinished && open?.kind !== "delayed")) && (
         <div class="buttons">
-          {isRunning && (
-            <ActionButton proposal={{ action: "abort", topic, id: record?.taskId || id }} label="Abort task" />
-          )}
-          <WaitingButtons topic={topic} id={record?.taskId || id} isDelayed={false} />
+          {isRunning && <ActionButton proposal={{ action: "abort", topic, id: storedId }} label="Abort task" />}
+          <WaitingButtons topic={topic} id={storedId} isDelayed={false} />
         </div>
       )}
     </div>
