@@ -8,7 +8,7 @@ import {
   type ListRequest,
 } from "../../http-api/task-list.ts";
 import { statusWord } from "../../text/story-events.ts";
-import { useHasCalls } from "../cell.ts";
+import { useCell, useHasCalls } from "../cell.ts";
 import { usePolling } from "../node/polling.ts";
 import { requestJson } from "../node/request.ts";
 import { Empty, Notices, RequestStatus } from "../parts/layout.tsx";
@@ -47,15 +47,21 @@ interface Found extends ListPage {
 
 export function StateList({ states, topic, prefix, from }: Props): VNode {
   const hasCalls = useHasCalls();
+  // While a topic's retries are not counted, as beside 0.9.0, the tabs count them as waiting or delayed.
+  const countsRetries = useCell().overview.topics.every(
+    (each) => each.retrying !== undefined || (topic !== "" && each.topic !== topic),
+  );
   const isMixed = states.length > 1;
   const limit = isMixed ? TASKS_PER_STATE : TASKS_PER_PAGE;
   const questionOf = (state: ListName): ListRequest => {
-    const hasRetriesApart = isMixed ? states.includes("retrying") : state === "waiting" || state === "delayed";
+    const hasRetriesApart = isMixed
+      ? states.includes("retrying")
+      : countsRetries && (state === "waiting" || state === "delayed");
     const without = hasRetriesApart && state !== "retrying" && { without: "retrying" as const };
     return { topic, state, prefix, from: isMixed ? "" : from, limit, ...without };
   };
   const asked = usePolling<readonly Found[]>(
-    states.join(),
+    [...states, countsRetries].join(),
     (lists) => (lists.some(({ requests }) => requests > 2) ? LONG_AGAIN_MS : AGAIN_MS),
     (_, signal) => Promise.all(states.map((state) => search(questionOf(state), signal))),
   );

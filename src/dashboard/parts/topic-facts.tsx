@@ -42,7 +42,8 @@ export function None(): VNode {
 
 /** The number of tasks that are left. They may be running, waiting, retrying or in doubt, so the link lists all states. */
 function Left({ of }: Props): VNode {
-  return <a href={linkTo("list", { topic: of.topic })}>{count(tasksLeft(of))}</a>;
+  const left = tasksLeft(of);
+  return left === undefined ? <Unknown /> : <a href={linkTo("list", { topic: of.topic })}>{count(left)}</a>;
 }
 
 export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
