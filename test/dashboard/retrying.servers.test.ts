@@ -99,13 +99,13 @@ test("one tenant's key is wrong: no node is blamed, and the link lists only that
   await tab.shows("Tasks of payments keep failing in some partitions", tab.page.locator("h1"));
   await tab.shows("The commonest error is", tab.page.locator(".health"));
   expect(await tab.page.locator(".health").innerText()).not.toMatch(/\bn[12]\b/);
+  // Until the retrying tasks are counted, the link and the advice lead to all unfinished ones.
+  await tab.shows("See the failing tasks", tab.page.locator("a[href*=retrying]"));
   const status = (await vouch(url, "status")).replaceAll(/\s+/g, " ");
   expect(status).not.toMatch(/\bn[12]\b/);
   for (const words of [/slows the topic/g, /HTTP 401/g]) expect(status.match(words)).toHaveLength(1);
   expect(status).toContain("To see the failing tasks: vouch list payments --state retrying");
 
-  // Until the page has the count of retrying tasks, its link leads to all unfinished ones.
-  await tab.shows("See the failing tasks", tab.page.locator("a[href*=retrying]"));
   await tab.follow("See the failing tasks");
   await tab.shows("globex-", tab.page.locator("tbody"));
   expect(await tab.page.locator("main").innerText()).not.toContain("acme");

@@ -1,6 +1,7 @@
 /** The last runs of a schedule, in the overview and in the commands, on a real node. */
 import { expect, test } from "bun:test";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
 import { startPayouts } from "./payout-node.ts";
 
 test("a missed run is a warning but no alarm, and the command in its advice clears it", async () => {
@@ -103,9 +104,8 @@ test("the dry run of a trigger warns of a run that a forced cancel has stopped i
   await using node = await startPayouts(cell, { onError: "unknown", check: () => "unknown" });
   node.bank.answer = "is down";
   node.jumpTo("02T03:00");
-  await node.untilRuns("retrying");
+  await waitUntil("its move", async () => (await node.overview()).topics[0]?.open?.delayed.count === 1, 60_000, 100);
   await node.vouch("cancel", "payouts", "nightly:2100-03-02T03:00:00Z", "--force", "--by", "Ada");
-  await node.untilRuns("parked");
   expect(await node.vouch("trigger", "payouts", "nightly", "--at", "2100-03-02T03:00:00Z", "--dry-run")).toContain(
     "this run was cancelled by Ada",
   );
