@@ -159,11 +159,13 @@ function takeFlag(raw: RawByKey, target: Target, flag: string, value: string | u
   else raw.set(target.key, { value: value ?? !target.negated, source: flag });
 }
 
+export const ONE_TOO_MANY = "one argument too many";
+
 function checkPositionals(positionals: readonly string[], usage: readonly string[], violations: string[]): void {
   const required = usage.filter((name) => !name.startsWith("["));
   for (const name of required.slice(positionals.length)) violations.push(`the argument ${name} is missing`);
   if (usage.at(-1)?.endsWith("…]") === true) return;
-  for (const extra of positionals.slice(usage.length)) violations.push(`"${extra}": one argument too many`);
+  for (const extra of positionals.slice(usage.length)) violations.push(`"${extra}": ${ONE_TOO_MANY}`);
 }
 
 /** The largest edit distance at which a known name is suggested. */

@@ -29,6 +29,8 @@ export interface DeadLetterSelection {
   readonly skipped?: number;
   /** How many of the `count` tasks are marked as cancelled. Only a rerun by id runs those. */
   readonly cancelled?: number;
+  /** The button that was pressed says that the tasks have happened. */
+  readonly happened?: boolean;
   /** The node has not read all failures yet, so the selection may include unseen tasks. This disables the button. */
   readonly isPartial?: boolean;
 }

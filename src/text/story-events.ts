@@ -51,6 +51,12 @@ export function foldEvents(events: readonly StoryEvent[]): StoryEvent[][] {
   );
 }
 
+/** Counts a folded group: "3 attempts", "3 checks" or "3 times". Groups of one cycle can begin in the same second. */
+export function repeatsText(alike: readonly StoryEvent[]): string {
+  const { likeness } = alike[0]!;
+  return counted(alike.length, likeness === undefined ? "time" : likeness.startsWith("check") ? "check" : "attempt");
+}
+
 /** Whether `run` is a check with no call before it. A node that dies leaves no note of the run that it had begun. */
 function beginsWithCheck(runs: readonly TaskRun[], run: TaskRun): boolean {
   return run.kind === "check" && runs.find(({ topic }) => topic === run.topic) === run;

@@ -48,7 +48,11 @@ test("wrong arguments end with exit code 2 and a reason", async () => {
   expect(none).toMatchObject({ code: 2, out: "" });
   expect(none.err).toContain("the argument <task id> is missing");
   expect(none.err).toContain("no cell to ask: expected --node, --zookeeper, --data-dir or");
-  expect((await cli("task", "a", "b", "--node", "http://127.0.0.1:1")).err).toContain('"b": one argument too many');
+  expect((await cli("task", "a", "b", "--node", "http://127.0.0.1:1")).err).toContain(
+    '"b": one argument too many; to name a topic, use: vouch task b --topic a --node http://127.0.0.1:1',
+  );
+  expect((await cli("task", "a", "b c", "--node", "http://127.0.0.1:1")).err).toContain("vouch task 'b c' --topic a");
+  expect((await cli("task", "a", "b", "c", "--node", "http://127.0.0.1:1")).err).not.toContain("--topic");
   expect((await cli("task", "", "--node", "http://127.0.0.1:1")).err).toContain("expected a text that is not empty");
   expect(await cli("task", "a", "--node", "127.0.0.1")).toMatchObject({ code: 2 });
   expect(await cli("task", "a", "--speed")).toMatchObject({ code: 2 });

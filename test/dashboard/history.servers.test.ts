@@ -89,6 +89,7 @@ test("the keyboard selects the time between two starts, and the copied command p
   expect(copied).toBe(await command().innerText());
   expect(copied).toEndWith(" --dry-run");
   expect(await run(copied)).toMatchObject({ code: 0, out: expect.stringMatching(/\b12 would/) });
+  expect((await run(copied)).out).toMatch(/only\s+if\s+the\s+topic's\s+check\s+finds\s+no\s+effect/);
   expect(cell.effects().length).toBe(20);
 
   expect(await run(copied.replace(" --dry-run", ""))).toMatchObject({ code: 0 });
@@ -97,6 +98,28 @@ test("the keyboard selects the time between two starts, and the copied command p
   expect(paid.sort()).toEqual([...tasks("before", 20), ...tasks("unpaid", 12)].map(({ id }) => id).sort());
   await plot().press("Escape");
   await command().waitFor({ state: "detached" });
+});
+
+test("a click lists the starts, and two choices select from the deploy to its rollback", async () => {
+  const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
+  const [deployMs, rollbackMs] = [starts[1]!.atMs, starts[2]!.atMs];
+  await plot().click();
+  await tab.page.getByLabel(/^From/).selectOption(String(deployMs));
+  await tab.page.getByLabel(/^Until/).selectOption(String(rollbackMs));
+  await tab.page.getByLabel("Topic to replay").selectOption(payments);
+  await tab.shows("This topic has a check: code that looks up");
+  const times = (await command().innerText()).match(/\S+Z/g)!;
+  expect(times.map((time) => Date.parse(time))).toEqual([deployMs, rollbackMs]);
+  await tab.press("Clear");
+});
+
+test("the dialog of a replay says that the topic has a check", async () => {
+  await tab.go("task", { id: "before-1" });
+  await tab.press("Replay");
+  await tab.shows("This topic has a check", tab.dialog);
+  expect(await tab.dialog.locator(":checked").count()).toBe(0);
+  await tab.press("Back");
+  await tab.go("");
 });
 
 test("a mouse selects from before the journal to beyond the present, and the command still runs", async () => {
@@ -126,8 +149,20 @@ test("a finger selects on a topic's page, and without a check there is no comman
   for (const share of [0.6, 0.8, 1.005]) await touch("touchMove", share);
   await touch("touchEnd");
   await tab.shows("has no check");
-  expect([await command().count(), await tab.page.locator(":checked").count()]).toEqual([0, 0]);
+  expect([await command().count(), await tab.page.locator("input:checked").count()]).toEqual([0, 0]);
   await tab.page.getByLabel("None of them had its effect").check();
   expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
   expect(await tab.problems()).toEqual([]);
+});
+
+test("after a kill, the sum of the whole chart does not look exact", async () => {
+  await tab.go("");
+  await tab.shows(/^\d+ tasks ended/, tab.page.locator(".legend"));
+  await tab.page.goto("about:blank");
+  await pay("uncounted", 6);
+  await cell.nodes[0]!.kill();
+  await cell.restartAll();
+  await cell.ready();
+  await tab.page.goto(cell.nodes[0]!.url);
+  await tab.shows(/^≥ \d+ tasks ended/, tab.page.locator(".legend"));
 });

@@ -51,7 +51,7 @@ async function confirm(button: string, result: string): Promise<void> {
   const name = tab.dialog.getByLabel("Your name");
   if (await name.isVisible()) await name.fill("Ada");
   await tab.press(button, tab.dialog);
-  await tab.shows(result, tab.dialog.locator(".badges"));
+  await tab.shows(result, tab.dialog.locator(".badges, .notice"));
   await tab.press("Done");
 }
 
@@ -91,18 +91,21 @@ test("a kill parks nine mails: the four that were sent are closed, the other fiv
   expect(await tab.problems()).toEqual([]);
   await tab.press("They happened: close 4");
   await tab.shows("user1@example.org", tab.dialog);
-  expect(await tab.dialog.locator(":checked").count()).toBe(0);
-  await tab.dialog.getByLabel("It happened").check();
+  expect(await tab.dialog.getByLabel("It happened").isChecked()).toBe(true);
   expect(await tab.problems()).toEqual([]);
   await confirm("Close 4", "4 closed");
 
   await rows().nth(5).waitFor({ state: "detached" });
   await tab.page.getByLabel("Select all on this page").check();
   await tab.press("They did not: run 5");
+  const hiddenPx =
+    "(({ scrollHeight, clientHeight }) => scrollHeight - clientHeight)(document.querySelector('.subjects'))";
+  expect(await tab.page.evaluate<number>(hiddenPx)).toBe(0);
   expect(await tab.dialog.locator(":checked").count()).toBe(0);
   await tab.dialog.getByLabel("none of them happened").check();
   await confirm("Run 5 again", "5 ran");
   await tab.shows("No task of this kind is unresolved");
+  await tab.shows("No tasks left", tab.page.locator("h1"));
   expect(effectsOf(mails)).toEqual(mails.map(() => 1));
 });
 
@@ -155,7 +158,7 @@ test("delayed tasks take one line each, and are selected by range and by keyboar
   await box(tasks[3]!.id).click({ modifiers: ["Shift"] });
   expect(await rows().nth(11).boundingBox()).toEqual(twelfth);
   await tab.press("Run 3 now");
-  await confirm("Run them now", "3 rescheduled");
+  await confirm("Run them now", "3 due now");
   await rows().nth(17).waitFor({ state: "detached" });
 
   await box(tasks[4]!.id).focus();
@@ -189,6 +192,7 @@ test("the dead tasks of all topics come in pages, and a key's list closes those 
   await box("mails-7").waitFor();
   await box("payments-7").check();
   await tab.press("Close 1");
+  expect(await tab.dialog.locator(":checked").count()).toBe(0);
   await tab.dialog.getByLabel("It did not happen").check();
   await confirm("Close it", "1 closed");
   expect(tab.actions.at(-1)).toMatchObject({ topic: "payments", ids: ["payments-7"], asOf: expect.any(Number) });

@@ -425,7 +425,7 @@ test("a delayed task is cancelled, and another one runs now [long]", async () =>
   await tab.shows("invoice", tab.page.locator("h1"));
   await tab.press("Run now");
   await tab.press("Run it now");
-  await tab.shows("1 rescheduled", tab.dialog);
+  await tab.shows("1 due now", tab.dialog);
   await tab.press("Done");
   await cell.waitFor("the task that was delayed", () => runsOf("invoice")[1] === 1);
   expect(runsOf("reminder")).toEqual([0, 0]);

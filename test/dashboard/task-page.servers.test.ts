@@ -121,12 +121,12 @@ test("checks that fail alike have one entry, which opens to show them all", asyn
   const entry = tab.page.locator(".timeline li").filter({ hasText: "gave no answer" });
   expect(await entry.count()).toBe(1);
   expect(await entry.locator("code:visible").allInnerTexts()).toEqual(["Error: HTTP 503 for request r12"]);
-  await entry.getByText(/^12 times since/).press("Enter");
+  await entry.getByText(/^12 checks since/).press("Enter");
   await entry.getByText("Error: HTTP 503 for request r1", { exact: true }).waitFor();
   expect(await tab.problems()).toEqual([]);
   const text = await told("refund-1");
   expect(text.match(/HTTP 503/g)).toHaveLength(1);
-  expect(text).toMatch(/\(12\s+times\s+since/);
+  expect(text).toMatch(/\(12\s+checks\s+since/);
 });
 
 test("each page has its times in the browser's zone, also in the node's sentences, and names that zone once", async () => {

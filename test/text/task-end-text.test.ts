@@ -106,6 +106,11 @@ test("texts give the real position of a record in `.later`", () => {
   );
 });
 
+test("the history calls a retry retrying, and a delay delayed", () => {
+  expect(historyLine(ended("postponed"))).toContain(")  retrying, after 2 failed attempts: ");
+  expect(historyLine(ended("postponed", { attempts: 0 }))).toContain(")  delayed: ");
+});
+
 test("a reschedule shows no failure in the time line", () => {
   const decision = { partition: LATER_FROM + 1, by: "Ada", action: "reschedule" } as const;
   const moved = ended("postponed", { partition: LATER_FROM + 1 });

@@ -10,6 +10,7 @@ import {
   followUpsText,
   mainRecords,
   missingRunsText,
+  repeatsText,
   waitText,
 } from "../../text/story-events.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
@@ -78,7 +79,7 @@ function runLines(story: TaskStory): string[] {
   const lines = foldEvents(events).flatMap((alike) => {
     const { at, topic, text, error = "" } = alike.at(-1)!;
     const since = alike[0]!.at === null ? "" : ` since ${timeText(alike[0]!.at)}`;
-    const repeats = alike.length === 1 ? "" : ` (${counted(alike.length, "time")}${since})`;
+    const repeats = alike.length === 1 ? "" : ` (${repeatsText(alike)}${since})`;
     const line = `  ${at === null ? "now" : timeText(at)}  ${hasSeveralTopics ? `${topic}: ` : ""}${text}${repeats}`;
     return [wrap(line, TERMINAL_COLUMNS, "    "), ...quoted(error)];
   });

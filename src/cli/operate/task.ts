@@ -3,7 +3,8 @@
  * the nodes, or from the data folder if no node runs (`../stored/stored-story.ts`).
  */
 import { mayHaveOtherState } from "../../admin/task/stored-state.ts";
-import { loadOptions } from "../../config/load.ts";
+import { ONE_TOO_MANY } from "../../config/flags.ts";
+import { type Loaded, loadOptions } from "../../config/load.ts";
 import { option } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
 import { idForUrl } from "../../http-api/id-for-url.ts";
@@ -17,7 +18,7 @@ import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { unresolvedTaskText } from "./failure-text.ts";
-import { nextCommands } from "./next-command.ts";
+import { flagWith, type NextCommand, nextCommands } from "./next-command.ts";
 import { fetchRecentRuns, recentRunsText } from "./recent-runs-text.ts";
 import { storyTexts } from "./story-text.ts";
 
@@ -49,7 +50,8 @@ async function task(context: CliContext): Promise<ExitCode> {
   const { values, positionals } = loaded;
   const [id = ""] = positionals;
   const nameless = positionals.length === 1 && id === "" ? ["<task id>: expected a text that is not empty"] : [];
-  const cell = new CellClient(loaded, nameless, err);
+  const next = nextCommands(argv);
+  const cell = new CellClient(withTopicHint(loaded, next), nameless, err);
 
   const question = { id: idForUrl(id), topic: values.topic };
   await using stored = await cell.openDataFolder();
@@ -57,7 +59,6 @@ async function task(context: CliContext): Promise<ExitCode> {
     stored === null ? fetchStory(cell, question, { err, isJson: values.json }) : storedStory(stored, question);
   const story = { ...(await pendingStory), id };
   const answered = stored !== null || story.nodes.some(({ answer }) => answer !== null);
-  const next = nextCommands(argv);
   const more = [
     ...storyTexts(story, next),
     ...story.open.map((each) => unresolvedTaskText(each, next, isStopped(story, each.topic))),
@@ -74,6 +75,15 @@ async function task(context: CliContext): Promise<ExitCode> {
       `nothing is known of ${escapedJson(id)}: no node answered; is one running, and is its HTTP port reachable from here?\n`,
     );
   return answered ? ExitCode.done : ExitCode.gaveUp;
+}
+
+/** Other commands take a topic and then an id, so two arguments are most likely meant that way. */
+function withTopicHint(loaded: Loaded<typeof options>, next: NextCommand): Loaded<typeof options> {
+  if (loaded.positionals.length !== 2 || loaded.hasStrayFlag || loaded.given.has("topic")) return loaded;
+  const [topic = "", id = ""] = loaded.positionals;
+  const hint = `; to name a topic, use: ${next("task", [id], flagWith("--topic", topic))}`;
+  const violations = loaded.violations.map((text) => (text.endsWith(ONE_TOO_MANY) ? text + hint : text));
+  return { ...loaded, violations };
 }
 
 /**

@@ -31,9 +31,14 @@ export function PauseButton({ of: { topic, pause } }: { readonly of: TopicOvervi
 }
 
 /** If the tasks may have run, each button names the answer that it stands for. */
-export function failureLabel(action: "rerun" | "close", { count: tasks, rerunNeeds }: DeadLetterSelection): string {
+export function needsAnswer({ rerunNeeds }: DeadLetterSelection): boolean {
+  return rerunNeeds === "did-not-happen";
+}
+
+export function failureLabel(action: "rerun" | "close", selection: DeadLetterSelection): string {
+  const tasks = selection.count;
   const number = count(tasks);
-  if (rerunNeeds !== "did-not-happen") return action === "rerun" ? `Run ${number} again` : `Close ${number}`;
+  if (!needsAnswer(selection)) return action === "rerun" ? `Run ${number} again` : `Close ${number}`;
   const they = tasks === 1 ? "It" : "They";
   return action === "rerun" ? `${they} did not: run ${number}` : `${they} happened: close ${number}`;
 }

@@ -1,5 +1,5 @@
 /** The content of the confirmation dialog for each action: its title, its text, its form fields, and the request. */
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { type Action, LIMIT_MAX } from "../../http-api/actions.ts";
 import type { OperatorLimit } from "../../http-api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
@@ -11,6 +11,8 @@ import { Notice } from "../parts/layout.tsx";
 import { Id, Text } from "../parts/text.tsx";
 import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
 import { CancelFields } from "./cancel.tsx";
+import { Choice } from "./choice.tsx";
+import { ReplayFields } from "./replay.tsx";
 import { Subjects } from "./subjects.tsx";
 import { TriggerFields, triggerAction } from "./trigger.tsx";
 
@@ -29,7 +31,7 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "rerun":
       return rerun(proposal);
     case "replay":
-      return replay(proposal.id);
+      return replay(proposal.topic, proposal.id);
     case "close":
       return close(proposal);
     case "cancel":
@@ -63,23 +65,6 @@ function Subject({ of: { selection, tasks, error } }: { readonly of: DeadLetterS
     <p class="subject">
       <Text of={error} />
     </p>
-  );
-}
-
-interface ChoiceProps {
-  readonly type: "checkbox" | "radio";
-  readonly name: string;
-  readonly value: string;
-  readonly children: ComponentChildren;
-}
-
-function Choice({ type, name, value, children }: ChoiceProps): VNode {
-  const field = { name, value, required: true };
-  return (
-    <label class="choice">
-      {type === "radio" ? <input type="radio" {...field} /> : <input type="checkbox" {...field} />}
-      <span>{children}</span>
-    </label>
   );
 }
 
@@ -132,23 +117,12 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
   };
 }
 
-function replay(id: string): Confirmation {
+function replay(topic: string, id: string): Confirmation {
   const body = (
     <>
       {about(id, "The task has succeeded. Pressing twice, here or elsewhere, replays it once.")}
       <p>This also replays a task that was closed by hand, or cancelled after it had run.</p>
-      <fieldset>
-        <legend>When shall its handler run again?</legend>
-        <Choice type="radio" name="kind" value="check">
-          <b>If its check finds no effect.</b> The topic must have a check.
-        </Choice>
-        <Choice type="radio" name="kind" value="didNotHappen">
-          I have looked: <b>it did not happen</b>.
-        </Choice>
-        <Choice type="radio" name="kind" value="again">
-          <b>For a second effect</b>, under a new reference and with new follow-ups.
-        </Choice>
-      </fieldset>
+      <ReplayFields topic={topic} />
     </>
   );
   const action = (form: FormData): Action => {
@@ -169,7 +143,7 @@ function close(deadLetters: DeadLetterSelection): Confirmation {
       </p>
       <fieldset>
         <legend>What shall the journal say?</legend>
-        <Choice type="radio" name="happened" value="yes">
+        <Choice type="radio" name="happened" value="yes" isChosen={deadLetters.happened === true}>
           <b>It happened.</b> The effect is there, and the task counts as executed.
         </Choice>
         <Choice type="radio" name="happened" value="no">

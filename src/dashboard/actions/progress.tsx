@@ -11,7 +11,7 @@ const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: To
   checked: ["done before", "good"],
   closed: ["closed", "good"],
   cancelled: ["cancelled", "good"],
-  rescheduled: ["rescheduled", "good"],
+  rescheduled: ["due now", "good"], // the dashboard reschedules only with "Run now"
   triggered: ["triggered", "good"],
   aborted: ["aborted", "good"],
   unconfirmed: ["not confirmed", "warning"],
@@ -59,20 +59,22 @@ export function Progress({ of }: { readonly of: ActionProgress }): VNode {
     ({ outcome }) => isAmiss(outcome) || of.action === "replay" || outcome === "triggered" || outcome === "aborted",
   );
   const endTone = outcomes.some(([outcome]) => isAmiss(outcome)) ? "warning" : "good";
+  const summary = of.text.replace(/^([^;]*?\d) rescheduled/, `$1 ${OUTCOMES.rescheduled[0]}`);
+  const badges = outcomes.map(([outcome, tasks]) => `${count(tasks)} ${OUTCOMES[outcome][0]}`);
   const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
   return (
     <>
       <Notice tone={of.state === "running" ? "busy" : of.state === "failed" ? "error" : endTone}>
-        <Text of={of.text} />
+        <Text of={summary} />
       </Notice>
       {of.state === "running" && (
         <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes ? of.sent : ended} />
       )}
-      {outcomes.length > 0 && (
+      {outcomes.length > 0 && badges.join(", ") !== summary && (
         <p class="badges">
-          {outcomes.map(([outcome, tasks]) => (
+          {outcomes.map(([outcome], index) => (
             <Badge key={outcome} tone={OUTCOMES[outcome][1]}>
-              {count(tasks)} {OUTCOMES[outcome][0]}
+              {badges[index]}
             </Badge>
           ))}
         </p>

@@ -6,7 +6,7 @@ import { DEPLOY_MS, deploysOf, type Period } from "./periods.ts";
 
 const MINUTE_MS = 60_000;
 /** A label of a start needs this share of the width. */
-const LABEL_SHARE = 0.15;
+const LABEL_SHARE = 0.2;
 /** Beyond this share of the width, a clock time would stick out. */
 const TICK_SHARE_MAX = 0.97;
 /** In percent of the height. A single failure among a million tasks must show. */
@@ -19,6 +19,15 @@ interface Shown {
 
 export function minuteText(ms: number): string {
   return new Date(ms).toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit" });
+}
+
+export function secondText(ms: number): string {
+  return new Date(ms).toLocaleTimeString("en-GB");
+}
+
+/** "17:23–17:25", or "17:23" within one minute. */
+function spanText(firstMs: number, lastMs: number): string {
+  return [...new Set([minuteText(firstMs), minuteText(lastMs)])].join("–");
 }
 
 function shareOf({ sinceMs, untilMs }: Period, ms: number): number {
@@ -79,7 +88,7 @@ export function Starts({ day, view }: Shown): VNode[] {
         class={i === 0 ? "deploy" : "deploy older"}
         style={{ minWidth: percentOf(view, atMs) }}
       >
-        {counted(deploy.length, "node start")} {minuteText(atMs)}
+        {counted(deploy.length, "node start")} {spanText(atMs, deploy.at(-1)!)}
       </span>
     );
   });

@@ -8,10 +8,11 @@ import { usePolling } from "../node/polling.ts";
 import { RequestStatus } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { withQuery } from "../route.ts";
-import { minuteText } from "./drawing.tsx";
-import { countsIn, type Period, wholeBars } from "./periods.ts";
+import { minuteText, secondText } from "./drawing.tsx";
+import { countsIn, gapsOf, type Period, wholeBars } from "./periods.ts";
 import { Plot } from "./plot.tsx";
 import { ReplayOffer } from "./replay-offer.tsx";
+import { StartPicker } from "./start-picker.tsx";
 
 const POLL_MS = 5_000;
 const HOUR_MS = 3_600_000;
@@ -45,15 +46,16 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
   const part = pointedMs === null ? selected : { sinceMs: pointedMs, untilMs: pointedMs + 1 };
   const bars = wholeBars(part ?? view);
   const { ended, failed } = countsIn(day, bars);
-  const isUnknown = day.unknown.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
+  // The sum of the whole view does not lack the time before the history began.
+  const gaps = part === null ? gapsOf(day) : day.unknown;
+  const isUnknown = gaps.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
   const figure = (value: number): string => {
-    if (!isUnknown || part === null) return count(value);
+    if (!isUnknown) return count(value);
     return value === 0 ? "?" : `≥ ${count(value)}`;
   };
   const when = part === null ? `in ${hours} h, by 5 min` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
   const starts = day.starts.filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs);
-  const second = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
-  const selection = selected === null ? "None" : `${second(selected.sinceMs)} to ${second(selected.untilMs)}`;
+  const selection = selected === null ? "None" : `${secondText(selected.sinceMs)} to ${secondText(selected.untilMs)}`;
 
   return (
     <div class="card history">
@@ -71,8 +73,8 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
         <small class="how">
           <Text
             of={
-              starts.map(({ node, atMs }) => `${node} started at ${second(atMs)}`).join(", ") ||
-              "Drag to replay a period"
+              starts.map(({ node, atMs }) => `${node} started at ${secondText(atMs)}`).join(", ") ||
+              "Select a period to replay"
             }
           />
         </small>
@@ -92,6 +94,14 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
         onSelect={select}
         onPoint={point}
       />
+      {selected !== null && (
+        <StartPicker
+          nowMs={day.nowMs}
+          starts={day.starts.filter(({ atMs }) => atMs >= view.sinceMs)}
+          period={selected}
+          onSelect={select}
+        />
+      )}
       {selected !== null && <ReplayOffer topic={topic} period={selected} onClear={() => select(null)} />}
     </div>
   );

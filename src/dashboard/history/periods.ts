@@ -76,6 +76,18 @@ export function countsIn(day: Throughput, { sinceMs, untilMs }: Period): { ended
   return { ended: sum(day.ended), failed: sum(day.failed) };
 }
 
+/**
+ * The unknown spans after the history began. The span at the day's beginning is one of them only if something is known
+ * from before its end: a kill has then made it longer.
+ */
+export function gapsOf(day: Throughput): Throughput["unknown"] {
+  return day.unknown.filter(([fromMs, toMs]) => {
+    if (fromMs > day.fromMs) return true;
+    const before = countsIn(day, { sinceMs: fromMs, untilMs: STEP_MS * Math.floor(toMs / STEP_MS) });
+    return before.ended + before.failed > 0;
+  });
+}
+
 /** Widens the period to the bars that it touches. */
 export function wholeBars({ sinceMs, untilMs }: Period): Period {
   return { sinceMs: STEP_MS * Math.floor(sinceMs / STEP_MS), untilMs: STEP_MS * Math.ceil(untilMs / STEP_MS) };

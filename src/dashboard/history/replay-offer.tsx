@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { ReplayTerms } from "../../http-api/throughput.ts";
+import { HAS_CHECK, HAS_NO_CHECK } from "../actions/replay.tsx";
 import { useCell } from "../cell.ts";
 import { usePolling } from "../node/polling.ts";
 import { CopyButton } from "../parts/copy-button.tsx";
@@ -67,9 +68,10 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
   return (
     <>
       {sinceMs > period.sinceMs && <p class="muted">The journal, and so the command, begins only at {begins}.</p>}
+      {terms.hasCheck && <p>{HAS_CHECK} Each task runs again only if the check finds no effect.</p>}
       {!terms.hasCheck && (
         <fieldset>
-          <legend>This topic has no check, so every task would run. Which is true?</legend>
+          <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
           {WITHOUT_CHECK.map(([value, label]) => (
             <label key={value} class="choice">
               <input type="radio" name="replay" checked={flag === value} onChange={() => setFlag(value)} />

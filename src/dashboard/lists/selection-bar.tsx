@@ -1,7 +1,7 @@
 /** The line above a list: how many tasks are selected, and the actions on them. */
 import type { VNode } from "preact";
 import { counted } from "../../text/words.ts";
-import { ActionButton, DeadLetterButtons, failureLabel } from "../actions/buttons.tsx";
+import { ActionButton, DeadLetterButtons, failureLabel, needsAnswer } from "../actions/buttons.tsx";
 import { count } from "../format.ts";
 import { Text } from "../parts/text.tsx";
 import type { DeadLetterSelection } from "../proposal.ts";
@@ -97,7 +97,10 @@ function Answers({
 }): VNode {
   return (
     <>
-      <ActionButton proposal={{ ...close, action: "close" }} label={failureLabel("close", close)} />
+      <ActionButton
+        proposal={{ ...close, action: "close", happened: needsAnswer(close) }}
+        label={failureLabel("close", close)}
+      />
       {rerun && <ActionButton proposal={{ ...rerun, action: "rerun" }} label={failureLabel("rerun", rerun)} />}
     </>
   );

@@ -21,11 +21,12 @@ export function GroupView({ query }: ViewProps): VNode {
     </a>
   );
   if (report === null || group === undefined) {
+    const isEmpty = report?.complete === true && report.troubles.length === 0;
     return (
       <>
-        <Head above={above}>One kind of failure</Head>
+        <Head above={above}>{isEmpty ? "No tasks left" : "Failed tasks"}</Head>
         <ReportNotices asked={asked} />
-        {report?.complete && report.troubles.length === 0 && <Empty>No task of this kind is unresolved.</Empty>}
+        {isEmpty && <Empty>No task of this kind is unresolved.</Empty>}
       </>
     );
   }

@@ -231,7 +231,7 @@ test("an expired cell is refused, also after its topic is deleted, and is restor
   await cell.send("before", 1_500);
   await cell.hasRun("before");
   await cell.send("delayed", 8_000);
-  await cell.prints(/later/, "history");
+  await cell.prints(/ delayed: /, "history");
   await cell.prints(/\.later/, "task", "delayed");
   await first.stop();
   await company.deleteGroups([name]);

@@ -22,7 +22,10 @@ test("a replay under the bad code is not called done, and the answer's advice pa
     expect(repeated.text).not.toContain("done already");
 
     const advised = { since, until: /repeat with --until (\S+Z)/.exec(repeated.text)![1]! };
-    expect((await shop.replay({ ...advised, dryRun: true })).text).toBe("200 would be replayed; 200 tasks found");
+    expect((await shop.replay({ ...advised, dryRun: true })).text).toBe(
+      "200 would be replayed; 200 tasks found; each runs only if the topic's check finds no effect of it. " +
+        "The dry run has not asked the check, so it also counts the tasks that went well",
+    );
     const last = await shop.replay(advised);
     expect([last.text, last.outcomes]).toEqual(["100 executed, 100 done already", { executed: 100, checked: 300 }]);
     expect([shop.paid.length, new Set(shop.paid).size]).toEqual([200, 200]);

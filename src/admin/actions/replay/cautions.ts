@@ -4,6 +4,9 @@ import { counted } from "../../../text/words.ts";
 import { idText } from "../../../util/escape.ts";
 import type { ReplayRequest } from "./successes.ts";
 
+const CHECK_FIRST =
+  "each runs only if the topic's check finds no effect of it. The dry run has not asked the check, " +
+  "so it also counts the tasks that went well";
 const AGAIN =
   "take care: --again repeats the effect of every task, also of those that went well. " +
   "A follow-up with an id of its own runs if it was cancelled, closed or dead";
@@ -18,6 +21,8 @@ export interface ReplayFacts {
   readonly exampleOfDone: string | null;
   /** How many follow-ups the replays have held back. */
   readonly heldBack: number;
+  /** Whether there are tasks to replay, and each must pass the check first. */
+  readonly asksCheck: boolean;
   readonly nowMs: number;
 }
 
@@ -25,6 +30,7 @@ export function listCautions(type: TaskType, request: ReplayRequest, facts: Repl
   const isDryRun = request.dryRun === true;
   const mayEnqueue = type.sendsBeforeEffect === true || (type.relays?.length ?? 0) > 0;
   return [
+    ...(isDryRun && facts.asksCheck ? [CHECK_FIRST] : []),
     ...(facts.exampleOfDone === null ? [] : [describeRepeat(request, facts.exampleOfDone, facts.nowMs)]),
     ...(facts.heldBack > 0 ? [describeHeldBack(facts.heldBack)] : []),
     ...(isDryRun && request.again === true ? [AGAIN] : []),

@@ -145,7 +145,8 @@ export class Replay {
     }
     if (this.#request.dryRun === true && tally.total > 0) tally.activity = `${counted(tally.taskCount, "task")} found`;
     const { exampleOfDone, heldBack } = this.#earlier;
-    const facts = { exampleOfDone, heldBack: heldBack + this.#heldBack, nowMs: view.node.cellClock.nowMs() };
+    const asksCheck = this.#needsCheck && tally.running().outcomes.pending !== undefined;
+    const facts = { exampleOfDone, heldBack: heldBack + this.#heldBack, asksCheck, nowMs: view.node.cellClock.nowMs() };
     tally.cautions.push(...listCautions(type, this.#request, facts));
   }
 

@@ -1,8 +1,7 @@
 /** The time line of a task. Events that repeat have one entry, which opens to show them all. */
 import type { VNode } from "preact";
 import type { TaskEvent } from "../../../http-api/task-story.ts";
-import { foldEvents, type StoryEvent } from "../../../text/story-events.ts";
-import { counted } from "../../../text/words.ts";
+import { foldEvents, repeatsText, type StoryEvent } from "../../../text/story-events.ts";
 import { Section, Sign, type Tone } from "../../parts/layout.tsx";
 import { Ago, Clock, Text, TopicLink } from "../../parts/text.tsx";
 
@@ -59,7 +58,7 @@ function Repeats({ of }: { readonly of: readonly StoryEvent[] }): VNode {
   return (
     <details>
       <summary>
-        {counted(of.length, "time")} {since !== null && <>since {<Clock at={since} />}</>}
+        {repeatsText(of)} {since !== null && <>since {<Clock at={since} />}</>}
       </summary>
       {of.map((event, index) => (
         <p key={index}>

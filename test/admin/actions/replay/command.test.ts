@@ -65,6 +65,7 @@ test("a period refuses a scheduled run, and a task of an earlier dedup epoch, wi
   const text = await vouch("replay", "--since", since, "--until", at(0), "--again", "--dry-run");
   expect(text).toMatch(/^4: pay: it ran under an earlier dedup epoch.* yearly:\S+ it is a scheduled run/);
   expect(text).toMatch(/2 refused .*2 would be replayed; 4 tasks found/);
+  expect(text).not.toContain("only if");
 });
 
 test("a service behind httpTasks gets the first run's key in a replay, and a new one with --again", async () => {
