@@ -18,6 +18,8 @@ type SentTasks = Pick<TaskStory, "followUpStates" | "hasMoreFollowUps">;
 
 /** The end of a tick's id is its due time. */
 const TICK_TIME = /:(\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/;
+const DUE_EVENT = /^(due$|was due$|attempt \d+ of \d+, next on )/;
+const MOVE_DUE_TIME = /(?<=^later[^"]*, to wait until it is due) at [\d :-]+ UTC/;
 
 export function buildStoryEvents({ timeline, records, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
   // A replay always begins with its check, so that shows no doubt.
@@ -30,7 +32,12 @@ export function buildStoryEvents({ timeline, records, sent = [], runs = [], text
   const calls = runs
     .filter(({ kind, result }) => kind === "check" || result !== "executed")
     .flatMap((run) => (!isReplay && beginsWithCheck(runs, run) ? [doubtEvent(run), runEvent(run)] : [runEvent(run)]));
-  const events: StoryEvent[] = timeline.map((event) => ({ ...event, text: plainOutcome(event.text) }));
+  // While a task waits, only its last event names a due time. That of a move is from another source, and can differ.
+  const waiting = new Set(timeline.filter((event) => DUE_EVENT.test(event.text)).map(({ topic }) => topic));
+  const events: StoryEvent[] = timeline.map((event) => ({
+    ...event,
+    text: plainOutcome(waiting.has(event.topic) ? event.text.replace(MOVE_DUE_TIME, "") : event.text),
+  }));
   // Insert each event by its time. The timeline is not sorted again, because it ends with the present state and the due
   // times, which must stay last.
   for (const event of [...sends.slice(1), ...calls].reverse()) {

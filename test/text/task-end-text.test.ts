@@ -7,6 +7,7 @@ import { nodeTaskAnswer, type TaskReport } from "../../src/http-api/task-answer.
 import { toDisplayOutcome, type TaskEnd } from "../../src/http-api/task-end.ts";
 import { endText, historyLine } from "../../src/text/task-end-text.ts";
 import { mergeTask } from "../../src/reports/task-state/task-merge.ts";
+import { buildStoryEvents } from "../../src/text/story-events.ts";
 import { reportText } from "../../src/text/task-text.ts";
 import { buildTimeline } from "../../src/reports/task-state/timeline.ts";
 import { nodeStatus } from "../http-api/node-fixture.ts";
@@ -109,6 +110,15 @@ test("texts give the real position of a record in `.later`", () => {
 test("the history calls a retry retrying, and a delay delayed", () => {
   expect(historyLine(ended("postponed"))).toContain(")  retrying, after 2 failed attempts: ");
   expect(historyLine(ended("postponed", { attempts: 0 }))).toContain(")  delayed: ");
+});
+
+test("the time line of a task that waits names one time for its next run", () => {
+  const report = merged(ended("postponed", { moved: { reason: "failure", dueAt: "2026-12-23T21:55:48.000Z" } }));
+  const past = buildTimeline(report, [], 0);
+  const due = { at: "2026-12-23T21:55:47.999Z", topic: "payments", kind: "waiting", text: "due" } as const;
+  const moveOf = (timeline: typeof past): string => buildStoryEvents({ ...report, open: [], timeline })[0]!.text;
+  expect(moveOf(past)).toEndWith("until it is due at 2026-12-23 21:55:48 UTC");
+  expect(moveOf([...past, due])).toEndWith("until it is due");
 });
 
 test("a reschedule shows no failure in the time line", () => {
