@@ -41,10 +41,16 @@ test.each<[string, Partial<Tenants>]>([
 });
 
 test("busy tenants fill all slots, and get equal parts of the starts", () => {
+  const { startsByTenant } = playTenants({ ...FIVE, runMs: 105_000, smallAtMs: [], isUneven: true });
+  // The first tenant has taken the first ten slots.
+  expect(startsByTenant).toEqual([30, 20, 20, 20, 20]);
+});
+
+test("if handlers end together, extra turns fill all slots, and the first tenant does not get them all again", () => {
   const { starts, startsByTenant } = playTenants({ ...FIVE, runMs: 105_000, smallAtMs: [] });
   expect(starts).toBe(110);
-  // The first tenant has taken the first ten slots.
-  for (const count of startsByTenant.slice(1)) expect(count).toBeWithin(19, 22);
+  expect(startsByTenant[0]).toBeLessThanOrEqual(30);
+  for (const count of startsByTenant.slice(1)) expect(count).toBeGreaterThanOrEqual(18);
 });
 
 test("keys that take turns finish their backlogs through a deploy, and no task runs twice", () => {

@@ -160,6 +160,8 @@ export class Rounds {
     if (now < this.#reviewAt) return;
     this.#reviewAt = now + REVIEW_MS;
     for (const round of this.#rounds.values()) {
+      // Tasks beyond a round's end can be admitted while it lasts. Their wait counts too, even if no admission follows.
+      if (!round.isStrict && round.isOver && round.partition.lanes.untried > 0) round.begin(now);
       if (round.isStrict || !this.#hasLasted(round, STRICT_AFTER_MS) || !this.#isContended(round)) continue;
       round.makeStrict();
       this.#watched.add(round);
