@@ -35,7 +35,7 @@ function introduction({ name, summary, details = "", positionals }: Command): st
   ];
 }
 
-function optionGroups(table: OptionTable): string[] {
+export function optionGroups(table: OptionTable): string[] {
   const groups = new Map<string, string[]>();
   for (const [key, entry] of Object.entries(table)) {
     const variables = entry.flagOnly === true ? "" : ` [${environmentNames(key, entry).join(", ")}]`;

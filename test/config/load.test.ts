@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { optionHelp } from "../../src/cli/help.ts";
+import { optionGroups } from "../../src/cli/help.ts";
 import { loadOptions } from "../../src/config/load.ts";
 import { loadNodeConfig } from "../../src/config/node-config.ts";
 import { option } from "../../src/config/option.ts";
@@ -200,7 +200,9 @@ describe("secrets", () => {
 });
 
 describe("help", () => {
-  const help = optionHelp(nodeOptions).replace(/\n {20,}/g, " ");
+  const help = optionGroups(nodeOptions)
+    .join("\n")
+    .replace(/\n {20,}/g, " ");
 
   test("names every option once, with its flag and its environment name", () => {
     for (const flag of "--node-id --kafka-brokers --zookeeper --handler-timeout-ms --start-at --config".split(" ")) {
@@ -215,7 +217,7 @@ describe("help", () => {
     const table = {
       faults: option({ type: toggle, default: true, group: "Demo", description: "kill nodes" }),
     };
-    expect(optionHelp(table)).toContain("--no-faults");
+    expect(optionGroups(table).join("\n")).toContain("--no-faults");
   });
 
   test("every option has a description, a group and a flag of its own", () => {

@@ -51,7 +51,9 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
     ...(hasCheck && { check }),
     ...trouble.options,
   };
-  return inDefaultCell({ definitions: [definition], nodes: trouble.nodes }, (cell) => use(cell, service));
+  // A node asks the others over HTTP.
+  const { nodes = 1 } = trouble;
+  return inDefaultCell({ definitions: [definition], nodes, hasHttp: nodes > 1 }, (cell) => use(cell, service));
 }
 
 export const countRuns = ({ calls }: Service): number => calls.filter(({ kind }) => kind === "run").length;

@@ -37,6 +37,19 @@ export class Documents {
     return (await this.client.send(FIRST_TOPIC, name, { key: name, ...options })).id;
   }
 
+  /**
+   * No task starts before the node has fetched them all, because Kafka takes no commit meanwhile. Otherwise the first
+   * can come in a fetch of its own, and the others then need a second run.
+   */
+  async sendAtOnce(tasks: readonly { readonly payload: unknown }[]): Promise<string[]> {
+    const { coordinator } = this.cell.kafka.brokers;
+    coordinator.isAway = true;
+    const sent = await this.client.sendMany(FIRST_TOPIC, tasks);
+    await Bun.sleep(100);
+    coordinator.isAway = false;
+    return sent.map(({ id }) => id);
+  }
+
   async editOften(times: number, everyMs: number, name = "doc"): Promise<string[]> {
     const ids: string[] = [];
     for (let i = 0; i < times; i++, await Bun.sleep(everyMs)) ids.push(await this.edit(name));

@@ -89,7 +89,7 @@ test.each([false, true])("nor does a second record of a task that has died; afte
 test("a retry covers what was sent before its first attempt", () => {
   withDocuments({ definition: () => RETRY_FIRST }, async (documents) => {
     documents.handler = severalSteps(documents, () => new NothingHappened("no"));
-    await documents.client.sendMany(FIRST_TOPIC, Array(5).fill({ payload: 1, key: "doc" }));
+    await documents.sendAtOnce(Array(5).fill({ payload: 1, key: "doc" }));
     await Bun.sleep(100_000);
     expect(documents.runs.map(({ task }) => task.offset)).toEqual([0, 0]);
   });

@@ -17,10 +17,10 @@ const equal = (count: number, more: (i: number) => object = () => ({})) =>
   Array.from({ length: count }, (_, i) => ({ payload: "doc", key: "doc", ...more(i) }));
 const gathering = (gatherMs: number) => ({ definition: () => ({ coalesce: { gatherMs } }) });
 
-async function sendAndSettle({ client }: Documents, tasks: readonly { payload: unknown }[]): Promise<string[]> {
-  const sent = await client.sendMany(FIRST_TOPIC, tasks);
+async function sendAndSettle(documents: Documents, tasks: readonly { payload: unknown }[]): Promise<string[]> {
+  const ids = await documents.sendAtOnce(tasks);
   await Bun.sleep(30_000);
-  return sent.map(({ id }) => id);
+  return ids;
 }
 
 test.each(ID_FORMS)("a run stands for what was sent before it, and all say so: %s ids", (journalIds) => {
@@ -120,10 +120,11 @@ test("records without an id are coalesced, also after a wait, and those without 
 test("a run before its runAt does not cover a task", () => {
   withDocuments({}, async (documents) => {
     const runAt = Date.now() + 10_000;
-    await sendAndSettle(
-      documents,
+    await documents.client.sendMany(
+      FIRST_TOPIC,
       equal(6, (i) => (i < 3 ? { runAt } : {})),
     );
+    await Bun.sleep(30_000);
     expect(documents.runs.map(({ atMs }) => atMs >= runAt)).toEqual([false, true]);
   });
 });

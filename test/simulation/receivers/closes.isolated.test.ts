@@ -213,10 +213,16 @@ test.each(["a", null])("a death that a kill puts in doubt is not closed while it
   let isDown = true;
   const check = () => (isDown ? Promise.reject(new Error("down")) : "unknown");
   inClosingShop({ definition: () => ({ check }) }, async (shop) => {
-    shop.before = (task) => (task.id === "slow" ? Bun.sleep(45_000) : decline());
+    const { coordinator } = shop.cell.kafka.brokers;
+    shop.before = (task) => {
+      if (task.id === "slow") return Bun.sleep(45_000);
+      coordinator.isAway = true; // so no commit shows the death
+      return decline();
+    };
     for (const each of ["slow", id]) shop.cell.produce(0, each, 1);
     while (idsWithRow(shop, JournalOutcome.failedForGood).length === 0) await Bun.sleep(1);
     await killAll(shop);
+    coordinator.isAway = false;
     await Bun.sleep(40_000);
     isDown = false;
     await Bun.sleep(200_000);
