@@ -1,7 +1,7 @@
 /** The entry point of the `vouch` command. It prepares the process, and then hands over to `src/cli`. */
 import { plugin } from "bun";
 import { ExitCode } from "./src/cli/exit-code.ts";
-import { refuseNamesake } from "./src/task-types/own-imports.ts";
+import { refuseNamesake } from "./src/tasks/loading/own-imports.ts";
 import { whyBunIsTooOld } from "./src/util/bun-version.ts";
 
 const STARTS_NODE = ["run", "dev"].includes(process.argv[2] ?? "");
@@ -27,7 +27,7 @@ const { runCli } = await import("./src/cli/cli.ts");
 // decorators do not apply to it.
 const ENTRY_POINTS: Record<string, () => object> = {
   vouch: () => require("./src/index.ts"),
-  "vouch/postgres": () => require("./src/adapters/postgres/index.ts"),
+  "vouch/postgres": () => require("./src/sdk/postgres/index.ts"),
 };
 for (const [name, load] of Object.entries(ENTRY_POINTS)) {
   if (LOAD_MODULES.includes(process.argv[2] ?? "")) load();

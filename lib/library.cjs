@@ -393,7 +393,7 @@ var init_errors = __esm(() => {
   NEEDS_NODE = /not (yet )?(supported|implemented) in Bun|NODE_MODULE_VERSION|undefined symbol|better_sqlite3\.node/;
 });
 
-// src/api/define.ts
+// src/tasks/definition/define.ts
 function defineTasks(definition) {
   return definition;
 }
@@ -633,7 +633,7 @@ var init_watch_changes = __esm(() => {
   soleOwners = new WeakMap;
 });
 
-// src/api/retry-after.ts
+// src/tasks/errors/retry-after.ts
 function clampPauseMs(ms) {
   return typeof ms === "number" && ms >= 0 ? Math.min(Math.ceil(ms), PAUSE_MAX_MS) : null;
 }
@@ -666,7 +666,7 @@ var init_retry_after = __esm(() => {
   HTTP_DATE = /^[A-Z][a-z]{2,8},? [\w -]{6,11} \d\d:\d\d:\d\d (?:GMT|\d{4})$/;
 });
 
-// src/api/ambiguous-errors.ts
+// src/tasks/errors/ambiguous-errors.ts
 function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
   const status = findHttpStatus(error);
   if (status === refusal?.status)
@@ -865,7 +865,7 @@ var init_ambiguous_errors = __esm(() => {
   REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi };
 });
 
-// src/api/outcome-errors.ts
+// src/tasks/errors/outcome-errors.ts
 function snoozeMsOf(thrown) {
   return JUDGED.get(thrown)?.snoozeMs ?? orNull(() => thrown[SNOOZE] ? thrown.ms : null);
 }
@@ -1055,7 +1055,7 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
-// src/api/batch-runs.ts
+// src/tasks/batches/batch-runs.ts
 function copyPayload(task) {
   const shared = [];
   const payload = copyData(task.payload, shared);
@@ -1121,7 +1121,7 @@ var init_batch_runs = __esm(() => {
   init_outcome_errors();
 });
 
-// src/api/clocked-signal.ts
+// src/tasks/definition/clocked-signal.ts
 function clockedController(clocked) {
   const controller = new AbortController;
   const signal = Object.setPrototypeOf(controller.signal, prototype);
@@ -1154,7 +1154,7 @@ var init_clocked_signal = __esm(() => {
   });
 });
 
-// src/api/marked-keys.ts
+// src/tasks/batches/marked-keys.ts
 function readKey(task) {
   return readKeyBytes(task)?.join() ?? null;
 }
@@ -1204,7 +1204,7 @@ class MarkedKeys {
 }
 var KEYS_MAX = 1e4;
 
-// src/api/failing-keys.ts
+// src/tasks/batches/failing-keys.ts
 class FailingKeys {
   #keys = new MarkedKeys;
   failed(task, error) {
@@ -1233,7 +1233,7 @@ var init_failing_keys = __esm(() => {
   init_outcome_errors();
 });
 
-// src/api/quota-detector.ts
+// src/tasks/batches/quota-detector.ts
 class QuotaDetector {
   #onlyKey;
   #hasCallReturned = false;
@@ -1279,7 +1279,7 @@ class QuotaDetector {
 var QUOTA_PAUSE_MS_MAX = 120000, STANDSTILL_MS_MAX = 300000, LARGE_CALL_ROWS = 10, RECENT_MS = 180000, DISPROVED_MS = 600000, ROUNDING_MS = 2000;
 var init_quota_detector = () => {};
 
-// src/api/refused-batches.ts
+// src/tasks/batches/refused-batches.ts
 class RefusedBatches {
   #byTaskId = new RecentMap(TASKS_MAX);
   #returnedCalls = 0;
@@ -1377,7 +1377,7 @@ function groupBy(items, keyOf) {
   return groups;
 }
 
-// src/api/refused-keys.ts
+// src/tasks/batches/refused-keys.ts
 class RefusedKeys {
   #suspected = new Map;
   #isolated = new MarkedKeys;
@@ -1434,7 +1434,7 @@ var init_refused_keys = __esm(() => {
   init_quota_detector();
 });
 
-// src/api/violations.ts
+// src/tasks/definition/violations.ts
 function choiceViolations(name, given, words) {
   if (given === undefined || words.includes(given))
     return [];
@@ -1453,7 +1453,7 @@ var init_violations = __esm(() => {
   init_values();
 });
 
-// src/api/batched.ts
+// src/tasks/batches/batched.ts
 function batched(handler, options = {}) {
   const violations = argumentViolations(handler, options);
   if (violations.length > 0)
@@ -1798,7 +1798,7 @@ var init_utf8 = __esm(() => {
   decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 });
 
-// src/api/json.ts
+// src/tasks/definition/json.ts
 function parseJson(json) {
   const text = typeof json === "string" ? json : decodeText(json);
   return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
@@ -1844,7 +1844,7 @@ var init_json = __esm(() => {
   };
 });
 
-// src/api/trace-context.ts
+// src/tasks/definition/trace-context.ts
 function parseTraceParent(header) {
   const [, version, traceId, spanId, flags, more] = TRACEPARENT.exec(header("traceparent")) ?? [];
   if (traceId === undefined || spanId === undefined || flags === undefined)
@@ -1873,7 +1873,7 @@ var init_trace_context = __esm(() => {
   TRACEPARENT = /^([\da-f]{2})-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(-.*)?$/;
 });
 
-// src/api/http/headers.ts
+// src/tasks/http/headers.ts
 function toIdempotencyKey(reference) {
   const key = HALF_PAIR.test(reference) ? null : reference.replace(/[^/:@]+/g, (part) => encodeURIComponent(part));
   if (key !== null && key.length <= KEY_LENGTH_MAX)
@@ -1960,7 +1960,7 @@ var init_headers = __esm(() => {
   ]);
 });
 
-// src/api/http/responses.ts
+// src/tasks/http/responses.ts
 function isSkippedResponse({ headers }) {
   return headers.get(OUTCOME_HEADER) === SKIPPED;
 }
@@ -2085,7 +2085,7 @@ var init_responses = __esm(() => {
   SKIPPED_RESPONSE = { status: 200, text: "", headers: { [OUTCOME_HEADER]: SKIPPED } };
 });
 
-// src/api/http/closing-monitor.ts
+// src/tasks/http/closing-monitor.ts
 class ClosingMonitor {
   #closing = null;
   #lastClosingResponseAt = 0;
@@ -2121,7 +2121,7 @@ var init_closing_monitor = __esm(() => {
   AWAY_STATUSES = new Set([502, 503, 504]);
 });
 
-// src/api/http/lockstep.ts
+// src/tasks/http/lockstep.ts
 class Lockstep {
   #doubts = new Map;
   postEndedInDoubt(reference) {
@@ -2138,7 +2138,7 @@ class Lockstep {
 }
 var TASKS_MAX2 = 1e4;
 
-// src/api/http/service.ts
+// src/tasks/http/service.ts
 class Service {
   #headers;
   #reusesConnections;
@@ -2300,7 +2300,7 @@ var init_service = __esm(() => {
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
 });
 
-// src/api/http/http-tasks.ts
+// src/tasks/http/http-tasks.ts
 function httpTasks(definition) {
   if (typeof definition !== "object" || definition === null)
     throw new TaskModuleError(["httpTasks: expected an object with topic, execute and onUnknown"]);
@@ -2360,7 +2360,7 @@ var init_http_tasks = __esm(() => {
   init_service();
 });
 
-// src/api/fencing-token.ts
+// src/tasks/definition/fencing-token.ts
 class FencingToken {
   epoch;
   sequence;
@@ -2421,7 +2421,7 @@ var init_outside_bun = __esm(() => {
   init_definitions();
 });
 
-// src/task-log/task-log.ts
+// src/backends/task-log/task-log.ts
 function toHeaderList(headers = []) {
   return Symbol.iterator in headers ? headers : Object.entries(headers);
 }
@@ -2431,7 +2431,7 @@ var init_task_log = __esm(() => {
   TOPIC_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
 });
 
-// src/records/headers.ts
+// src/tasks/records/headers.ts
 function memoizeByHeaderNames(compute) {
   let lastNames;
   let lastResult;
@@ -2905,7 +2905,7 @@ var init_tls_cause = __esm(() => {
   CLIENT_REFUSED = /ALERT_(.*CERTIFICATE|UNKNOWN_CA|HANDSHAKE_FAILURE|ACCESS_DENIED|DECRYPT_ERROR)/;
 });
 
-// src/task-log/kafka/access/token.ts
+// src/backends/task-log/kafka/access/token.ts
 function parseToken(text, expiresAtMs) {
   const value = text.trim();
   if (value === "")
@@ -2939,7 +2939,7 @@ var init_token = __esm(() => {
   init_values();
 });
 
-// src/task-log/kafka/access/client-credentials.ts
+// src/backends/task-log/kafka/access/client-credentials.ts
 function clientCredentialsGrant(client) {
   let inBody = false;
   return async (signal) => {
@@ -3022,7 +3022,7 @@ var init_client_credentials = __esm(() => {
   TRANSIENT_ERRORS = /^(temporarily_unavailable|server_error|slow_down)$/;
 });
 
-// src/task-log/kafka/access/logins.ts
+// src/backends/task-log/kafka/access/logins.ts
 function passwordLogin(mechanism, username, currentPassword) {
   return {
     mechanism,
@@ -3078,7 +3078,7 @@ var init_logins = __esm(() => {
   init_token();
 });
 
-// src/task-log/kafka/access/token-cache.ts
+// src/backends/task-log/kafka/access/token-cache.ts
 class TokenCache {
   #source;
   #fetch;
@@ -3164,7 +3164,7 @@ var init_token_cache = __esm(() => {
   init_token();
 });
 
-// src/task-log/kafka/access/token-provider.ts
+// src/backends/task-log/kafka/access/token-provider.ts
 function providedTokens(given) {
   const provider = typeof given === "string" ? import_node_path.resolve(given) : given;
   return async (signal) => {
@@ -3203,7 +3203,7 @@ var init_token_provider = __esm(() => {
   import_node_url = require("node:url");
 });
 
-// src/task-log/kafka/access/kafka-access.ts
+// src/backends/task-log/kafka/access/kafka-access.ts
 function kafkaAccess(options, prefix, watcher) {
   const files = new AccessFiles(prefix, watcher);
   const violations = [];
@@ -3307,7 +3307,7 @@ var init_kafka_access = __esm(() => {
   import_node_fs3 = require("node:fs");
 });
 
-// src/records/generated-id.ts
+// src/tasks/records/generated-id.ts
 function generateId(topic, uuid = import_node_crypto4.randomUUID()) {
   const random = uuid.slice(0, RANDOM_LENGTH);
   return random + computeChecksum(random, topic);
@@ -3326,7 +3326,7 @@ var init_generated_id = __esm(() => {
   RANDOM_LENGTH = UUID_LENGTH - CHECKSUM_DIGITS;
 });
 
-// src/client/send-error.ts
+// src/tasks/sending/send-error.ts
 function checkAll(tasks, check) {
   if (!Array.isArray(tasks))
     throw badInput("tasks", "a list", shown(tasks));
@@ -3370,7 +3370,7 @@ var init_send_error = __esm(() => {
   };
 });
 
-// src/client/payload.ts
+// src/tasks/sending/payload.ts
 function encodeJsonPayload(payload, name) {
   const walk = { path: [name], parents: [], values: 0, hasBigInt: false };
   check(payload, walk);
@@ -3487,7 +3487,7 @@ var init_iso_time = __esm(() => {
   WEEKDAYS = "sun mon tue wed thu fri sat".split(" ");
 });
 
-// src/client/task-fields.ts
+// src/tasks/sending/task-fields.ts
 function taskFields(fields, label) {
   const { key = null, runAt = null, headers = null } = fields;
   return {
@@ -3563,7 +3563,7 @@ var init_task_fields = __esm(() => {
   TIME_MAX_MS = Date.UTC(1e4, 0);
 });
 
-// src/client/outgoing-task.ts
+// src/tasks/sending/outgoing-task.ts
 function checkedTopic(topic) {
   if (typeof topic === "string" && TOPIC_NAME.test(topic))
     return topic;
@@ -3628,7 +3628,7 @@ var init_outgoing_task = __esm(() => {
   DAMAGED_ID = /^null$|^([A-Za-z]*[-_:/.#| ])?(undefined|NaN)$|\[object [A-Z]\w*\]/;
 });
 
-// src/client/tasks-request.ts
+// src/tasks/sending/tasks-request.ts
 function tasksRequest(topic, tasks) {
   return {
     topic,
@@ -3667,7 +3667,7 @@ var init_tasks_request = __esm(() => {
   FIELDS = [...VALUE_FIELDS, ...SEND_OPTIONS, "isIdGenerated"];
 });
 
-// src/task-log/kafka/client/direct-request.ts
+// src/backends/task-log/kafka/client/direct-request.ts
 function exchange2(broker, request) {
   const connection = broker.connectionPool.pool[request.waitsForRecords === true ? 1 : 0];
   return connection.exchange(request);
@@ -3778,12 +3778,12 @@ var init_direct_request = __esm(() => {
   SMALL = 2 ** 30;
 });
 
-// src/task-log/partition-positions.ts
+// src/backends/task-log/partition-positions.ts
 var init_partition_positions = __esm(() => {
   init_task_log();
 });
 
-// src/task-log/kafka/client/broker-health.ts
+// src/backends/task-log/kafka/client/broker-health.ts
 function hostAndPort(address) {
   const colon = address.lastIndexOf(":");
   return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
@@ -3863,7 +3863,7 @@ var init_broker_health = __esm(() => {
   };
 });
 
-// src/task-log/acls.ts
+// src/backends/task-log/acls.ts
 function row(who, needed) {
   return (operation, on, without) => {
     return { who, needed, operation, on, without };
@@ -3900,7 +3900,7 @@ var init_acls = __esm(() => {
   ];
 });
 
-// src/task-log/error-codes.ts
+// src/backends/task-log/error-codes.ts
 function errorCodes(thrown) {
   const codes = [];
   let current = thrown;
@@ -3919,7 +3919,7 @@ function mayLackTopic(thrown) {
 }
 var CAUSES_MAX2 = 10;
 
-// src/task-log/kafka/client/kafka-errors.ts
+// src/backends/task-log/kafka/client/kafka-errors.ts
 function withCode(...known) {
   return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
 }
@@ -3986,7 +3986,7 @@ var init_kafka_errors = __esm(() => {
   isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
 });
 
-// src/task-log/kafka/client/kafkajs-hooks.ts
+// src/backends/task-log/kafka/client/kafkajs-hooks.ts
 function request(broker, apiKey, definition, fields, parse = (answer) => answer) {
   const protocol = broker.lookupRequest(apiKey, definition)(fields);
   const decode = protocol.response.decode.bind(protocol.response);
@@ -4027,7 +4027,7 @@ var init_kafkajs_hooks = __esm(() => {
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
 });
 
-// src/task-log/kafka/client/murmur2.ts
+// src/backends/task-log/kafka/client/murmur2.ts
 function murmur2(bytes) {
   const tailBytes = bytes.length % 4;
   const tailAt = bytes.length - tailBytes;
@@ -4043,7 +4043,7 @@ function murmur2(bytes) {
 }
 var SEED = 2538058380, FACTOR = 1540483477;
 
-// src/task-log/kafka/produce/outgoing-records.ts
+// src/backends/task-log/kafka/produce/outgoing-records.ts
 function partitionOfKey(key, partitions) {
   return (murmur2(typeof key === "string" ? Buffer.from(key) : asBuffer(key)) & 2147483647) % partitions;
 }
@@ -4074,7 +4074,7 @@ var init_outgoing_records = __esm(() => {
   roundRobin = import_kafkajs2.Partitioners.DefaultPartitioner();
 });
 
-// src/task-log/split.ts
+// src/backends/task-log/split.ts
 function split(items, sizeOf, limits) {
   const parts = [];
   let part = [];
@@ -4105,7 +4105,7 @@ var init_split = __esm(() => {
   init_task_log();
 });
 
-// src/task-log/kafka/produce/quota-pacer.ts
+// src/backends/task-log/kafka/produce/quota-pacer.ts
 class QuotaPacer {
   #write;
   #nowMs;
@@ -4211,7 +4211,7 @@ var init_crc32c = __esm(() => {
   TABLE = makeTables(2197175160);
 });
 
-// src/task-log/kafka/produce/produce-request.ts
+// src/backends/task-log/kafka/produce/produce-request.ts
 function produceRequest({ versions }, topic, id, batches) {
   const apiVersion = Math.min(VERSION.highest, versions?.[PRODUCE_KEY]?.maxVersion ?? Infinity);
   return {
@@ -4298,7 +4298,7 @@ var init_produce_request = __esm(() => {
   TIMESTAMP_MAX = 2 ** 63 - 1024;
 });
 
-// src/task-log/kafka/produce/topic-writer.ts
+// src/backends/task-log/kafka/produce/topic-writer.ts
 class TopicWriter {
   #topic;
   #pool;
@@ -4508,7 +4508,7 @@ var init_address = __esm(() => {
   import_node_net = require("node:net");
 });
 
-// src/task-log/kafka/client/connection-cause.ts
+// src/backends/task-log/kafka/client/connection-cause.ts
 class SocketHistory {
   answered = "nothing";
   #address;
@@ -4575,7 +4575,7 @@ var init_connection_cause = __esm(() => {
   UNRESOLVED = /ENOTFOUND|EAI_AGAIN|ESERVFAIL|ETIMEOUT/;
 });
 
-// src/task-log/kafka/client/kafkajs-login.ts
+// src/backends/task-log/kafka/client/kafkajs-login.ts
 class ConnectionLogin {
   #parts;
   #loggingIn = null;
@@ -4685,7 +4685,7 @@ var init_kafkajs_login = __esm(() => {
   isOtherMechanism = withCode("UNSUPPORTED_SASL_MECHANISM");
 });
 
-// src/task-log/kafka/client/partial-metadata.ts
+// src/backends/task-log/kafka/client/partial-metadata.ts
 async function fetchPartialMetadata(broker, topics, health) {
   const { allowAutoTopicCreation } = broker;
   const response = await request(broker, API_KEY.metadata, import_metadata.default, { topics, allowAutoTopicCreation }, keepUsableTopics);
@@ -4711,7 +4711,7 @@ var init_partial_metadata = __esm(() => {
   import_metadata = __toESM(require("kafkajs/src/protocol/requests/metadata"), 1);
 });
 
-// src/task-log/kafka/client/kafkajs-connections.ts
+// src/backends/task-log/kafka/client/kafkajs-connections.ts
 function patchClient(kafka, access, health) {
   const bootstrapBrokers = health.bootstrapList;
   wrapPrivate(kafka, "private:Kafka:createCluster", (createCluster) => (options) => {
@@ -4915,7 +4915,7 @@ var init_kafkajs_connections = __esm(() => {
   BEFORE_LOGIN = new Set(["ApiVersions", "SaslHandshake", "SaslAuthenticate"]);
 });
 
-// src/task-log/kafka/client/client.ts
+// src/backends/task-log/kafka/client/client.ts
 function createClient(connection, onWarning) {
   const sockets = new Set;
   let closed = false;
@@ -4993,7 +4993,7 @@ var init_client = __esm(() => {
   EXPLAINED_ELSEWHERE = /^(BrokerPool|Consumer|ConsumerGroup|Runner|SaslAuthenticator.*)$/;
 });
 
-// src/task-log/kafka/produce/write-pool.ts
+// src/backends/task-log/kafka/produce/write-pool.ts
 class WritePool {
   #options;
   #all = new Set;
@@ -5087,7 +5087,7 @@ var init_write_pool = __esm(() => {
   init_kafkajs_hooks();
 });
 
-// src/task-log/kafka/producer.ts
+// src/backends/task-log/kafka/producer.ts
 class KafkaProducer {
   #pool;
   #onEnded;
@@ -5146,7 +5146,7 @@ var init_producer = __esm(() => {
   init_write_pool();
 });
 
-// src/client/destinations.ts
+// src/sdk/client/destinations.ts
 function throughNodes(nodes) {
   return {
     prepare: () => nodes.reconnect(),
@@ -5190,7 +5190,7 @@ var init_destinations = __esm(() => {
 // src/util/released-texts.ts
 var UNKNOWN_FIELD = "expected the fields of", TIMES_REFUSED = "runAt: expected";
 
-// src/http-api/node-request.ts
+// src/admin/requests/node-request.ts
 function splitLogin(given) {
   const url = new URL(given);
   if (url.username + url.password === "")
@@ -5240,7 +5240,7 @@ var init_node_request = __esm(() => {
   import_promises2 = require("node:timers/promises");
 });
 
-// src/http-api/node-trust.ts
+// src/admin/requests/node-trust.ts
 class NodeTrust {
   #options;
   #agent = null;
@@ -5624,7 +5624,7 @@ var init_kafka_options = __esm(() => {
   TOKEN_SOURCES = ["kafkaOauthTokenUrl", "kafkaOauthTokenFile", "kafkaOauthProvider"];
 });
 
-// src/client/send-queue.ts
+// src/tasks/sending/send-queue.ts
 class SendQueue {
   #destination;
   #options;
@@ -5836,7 +5836,7 @@ var init_send_queue = __esm(() => {
   WRITE_LIMITS = { countMax: 1000, bytesMax: 524288 };
 });
 
-// src/client/options.ts
+// src/sdk/client/options.ts
 function clientSettings(options) {
   if (!isJsonObject(options))
     throw new ConfigurationError([`createClient: expected { kafkaBrokers } or { node }, got ${safelyShown(options)}`]);
@@ -5932,7 +5932,7 @@ var init_options = __esm(() => {
   OPTIONS = { ...kafkaOptions, ...OWN2 };
 });
 
-// src/client/nodes.ts
+// src/sdk/client/nodes.ts
 class Nodes {
   #settings;
   #trust;
@@ -6091,11 +6091,11 @@ var init_nodes = __esm(() => {
   };
 });
 
-// src/http-api/actions.ts
+// src/admin/api/actions.ts
 var WHY_LENGTH_MAX = 1000;
 var init_actions = () => {};
 
-// src/http-api/id-for-url.ts
+// src/admin/requests/id-for-url.ts
 function idForUrl(id) {
   const bytes = new TextEncoder().encode(id);
   return bytes.length <= PLAIN_ID_BYTES_MAX ? id : `sha256:${sha256(bytes)}`;
@@ -6138,7 +6138,7 @@ function rotateRight(word, bits) {
 }
 var PLAIN_ID_BYTES_MAX = 512;
 
-// src/client/task-actions.ts
+// src/sdk/client/task-actions.ts
 function readCancelOptions(options) {
   const given = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force", "closeDead", "why"]);
   const { force = false, closeDead = false, why } = given;
@@ -6336,13 +6336,13 @@ var init_task_actions = __esm(() => {
   };
 });
 
-// src/http-api/polled-status.ts
+// src/admin/api/polled-status.ts
 var STATUS_REQUEST_LIMITS;
 var init_polled_status = __esm(() => {
   STATUS_REQUEST_LIMITS = { countMax: 1000, bytesMax: 262144 };
 });
 
-// src/client/with-error.ts
+// src/sdk/client/with-error.ts
 function checkedWithError(given = false) {
   if (typeof given !== "boolean")
     throw badInput("withError", "true or false", shown(given));
@@ -6367,7 +6367,7 @@ var init_with_error = __esm(() => {
   init_send_error();
 });
 
-// src/client/status-calls.ts
+// src/sdk/client/status-calls.ts
 class StatusCalls {
   #settings;
   #nodes;
@@ -6450,7 +6450,7 @@ var init_status_calls = __esm(() => {
   LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
 });
 
-// src/client/trace-headers.ts
+// src/tasks/sending/trace-headers.ts
 function withTrace(task, fallback = null) {
   const span = activeSpan() ?? fallback;
   if (span === null || task.headers.some(([name]) => name.toLowerCase() === "traceparent"))
@@ -6461,7 +6461,7 @@ var init_trace_headers = __esm(() => {
   init_trace_context();
 });
 
-// src/client/waits.ts
+// src/sdk/client/waits.ts
 class Waits {
   #nodes;
   #groups = new Map;
@@ -6595,7 +6595,7 @@ var init_waits = __esm(() => {
   ];
 });
 
-// src/client/client.ts
+// src/sdk/client/client.ts
 function createClient2(options) {
   const sender = new ClientState(clientSettings(options));
   return {
@@ -6720,7 +6720,7 @@ var init_client2 = __esm(() => {
   NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
 });
 
-// src/client/index.ts
+// src/sdk/client/index.ts
 var exports_client = {};
 __export(exports_client, {
   ConfigurationError: () => ConfigurationError,
@@ -6734,7 +6734,7 @@ var init_client3 = __esm(() => {
   init_send_error();
 });
 
-// src/api/apps.ts
+// src/tasks/definition/apps.ts
 function hasApp(type) {
   return type.app !== undefined;
 }
@@ -6816,7 +6816,7 @@ var init_apps = __esm(() => {
   init_errors();
 });
 
-// src/api/task-type.ts
+// src/tasks/definition/task-type.ts
 function isUserDefined({ failuresOf }) {
   return failuresOf === undefined;
 }
@@ -6831,7 +6831,7 @@ class TaskIdProblem {
   }
 }
 
-// src/api/relay.ts
+// src/tasks/definition/relay.ts
 var START_RELAY;
 var init_relay = __esm(() => {
   START_RELAY = Symbol.for("vouch.start-relay");
@@ -6847,7 +6847,7 @@ var init_identity = __esm(() => {
   EPOCH_MAX = 2 ** 31;
 });
 
-// src/task-types/decode-json.ts
+// src/tasks/decoding/decode-json.ts
 function decodeJson(record) {
   const text = readValueText(record);
   if (text === "")
@@ -6877,7 +6877,7 @@ var init_decode_json = __esm(() => {
   NO_BYTES = new Uint8Array(0);
 });
 
-// src/api/policies.ts
+// src/tasks/definition/policies.ts
 function policyViolations({ order, limits, taskId, coalesce }) {
   const found = choiceViolations("order", order, ["key"]);
   if (limits !== undefined)
@@ -6945,7 +6945,7 @@ var init_policies = __esm(() => {
   LIMIT_KEYS = ["concurrency", "perSecond", "burst"];
 });
 
-// src/api/schedules/cron.ts
+// src/tasks/definition/schedules/cron.ts
 class Cron {
   #matcher;
   #offsetAt;
@@ -7033,7 +7033,7 @@ var init_cron = __esm(() => {
   OFFSET = /GMT(?:([+-])(\d\d):(\d\d))?/;
 });
 
-// src/api/schedules/dialects.ts
+// src/tasks/definition/schedules/dialects.ts
 function fromAws(cron) {
   const fields = cron.trim().replace(/^cron\((.*)\)$/, "$1").split(/\s+/);
   if (fields.length !== 6 || fields[2] !== "?" && fields[4] !== "?")
@@ -7049,7 +7049,7 @@ var init_dialects = __esm(() => {
   FIELD_ENDS = ["59", "23", "31", "12", "SAT"];
 });
 
-// src/api/schedules/schedules.ts
+// src/tasks/definition/schedules/schedules.ts
 function resolveSchedules(given = {}) {
   return Object.entries(given).map(([name, { cron, timeZone = "UTC", payload, key = null, overlap }]) => {
     return {
@@ -7165,7 +7165,7 @@ var init_schedules = __esm(() => {
   NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 });
 
-// src/api/own-record.ts
+// src/tasks/definition/own-record.ts
 function ownRecord(record, headers = ownHeaders(record)) {
   const { offset, key, value, timestampMs } = record;
   return { offset, key: ownBytes(key), value: ownBytes(value), headers, timestampMs };
@@ -7200,7 +7200,7 @@ var init_settled = __esm(() => {
   PENDING = Symbol("pending");
 });
 
-// src/records/dead-letter.ts
+// src/tasks/records/dead-letter.ts
 function describeReason(reason) {
   return REASONS[reason] ?? reason;
 }
@@ -7269,7 +7269,7 @@ var init_dead_letter = __esm(() => {
   };
 });
 
-// src/records/redrive.ts
+// src/tasks/records/redrive.ts
 function parseRedriveHeaders(headers, topic) {
   if (!Object.keys(headers).some(hasVouchPrefix))
     return null;
@@ -7492,7 +7492,7 @@ function unpackRuns([count = 0, checkedNotExecuted = 0, checkedUnknown = 0]) {
   return { count, checkedNotExecuted, checkedUnknown };
 }
 var init_runs = () => {};
-// src/records/decision-key.ts
+// src/tasks/records/decision-key.ts
 function parseDecisionKey(key, group) {
   if (key?.at(-1) !== CLOSING_BRACE)
     return null;
@@ -7507,7 +7507,7 @@ var init_decision_key = __esm(() => {
   init_values();
 });
 
-// src/records/later.ts
+// src/tasks/records/later.ts
 function parseTime(text) {
   if (MILLISECONDS.test(text))
     return Number(text);
@@ -7641,7 +7641,7 @@ var init_later = __esm(() => {
   hasUserHeaders = memoizeByHeaderNames((names) => !names.every(isBookkeepingHeader));
 });
 
-// src/records/replay-id.ts
+// src/tasks/records/replay-id.ts
 function parseReplayId(id) {
   const at = id.lastIndexOf(MARK);
   const match = at > 0 ? SUFFIX.exec(id.slice(at)) : null;
@@ -7668,7 +7668,7 @@ var init_replay_id = __esm(() => {
   SUFFIX = /^~vouch(?=-)(?:-again-([1-9]\d{0,5}))?(?:-replay-([1-9]\d{0,5}))?$/;
 });
 
-// src/records/replay.ts
+// src/tasks/records/replay.ts
 function readReplay(record, topic) {
   if (isPlainRecord(record))
     return null;
@@ -7699,7 +7699,7 @@ var init_replay = __esm(() => {
   init_later();
   init_replay_id();
 });
-// src/records/tick.ts
+// src/tasks/records/tick.ts
 function tickId(name, tickMs) {
   return `${name}:${tickTimeText(tickMs)}`;
 }
@@ -7753,7 +7753,7 @@ var init_tick = __esm(() => {
   import_node_crypto6 = require("node:crypto");
 });
 
-// src/task-types/filter.ts
+// src/tasks/decoding/filter.ts
 function wrapFilter(filter, topic) {
   return (record) => {
     if (isTick(record, topic))
@@ -7797,7 +7797,7 @@ function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }, failures) {
 }
 var JITTER_MAX = 1.5;
 
-// src/records/damaged-id.ts
+// src/tasks/records/damaged-id.ts
 function findDamageInGivenId(id) {
   return id.includes("[") && OBJECT.test(id) ? MISSING : null;
 }
@@ -7878,7 +7878,7 @@ var init_damaged_id = __esm(() => {
   LONG_NUMBERS = /\d[\d.]{15,}(?:e\+\d+)?|\d(?:\.\d+)?e\+\d+/g;
 });
 
-// src/records/task-id.ts
+// src/tasks/records/task-id.ts
 function boundedTaskId(id) {
   if (!id.isWellFormed())
     return computeDigest(UNITS_DIGEST, Buffer.from(id, "utf16le"));
@@ -7980,7 +7980,7 @@ var init_task_id = __esm(() => {
   NO_ID_LENGTH_MAX = Math.max(...[...NO_IDS].map(({ length }) => length));
 });
 
-// src/records/failure-call.ts
+// src/tasks/records/failure-call.ts
 function callHeaderName(name) {
   const isActedOn = hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
   return isActedOn ? PREFIX + name : name;
@@ -8046,7 +8046,7 @@ var init_failure_call = __esm(() => {
   DEAD_REASONS = new Set(["attempts", "invalid", "failed-for-good"]);
 });
 
-// src/task-types/on-failed.ts
+// src/tasks/loading/on-failed.ts
 function computeCallDelays(node) {
   let leftMs = Math.max(RETRY_FOR_MS2, node.outageMaxMs);
   for (let failures = 1;failures < node.attemptsMax; failures++)
@@ -8123,7 +8123,7 @@ var init_on_failed = __esm(() => {
   init_task_id();
 });
 
-// src/task-types/retry.ts
+// src/tasks/loading/retry.ts
 function readRetry(definition) {
   return Object.hasOwn(definition, "retry") ? definition.retry : undefined;
 }
@@ -8189,7 +8189,7 @@ var init_retry = __esm(() => {
   REPLACED_KEYS = ["attemptsMax", "retryBackoffMs", "retryBackoffMaxMs", "outageMaxMs"];
 });
 
-// src/task-types/schema.ts
+// src/tasks/decoding/schema.ts
 function isStandardSchema(given) {
   const standard = given?.["~standard"];
   return standard?.version === 1 && typeof standard.validate === "function";
@@ -8249,7 +8249,7 @@ var init_schema = __esm(() => {
   };
 });
 
-// src/task-types/resolve.ts
+// src/tasks/loading/resolve.ts
 function resolveTasks(sources, defaults = TASK_DEFAULTS) {
   const violations = [];
   const types = [];
@@ -8561,7 +8561,7 @@ var init_log_throttle = __esm(() => {
   AMOUNT = /(?<![\w.:-])\d+(?![\w.:-])/g;
 });
 
-// src/execution/return-value.ts
+// src/node/handlers/return-value.ts
 function errorForReturnValue(returned, hasCheck) {
   const status = responseStatus(returned);
   if (status === null)
@@ -8596,7 +8596,7 @@ var init_return_value = __esm(() => {
   };
 });
 
-// src/execution/apparent-failures.ts
+// src/node/handlers/apparent-failures.ts
 class ApparentFailures {
   #throttle;
   constructor(now) {
@@ -8701,7 +8701,7 @@ var init_log = __esm(() => {
   init_escape();
 });
 
-// src/execution/log-line.ts
+// src/node/handlers/log-line.ts
 function toLogLine(message, details) {
   const copier = new Copier;
   const end = LOG_LINE_BYTES_MAX - SPARE_BYTES;
@@ -8865,7 +8865,7 @@ var init_log_line = __esm(() => {
   namesOfHugeObjects = new WeakMap;
 });
 
-// src/execution/pacer.ts
+// src/node/handlers/pacer.ts
 class Pacer {
   #queues = new Map;
   #node;
@@ -8973,7 +8973,7 @@ class WaitQueue {
 var SLICE_MS = 50, REST_FRACTION = 0.1, RESTS_MAX = 40, RESERVE_MS = 1e4, WAIT_MS_MAX = 2000, SAMPLE_MS2 = 250;
 var init_pacer = () => {};
 
-// src/adapters/http/request.ts
+// src/sdk/http/request.ts
 function parseCall(request, parsed) {
   const isCheck = request.method === "GET";
   const header = (name) => String(request.headers[name] ?? "");
@@ -9093,7 +9093,7 @@ var init_request = __esm(() => {
   FIELDS2 = ["partition", "offset", "timestampMs", "key", "value", "headers", "payload"];
 });
 
-// src/adapters/http/index.ts
+// src/sdk/http/index.ts
 var exports_http = {};
 __export(exports_http, {
   createHandler: () => createHandler
@@ -9338,7 +9338,7 @@ var init_http = __esm(() => {
   apparentFailures = new ApparentFailures(() => performance.now());
 });
 
-// src/adapters/postgres/errors.ts
+// src/sdk/postgres/errors.ts
 function hasSqlState(thrown, ...states) {
   let error = thrown;
   for (let depth = 0;depth < CAUSES_MAX3 && error; depth++, error = error.cause)
@@ -9384,7 +9384,7 @@ var init_errors2 = __esm(() => {
   };
 });
 
-// src/adapters/postgres/conflict-queue.ts
+// src/sdk/postgres/conflict-queue.ts
 class ConflictQueue {
   #waitMs;
   #conflicts = new Map;
@@ -9417,7 +9417,7 @@ var init_conflict_queue = __esm(() => {
   init_errors2();
 });
 
-// src/adapters/postgres/outbox/sql.ts
+// src/sdk/postgres/outbox/sql.ts
 async function select(client, statements) {
   const results = [await client.query(statements)].flat();
   return results.findLast(({ command }) => command === "SELECT").rows;
@@ -9431,7 +9431,7 @@ function oneLine(sql) {
 }
 var BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off";
 
-// src/adapters/postgres/outbox/schema.ts
+// src/sdk/postgres/outbox/schema.ts
 function createIndexSql(table, name) {
   return `CREATE INDEX ON ${table} ${INDEXES[name].definition};`;
 }
@@ -9525,7 +9525,7 @@ var init_schema2 = __esm(() => {
   OUTBOX_SQL = createOutboxSql("");
 });
 
-// src/adapters/postgres/outbox/layout.ts
+// src/sdk/postgres/outbox/layout.ts
 function catalogQuery(fields) {
   return `SELECT json_build_object(${fields})::text AS found FROM pg_class AS outbox WHERE oid = '${OUTBOX}'::regclass`;
 }
@@ -9563,7 +9563,7 @@ var init_layout = __esm(() => {
   ) THEN 'with-policy' ELSE 'without-policy' END`;
 });
 
-// src/adapters/postgres/outbox/table.ts
+// src/sdk/postgres/outbox/table.ts
 function refusedRows({ missingIndexes }) {
   return `refused AS ${missingIndexes.includes("refused") ? "" : "NOT"} MATERIALIZED (
     SELECT topic, key, position FROM ${OUTBOX} WHERE error IS NOT NULL)`;
@@ -9669,7 +9669,7 @@ var init_table = __esm(() => {
   ROW_BYTES_MAX = 8 * TASK_BYTES_MAX;
 });
 
-// src/adapters/postgres/outbox/enqueued-follow-ups.ts
+// src/sdk/postgres/outbox/enqueued-follow-ups.ts
 class EnqueuedFollowUps {
   #link;
   #recorders = [];
@@ -9711,7 +9711,7 @@ var init_enqueued_follow_ups = __esm(() => {
   init_table();
 });
 
-// src/adapters/postgres/savepoint.ts
+// src/sdk/postgres/savepoint.ts
 class Savepoint {
   #ownLevel;
   #isOpen = false;
@@ -9786,7 +9786,7 @@ var init_savepoint = __esm(() => {
   COMMENT_MARK = /\/\*|\*\//g;
 });
 
-// src/adapters/postgres/transaction.ts
+// src/sdk/postgres/transaction.ts
 function connectionTimeoutMsOf(pool) {
   const { options } = pool;
   return options ? Number(options.connectionTimeoutMillis) || 0 : null;
@@ -9904,7 +9904,7 @@ var init_transaction = __esm(() => {
   init_savepoint();
 });
 
-// src/adapters/postgres/pool.ts
+// src/sdk/postgres/pool.ts
 function isPool(given) {
   return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
 }
@@ -9969,7 +9969,7 @@ var init_pool = __esm(() => {
   warnedOf = new WeakSet;
 });
 
-// src/adapters/postgres/outbox/enqueue.ts
+// src/sdk/postgres/outbox/enqueue.ts
 async function enqueue2(tx, topic, payload, options) {
   checkTransaction(tx);
   const task = withTrace(outgoingTask(payload, options, "", checkedTopic(topic)));
@@ -10009,7 +10009,7 @@ var init_enqueue = __esm(() => {
   init_table();
 });
 
-// src/client/rule-id.ts
+// src/tasks/sending/rule-id.ts
 function idByRule(task, type) {
   if (type?.order !== undefined && task.key !== null && task.headers.some(([name]) => name === RUN_AT))
     throw badInput(`the definition of ${type.topic} has order: "key"`, "a key or runAt", "both");
@@ -10046,7 +10046,7 @@ var init_rule_id = __esm(() => {
   init_send_error();
 });
 
-// src/adapters/postgres/outbox/row-task.ts
+// src/sdk/postgres/outbox/row-task.ts
 function taskOfRow(row, type) {
   if (row.payload === null)
     throw badInput("the task", `at most ${TASK_BYTES_MAX} bytes`, row.bytes);
@@ -10101,7 +10101,7 @@ var init_row_task = __esm(() => {
   LABEL = labelAt("");
 });
 
-// src/adapters/postgres/outbox/batch-sender.ts
+// src/sdk/postgres/outbox/batch-sender.ts
 class BatchSender {
   #node;
   #outages = new Map;
@@ -10234,7 +10234,7 @@ var init_batch_sender = __esm(() => {
   PART_LIMITS = { countMax: 1000, bytesMax: 262144 };
 });
 
-// src/adapters/postgres/outbox/confirmed-rows.ts
+// src/sdk/postgres/outbox/confirmed-rows.ts
 class ConfirmedRows {
   #byPosition = new Map;
   has(row) {
@@ -10261,7 +10261,7 @@ var init_confirmed_rows = __esm(() => {
   import_node_util2 = require("node:util");
 });
 
-// src/adapters/postgres/outbox/lock.ts
+// src/sdk/postgres/outbox/lock.ts
 class Lock {
   signal;
   #lost = new AbortController;
@@ -10304,7 +10304,7 @@ var init_lock = __esm(() => {
   init_table();
 });
 
-// src/adapters/postgres/outbox/restore.ts
+// src/sdk/postgres/outbox/restore.ts
 async function findRestoreSign(client, location) {
   const { ownerTable, hasIndex, maySeeSessions } = location;
   if (ownerTable?.isBare === true && ownerTable.hasCheck)
@@ -10319,7 +10319,7 @@ async function findRestoreSign(client, location) {
 }
 var init_restore = () => {};
 
-// src/adapters/postgres/outbox/owner.ts
+// src/sdk/postgres/outbox/owner.ts
 async function readOwnership(client, location) {
   const owners = await readOwners(client, location);
   if (owners.length > 0)
@@ -10362,7 +10362,7 @@ var init_owner = __esm(() => {
   init_schema2();
 });
 
-// src/adapters/postgres/outbox/table-monitor.ts
+// src/sdk/postgres/outbox/table-monitor.ts
 class TableMonitor {
   #node;
   #layout = null;
@@ -10483,7 +10483,7 @@ var init_table_monitor = __esm(() => {
   init_schema2();
 });
 
-// src/adapters/postgres/outbox/undeleted-rows.ts
+// src/sdk/postgres/outbox/undeleted-rows.ts
 class UndeletedRows {
   #pauses = new Map;
   pausedTopics() {
@@ -10511,7 +10511,7 @@ var init_undeleted_rows = __esm(() => {
   init_schema2();
 });
 
-// src/adapters/postgres/outbox/relay.ts
+// src/sdk/postgres/outbox/relay.ts
 class Relay {
   #node;
   #findPool;
@@ -10729,7 +10729,7 @@ var init_relay2 = __esm(() => {
   SLOW_POLL = { factor: 4, pauseMaxMs: 2000 };
 });
 
-// src/adapters/postgres/outbox/outbox-relay.ts
+// src/sdk/postgres/outbox/outbox-relay.ts
 function outboxRelay(options) {
   const violations = findViolations(options);
   if (violations.length > 0)
@@ -10767,7 +10767,7 @@ var init_outbox_relay = __esm(() => {
   KEYS3 = ["pool", "setup", "close"];
 });
 
-// src/adapters/postgres/index.ts
+// src/sdk/postgres/index.ts
 var exports_postgres = {};
 __export(exports_postgres, {
   OUTBOX_SQL: () => OUTBOX_SQL,
@@ -10914,7 +10914,7 @@ END $$;`;
   };
 });
 
-// src/testing/channel.ts
+// src/sdk/testing/channel.ts
 class Channel {
   #own;
   #send;
@@ -10966,7 +10966,7 @@ var init_channel = __esm(() => {
   init_errors();
 });
 
-// src/testing/cell-process.ts
+// src/sdk/testing/cell-process.ts
 class CellProcess {
   #folder;
   #child;
@@ -11030,7 +11030,7 @@ class CellProcess {
 function packageRoot() {
   const own = module.filename;
   const folder = import_node_path2.dirname(own.startsWith("file:") ? import_node_url2.fileURLToPath(own) : own);
-  const root = [import_node_path2.join(folder, ".."), import_node_path2.join(folder, "..", "..")].find((each) => import_node_fs4.existsSync(import_node_path2.join(each, MAIN)));
+  const root = [import_node_path2.join(folder, ".."), import_node_path2.join(folder, "..", "..", "..")].find((each) => import_node_fs4.existsSync(import_node_path2.join(each, MAIN)));
   if (root !== undefined)
     return root;
   throw new VouchError("usage", `vouch/test must be loaded from its package, but was bundled into ${folder}`);
@@ -11038,7 +11038,7 @@ function packageRoot() {
 function bunCommand(root) {
   return process.versions["bun"] === undefined ? ["/bin/sh", import_node_path2.join(root, "bin/bun")] : [process.execPath];
 }
-var import_node_child_process, import_node_fs4, import_node_os2, import_node_path2, import_node_readline, import_node_url2, MAIN = "src/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
+var import_node_child_process, import_node_fs4, import_node_os2, import_node_path2, import_node_readline, import_node_url2, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
 var init_cell_process = __esm(() => {
   init_errors();
   init_channel();
@@ -11050,7 +11050,7 @@ var init_cell_process = __esm(() => {
   import_node_url2 = require("node:url");
 });
 
-// src/execution/activity.ts
+// src/node/handlers/activity.ts
 class Activity {
   progress = null;
   lines = [];
@@ -11101,25 +11101,25 @@ var init_activity = __esm(() => {
   scratch = Buffer.alloc(LINE_BYTES_MAX);
 });
 
-// src/records/follow-up.ts
+// src/tasks/records/follow-up.ts
 var init_follow_up = __esm(() => {
   init_headers2();
   init_task_id();
 });
 
-// src/execution/replayed-follow-ups.ts
+// src/node/handlers/replayed-follow-ups.ts
 var init_replayed_follow_ups = __esm(() => {
   init_task_id();
 });
 
-// src/execution/tracing/trace-context.ts
+// src/node/handlers/tracing/trace-context.ts
 var init_trace_context2 = __esm(() => {
   init_trace_context();
   init_utf8();
   init_headers2();
 });
 
-// src/execution/follow-ups.ts
+// src/node/handlers/follow-ups.ts
 function buildFollowUp(parent, payload, options) {
   const { headers } = options;
   if (!isJsonObject(headers))
@@ -11155,7 +11155,7 @@ var init_follow_ups = __esm(() => {
   OPTIONS2 = ["name", ...SEND_OPTIONS];
 });
 
-// src/task-types/task-maker.ts
+// src/tasks/decoding/task-maker.ts
 class TaskMaker {
   type;
   identity;
@@ -11312,7 +11312,7 @@ var init_task_maker = __esm(() => {
   ORDERED_RUN_AT = `it has a key and the header ${RUN_AT}, but its topic has order: "key", where a task cannot wait for a time; ` + "send it without one of them, or rerun it when its time has come";
 });
 
-// src/testing/inspector.ts
+// src/sdk/testing/inspector.ts
 function isInspected() {
   if (import_node_inspector.url() !== undefined)
     return true;
@@ -11336,7 +11336,7 @@ var init_inspector = __esm(() => {
   INSPECT_FLAG = /^--inspect(-wait|-brk)?(=|$)/;
 });
 
-// src/testing/messages.ts
+// src/sdk/testing/messages.ts
 function toRecordData(record, headers) {
   const { offset = 0, timestampMs = 0, key, value } = record;
   const text = (bytes) => Buffer.from(bytes).toString("base64");
@@ -11360,7 +11360,7 @@ function fromRecordData({ offset, timestampMs, key, value, headers }) {
 }
 var ANSWER_LOST = "the test cell has lost the answer";
 
-// src/testing/handlers.ts
+// src/sdk/testing/handlers.ts
 class Handlers {
   isDebugged = isInspected();
   #types;
@@ -11594,7 +11594,7 @@ var init_handlers = __esm(() => {
   ANSWERS = ["executed", "not-executed", "unknown"];
 });
 
-// src/testing/test-cell.ts
+// src/sdk/testing/test-cell.ts
 async function startTestCell(tasks, options = {}) {
   knownFields("options", options, OPTIONS3);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
@@ -11747,7 +11747,7 @@ var init_test_cell = __esm(() => {
   } };
 });
 
-// src/testing/index.ts
+// src/sdk/testing/index.ts
 var exports_testing = {};
 __export(exports_testing, {
   startTestCell: () => startTestCell

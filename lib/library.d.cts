@@ -16,7 +16,7 @@ export declare interface Address {
 
 /**
  * The names of all alarms that a node can raise. Each is a series of the metric `vouch_alarm`, and a heading in
- * docs/reference/alarms.md. `src/admin/alarms` raises them.
+ * docs/reference/alarms.md. `src/node/operations/alarms` raises them.
  */
 export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
 

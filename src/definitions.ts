@@ -2,7 +2,7 @@
 export { ConfigurationError, VouchError, type ErrorCode } from "./util/errors.ts";
 export type { CheckAnswer } from "./core/protocol/events.ts";
 export type { OnUnknown } from "./core/protocol/settings.ts";
-export type { OwnRecord as TaskRecord } from "./api/own-record.ts";
+export type { OwnRecord as TaskRecord } from "./tasks/definition/own-record.ts";
 export {
   type AppContext,
   defineTasks,
@@ -17,11 +17,11 @@ export {
   type TaskLogger,
   type Tasks,
   type YieldingContext,
-} from "./api/define.ts";
-export { batched, type BatchContext, type BatchOptions, type BatchOutcome } from "./api/batched.ts";
-export { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "./api/outcome-errors.ts";
-export { httpTasks, type HttpTaskDefinition } from "./api/http/http-tasks.ts";
-export type { ScheduleDefinition } from "./api/schedules/schedules.ts";
-export { parseJson } from "./api/json.ts";
-export type { StandardSchema } from "./api/standard-schema.ts";
-export { FencingToken } from "./api/fencing-token.ts";
+} from "./tasks/definition/define.ts";
+export { batched, type BatchContext, type BatchOptions, type BatchOutcome } from "./tasks/batches/batched.ts";
+export { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "./tasks/errors/outcome-errors.ts";
+export { httpTasks, type HttpTaskDefinition } from "./tasks/http/http-tasks.ts";
+export type { ScheduleDefinition } from "./tasks/definition/schedules/schedules.ts";
+export { parseJson } from "./tasks/definition/json.ts";
+export type { StandardSchema } from "./tasks/definition/standard-schema.ts";
+export { FencingToken } from "./tasks/definition/fencing-token.ts";

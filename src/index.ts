@@ -3,15 +3,15 @@ import { variableWarnings } from "./config/load.ts";
 import { nodeConfig } from "./config/node-config.ts";
 import type { NodeOptions } from "./config/node-options.ts";
 import type { NodeConfig as LoadedConfig } from "./config/option-table.ts";
-import type { TaskLogger, Tasks } from "./api/define.ts";
-import { resolveTasks } from "./task-types/resolve.ts";
+import type { TaskLogger, Tasks } from "./tasks/definition/define.ts";
+import { resolveTasks } from "./tasks/loading/resolve.ts";
 import { loggerTo, standardLogger } from "./util/log.ts";
-import { startNode as startRuntimeNode } from "./node/node.ts";
-import type { RunningNode } from "./node/running-node.ts";
+import { startNode as startRuntimeNode } from "./node/lifecycle/node.ts";
+import type { RunningNode } from "./node/lifecycle/running-node.ts";
 
 export * from "./definitions.ts";
 export type { NodeOptions } from "./config/node-options.ts";
-export type { NodeEnd, RunningNode } from "./node/running-node.ts";
+export type { NodeEnd, RunningNode } from "./node/lifecycle/running-node.ts";
 
 /** The options that came after 0.3.0. A program that builds a `NodeConfig` by hand may not know them. */
 type NewerOption = "coordinator" | "readTokenFile" | "uniqueNodeId";

@@ -5,7 +5,7 @@
 import { Glob } from "bun";
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { isBasic } from "./runner/basic-files.ts";
+import { isBasic } from "./support/runner/basic-files.ts";
 
 export interface Part {
   readonly name: string;
@@ -48,8 +48,8 @@ const {
   e2e = [],
   servers = [],
 } = Object.groupBy(filesWith("servers"), (file) => {
-  if (file === "test/e2e/cases.servers.test.ts") return "cases";
-  return file.startsWith("test/e2e/") && !file.startsWith("test/e2e/kafka/") ? "e2e" : "servers";
+  if (file === "test/system/e2e/cases.servers.test.ts") return "cases";
+  return file.startsWith("test/system/e2e/") && !file.startsWith("test/system/e2e/kafka/") ? "e2e" : "servers";
 });
 
 const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
@@ -103,7 +103,7 @@ const inRest = (files: readonly string[]): string[] => files.filter((file) => !b
 
 // The simulation restores the globals that it replaces, so its files can share a process and its compiled code.
 const { simulated = [], moreIsolated = [] } = Object.groupBy(inRest(isolated), (file) =>
-  file.startsWith("test/simulation/") ? "simulated" : "moreIsolated",
+  file.startsWith("test/system/simulation/") ? "simulated" : "moreIsolated",
 );
 
 /** `npm test`. Its parts compute, so each runs alone, and a third process fills its gaps. */
@@ -147,12 +147,13 @@ export const GATE: Suite = [...BASIC, ...REST];
 /** `test:fast` must answer within a minute on two cores, and `test/core` takes most of that. */
 export const FAST_PATHS: readonly string[] = [
   "test/core/",
-  "test/inspect/",
-  "test/reports/",
-  "test/text/",
-  "test/docs/rules.test.ts",
-  "test/parts.test.ts",
-  "test/simulation/mutations/list.test.ts",
+  "test/node/inspect/",
+  "test/admin/cell-health/",
+  "test/admin/task-state/",
+  "test/admin/text/",
+  "test/project/docs/rules.test.ts",
+  "test/project/parts.test.ts",
+  "test/system/simulation/mutations/list.test.ts",
 ];
 
 const fast = plain.filter((file) => FAST_PATHS.some((path) => file.startsWith(path)));
@@ -206,7 +207,7 @@ export const LONG: Suite = [
         limitMinutes: 90,
       },
       onKafka("kafka-4.4", "4.4.0"),
-      script("images", 20, "test/image/main.ts"),
+      script("images", 20, "test/project/image/main.ts"),
     ],
   ],
   [

@@ -5,8 +5,8 @@
  */
 import { buildExecutable } from "../scripts/build.ts";
 import { BASIC, EXECUTABLE, FAST, GATE, type Lane, LONG, type Part, REST, type Suite } from "./parts.ts";
-import { describeSlowest } from "./runner/report.ts";
-import { type Result, runPart } from "./runner/run-part.ts";
+import { describeSlowest } from "./support/runner/report.ts";
+import { type Result, runPart } from "./support/runner/run-part.ts";
 
 const PROBE_MS = 2_000;
 const CORES_MIN = 1.5;

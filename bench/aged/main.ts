@@ -24,9 +24,9 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodeConfig } from "../../src/config/node-config.ts";
-import { openCoordinator } from "../../src/node/backends.ts";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
-import { decodeJournal } from "../../src/wire/journal-record.ts";
+import { openCoordinator } from "../../src/node/lifecycle/backends.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
+import { decodeJournal } from "../../src/node/journal/format/journal-record.ts";
 import { ageJournal, ageSideTopics, type StoppedCell, storeProgress } from "../../test/support/aged-cell/aged-cell.ts";
 import type { Past } from "../../test/support/aged-cell/past.ts";
 import { RECENT_TOPIC, runRecentTasks } from "../../test/support/aged-cell/recent-tasks.ts";

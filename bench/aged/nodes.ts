@@ -1,7 +1,7 @@
 /** The processes of `bench aged`: three nodes whose version can change, and what they have used. */
 import { join } from "node:path";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
 import { RECENT_TOPIC } from "../../test/support/aged-cell/recent-tasks.ts";
 import { type ChildProcess, startProcess, waitUntil } from "../../test/support/servers/processes.ts";
 import { sum } from "../harness/report.ts";

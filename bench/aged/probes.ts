@@ -1,6 +1,6 @@
 /** Tasks that show how long the cell makes tasks wait. All have an id, and they take turns among the topics. */
 import { readFileSync, writeFileSync } from "node:fs";
-import type { TaskProducer } from "../../src/task-log/task-log.ts";
+import type { TaskProducer } from "../../src/backends/task-log/task-log.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { PATIENCE_MS } from "./nodes.ts";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
-import { createClient } from "../../src/client/index.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
 import { wholeNumber } from "../harness/options.ts";

@@ -1,5 +1,5 @@
 /** Sends tasks at a given rate while a contestant of `bench compare` runs. */
-import { Random } from "../../test/simulation/random.ts";
+import { Random } from "../../test/system/simulation/random.ts";
 import { now } from "../harness/meter.ts";
 import type { Send } from "./contestants.ts";
 

@@ -2,7 +2,7 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { childEnvironment, freeListeners } from "../../src/cli/demo/cell.ts";
-import { createClient } from "../../src/client/index.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
 import { Ledger } from "../failover/ledger.ts";
 import { serverFlags } from "../harness/cell.ts";
 import { JOB_VARIABLE } from "../harness/job.ts";

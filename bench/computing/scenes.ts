@@ -1,4 +1,4 @@
-/** Backlogs of tasks that wait for a response, and then compute. test/simulation/computing plays them too. */
+/** Backlogs of tasks that wait for a response, and then compute. test/system/simulation/computing plays them too. */
 
 export interface Scene {
   readonly name: string;

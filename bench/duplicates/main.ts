@@ -17,7 +17,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
 import { generatedTasks } from "../../src/cli/produce/task-object.ts";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
 import { writeReport } from "../harness/report.ts";

@@ -1,7 +1,7 @@
 /** Nodes under a steady load, and what the benchmark can see of them. Tasks are numbered as they are sent. */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { CoreStatus } from "../../src/http-api/core-status.ts";
+import type { CoreStatus } from "../../src/admin/api/core-status.ts";
 import { toError } from "../../src/util/errors.ts";
 import { JOB_VARIABLE } from "../harness/job.ts";
 import { now } from "../harness/meter.ts";

@@ -1,7 +1,7 @@
 /** One node in a container, with ports of its own. */
 import { freeListeners } from "../../src/cli/demo/cell.ts";
-import { getStatus } from "../../src/http-api/cell-status.ts";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import { getStatus } from "../../src/admin/requests/cell-status.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
 import type { StartOptions } from "../../test/support/servers/processes.ts";
 import { Container } from "../harness/container.ts";
 

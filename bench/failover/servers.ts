@@ -1,6 +1,6 @@
 /** Kafka for the failover benchmark, and ZooKeeper if it is the coordinator: one of each, or three with ACLs. */
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { NEVER_KILLED } from "../../test/support/cluster-servers.ts";
 import { adminOf, createTopics } from "../../test/support/foreign-client.ts";
 import { AUTHORIZER } from "../../test/support/acls.ts";

@@ -1,7 +1,7 @@
 /** How each contestant gets its payments, starts a worker, and says that it has finished. */
 import { dirname, join } from "node:path";
 import { Queue } from "bullmq";
-import type { TaskAdmin } from "../../src/task-log/task-log.ts";
+import type { TaskAdmin } from "../../src/backends/task-log/task-log.ts";
 import { readTopicOf } from "../../test/support/read-topic.ts";
 import { startRedis } from "../compare/redis.ts";
 import { ContainedNode } from "../failover/node.ts";

@@ -3,6 +3,6 @@
  * the other measured processes, so that the comparison is fair.
  */
 import RequestQueue from "kafkajs/src/network/requestQueue";
-import { scheduleCheckIfPending } from "../../src/task-log/kafka/client/kafkajs-connections.ts";
+import { scheduleCheckIfPending } from "../../src/backends/task-log/kafka/client/kafkajs-connections.ts";
 
 RequestQueue.prototype.scheduleCheckPendingRequests = scheduleCheckIfPending;

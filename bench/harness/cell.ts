@@ -3,7 +3,7 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
 import type { CoordinatorKind } from "./options.ts";
 import { sum } from "./report.ts";
 import { ROOT, statusOf } from "./vouch-process.ts";

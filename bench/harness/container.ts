@@ -2,7 +2,7 @@
  * A program as in a container: under an init process in a pid name space of its own, so that no other can see it die.
  */
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
-import { childOf, processOne } from "../../test/image/container.ts";
+import { childOf, processOne } from "../../test/project/image/container.ts";
 import { type ChildProcess, startProcess, type StartOptions, waitUntil } from "../../test/support/servers/processes.ts";
 
 const AS_ROOT = process.getuid?.() === 0 ? [] : ["--map-root-user"];

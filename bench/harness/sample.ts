@@ -1,5 +1,5 @@
 /** Measures one contestant on one job. */
-import { PLACEHOLDER_CLIENT_ID } from "../../src/task-log/kafka/group/remove-members.ts";
+import { PLACEHOLDER_CLIENT_ID } from "../../src/backends/task-log/kafka/group/remove-members.ts";
 import { say, sum } from "./report.ts";
 import { cpuMs, megabytesOf } from "./vouch-process.ts";
 import type { Crew } from "./crew.ts";

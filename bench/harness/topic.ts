@@ -1,5 +1,5 @@
 /** The topic that most benchmarks read, and how it is filled. */
-import type { OutgoingRecord, TaskLog } from "../../src/task-log/task-log.ts";
+import type { OutgoingRecord, TaskLog } from "../../src/backends/task-log/task-log.ts";
 
 export const BENCH_TOPIC = "bench";
 export const BENCH_PARTITIONS = 6;

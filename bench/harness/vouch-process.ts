@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
 
 export const ROOT = join(import.meta.dir, "../..");
 /** The unit of CPU times in /proc: 100 per second on Linux. */

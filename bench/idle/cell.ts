@@ -1,6 +1,6 @@
 /** The cell of `bench idle`: its nodes are started and stopped several times, and each start is timed. */
 import { join } from "node:path";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { temporaryFolder } from "../../test/support/servers/processes.ts";
 import type { Network } from "../harness/network.ts";
 import { fillTopic } from "../harness/topic.ts";

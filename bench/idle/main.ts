@@ -15,7 +15,7 @@
  *     --json FILE           all samples
  */
 import { parseArgs } from "node:util";
-import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
+import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
 import { temporaryFolder } from "../../test/support/servers/processes.ts";
 import { serverFlags } from "../harness/cell.ts";
 import { delaysOf, delaysText, Network, NO_DELAYS } from "../harness/network.ts";

@@ -5,11 +5,11 @@
  */
 import { parseArgs } from "node:util";
 import { OutcomeUnknown } from "../../src/index.ts";
-import { LIST_LIMIT, LIST_STATES, type ListPage } from "../../src/http-api/task-list.ts";
-import { runtimeOptions } from "../../src/node/node.ts";
-import { startRuntime } from "../../src/node/running-node.ts";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { LIST_LIMIT, LIST_STATES, type ListPage } from "../../src/admin/api/task-list.ts";
+import { runtimeOptions } from "../../src/node/lifecycle/node.ts";
+import { startRuntime } from "../../src/node/lifecycle/running-node.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../test/support/embedded-cell.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";

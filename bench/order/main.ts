@@ -4,7 +4,7 @@
  * `--quick` only shows that the benchmark works.
  */
 import { parseArgs } from "node:util";
-import { Random } from "../../test/simulation/random.ts";
+import { Random } from "../../test/system/simulation/random.ts";
 import { SLOTS, startCell } from "../harness/cell.ts";
 import type { Crew } from "../harness/crew.ts";
 import { measure, type Sample, takeSample } from "../harness/sample.ts";

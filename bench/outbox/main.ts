@@ -6,7 +6,7 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Client } from "pg";
-import { enqueue, OUTBOX_SQL } from "../../src/adapters/postgres/index.ts";
+import { enqueue, OUTBOX_SQL } from "../../src/sdk/postgres/index.ts";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
 import { startPostgres } from "../../test/support/servers/postgres.ts";
 import { startProcess, waitUntil } from "../../test/support/servers/processes.ts";

@@ -1,5 +1,5 @@
 /** Measures what it costs all nodes together when pages poll their tasks. Each poller asks about one task of its own. */
-import { createClient } from "../../src/client/index.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
 import { cpuMs, cpuPercents } from "../harness/vouch-process.ts";
 import { polled } from "./tasks.ts";
 

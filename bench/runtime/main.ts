@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodeConfig } from "../../src/config/node-config.ts";
-import { resolveTasks } from "../../src/task-types/resolve.ts";
+import { resolveTasks } from "../../src/tasks/loading/resolve.ts";
 import { createLogger } from "../../src/util/log.ts";
-import { runtimeOptions } from "../../src/node/node.ts";
-import type { RuntimeOptions } from "../../src/node/options.ts";
-import { startRuntime, type RunningNode } from "../../src/node/running-node.ts";
+import { runtimeOptions } from "../../src/node/lifecycle/node.ts";
+import type { RuntimeOptions } from "../../src/node/lifecycle/options.ts";
+import { startRuntime, type RunningNode } from "../../src/node/lifecycle/running-node.ts";
 import { machine, machineText, median, writeReport } from "../harness/report.ts";
 import { memoryLog, MemoryTopic } from "./memory-log.ts";
 

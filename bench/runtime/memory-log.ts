@@ -13,7 +13,7 @@ import {
   type TaskLog,
   type TaskRecord,
   type TopicDurability,
-} from "../../src/task-log/task-log.ts";
+} from "../../src/backends/task-log/task-log.ts";
 import { WakeUp } from "../../src/util/waiting.ts";
 
 const BATCH_RECORDS = 2_048;

@@ -1,5 +1,5 @@
 /** The loads of `bench stages`, as the record batches that Kafka would send. */
-import { recordBatch } from "../../test/task-log/kafka/fetch-bytes.ts";
+import { recordBatch } from "../../test/backends/task-log/kafka/fetch-bytes.ts";
 import { BENCH_PARTITIONS, payloadOf } from "../harness/topic.ts";
 
 export interface Load {

@@ -1,17 +1,17 @@
 /** Each stage of a task on its recorded input. `--against` runs this folder on other sources too. */
 import assert from "node:assert/strict";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import { BatchHasher } from "../../src/runtime/hashing/batch-hasher.ts";
-import { RedriveReader } from "../../src/runtime/hashing/redrive-reader.ts";
-import { RowTranslator } from "../../src/runtime/journal/journal-rows.ts";
-import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
-import { decodeRecordBatches } from "../../src/task-log/kafka/fetch/record-batches.ts";
-import type { TaskRecord } from "../../src/task-log/task-log.ts";
-import { resolveTasks } from "../../src/task-types/resolve.ts";
-import { withIdWarnings } from "../../src/records/task-id.ts";
-import { decodeMessage, MessageEncoder } from "../../src/wire/codec.ts";
-import { encodeJournal, readJournalRecord } from "../../src/wire/journal-record.ts";
-import { Bench } from "../../test/execution/support.ts";
+import { BatchHasher } from "../../src/node/hashing/batch-hasher.ts";
+import { RedriveReader } from "../../src/node/hashing/redrive-reader.ts";
+import { RowTranslator } from "../../src/node/journal/journal-rows.ts";
+import { PartitionNames } from "../../src/node/topics/partition-names.ts";
+import { decodeRecordBatches } from "../../src/backends/task-log/kafka/fetch/record-batches.ts";
+import type { TaskRecord } from "../../src/backends/task-log/task-log.ts";
+import { resolveTasks } from "../../src/tasks/loading/resolve.ts";
+import { withIdWarnings } from "../../src/tasks/records/task-id.ts";
+import { decodeMessage, MessageEncoder } from "../../src/node/peers/wire/codec.ts";
+import { encodeJournal, readJournalRecord } from "../../src/node/journal/format/journal-record.ts";
+import { Bench } from "../../test/node/handlers/support.ts";
 import { say, sum } from "../harness/report.ts";
 import { BENCH_TOPIC } from "../harness/topic.ts";
 import type { FetchedBatch } from "./loads.ts";

@@ -1,5 +1,5 @@
 /** The part `bulk` of `bench waiting`: many bulk cancels at once, and then many lists, all through one node. */
-import type { ActionProgress } from "../../src/http-api/actions.ts";
+import type { ActionProgress } from "../../src/admin/api/actions.ts";
 import { statusOf } from "../harness/vouch-process.ts";
 import type { WaitingCell } from "./waiting-cell.ts";
 

@@ -32,7 +32,7 @@
  *     --json FILE
  */
 import { parseArgs } from "node:util";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
 import { REDIS_PROGRAM } from "../compare/redis.ts";
 import { delaysOf, delaysText, USUAL_DELAYS } from "../harness/network.ts";
 import { chosen, coordinatorOf, UsageError, wholeNumber } from "../harness/options.ts";

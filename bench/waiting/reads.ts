@@ -1,10 +1,10 @@
 /** What a cell on real Kafka reads of its waiting tasks. The nodes run in this process. */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
-import { runtimeOptions } from "../../src/node/node.ts";
-import { type RunningNode, startRuntime } from "../../src/node/running-node.ts";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { runtimeOptions } from "../../src/node/lifecycle/node.ts";
+import { type RunningNode, startRuntime } from "../../src/node/lifecycle/running-node.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { EmbeddedCell, tasksOf } from "../../test/support/embedded-cell.ts";
 import { LaterReads } from "../../test/support/later-reads.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";

@@ -1,5 +1,5 @@
 /** The load of `bench waiting`: reminders that are sent among tasks for other hours, and become due together. */
-import type { OutgoingRecord, TaskLog } from "../../src/task-log/task-log.ts";
+import type { OutgoingRecord, TaskLog } from "../../src/backends/task-log/task-log.ts";
 import type { Crew } from "../harness/crew.ts";
 import { assertEachRanOnce } from "../harness/meter.ts";
 import { say } from "../harness/report.ts";

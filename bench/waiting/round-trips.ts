@@ -1,6 +1,6 @@
 /** Counts the round trips in a row in which an owner moves due reminders. The owner runs in this process. */
-import { LaterTopic } from "../../src/runtime/delay/later-topic.ts";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { LaterTopic } from "../../src/node/delay/later-topic.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { RoundTrips } from "../../test/support/round-trips.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { waitingRecord } from "../../test/support/waiting-records.ts";

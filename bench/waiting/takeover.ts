@@ -3,7 +3,7 @@
  * meanwhile, and the cancels. The owner is the node that owns partition 0 of `<topic>.later`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { createClient } from "../../src/client/index.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { median, sum } from "../harness/report.ts";
 import { PATIENCE_MS } from "./reminders.ts";

@@ -3,11 +3,11 @@
  * straight to `<topic>.later`. "The owner" is the node that owns partition 0 of that topic.
  */
 import { join } from "node:path";
-import { type Client, createClient } from "../../src/client/index.ts";
-import { NAME_HEADER } from "../../src/runtime/delay/snapshot-format.ts";
-import { SNAPSHOT_LIMITS } from "../../src/runtime/delay/snapshot-writer.ts";
-import { PartitionReader } from "../../src/task-log/partition-reader.ts";
-import type { GroupOffset, OutgoingRecord, TaskProducer } from "../../src/task-log/task-log.ts";
+import { type Client, createClient } from "../../src/sdk/client/index.ts";
+import { NAME_HEADER } from "../../src/node/delay/snapshot-format.ts";
+import { SNAPSHOT_LIMITS } from "../../src/node/delay/snapshot-writer.ts";
+import { PartitionReader } from "../../src/backends/task-log/partition-reader.ts";
+import type { GroupOffset, OutgoingRecord, TaskProducer } from "../../src/backends/task-log/task-log.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
 import { waitingRecord } from "../../test/support/waiting-records.ts";
 import { PROCESSES } from "../compare/works.ts";

@@ -1,12 +1,12 @@
 /**
- * Bundles `src/dashboard` into the script and the style sheet that a node serves. The results are in git, because Vouch
+ * Bundles `src/admin/dashboard` into the script and the style sheet that a node serves. The results are in git, because Vouch
  * runs from its sources without a build step, and a bundled program has no sources. Preact is not part of the bundle.
  */
 import { join } from "node:path";
-import { withRelativeImports } from "../../src/admin/dashboard/preact-files.ts";
+import { withRelativeImports } from "../../src/node/operations/dashboard/preact-files.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const GENERATED_NOTICE = "Made from src/dashboard by `npm run generate`; do not edit it here.";
+const GENERATED_NOTICE = "Made from src/admin/dashboard by `npm run generate`; do not edit it here.";
 const JSX_IMPORT = 'import { createElement, Fragment as JsxFragment } from "preact";';
 const JSX_PRAGMAS = "/** @jsxRuntime classic @jsx createElement @jsxFrag JsxFragment */";
 
@@ -37,7 +37,7 @@ export async function pageTexts(): Promise<Map<string, string>> {
 
 async function bundled(entry: string, { minify }: { readonly minify: boolean }): Promise<string> {
   const { outputs } = await Bun.build({
-    entrypoints: [join(ROOT, "src/dashboard", entry)],
+    entrypoints: [join(ROOT, "src/admin/dashboard", entry)],
     target: "browser",
     packages: "external",
     minify,

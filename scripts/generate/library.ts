@@ -29,10 +29,10 @@ const CODE_HEAD = `try {
 `;
 const ENTRY_POINTS = [
   { name: "index", code: "src/outside-bun.ts", types: "src/index.d.ts" },
-  { name: "client", code: "src/client/index.ts", types: "src/client/index.d.ts" },
-  { name: "http", code: "src/adapters/http/index.ts", types: "src/adapters/http/index.d.ts" },
-  { name: "postgres", code: "src/adapters/postgres/index.ts", types: "src/adapters/postgres/index.d.ts" },
-  { name: "test", code: "src/testing/index.ts", types: "src/testing/index.d.ts" },
+  { name: "client", code: "src/sdk/client/index.ts", types: "src/sdk/client/index.d.ts" },
+  { name: "http", code: "src/sdk/http/index.ts", types: "src/sdk/http/index.d.ts" },
+  { name: "postgres", code: "src/sdk/postgres/index.ts", types: "src/sdk/postgres/index.d.ts" },
+  { name: "test", code: "src/sdk/testing/index.ts", types: "src/sdk/testing/index.d.ts" },
 ] as const;
 
 /** Returns the content of each generated file, by its path. */

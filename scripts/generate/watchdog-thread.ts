@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 
-const FOLDER = join(import.meta.dir, "../..", "src", "execution", "watchdog");
+const FOLDER = join(import.meta.dir, "../../src/node/handlers/watchdog");
 export const THREAD = join(import.meta.dir, "../..", "lib", "watchdog-thread.txt");
 
 export async function threadText(): Promise<string> {

@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { prefixed } from "../config/option.ts";
 import type { NodeConfig } from "../config/option-table.ts";
-import { isRunning } from "../runtime/membership/process-identity.ts";
+import { isRunning } from "../node/membership/process-identity.ts";
 import { codeOf, describeError, VouchError } from "../util/errors.ts";
 import type { CliContext, Command } from "./command.ts";
 import { beforeDashes } from "../config/flags.ts";
@@ -44,7 +44,7 @@ export function serverVariables(environment: CliContext["environment"]): string[
  * @throws VouchError "data-dir" if the folder cannot be written, or is in use
  */
 export async function lockFolder(config: NodeConfig): Promise<Disposable> {
-  const { openCoordinator } = await import("../node/backends.ts"); // every command loads this file
+  const { openCoordinator } = await import("../node/lifecycle/backends.ts"); // every command loads this file
   const { dataDir } = config;
   const refusal = (why: string): VouchError => new VouchError("data-dir", `${dataDir} ${why}`);
   let lock: Database | undefined;

@@ -3,7 +3,7 @@
  * group, with its environment variables.
  */
 import { type Option, type OptionTable, environmentNames, flagName } from "../config/option.ts";
-import { TERMINAL_COLUMNS, wrap } from "../text/layout.ts";
+import { TERMINAL_COLUMNS, wrap } from "../admin/text/layout.ts";
 import type { Command } from "./command.ts";
 import { EXAMPLES } from "./examples.ts";
 

@@ -4,10 +4,10 @@
  */
 import { restartIfNeeded } from "../config/bun-variables.ts";
 import type { NodeConfig } from "../config/option-table.ts";
-import type { TaskType } from "../api/task-type.ts";
-import { resolveTasks } from "../task-types/resolve.ts";
+import type { TaskType } from "../tasks/definition/task-type.ts";
+import { resolveTasks } from "../tasks/loading/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
-import { startNode } from "../node/node.ts";
+import { startNode } from "../node/lifecycle/node.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
 import { demoTasks } from "./demo/tasks.ts";

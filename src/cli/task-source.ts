@@ -3,10 +3,10 @@
  * and its flags, which describe an HTTP service that handles the tasks.
  */
 import { statSync } from "node:fs";
-import type { TaskDefinition } from "../api/define.ts";
-import type { TaskDefaults, TaskType } from "../api/task-type.ts";
-import { headerViolations, type HeaderValues } from "../api/http/headers.ts";
-import { httpTasks, urlViolations } from "../api/http/http-tasks.ts";
+import type { TaskDefinition } from "../tasks/definition/define.ts";
+import type { TaskDefaults, TaskType } from "../tasks/definition/task-type.ts";
+import { headerViolations, type HeaderValues } from "../tasks/http/headers.ts";
+import { httpTasks, urlViolations } from "../tasks/http/http-tasks.ts";
 import { type Loaded, loadOptions, type Sources } from "../config/load.ts";
 import { checkedNodeConfig } from "../config/node-config.ts";
 import { flagName, type OptionValues } from "../config/option.ts";
@@ -16,8 +16,8 @@ import type { OnUnknown } from "../core/protocol/settings.ts";
 import { ConfigurationError, describeError } from "../util/errors.ts";
 import { withoutPath } from "../util/files/followed-file.ts";
 import { readSettingsFile } from "../util/files/text-file.ts";
-import { loadTaskModules } from "../task-types/load.ts";
-import { resolveTasks } from "../task-types/resolve.ts";
+import { loadTaskModules } from "../tasks/loading/load.ts";
+import { resolveTasks } from "../tasks/loading/resolve.ts";
 import { applyDecoratorSettings } from "./decorators.ts";
 
 const REREAD_MS = 1_000;

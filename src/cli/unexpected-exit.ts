@@ -3,7 +3,7 @@ import { writeSync } from "node:fs";
 import { classOf, codeOf, describeError, formatStack, summarizeError } from "../util/errors.ts";
 import { escapeText } from "../util/escape.ts";
 import type { Logger } from "../util/log.ts";
-import { currentRun, type RunningNode } from "../node/node.ts";
+import { currentRun, type RunningNode } from "../node/lifecycle/node.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A listener first flushes its own log, and then exits. winston takes 3 s. */

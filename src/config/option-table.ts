@@ -30,7 +30,7 @@ const NAME_EXPECTED = "1 to 64 letters, digits, dots, dashes or underscores";
 /** The largest read-ahead. A commit's metadata has up to one bit per offset, and must fit into 4,096 bytes (R15a). */
 const READ_AHEAD_LIMIT = 20_000;
 
-/** Peers refuse a longer lease (src/wire/limits.ts). */
+/** Peers refuse a longer lease (src/node/peers/wire/limits.ts). */
 const LEASE_MS_MAX = 3_600_000;
 
 // The headings under which the help lists the options.

@@ -1,6 +1,6 @@
 /**
  * Texts that one process writes and another recognises, because their JSON or record has no code for the fact. The other
- * process can be of any release, so **these words must never change**; `test/releases/texts.test.ts` pins them.
+ * process can be of any release, so **these words must never change**; `test/system/releases/texts.test.ts` pins them.
  *
  * Add none: a new fact gets a field, and within one process a type or an error code.
  */

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { buildExecutable } from "../../scripts/build.ts";
-import { createClient } from "../../src/client/index.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
 import { freePort, temporaryFolder, waitUntil } from "../support/servers/processes.ts";
 import { BARE_ENVIRONMENT } from "../support/environment.ts";
 

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "bun:test";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
+import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
 import { freePort, temporaryFolder } from "../support/servers/processes.ts";
 import { type CommandResult, vouch } from "../support/vouch-command.ts";
 

@@ -3,14 +3,14 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isLater, EPOCH_MAX } from "../../src/core/protocol/identity.ts";
-import type { CellView } from "../../src/http-api/cell-status.ts";
+import type { CellView } from "../../src/admin/requests/cell-status.ts";
 import { TestNode } from "../support/cluster-node.ts";
 import { frame, helloFrame, knock, incompleteFrame, strangerIdentity } from "../support/raw-peer.ts";
 import { freePorts, temporaryFolder, type TemporaryFolder, waitUntil } from "../support/servers/processes.ts";
 import { vouch } from "../support/vouch-command.ts";
-import { MessageEncoder } from "../../src/wire/codec.ts";
-import { PROTOCOL_VERSION } from "../../src/wire/limits.ts";
-import { RawSocket } from "../links/support.ts";
+import { MessageEncoder } from "../../src/node/peers/wire/codec.ts";
+import { PROTOCOL_VERSION } from "../../src/node/peers/wire/limits.ts";
+import { RawSocket } from "../node/peers/links/support.ts";
 
 const WAIT_MS = 20_000;
 const ALONE = "waiting for 1 more node (min-in-sync 2); start another, or --single-node on all";

@@ -1,4 +1,4 @@
-/** The package's command. test/executable/dependent-project.long.test.ts starts it under real package managers. */
+/** The package's command. test/project/executable/dependent-project.long.test.ts starts it under real package managers. */
 import { $ } from "bun";
 import { expect, test } from "bun:test";
 import { symlinkSync } from "node:fs";

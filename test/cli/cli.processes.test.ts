@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
-import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
-import { memberInfo } from "../conformance/coordinator-spec.ts";
-import { nodeStatus } from "../http-api/node-fixture.ts";
+import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
+import { openEmbeddedCoordinator } from "../../src/backends/coordinator/embedded/embedded-coordinator.ts";
+import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
+import { nodeStatus } from "../admin/api/node-fixture.ts";
 import { runHere } from "./run-here.ts";
 import { readTopicOf } from "../support/read-topic.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";

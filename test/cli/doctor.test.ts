@@ -1,4 +1,4 @@
-/** What `vouch doctor` does without real servers. test/e2e/kafka has the rest. */
+/** What `vouch doctor` does without real servers. test/system/e2e/kafka has the rest. */
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

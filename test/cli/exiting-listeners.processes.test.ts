@@ -1,6 +1,6 @@
 /** A logger such as winston listens for uncaught errors, and ends the process. The last line must name the cause. */
 import { expect, test } from "bun:test";
-import { runModule } from "../execution/running-module.ts";
+import { runModule } from "../node/handlers/running-module.ts";
 import { EmbeddedCell } from "../support/embedded-cell.ts";
 
 const THROW = 'setTimeout(() => { throw new Error("in a timer"); })';

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { failedText } from "../../src/cli/operate/failure-text.ts";
 import { nextCommands } from "../../src/cli/operate/next-command.ts";
-import type { FailedReport, FailureGroup } from "../../src/http-api/failures.ts";
-import { json, type Route } from "../../src/admin/http/route.ts";
+import type { FailedReport, FailureGroup } from "../../src/admin/api/failures.ts";
+import { json, type Route } from "../../src/node/operations/http/route.ts";
 import { ScriptedNode } from "./scripted-node.ts";
-import { FakeNode } from "../reports/cell-health/cell-fixture.ts";
-import { nodeStatus } from "../http-api/node-fixture.ts";
+import { FakeNode } from "../admin/cell-health/cell-fixture.ts";
+import { nodeStatus } from "../admin/api/node-fixture.ts";
 import { needs, program } from "../support/needs.ts";
 
 function group(more: Partial<FailureGroup> = {}): FailureGroup {

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from "bun:test";
-import { openHttp } from "../../src/admin/http/server.ts";
-import type { NodeMetrics } from "../../src/admin/metrics/metrics.ts";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
-import { nodeStatus } from "../http-api/node-fixture.ts";
+import { openHttp } from "../../src/node/operations/http/server.ts";
+import type { NodeMetrics } from "../../src/node/operations/metrics/metrics.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
+import { nodeStatus } from "../admin/api/node-fixture.ts";
 import { runHere } from "./run-here.ts";
 
 const opened: AsyncDisposable[] = [];

@@ -5,10 +5,10 @@ import {
   type HistoryQuery,
   parseHistoryPath,
   type PauseEntry,
-} from "../../src/http-api/history.ts";
-import { toDisplayOutcome, type TaskEnd } from "../../src/http-api/task-end.ts";
+} from "../../src/admin/api/history.ts";
+import { toDisplayOutcome, type TaskEnd } from "../../src/admin/api/task-end.ts";
 import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
-import { hashedTaskId } from "../../src/records/task-id.ts";
+import { hashedTaskId } from "../../src/tasks/records/task-id.ts";
 import { runHere } from "./run-here.ts";
 import { expectFasterThan } from "../support/speed.ts";
 

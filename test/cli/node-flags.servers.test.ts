@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { openZooKeeperCoordinator } from "../../src/coordinator/zookeeper/zookeeper-coordinator.ts";
-import { memberInfo } from "../conformance/coordinator-spec.ts";
+import { openZooKeeperCoordinator } from "../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
+import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
 import { sharedServers } from "../support/cluster-servers.ts";
 import { runHere } from "./run-here.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { resultText } from "../../src/cli/operate/act/outcome-text.ts";
-import type { ActionOutcome, ActionProgress } from "../../src/http-api/actions.ts";
+import type { ActionOutcome, ActionProgress } from "../../src/admin/api/actions.ts";
 
 const tasksOf = (count: number, outcome: ActionOutcome) =>
   Array.from({ length: count }, (_, n) => ({ id: `${outcome}-${n}`, outcome, text: `it is ${outcome}` }));

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { changeDirectly } from "../../src/cli/stored/direct-pause.ts";
-import type { VisitedCell } from "../../src/coordinator/coordinator.ts";
-import type { PausesRecord } from "../../src/coordinator/pauses-record.ts";
-import { INITIAL_PAUSES, INITIAL_TOPIC_LIST } from "../../src/coordinator/records.ts";
-import { PROTOCOL_REVISION } from "../../src/wire/limits.ts";
-import { memberInfo } from "../conformance/coordinator-spec.ts";
+import type { VisitedCell } from "../../src/backends/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../src/backends/coordinator/pauses-record.ts";
+import { INITIAL_PAUSES, INITIAL_TOPIC_LIST } from "../../src/backends/coordinator/records.ts";
+import { PROTOCOL_REVISION } from "../../src/node/peers/wire/limits.ts";
+import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
 

@@ -8,7 +8,7 @@ import { nodeConfig } from "../../src/config/node-config.ts";
 import { environmentName, flagName } from "../../src/config/option.ts";
 import { nodeOptions } from "../../src/config/option-table.ts";
 import { postOptions } from "../../src/config/post-options.ts";
-import { rawService, reply } from "../api/raw-service.ts";
+import { rawService, reply } from "../tasks/http/raw-service.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
 import { VOUCH } from "../support/program.ts";

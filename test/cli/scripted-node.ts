@@ -1,11 +1,11 @@
 /** A node's real HTTP port and route for actions, with responses that the test supplies. */
-import type { ActionProgress, ActionRequest } from "../../src/http-api/actions.ts";
-import { type HttpOptions, type HttpServer, openHttp } from "../../src/admin/http/server.ts";
-import type { Call, Route } from "../../src/admin/http/route.ts";
-import type { NodeMetrics } from "../../src/admin/metrics/metrics.ts";
-import type { AdminServices } from "../../src/admin/admin-services.ts";
-import { actionsRoute } from "../../src/admin/actions/route.ts";
-import { nodeStatus } from "../http-api/node-fixture.ts";
+import type { ActionProgress, ActionRequest } from "../../src/admin/api/actions.ts";
+import { type HttpOptions, type HttpServer, openHttp } from "../../src/node/operations/http/server.ts";
+import type { Call, Route } from "../../src/node/operations/http/route.ts";
+import type { NodeMetrics } from "../../src/node/operations/metrics/metrics.ts";
+import type { AdminServices } from "../../src/node/operations/admin-services.ts";
+import { actionsRoute } from "../../src/node/operations/actions/route.ts";
+import { nodeStatus } from "../admin/api/node-fixture.ts";
 import type { CommandResult } from "../support/vouch-command.ts";
 import { runHere } from "./run-here.ts";
 import { partialFake } from "../support/typed.ts";

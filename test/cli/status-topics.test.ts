@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
+import type { OutgoingRecord } from "../../src/backends/task-log/task-log.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";

@@ -3,7 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { TaskStory } from "../../src/http-api/task-story.ts";
+import type { TaskStory } from "../../src/admin/api/task-story.ts";
 import { runHere } from "./run-here.ts";
 
 const root = mkdtempSync(join(tmpdir(), "vouch-stored-"));
@@ -11,7 +11,7 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 async function unpacked(name: string): Promise<string> {
   const folder = mkdtempSync(join(root, name));
-  await Bun.$`tar -xzf ${join(import.meta.dir, "../releases/fixtures", `${name}.tar.gz`)} -C ${folder} --no-same-owner`;
+  await Bun.$`tar -xzf ${join(import.meta.dir, "../system/releases/fixtures", `${name}.tar.gz`)} -C ${folder} --no-same-owner`;
   return join(folder, "data");
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { idForUrl } from "../../src/http-api/id-for-url.ts";
-import { boundedTaskId, hashedTaskId } from "../../src/records/task-id.ts";
+import { idForUrl } from "../../src/admin/requests/id-for-url.ts";
+import { boundedTaskId, hashedTaskId } from "../../src/tasks/records/task-id.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
 

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import type { TaskRecordReport, TaskReport } from "../../src/http-api/task-answer.ts";
-import type { LiveReport } from "../../src/http-api/flat-fields.ts";
+import type { TaskRecordReport, TaskReport } from "../../src/admin/api/task-answer.ts";
+import type { LiveReport } from "../../src/admin/api/flat-fields.ts";
 import { vouch } from "../support/vouch-command.ts";
-import { type LiveCell, withCell } from "../e2e/harness/cell.ts";
+import { type LiveCell, withCell } from "../system/e2e/harness/cell.ts";
 
 const PARTITIONS = [0, 1, 2, 3];
 /** Each response is checked at once, so a node that stalls for a few seconds must keep its role and its tasks. */

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
-import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
-import { nodeTaskAnswer, type TaskReport } from "../../src/http-api/task-answer.ts";
-import { memberInfo } from "../conformance/coordinator-spec.ts";
-import { nodeStatus } from "../http-api/node-fixture.ts";
+import { openEmbeddedCoordinator } from "../../src/backends/coordinator/embedded/embedded-coordinator.ts";
+import { nodeTaskAnswer, type TaskReport } from "../../src/admin/api/task-answer.ts";
+import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
+import { nodeStatus } from "../admin/api/node-fixture.ts";
 import { runHere } from "./run-here.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 

@@ -1,7 +1,7 @@
 /** Task ids and error texts on their way to a terminal, from a running node. */
 import { afterAll, expect, test } from "bun:test";
 import { createLogger } from "../../src/util/log.ts";
-import { wrap } from "../../src/text/layout.ts";
+import { wrap } from "../../src/admin/text/layout.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
 

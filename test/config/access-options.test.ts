@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { createClient } from "../../src/client/index.ts";
-import { clientSettings } from "../../src/client/options.ts";
+import { createClient } from "../../src/sdk/client/index.ts";
+import { clientSettings } from "../../src/sdk/client/options.ts";
 import { produceCommand } from "../../src/cli/produce/produce.ts";
 import { kafkaOptions } from "../../src/config/kafka-options.ts";
 import { loadNodeConfig, nodeConfig } from "../../src/config/node-config.ts";
-import { noAuthCause } from "../../src/coordinator/zookeeper/security/causes.ts";
+import { noAuthCause } from "../../src/backends/coordinator/zookeeper/security/causes.ts";
 import { readFileAs } from "../../src/util/files/followed-file.ts";
 
 const OAUTH = { kafkaSaslMechanism: "oauthbearer" };

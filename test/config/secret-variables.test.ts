@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { inspect } from "node:util";
 import { secretSource } from "../../src/config/load.ts";
 import { loadNodeConfig, nodeConfig } from "../../src/config/node-config.ts";
-import { FILE_FOLLOWERS } from "../../src/node/node.ts";
+import { FILE_FOLLOWERS } from "../../src/node/lifecycle/node.ts";
 import { FileMonitor } from "../../src/util/files/file-monitor.ts";
 
 const SECRET = "hush".repeat(8);

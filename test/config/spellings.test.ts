@@ -12,7 +12,7 @@ import {
   nodeUrl,
   perSecond,
 } from "../../src/config/option-types.ts";
-import { parseTime } from "../../src/records/later.ts";
+import { parseTime } from "../../src/tasks/records/later.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 
 const { path: folder } = await temporaryFolder("vouch-spellings");

@@ -18,7 +18,7 @@ import {
   GrantPhase,
   ClaimVerdict,
 } from "../../src/core/protocol/messages.ts";
-import { forRevision, whyDecisionsUnsupported } from "../../src/wire/revision.ts";
+import { forRevision, whyDecisionsUnsupported } from "../../src/node/peers/wire/revision.ts";
 import { OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf, hashesOf, type Overrides, settingsOf } from "./support.ts";

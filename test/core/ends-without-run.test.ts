@@ -1,9 +1,9 @@
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import { expect, test } from "bun:test";
 import { GrantPhase, ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import type { TopicSettings } from "../../src/core/protocol/settings.ts";
-import { noRunText } from "../../src/text/no-run-text.ts";
-import { coreTopics } from "../../src/inspect/read-topics.ts";
+import { noRunText } from "../../src/admin/text/no-run-text.ts";
+import { coreTopics } from "../../src/node/inspect/read-topics.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf } from "./support.ts";

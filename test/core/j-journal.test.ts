@@ -14,7 +14,7 @@ import {
   GrantPhase,
   ClaimVerdict,
 } from "../../src/core/protocol/messages.ts";
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf, hashesOf, listOf, partitionReportOf } from "./support.ts";

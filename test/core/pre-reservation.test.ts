@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
-import { allSupportPreReservation, forRevision } from "../../src/wire/revision.ts";
+import { allSupportPreReservation, forRevision } from "../../src/node/peers/wire/revision.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 /** The log ends at 10, and the last commit pre-reserves 10 offsets more. */

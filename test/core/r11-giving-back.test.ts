@@ -1,7 +1,7 @@
 /** R11: a holder that may not ask for a task again gives it back, so that another record with its id can go on. */
 import { expect, test } from "bun:test";
 import { LIMITS } from "../../src/core/protocol/settings.ts";
-import { topicWaits } from "../../src/inspect/task-waits.ts";
+import { topicWaits } from "../../src/node/inspect/task-waits.ts";
 import { Cell, type CellOptions } from "../support/cell.ts";
 import { BusyNode, endsOf } from "./scheduler/busy-node.ts";
 

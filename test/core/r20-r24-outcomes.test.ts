@@ -4,7 +4,7 @@ import type { AttemptResult } from "../../src/core/protocol/events.ts";
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
 import { DIRTY_FLAG, LastRunEnd, GrantPhase, ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import type { OnUnknown } from "../../src/core/protocol/settings.ts";
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import type { Cell } from "../support/cell.ts";
 import { putEntry } from "../support/entries.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";

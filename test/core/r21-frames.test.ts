@@ -4,7 +4,7 @@ import { BITMAP_BYTES_MAX } from "../../src/core/member/partition/metadata.ts";
 import { estimateBytesMax } from "../../src/core/protocol/message-size.ts";
 import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { LIMITS } from "../../src/core/protocol/settings.ts";
-import { MessageEncoder } from "../../src/wire/codec.ts";
+import { MessageEncoder } from "../../src/node/peers/wire/codec.ts";
 import type { Cell } from "../support/cell.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";

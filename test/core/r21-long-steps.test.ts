@@ -1,7 +1,7 @@
 /** R21: one cancel marker can cover all that a node has fetched. No step of its core may take on all of that. */
 import { expect, test } from "bun:test";
 import type { CancelMarkerInfo, MarkedRecords } from "../../src/core/protocol/events.ts";
-import { syncedCell } from "../scenarios/stage.ts";
+import { syncedCell } from "../system/scenarios/stage.ts";
 import type { Cell, CellOptions } from "../support/cell.ts";
 import { OneMember } from "./one-member.ts";
 

@@ -1,7 +1,7 @@
-/** R23h: a run is aborted while all nodes drain. `test/simulation/stop-with-long-tasks` has whole nodes. */
+/** R23h: a run is aborted while all nodes drain. `test/system/simulation/stop-with-long-tasks` has whole nodes. */
 import { expect, test } from "bun:test";
 import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
-import { hangs, hangsNoMore, stage } from "../scenarios/stage.ts";
+import { hangs, hangsNoMore, stage } from "../system/scenarios/stage.ts";
 import type { Cell } from "../support/cell.ts";
 import { granted } from "./one-member.ts";
 

@@ -1,10 +1,10 @@
-/** How commits count the runs of suspicious tasks. `test/simulation/poison.isolated.test.ts` has whole crash loops. */
+/** How commits count the runs of suspicious tasks. `test/system/simulation/poison.isolated.test.ts` has whole crash loops. */
 import { expect, test } from "bun:test";
 import { BITMAP_BYTES_MAX, METADATA_BYTES_MAX, parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import { GrantPhase, ClaimVerdict, LastRunEnd } from "../../src/core/protocol/messages.ts";
 import { buildAnswer } from "../../src/core/member/answers.ts";
 import { UNKNOWN_TASK } from "../../src/core/member/partition/task-life.ts";
-import { forRevision } from "../../src/wire/revision.ts";
+import { forRevision } from "../../src/node/peers/wire/revision.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 /** The node has adopted the tasks that a dead process left, with these counts. */

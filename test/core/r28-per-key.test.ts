@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import type { Limit } from "../../src/core/protocol/settings.ts";
-import { describeWait } from "../../src/inspect/task-waits.ts";
+import { describeWait } from "../../src/node/inspect/task-waits.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 const CO_PARTITION = LATER_FROM + 1;

@@ -1,7 +1,7 @@
 /** A redriven or requeued record and the original record of its task never both run (J6). */
 import { expect, test } from "bun:test";
 import { EarlierDeadLetterKind, GrantPhase, ClaimVerdict } from "../../src/core/protocol/messages.ts";
-import { forRevision } from "../../src/wire/revision.ts";
+import { forRevision } from "../../src/node/peers/wire/revision.ts";
 import { OneLeader } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf, partitionReportOf, reportOf } from "./support.ts";

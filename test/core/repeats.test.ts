@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import { Cell } from "../support/cell.ts";
 import { OneMember } from "./one-member.ts";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { listOf, type Overrides, runningCell } from "./support.ts";
 

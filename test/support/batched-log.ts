@@ -1,5 +1,5 @@
 /** One partition in memory that measures its reads. Like Kafka, it returns whole batches, and at least one. */
-import { estimateRecordBytes } from "../../src/task-log/split.ts";
+import { estimateRecordBytes } from "../../src/backends/task-log/split.ts";
 import {
   type DirectTopic,
   type LogEnds,
@@ -7,7 +7,7 @@ import {
   type OutgoingRecord,
   type TaskRecord,
   toHeaderList,
-} from "../../src/task-log/task-log.ts";
+} from "../../src/backends/task-log/task-log.ts";
 import { yieldToEventLoop } from "../../src/util/waiting.ts";
 import { RoundTrips } from "./round-trips.ts";
 

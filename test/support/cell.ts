@@ -2,7 +2,7 @@
  * Simulates a whole cell in virtual time, for the scenario tests. Only the node cores are real: Kafka, the coordinator,
  * the links and the handlers are modelled here. A test always gives the same run.
  */
-import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { coreStatus } from "../../src/node/inspect/read-core-status.ts";
 import { Heap } from "./heap.ts";
 import { NodeCore } from "../../src/core/node.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
@@ -18,7 +18,7 @@ import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { LIMITS, type CoreSettings, type OnUnknown, type TopicSettings } from "../../src/core/protocol/settings.ts";
 import { checkInvariants } from "./invariants.ts";
 import { MemoryJournal } from "./journal.ts";
-import { noRunText } from "../../src/text/no-run-text.ts";
+import { noRunText } from "../../src/admin/text/no-run-text.ts";
 
 export interface CellOptions {
   /** By default, the invariants of a core are checked after each of its steps. That would distort a measurement. */

@@ -1,8 +1,8 @@
 /** A node that runs as a child process of a test, which can start, stop and query it. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { NodeStatus } from "../../src/http-api/node-status.ts";
-import { getStatus } from "../../src/http-api/cell-status.ts";
+import type { NodeStatus } from "../../src/admin/api/node-status.ts";
+import { getStatus } from "../../src/admin/requests/cell-status.ts";
 import type { PeerProxy } from "./proxy.ts";
 import { type ChildProcess, startProcess, waitUntil } from "./servers/processes.ts";
 import { VOUCH } from "./program.ts";

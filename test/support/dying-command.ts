@@ -1,8 +1,8 @@
 /** A task log and a way to ZooKeeper for a command that dies after one of its writes. */
-import type { Connection } from "../../src/coordinator/zookeeper/connection-port.ts";
-import { realMachine } from "../../src/coordinator/zookeeper/machine.ts";
-import type { Operation } from "../../src/coordinator/zookeeper/requests.ts";
-import type { TaskLog } from "../../src/task-log/task-log.ts";
+import type { Connection } from "../../src/backends/coordinator/zookeeper/connection-port.ts";
+import { realMachine } from "../../src/backends/coordinator/zookeeper/machine.ts";
+import type { Operation } from "../../src/backends/coordinator/zookeeper/requests.ts";
+import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { VouchError } from "../../src/util/errors.ts";
 
 type Method = (...values: unknown[]) => unknown;

@@ -1,12 +1,12 @@
 /** A cell whose nodes run in this process, on the embedded log and coordinator in a temporary folder. */
 import { nodeConfig } from "../../src/config/node-config.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
-import type { TaskDefinition } from "../../src/api/define.ts";
-import { resolveTasks } from "../../src/task-types/resolve.ts";
+import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
+import type { TaskDefinition } from "../../src/tasks/definition/define.ts";
+import { resolveTasks } from "../../src/tasks/loading/resolve.ts";
 import { createLogger } from "../../src/util/log.ts";
-import { type RunningNode, startNode } from "../../src/node/node.ts";
-import type { GroupOffset, OutgoingRecord } from "../../src/task-log/task-log.ts";
+import { type RunningNode, startNode } from "../../src/node/lifecycle/node.ts";
+import type { GroupOffset, OutgoingRecord } from "../../src/backends/task-log/task-log.ts";
 import { temporaryFolder, type TemporaryFolder, waitUntil } from "./servers/processes.ts";
 
 export const LOCAL = { host: "127.0.0.1", port: 0 };

@@ -1,8 +1,8 @@
 /** Acts on a test's Kafka and ZooKeeper as another tool would: moves offsets, evicts members, deletes topics. */
 import { type Admin, ConfigResourceTypes, type ITopicConfig, Kafka, logLevel } from "kafkajs";
 import { connect } from "node:net";
-import { CellPaths } from "../../src/coordinator/zookeeper/connect-string.ts";
-import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
+import { CellPaths } from "../../src/backends/coordinator/zookeeper/connect-string.ts";
+import { valueOf, withClient } from "../backends/conformance/zookeeper-client.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 
 const OFFSET_COMMIT = { key: 8, version: 2 };

@@ -2,7 +2,7 @@
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import type { JournalEntry, JournalRows } from "../../src/core/protocol/rows.ts";
-import { findRowsByLowHash } from "../../src/runtime/journal/journal-scan.ts";
+import { findRowsByLowHash } from "../../src/node/journal/journal-scan.ts";
 
 type JournalEffect = Extract<CoreEffect, { type: "write-rows" | "find-journal-end" | "read-rows" | "search-rows" }>;
 

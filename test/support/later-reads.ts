@@ -1,6 +1,6 @@
 /** Counts what nodes read of partition 0 of `<topic>.later`. */
-import type { DirectTopic, TaskLog, TaskRecord } from "../../src/task-log/task-log.ts";
-import { sizeOf } from "../../src/admin/lists/node-share.ts";
+import type { DirectTopic, TaskLog, TaskRecord } from "../../src/backends/task-log/task-log.ts";
+import { sizeOf } from "../../src/node/operations/lists/node-share.ts";
 
 export class LaterReads {
   reads = 0;

@@ -1,11 +1,11 @@
 /** A journal on the embedded log, and a node's search of it behind `/history`. Counts the bytes that the search reads. */
 import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
-import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
-import { FIRST_PAGE, type HistoryQuery, parseHistoryPath } from "../../src/http-api/history.ts";
-import type { TaskEnd } from "../../src/http-api/task-end.ts";
-import { JournalSearch } from "../../src/runtime/journal/journal-search.ts";
-import type { DirectTopic } from "../../src/task-log/task-log.ts";
-import { decodeJournal, encodeJournal } from "../../src/wire/journal-record.ts";
+import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
+import { FIRST_PAGE, type HistoryQuery, parseHistoryPath } from "../../src/admin/api/history.ts";
+import type { TaskEnd } from "../../src/admin/api/task-end.ts";
+import { JournalSearch } from "../../src/node/journal/journal-search.ts";
+import type { DirectTopic } from "../../src/backends/task-log/task-log.ts";
+import { decodeJournal, encodeJournal } from "../../src/node/journal/format/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "./servers/processes.ts";
 
 const NAME = "vouch.journal";

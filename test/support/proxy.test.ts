@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
-import { decodeMessage, MessageEncoder } from "../../src/wire/codec.ts";
-import { FrameParser } from "../../src/wire/frame.ts";
+import { decodeMessage, MessageEncoder } from "../../src/node/peers/wire/codec.ts";
+import { FrameParser } from "../../src/node/peers/wire/frame.ts";
 import { PeerProxy } from "./proxy.ts";
 import { frame } from "./raw-peer.ts";
 import { freePorts, waitUntil } from "./servers/processes.ts";

@@ -4,11 +4,11 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { PeerMessage } from "../../src/core/protocol/messages.ts";
-import { clockBytesMax } from "../../src/wire/clock-frame.ts";
-import { decodeMessage, messageBytesMax } from "../../src/wire/codec.ts";
-import { FrameParser, LENGTH_BYTES, writeLength } from "../../src/wire/frame.ts";
-import { decodeHello, helloBytesMax } from "../../src/wire/hello.ts";
-import { BULK_BYTES_MAX } from "../../src/wire/limits.ts";
+import { clockBytesMax } from "../../src/node/peers/wire/clock-frame.ts";
+import { decodeMessage, messageBytesMax } from "../../src/node/peers/wire/codec.ts";
+import { FrameParser, LENGTH_BYTES, writeLength } from "../../src/node/peers/wire/frame.ts";
+import { decodeHello, helloBytesMax } from "../../src/node/peers/wire/hello.ts";
+import { BULK_BYTES_MAX } from "../../src/node/peers/wire/limits.ts";
 
 /** Relative to the node behind the proxy. */
 export type Direction = "to-node" | "from-node";

@@ -3,13 +3,13 @@ import { Encoder } from "@msgpack/msgpack";
 import { Database } from "bun:sqlite";
 import { join } from "node:path";
 import { coreSettings, nodeConfig, parameterSet } from "../../src/config/node-config.ts";
-import { helloTo, type ExpectedPeer, type PeerIdentity } from "../../src/links/handshake.ts";
+import { helloTo, type ExpectedPeer, type PeerIdentity } from "../../src/node/peers/links/handshake.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import { KEY_FORMAT } from "../../src/runtime/hashing/batch-hasher.ts";
-import { CODEC_NAME } from "../../src/wire/codec.ts";
-import { LENGTH_BYTES, writeLength } from "../../src/wire/frame.ts";
-import { decodeHello, encodeHello } from "../../src/wire/hello.ts";
-import { RawSocket } from "../links/support.ts";
+import { KEY_FORMAT } from "../../src/node/hashing/batch-hasher.ts";
+import { CODEC_NAME } from "../../src/node/peers/wire/codec.ts";
+import { LENGTH_BYTES, writeLength } from "../../src/node/peers/wire/frame.ts";
+import { decodeHello, encodeHello } from "../../src/node/peers/wire/hello.ts";
+import { RawSocket } from "../node/peers/links/support.ts";
 import { until } from "./until.ts";
 
 export function frame(body: Uint8Array): Uint8Array {

@@ -1,5 +1,5 @@
 /** Reads all records of a topic, from Kafka or the embedded log, with a consumer group of its own. */
-import type { RecordHeader, TaskLog } from "../../src/task-log/task-log.ts";
+import type { RecordHeader, TaskLog } from "../../src/backends/task-log/task-log.ts";
 
 export interface FoundRecord {
   readonly key: Uint8Array | null;

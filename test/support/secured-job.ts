@@ -2,8 +2,8 @@
 import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Client, createClient } from "../../src/client/index.ts";
-import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import { type Client, createClient } from "../../src/sdk/client/index.ts";
+import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
 import { runHere } from "../cli/run-here.ts";
 import { nodeFlags, TestNode } from "./cluster-node.ts";
 import { TEST_TIMING } from "./cluster-servers.ts";

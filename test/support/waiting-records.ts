@@ -1,8 +1,8 @@
 /** Builds the records that nodes write to partition 0 of `<topic>.later`, to fill it faster than tasks can be sent. */
-import { checkedHeader } from "../../src/records/checked-header.ts";
-import { buildDeadLetter } from "../../src/records/dead-letter.ts";
-import { toWaitingRecord } from "../../src/records/later.ts";
-import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
+import { checkedHeader } from "../../src/tasks/records/checked-header.ts";
+import { buildDeadLetter } from "../../src/tasks/records/dead-letter.ts";
+import { toWaitingRecord } from "../../src/tasks/records/later.ts";
+import type { OutgoingRecord } from "../../src/backends/task-log/task-log.ts";
 
 export interface WaitingTask {
   readonly topic: string;

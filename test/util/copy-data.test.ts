@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { parseJson } from "../../src/api/json.ts";
+import { parseJson } from "../../src/tasks/definition/json.ts";
 import { copyData } from "../../src/util/copy-data.ts";
 
 test("no change of the original reaches the copy", () => {

@@ -4,7 +4,7 @@ import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer as createPlainServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { connect, createServer } from "node:tls";
-import { NodeTrust } from "../../src/http-api/node-trust.ts";
+import { NodeTrust } from "../../src/admin/requests/node-trust.ts";
 import { tlsCause } from "../../src/util/files/tls-cause.ts";
 import { TlsFiles, type TlsPaths } from "../../src/util/files/tls-files.ts";
 import { type Certificate, newAuthority } from "../support/certificates.ts";

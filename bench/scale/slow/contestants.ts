@@ -3,7 +3,7 @@ import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { Queue } from "bullmq";
 import { freeListeners } from "../../../src/cli/demo/cell.ts";
-import { createClient } from "../../../src/client/index.ts";
+import { createClient } from "../../../src/sdk/client/index.ts";
 import { startRedis } from "../../compare/redis.ts";
 import { startCell } from "../../harness/cell.ts";
 import { Crew } from "../../harness/crew.ts";

@@ -1,6 +1,6 @@
 /** Writes the levels of the overview's table of alarms into the alerting rules, and into the page that lists those. */
-import { ALARM_NAMES } from "../../../src/http-api/alarm-names.ts";
-import { ALARMS } from "../../../src/reports/cell-health/alarm-table.ts";
+import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
+import { ALARMS } from "../../../src/admin/cell-health/alarm-table.ts";
 
 const WARNINGS = ALARM_NAMES.filter((alarm) => ALARMS[alarm].level !== "error");
 

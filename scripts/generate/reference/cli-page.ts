@@ -8,8 +8,8 @@ import { ExitCode } from "../../../src/cli/exit-code.ts";
 import { flagName, type OptionTable } from "../../../src/config/option.ts";
 import { askOptions } from "../../../src/cli/operate/cell-client.ts";
 import { runOptions } from "../../../src/cli/task-source.ts";
-import type { ActionOutcome } from "../../../src/http-api/actions.ts";
-import type { DisplayOutcome } from "../../../src/http-api/task-end.ts";
+import type { ActionOutcome } from "../../../src/admin/api/actions.ts";
+import type { DisplayOutcome } from "../../../src/admin/api/task-end.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
 import { optionTable } from "./option-rows.ts";
 

@@ -1,6 +1,6 @@
 /** Generates docs/reference/metrics.md, by scraping a made-up status of a leader that has every kind of series. */
-import { NodeMetrics } from "../../../src/admin/metrics/metrics.ts";
-import { nodeStatus, topicStatus, vitals } from "../../../test/http-api/node-fixture.ts";
+import { NodeMetrics } from "../../../src/node/operations/metrics/metrics.ts";
+import { nodeStatus, topicStatus, vitals } from "../../../test/admin/api/node-fixture.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
 
 /** The page lists the values of these labels. The values of the others depend on the cell. */
@@ -37,7 +37,7 @@ export async function metricsText(): Promise<string> {
   }
   return `# Metrics
 
-_Written by \`npm run generate\` from a scrape of the code in \`src/admin/metrics\`; do not edit it here._
+_Written by \`npm run generate\` from a scrape of the code in \`src/node/operations/metrics\`; do not edit it here._
 
 Each node serves its own series at \`/metrics\`. [Monitoring](../operate/monitoring.md) says which to watch, [alarms](alarms.md) have
 their own page, and the [glossary](glossary.md) has the words.

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { VouchError } from "../../util/errors.ts";
-import type { NodeStatus } from "../../http-api/node-status.ts";
+import type { NodeStatus } from "../../admin/api/node-status.ts";
 import type { CellFiles, DemoCell, DemoNode } from "./cell.ts";
 import { EffectReader, type EffectLine } from "./effect-record.ts";
 import type { DemoPlan, DemoTask } from "./plan.ts";

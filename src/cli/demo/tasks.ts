@@ -2,7 +2,7 @@
  * The task definition that the nodes of `vouch demo` run: the handler sleeps and appends to the effect log, and the
  * check looks there. Environment variables name that file and the node, because a task module takes no parameters.
  */
-import { defineTasks, type TaskDefinition } from "../../api/define.ts";
+import { defineTasks, type TaskDefinition } from "../../tasks/definition/define.ts";
 import { VouchError } from "../../util/errors.ts";
 import { EffectReader, EffectWriter } from "./effect-record.ts";
 import { DEMO_TOPIC } from "./plan.ts";

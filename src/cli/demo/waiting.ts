@@ -1,9 +1,9 @@
 /** Reads from the demo's log which tasks it still holds, to tell a cell that was too slow from one that lost a task. */
 import { nodeOptions } from "../../config/option-table.ts";
 import { bitAt, parseMetadata } from "../../core/member/partition/metadata.ts";
-import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
-import { PartitionReader } from "../../task-log/partition-reader.ts";
-import type { TaskLog, TaskRecord } from "../../task-log/task-log.ts";
+import { openEmbeddedTaskLog } from "../../backends/task-log/embedded/embedded-task-log.ts";
+import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import type { TaskLog, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 import { DEMO_TOPIC } from "./plan.ts";
 

@@ -5,7 +5,7 @@
 import type { LogFields, LogLevel, LogTag } from "../../util/log.ts";
 import { describeError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
-import { numberText } from "../../text/words.ts";
+import { numberText } from "../../admin/text/words.ts";
 
 const STYLES = { plain: "", strong: "1", dim: "2", good: "32", warning: "33", error: "31" } as const;
 export type Tone = keyof typeof STYLES;

@@ -13,10 +13,10 @@
  * The type of a message is in its field `vouch`, because a task module may send IPC messages of its own.
  */
 import { relative, resolve } from "node:path";
-import { isUserDefined, type TaskType } from "../../api/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
-import { type RunningNode, runtimeOptions, startWithApps } from "../../node/node.ts";
+import { type RunningNode, runtimeOptions, startWithApps } from "../../node/lifecycle/node.ts";
 import { describeError, TaskModuleError } from "../../util/errors.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localUrl } from "../../util/address.ts";

@@ -9,10 +9,10 @@
  *
  * This would break R12 in a cell whose other nodes take over. The node of `vouch dev` has none.
  */
-import type { TaskType } from "../../api/task-type.ts";
+import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import { openEmbeddedCoordinator } from "../../coordinator/embedded/embedded-coordinator.ts";
-import type { RuntimeOptions } from "../../node/options.ts";
+import { openEmbeddedCoordinator } from "../../backends/coordinator/embedded/embedded-coordinator.ts";
+import type { RuntimeOptions } from "../../node/lifecycle/options.ts";
 
 const TICK_MS = 20;
 const PAUSE_MS_MIN = 200;

@@ -5,7 +5,7 @@
  * without changing either. So a production node pays nothing for this log. The end of a task is taken from the journal
  * row that the core asks to write, so the terminal and the journal agree. `dev-node.ts` installs it.
  */
-import { isUserDefined, type TaskType } from "../../api/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { findFirstRunOfRow, type JournalRows } from "../../core/protocol/rows.ts";
 import type { CoreEffect } from "../../core/protocol/effects.ts";
@@ -19,15 +19,15 @@ import {
 } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { operatorOf } from "../../core/protocol/operator.ts";
-import { endName, toDisplayOutcome, type TaskEnd } from "../../http-api/task-end.ts";
-import { endText } from "../../text/task-end-text.ts";
-import type { NodeHandle } from "../../admin/node-handle.ts";
-import { ageText } from "../../text/words.ts";
-import type { RuntimeOptions } from "../../node/options.ts";
+import { endName, toDisplayOutcome, type TaskEnd } from "../../admin/api/task-end.ts";
+import { endText } from "../../admin/text/task-end-text.ts";
+import type { NodeHandle } from "../../node/operations/node-handle.ts";
+import { ageText } from "../../admin/text/words.ts";
+import type { RuntimeOptions } from "../../node/lifecycle/options.ts";
 import { idText } from "../../util/escape.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
-import { isPositionId, type TaskName } from "../../records/task-id.ts";
+import { isFailureCall, readFailedTask } from "../../tasks/records/failure-call.ts";
+import { isPositionId, type TaskName } from "../../tasks/records/task-id.ts";
 import type { NextCommand } from "../operate/next-command.ts";
 import { clockText, type DevLog, fieldsText, LEVEL_TONES, sourceLocationText, type Tone } from "./dev-log.ts";
 

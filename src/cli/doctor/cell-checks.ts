@@ -1,11 +1,11 @@
 /** The checks of `vouch doctor` for `--coordinator kafka`: the cell's topic holds a cell, or a node may create one. */
 import { cellTopicOf } from "../../config/node-config.ts";
-import { refuseOtherCell } from "../../coordinator/kafka/cell-topic.ts";
-import { readCell } from "../../coordinator/kafka/kafka-coordinator.ts";
-import { TOPIC_PREFIX } from "../../coordinator/record-store.ts";
-import { newCellOf } from "../../node/backends.ts";
-import { refuseLostCell } from "../../runtime/compatibility/lost-cell.ts";
-import type { PartitionCommit, TaskLog } from "../../task-log/task-log.ts";
+import { refuseOtherCell } from "../../backends/coordinator/kafka/cell-topic.ts";
+import { readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts";
+import { TOPIC_PREFIX } from "../../backends/coordinator/record-store.ts";
+import { newCellOf } from "../../node/lifecycle/backends.ts";
+import { refuseLostCell } from "../../node/compatibility/lost-cell.ts";
+import type { PartitionCommit, TaskLog } from "../../backends/task-log/task-log.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import { type Finding, finding, runCheck } from "./finding.ts";
 import type { DoctorTarget } from "./plan.ts";

@@ -10,7 +10,7 @@ import { diagnose } from "./diagnose.ts";
 import { type Finding, finding, type Level } from "./finding.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
-import { TOPIC_NAME } from "../../task-log/task-log.ts";
+import { TOPIC_NAME } from "../../backends/task-log/task-log.ts";
 import { checkedNodeConfig } from "../../config/node-config.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";

@@ -1,6 +1,6 @@
 /** The check of `vouch doctor` that a node is not process 1 of its container, where it would have no kill timer. */
 import { readFileSync } from "node:fs";
-import { PROCESS_ONE_WARNING } from "../../node/start-log.ts";
+import { PROCESS_ONE_WARNING } from "../../node/lifecycle/start-log.ts";
 import { type Finding, finding } from "./finding.ts";
 
 /** `vouch run` as the executable, or as `bun [flags] node.ts run`. It does not match `tini -- vouch run`. */

@@ -11,19 +11,19 @@ import {
   missingRequestsText,
   noEpochEndsText,
   noTopicIdsText,
-} from "../../task-log/kafka/broker-support.ts";
-import type { KafkaConnection } from "../../task-log/kafka/client/client.ts";
-import { groupInUseText } from "../../task-log/kafka/consumer.ts";
-import { assignerName } from "../../task-log/kafka/group/sticky-assigner.ts";
-import { openKafkaTaskLog } from "../../task-log/kafka/index.ts";
-import type { GroupReport, KafkaInspection } from "../../task-log/kafka/inspection/inspection.ts";
-import type { FailureStage } from "../../task-log/kafka/inspection/reach.ts";
-import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
-import { refuseOtherCoordinator } from "../../node/other-coordinator.ts";
-import { refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
-import { cellTagOf, refuseOthersGroup } from "../../runtime/compatibility/group-owner.ts";
-import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
-import type { TaskLog } from "../../task-log/task-log.ts";
+} from "../../backends/task-log/kafka/broker-support.ts";
+import type { KafkaConnection } from "../../backends/task-log/kafka/client/client.ts";
+import { groupInUseText } from "../../backends/task-log/kafka/consumer.ts";
+import { assignerName } from "../../backends/task-log/kafka/group/sticky-assigner.ts";
+import { openKafkaTaskLog } from "../../backends/task-log/kafka/index.ts";
+import type { GroupReport, KafkaInspection } from "../../backends/task-log/kafka/inspection/inspection.ts";
+import type { FailureStage } from "../../backends/task-log/kafka/inspection/reach.ts";
+import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
+import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
+import { refuseForeignJournal } from "../../node/journal/journal-topic.ts";
+import { cellTagOf, refuseOthersGroup } from "../../node/compatibility/group-owner.ts";
+import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import type { TaskLog } from "../../backends/task-log/task-log.ts";
 import { type CellFindings, checkCellInKafka } from "./cell-checks.ts";
 import { runCheck, type Finding, finding } from "./finding.ts";
 import { checkOffsets } from "./offset-checks.ts";

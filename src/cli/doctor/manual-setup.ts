@@ -4,8 +4,8 @@
  */
 import { describeError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
-import { type AllowedSettings, settingsByHand } from "../../task-log/kafka/durable-topics.ts";
-import { type Acl, listRequiredAcls } from "../../task-log/acls.ts";
+import { type AllowedSettings, settingsByHand } from "../../backends/task-log/kafka/durable-topics.ts";
+import { type Acl, listRequiredAcls } from "../../backends/task-log/acls.ts";
 import {
   buildKafkaConnection,
   initialPartitionsOf,

@@ -1,5 +1,5 @@
 /** The checks of `vouch doctor` that the group's offsets still exist, and that Kafka keeps them through a stop. */
-import type { GroupReport } from "../../task-log/kafka/inspection/inspection.ts";
+import type { GroupReport } from "../../backends/task-log/kafka/inspection/inspection.ts";
 import { type Finding, finding } from "./finding.ts";
 
 /** Kafka's default: 7 days. */

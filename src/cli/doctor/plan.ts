@@ -1,23 +1,23 @@
 /** What the checks of `vouch doctor` share: their input, the topics that a node needs, and the connection to Kafka. */
-import { isUserDefined, type TaskType } from "../../api/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import { durableCellTopic } from "../../coordinator/kafka/cell-topic.ts";
+import { durableCellTopic } from "../../backends/coordinator/kafka/cell-topic.ts";
 import type { FileMonitor } from "../../util/files/file-monitor.ts";
-import { kafkaAccess } from "../../task-log/kafka/access/kafka-access.ts";
-import type { KafkaConnection } from "../../task-log/kafka/client/client.ts";
-import { KafkaInspection } from "../../task-log/kafka/inspection/inspection.ts";
-import type { ResourceNames } from "../../task-log/acls.ts";
-import type { DurableTopic } from "../../task-log/task-log.ts";
-import { durableJournal, computeJournalBytes } from "../../runtime/journal/journal-topic.ts";
+import { kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
+import type { KafkaConnection } from "../../backends/task-log/kafka/client/client.ts";
+import { KafkaInspection } from "../../backends/task-log/kafka/inspection/inspection.ts";
+import type { ResourceNames } from "../../backends/task-log/acls.ts";
+import type { DurableTopic } from "../../backends/task-log/task-log.ts";
+import { durableJournal, computeJournalBytes } from "../../node/journal/journal-topic.ts";
 import {
   sideTopicDurability,
   type JournalNeeds,
   type SideTopic,
   listSideTopics,
-} from "../../runtime/topics/side-topics.ts";
-import { initialDurability } from "../../runtime/topics/initial-topic.ts";
-import { resourceNames } from "../../runtime/topics/acl-monitor.ts";
+} from "../../node/topics/side-topics.ts";
+import { initialDurability } from "../../node/topics/initial-topic.ts";
+import { resourceNames } from "../../node/topics/acl-monitor.ts";
 
 /** The node that the doctor examines: its options and tasks, and the doctor's own flags. */
 export interface DoctorTarget {

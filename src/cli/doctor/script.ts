@@ -3,7 +3,7 @@ import type { NodeConfig } from "../../config/option-table.ts";
 import type { ManualSetup, NewTopic } from "./manual-setup.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
-import type { Acl } from "../../task-log/acls.ts";
+import type { Acl } from "../../backends/task-log/acls.ts";
 import { flagWith, shellWord } from "../operate/next-command.ts";
 
 const REPLICAS = "replication.factor";

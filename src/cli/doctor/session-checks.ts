@@ -1,6 +1,6 @@
 /** The check of `vouch doctor` that the brokers allow the session timeout of the consumer group. */
-import type { GroupReport } from "../../task-log/kafka/inspection/inspection.ts";
-import { SHORTER_SESSION_ADVICE } from "../../task-log/kafka/session-advice.ts";
+import type { GroupReport } from "../../backends/task-log/kafka/inspection/inspection.ts";
+import { SHORTER_SESSION_ADVICE } from "../../backends/task-log/kafka/session-advice.ts";
 import { type Finding, finding } from "./finding.ts";
 
 export function checkSession(sessionMs: number, { min, max }: GroupReport["sessionMs"]): readonly Finding[] {

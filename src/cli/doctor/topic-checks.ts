@@ -3,16 +3,16 @@
  * node creates (`.dead`, `.parked`, `.later`, the journal and the cell's topic) must have safe settings, or the node must
  * be able to create them.
  */
-import { checkCellRetention, checkCellTopic } from "../../coordinator/kafka/cell-topic.ts";
-import { decodeTopic } from "../../coordinator/records.ts";
-import type { GroupReport, KafkaInspection, TopicReport } from "../../task-log/kafka/inspection/inspection.ts";
-import { createCommand } from "../../task-log/kafka/client/kafka-errors.ts";
-import { missingAclText, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
-import { compactionWarning, checkDurability, LATER_PARTITIONS_MIN } from "../../runtime/topics/side-topics.ts";
-import { laterViolations, partitionViolations } from "../../runtime/topics/open-topics.ts";
-import { fewPartitionsWarning, hasExisted, notCreatedAgainText } from "../../runtime/topics/initial-topic.ts";
-import { smallLaterWarning } from "../../runtime/topics/later-size.ts";
-import { counted } from "../../text/words.ts";
+import { checkCellRetention, checkCellTopic } from "../../backends/coordinator/kafka/cell-topic.ts";
+import { decodeTopic } from "../../backends/coordinator/records.ts";
+import type { GroupReport, KafkaInspection, TopicReport } from "../../backends/task-log/kafka/inspection/inspection.ts";
+import { createCommand } from "../../backends/task-log/kafka/client/kafka-errors.ts";
+import { missingAclText, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
+import { compactionWarning, checkDurability, LATER_PARTITIONS_MIN } from "../../node/topics/side-topics.ts";
+import { laterViolations, partitionViolations } from "../../node/topics/open-topics.ts";
+import { fewPartitionsWarning, hasExisted, notCreatedAgainText } from "../../node/topics/initial-topic.ts";
+import { smallLaterWarning } from "../../node/topics/later-size.ts";
+import { counted } from "../../admin/text/words.ts";
 import type { CellFindings } from "./cell-checks.ts";
 import { runCheck, type Finding, finding, type Level } from "./finding.ts";
 import {

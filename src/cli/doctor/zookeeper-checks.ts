@@ -1,11 +1,11 @@
 /** The checks of `vouch doctor` against ZooKeeper: each server responds, and the ACLs of the cell's znodes fit. */
-import { parseConnectString } from "../../coordinator/zookeeper/connect-string.ts";
-import { describeMove } from "../../coordinator/zookeeper/seal.ts";
-import type { ZooKeeperReport } from "../../coordinator/zookeeper/security/inspection.ts";
+import { parseConnectString } from "../../backends/coordinator/zookeeper/connect-string.ts";
+import { describeMove } from "../../backends/coordinator/zookeeper/seal.ts";
+import type { ZooKeeperReport } from "../../backends/coordinator/zookeeper/security/inspection.ts";
 import {
   inspectZooKeeper,
   type ZooKeeperCoordinatorOptions,
-} from "../../coordinator/zookeeper/zookeeper-coordinator.ts";
+} from "../../backends/coordinator/zookeeper/zookeeper-coordinator.ts";
 import { formatAddress } from "../../util/address.ts";
 import type { CellFindings } from "./cell-checks.ts";
 import { type Finding, finding } from "./finding.ts";

@@ -3,14 +3,14 @@ import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
 import { loadOptions } from "../../config/load.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import { nodeOptions, zookeeperOptions } from "../../config/option-table.ts";
-import type { CellRecords } from "../../coordinator/record-store.ts";
-import { openTaskLog, zooKeeperOptions } from "../../node/backends.ts";
+import type { CellRecords } from "../../backends/coordinator/record-store.ts";
+import { openTaskLog, zooKeeperOptions } from "../../node/lifecycle/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { moveCell } from "./move-cell.ts";
-import { hasLimit } from "../../runtime/pauses/limit-changes.ts";
+import { hasLimit } from "../../node/pauses/limit-changes.ts";
 
 const { cell, kafkaGroupId, journalTopic, sessionMs } = nodeOptions;
 

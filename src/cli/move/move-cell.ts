@@ -22,18 +22,18 @@ import {
   type OneOffOptions,
   prepareCellTopic,
   readCell,
-} from "../../coordinator/kafka/kafka-coordinator.ts";
-import { type CellRecords, encodeRecords } from "../../coordinator/record-store.ts";
-import type { CellExport } from "../../coordinator/zookeeper/cell-export.ts";
+} from "../../backends/coordinator/kafka/kafka-coordinator.ts";
+import { type CellRecords, encodeRecords } from "../../backends/coordinator/record-store.ts";
+import type { CellExport } from "../../backends/coordinator/zookeeper/cell-export.ts";
 import {
   exportFromZooKeeper,
   type ZooKeeperCoordinatorOptions,
-} from "../../coordinator/zookeeper/zookeeper-coordinator.ts";
-import { cellTagOf, listCellCommits } from "../../runtime/compatibility/group-owner.ts";
-import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
-import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
-import { withCode } from "../../task-log/kafka/client/kafka-errors.ts";
-import type { TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
+} from "../../backends/coordinator/zookeeper/zookeeper-coordinator.ts";
+import { cellTagOf, listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../node/journal/journal-topic.ts";
+import { withCode } from "../../backends/task-log/kafka/client/kafka-errors.ts";
+import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
 
 export interface MoveOptions {

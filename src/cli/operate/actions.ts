@@ -4,8 +4,8 @@
  */
 import { option, switchFlag } from "../../config/option.ts";
 import { decimalPerSecond, integer, perSecond } from "../../config/option-types.ts";
-import { findReplayViolations, RATE_MAX } from "../../admin/http/action-request.ts";
-import { LIMIT_MAX } from "../../http-api/actions.ts";
+import { findReplayViolations, RATE_MAX } from "../../node/operations/http/action-request.ts";
+import { LIMIT_MAX } from "../../admin/api/actions.ts";
 import type { Command } from "../command.ts";
 import { actionCommand } from "./act/act.ts";
 import { ACTION, parseSelection, selectionOptions, textFlag, WHICH, why } from "./act/options.ts";

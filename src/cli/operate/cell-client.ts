@@ -19,17 +19,17 @@ import { flagName, ms, offByDefault, option, type OptionTable, type OptionValues
 import { nodeOptions, zookeeperOptions } from "../../config/option-table.ts";
 import { nodeUrl } from "../../config/option-types.ts";
 import { kafkaCoordinatorViolations } from "../../config/relations.ts";
-import type { CellView, VisitedCell } from "../../coordinator/coordinator.ts";
-import { type Access, maySeePayloads } from "../../http-api/access.ts";
+import type { CellView, VisitedCell } from "../../backends/coordinator/coordinator.ts";
+import { type Access, maySeePayloads } from "../../admin/api/access.ts";
 import {
   getFromMember,
   type RequestOptions,
   getJson,
   type NodeReply,
   splitLogin,
-} from "../../http-api/node-request.ts";
-import type { NodeStatus } from "../../http-api/node-status.ts";
-import { readTokenFrom } from "../../admin/bearer-token.ts";
+} from "../../admin/requests/node-request.ts";
+import type { NodeStatus } from "../../admin/api/node-status.ts";
+import { readTokenFrom } from "../../node/operations/bearer-token.ts";
 import type { StoredCell } from "../stored/stored-cell.ts";
 import { type Address, formatAddress, localUrl } from "../../util/address.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
@@ -249,7 +249,7 @@ export class CellClient {
 
   /** Calls `use` with direct access to the cell's records in the coordinator. No node is involved. */
   async visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T> {
-    const { openCommandCoordinator } = await import("../../node/backends.ts");
+    const { openCommandCoordinator } = await import("../../node/lifecycle/backends.ts");
     await using stack = new AsyncDisposableStack();
     const warn = (message: string): void => this.#err(`${escapeText(message)}\n`);
     const coordinator = openCommandCoordinator(this.#values, warn, stack);
@@ -261,7 +261,7 @@ export class CellClient {
 
   /** Reads the leader and the members from the coordinator. @throws VouchError "unavailable" after the timeout */
   async observe(): Promise<CellView> {
-    const { openCommandCoordinator, warnOfUnusedDataDir } = await import("../../node/backends.ts");
+    const { openCommandCoordinator, warnOfUnusedDataDir } = await import("../../node/lifecycle/backends.ts");
     const values = this.#values;
     const throttle = new LogThrottle(() => performance.now());
     const warn = (message: string): void => {

@@ -1,7 +1,7 @@
 /** How a command verifies the certificate of a node whose HTTP port has TLS. It never reads the node's private key. */
 import type { X509Certificate } from "node:crypto";
 import { type NodeConfig, nodeOptions } from "../../config/option-table.ts";
-import { NodeTrust } from "../../http-api/node-trust.ts";
+import { NodeTrust } from "../../admin/requests/node-trust.ts";
 import { readFileAs } from "../../util/files/followed-file.ts";
 import { certificatesIn, TlsFiles } from "../../util/files/tls-files.ts";
 

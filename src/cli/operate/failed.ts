@@ -5,8 +5,8 @@
 import { loadOptions } from "../../config/load.ts";
 import { option } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
-import type { FailedPage, FailedReport } from "../../http-api/failures.ts";
-import { counted } from "../../text/words.ts";
+import type { FailedPage, FailedReport } from "../../admin/api/failures.ts";
+import { counted } from "../../admin/text/words.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";

@@ -2,15 +2,15 @@
  * Formats dead, parked and delayed tasks for `vouch failed` and `vouch task`, each with the commands that an operator
  * can paste to resolve it.
  */
-import type { FailedReport, FailedTask, FailureGroup, OpenTask } from "../../http-api/failures.ts";
-import { callColumn } from "../../text/call-text.ts";
-import { attemptsText } from "../../text/failure-words.ts";
-import { keyColumn } from "../../text/key-text.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
-import { markedCancelledText } from "../../text/task-end-text.ts";
-import { isRetrying } from "../../text/task-headline.ts";
-import { wasInterrupted } from "../../text/failure-words.ts";
-import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../text/words.ts";
+import type { FailedReport, FailedTask, FailureGroup, OpenTask } from "../../admin/api/failures.ts";
+import { callColumn } from "../../admin/text/call-text.ts";
+import { attemptsText } from "../../admin/text/failure-words.ts";
+import { keyColumn } from "../../admin/text/key-text.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { markedCancelledText } from "../../admin/text/task-end-text.ts";
+import { isRetrying } from "../../admin/text/task-headline.ts";
+import { wasInterrupted } from "../../admin/text/failure-words.ts";
+import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../admin/text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
 import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";

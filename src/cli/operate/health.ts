@@ -2,7 +2,7 @@
 import { loadOptions } from "../../config/load.ts";
 import { ms, offByDefault } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
-import { fetchFromNode } from "../../http-api/node-request.ts";
+import { fetchFromNode } from "../../admin/requests/node-request.ts";
 import { localUrl } from "../../util/address.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";

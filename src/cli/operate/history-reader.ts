@@ -9,7 +9,7 @@
 import { VouchError } from "../../util/errors.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import { JournalOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
-import { type RequestOptions, getJson } from "../../http-api/node-request.ts";
+import { type RequestOptions, getJson } from "../../admin/requests/node-request.ts";
 import {
   byTime,
   type HistoryPage,
@@ -17,9 +17,9 @@ import {
   historyPath,
   type HistoryQuery,
   type PauseEntry,
-} from "../../http-api/history.ts";
-import { isSecondHand, recordKey, type TaskEnd } from "../../http-api/task-end.ts";
-import { hashedTaskId } from "../../records/task-id.ts";
+} from "../../admin/api/history.ts";
+import { isSecondHand, recordKey, type TaskEnd } from "../../admin/api/task-end.ts";
+import { hashedTaskId } from "../../tasks/records/task-id.ts";
 
 /** At least the newest so many tasks are remembered to recognise duplicates, and at most twice as many. */
 const REMEMBERED = 100_000;

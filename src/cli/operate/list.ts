@@ -14,14 +14,14 @@ import {
   type ListName,
   type ListPage,
   listPages,
-} from "../../http-api/task-list.ts";
-import { joinRecordsOfTasks, mergePages, SEARCH_PATH, type SearchPage } from "../../http-api/task-search.ts";
-import type { TaskStatus } from "../../http-api/task-story.ts";
-import { progressBarText } from "../../text/activity-text.ts";
-import { callColumn } from "../../text/call-text.ts";
-import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
-import { statusWord } from "../../text/story-events.ts";
-import { counted, exactTimeText, numberText } from "../../text/words.ts";
+} from "../../admin/api/task-list.ts";
+import { joinRecordsOfTasks, mergePages, SEARCH_PATH, type SearchPage } from "../../admin/api/task-search.ts";
+import type { TaskStatus } from "../../admin/api/task-story.ts";
+import { progressBarText } from "../../admin/text/activity-text.ts";
+import { callColumn } from "../../admin/text/call-text.ts";
+import { keyColumn, sampleKeyLines } from "../../admin/text/key-text.ts";
+import { statusWord } from "../../admin/text/story-events.ts";
+import { counted, exactTimeText, numberText } from "../../admin/text/words.ts";
 import { escapedJson, escapeText, idText, quotedSearch } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";

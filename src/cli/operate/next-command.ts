@@ -1,6 +1,6 @@
 /** Builds the follow-up commands that our output suggests, quoted so that any task id stays one argument in a shell. */
 import { flagName, type OptionTable } from "../../config/option.ts";
-import { splitLogin } from "../../http-api/node-request.ts";
+import { splitLogin } from "../../admin/requests/node-request.ts";
 import { escapeText } from "../../util/escape.ts";
 import { askOptions } from "./cell-client.ts";
 import { beforeDashes } from "../../config/flags.ts";

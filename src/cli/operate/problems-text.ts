@@ -1,6 +1,6 @@
 /** The beginning of `vouch status`: the headline, and each problem once, with what to do about it. */
-import type { Problem } from "../../http-api/overview.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import type { Problem } from "../../admin/api/overview.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
 import { LAST_ERROR_IS } from "../../util/released-texts.ts";
 import type { NextCommand } from "./next-command.ts";

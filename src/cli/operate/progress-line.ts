@@ -1,5 +1,5 @@
 /** Shows the progress of a slow command on standard error. */
-import { TERMINAL_COLUMNS } from "../../text/layout.ts";
+import { TERMINAL_COLUMNS } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CliContext } from "../command.ts";
 

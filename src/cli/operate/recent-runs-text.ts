@@ -1,8 +1,8 @@
 /** The last runs of schedules for a terminal, with the command for each run that needs one. */
-import { listRecentRuns, type Overview, type Problem } from "../../http-api/overview.ts";
-import { hasFailed, type ScheduleRun, type ScheduleRuns, timeOfRun } from "../../http-api/schedules.ts";
-import type { TaskStory } from "../../http-api/task-story.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import { listRecentRuns, type Overview, type Problem } from "../../admin/api/overview.ts";
+import { hasFailed, type ScheduleRun, type ScheduleRuns, timeOfRun } from "../../admin/api/schedules.ts";
+import type { TaskStory } from "../../admin/api/task-story.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
 import type { CellClient } from "./cell-client.ts";
 import type { NextCommand } from "./next-command.ts";
 

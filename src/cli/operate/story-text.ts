@@ -1,8 +1,8 @@
 /** Formats what `vouch task` prints below a task's state: its progress, log, record and runs, and related tasks. */
-import type { ShownBytes } from "../../http-api/failures.ts";
-import type { TaskActivity } from "../../http-api/task-activity.ts";
-import { lastLinesText, progressBarText } from "../../text/activity-text.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import type { ShownBytes } from "../../admin/api/failures.ts";
+import type { TaskActivity } from "../../admin/api/task-activity.ts";
+import { lastLinesText, progressBarText } from "../../admin/text/activity-text.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
 import {
   buildStoryEvents,
   failureCallsText,
@@ -12,11 +12,11 @@ import {
   missingRunsText,
   repeatsText,
   waitText,
-} from "../../text/story-events.ts";
-import type { RelatedTask } from "../../http-api/task-runs.ts";
-import type { FollowUpState, SentRecord, TaskStory } from "../../http-api/task-story.ts";
-import { plainOutcome } from "../../text/task-end-text.ts";
-import { counted, timeText } from "../../text/words.ts";
+} from "../../admin/text/story-events.ts";
+import type { RelatedTask } from "../../admin/api/task-runs.ts";
+import type { FollowUpState, SentRecord, TaskStory } from "../../admin/api/task-story.ts";
+import { plainOutcome } from "../../admin/text/task-end-text.ts";
+import { counted, timeText } from "../../admin/text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { quoted, stepLines } from "./failure-text.ts";
 import type { NextCommand } from "./next-command.ts";

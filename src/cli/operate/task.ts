@@ -2,16 +2,16 @@
  * `vouch task`: prints the "story" of one task: its state, its record, its runs and its errors. The story comes from
  * the nodes, or from the data folder if no node runs (`../stored/stored-story.ts`).
  */
-import { mayHaveOtherState } from "../../admin/task/stored-state.ts";
+import { mayHaveOtherState } from "../../node/operations/task/stored-state.ts";
 import { ONE_TOO_MANY } from "../../config/flags.ts";
 import { type Loaded, loadOptions } from "../../config/load.ts";
 import { option } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
-import { idForUrl } from "../../http-api/id-for-url.ts";
-import type { TaskQuestion } from "../../http-api/task-answer.ts";
-import { collectTask } from "../../reports/task-state/collect-task.ts";
-import type { TaskStory } from "../../http-api/task-story.ts";
-import { reportText } from "../../text/task-text.ts";
+import { idForUrl } from "../../admin/requests/id-for-url.ts";
+import type { TaskQuestion } from "../../admin/api/task-answer.ts";
+import { collectTask } from "../../admin/task-state/collect-task.ts";
+import type { TaskStory } from "../../admin/api/task-story.ts";
+import { reportText } from "../../admin/text/task-text.ts";
 import { storedStory } from "../stored/stored-story.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";

@@ -1,10 +1,10 @@
 /** The table of `vouch status`: the tasks of each topic, in the whole cell. */
-import type { CellView } from "../../http-api/cell-status.ts";
-import { missingTopics } from "../../http-api/node-status.ts";
-import { tasksDelayed, tasksLeft, type TopicOverview } from "../../http-api/overview.ts";
-import { type CellFacts, takeCensus } from "../../reports/cell-health/cell-facts.ts";
-import { buildOverview } from "../../reports/cell-health/cell-overview.ts";
-import { countText, table, TERMINAL_COLUMNS } from "../../text/layout.ts";
+import type { CellView } from "../../admin/requests/cell-status.ts";
+import { missingTopics } from "../../admin/api/node-status.ts";
+import { tasksDelayed, tasksLeft, type TopicOverview } from "../../admin/api/overview.ts";
+import { type CellFacts, takeCensus } from "../../admin/cell-health/cell-facts.ts";
+import { buildOverview } from "../../admin/cell-health/cell-overview.ts";
+import { countText, table, TERMINAL_COLUMNS } from "../../admin/text/layout.ts";
 
 const HEADINGS = ["topic", "left", "running", "retrying", "delayed", "dead", "parked", "state"];
 

@@ -6,7 +6,7 @@ import { createReadStream } from "node:fs";
 import { VouchError } from "../../util/errors.ts";
 import { JsonScanner, JsonSyntaxError, type ScannedValue } from "../../util/json-scanner.ts";
 import { LineError, NotUtf8Error, TextFileDecoder } from "../../util/files/text-file.ts";
-import type { OutgoingRecord } from "../../task-log/task-log.ts";
+import type { OutgoingRecord } from "../../backends/task-log/task-log.ts";
 import { type CsvOptions, CsvTable } from "./csv-table.ts";
 import { formatNames, parsePlainObject, parseTaskLine, quoted } from "./task-object.ts";
 

@@ -17,11 +17,11 @@ import {
   TOPIC_NAME,
   type OutgoingRecord,
   type TaskLog,
-} from "../../task-log/task-log.ts";
-import { RUN_AT } from "../../records/headers.ts";
+} from "../../backends/task-log/task-log.ts";
+import { RUN_AT } from "../../tasks/records/headers.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/backends.ts";
+import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/lifecycle/backends.ts";
 import { inputName, readTasks } from "./input.ts";
 import { send } from "./send.ts";
 import { generatedTasks } from "./task-object.ts";

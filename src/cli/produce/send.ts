@@ -3,13 +3,13 @@
  * tasks were written and how many may have been, so that the user knows where to continue.
  */
 import { constants } from "node:os";
-import { type Identified, SendQueue } from "../../client/send-queue.ts";
-import { ID_HEADER } from "../../client/outgoing-task.ts";
-import type { SendError } from "../../client/send-error.ts";
+import { type Identified, SendQueue } from "../../tasks/sending/send-queue.ts";
+import { ID_HEADER } from "../../tasks/sending/outgoing-task.ts";
+import type { SendError } from "../../tasks/sending/send-error.ts";
 import { VouchError } from "../../util/errors.ts";
 import { endsWithin, yieldToEventLoop } from "../../util/waiting.ts";
-import { estimateRecordBytes } from "../../task-log/split.ts";
-import { toHeaderList, type OutgoingRecord, type TaskLog } from "../../task-log/task-log.ts";
+import { estimateRecordBytes } from "../../backends/task-log/split.ts";
+import { toHeaderList, type OutgoingRecord, type TaskLog } from "../../backends/task-log/task-log.ts";
 import { onFirstSignal } from "../on-signal.ts";
 
 export interface SendOptions {

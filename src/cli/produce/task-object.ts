@@ -2,14 +2,14 @@
  * Turns one JSON object of the input of `vouch produce` into a record. The object either describes a task
  * (`{"id": …, "value": …}`), or, with `--id`, is the payload itself. The parsers return a string if the input is wrong.
  */
-import { ID_HEADER, recordHeaders, SEND_OPTIONS } from "../../client/outgoing-task.ts";
-import { badInput, SendError } from "../../client/send-error.ts";
-import { type FieldLabel, type Fields, taskFields, taskValue, VALUE_FIELDS } from "../../client/task-fields.ts";
+import { ID_HEADER, recordHeaders, SEND_OPTIONS } from "../../tasks/sending/outgoing-task.ts";
+import { badInput, SendError } from "../../tasks/sending/send-error.ts";
+import { type FieldLabel, type Fields, taskFields, taskValue, VALUE_FIELDS } from "../../tasks/sending/task-fields.ts";
 import { describeError } from "../../util/errors.ts";
 import { parseKeepingDigits } from "../../util/exact-numbers.ts";
 import { isJsonObject, shown } from "../../util/values.ts";
-import type { OutgoingRecord } from "../../task-log/task-log.ts";
-import { RUN_AT } from "../../records/headers.ts";
+import type { OutgoingRecord } from "../../backends/task-log/task-log.ts";
+import { RUN_AT } from "../../tasks/records/headers.ts";
 
 export const ID_BYTES_MAX = 1_048_576;
 const SHOWN_MAX = 80;

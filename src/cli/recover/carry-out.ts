@@ -4,7 +4,7 @@
  * nodes refuse as before, and a repeat finds the same loss. Each earlier write is harmless without the later ones.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { PartitionCommit } from "../../task-log/task-log.ts";
+import type { PartitionCommit } from "../../backends/task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { Facts } from "./facts.ts";
 import { withKeptMarkers } from "./kept-markers.ts";

@@ -1,16 +1,16 @@
 /** What `vouch recover` needs of a coordinator, beyond a command's ordinary visit. There is one for each kind. */
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import type { Coordinator, VisitedCell, VisitedTopics } from "../../coordinator/coordinator.ts";
-import { hasMoveBegun } from "../../coordinator/kafka/begun-move.ts";
-import { findCellViolations } from "../../coordinator/kafka/cell-topic.ts";
-import { hasCellExpired, replaceExpiredCell } from "../../coordinator/kafka/expired-cell.ts";
-import { importCell, openKafkaCoordinator, readCell } from "../../coordinator/kafka/kafka-coordinator.ts";
-import { type CellRecords, encodeRecords } from "../../coordinator/record-store.ts";
-import { restoreInZooKeeper } from "../../coordinator/zookeeper/zookeeper-coordinator.ts";
-import { openCoordinator, zooKeeperOptions } from "../../node/backends.ts";
-import { refuseOtherCoordinator } from "../../node/other-coordinator.ts";
-import type { TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
+import type { Coordinator, VisitedCell, VisitedTopics } from "../../backends/coordinator/coordinator.ts";
+import { hasMoveBegun } from "../../backends/coordinator/kafka/begun-move.ts";
+import { findCellViolations } from "../../backends/coordinator/kafka/cell-topic.ts";
+import { hasCellExpired, replaceExpiredCell } from "../../backends/coordinator/kafka/expired-cell.ts";
+import { importCell, openKafkaCoordinator, readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts";
+import { type CellRecords, encodeRecords } from "../../backends/coordinator/record-store.ts";
+import { restoreInZooKeeper } from "../../backends/coordinator/zookeeper/zookeeper-coordinator.ts";
+import { openCoordinator, zooKeeperOptions } from "../../node/lifecycle/backends.ts";
+import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
+import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { refusal } from "./refusal.ts";
 

@@ -5,7 +5,7 @@
 import { loadOptions } from "../../config/load.ts";
 import { checkedNodeConfig } from "../../config/node-config.ts";
 import { switchFlag } from "../../config/option.ts";
-import { openTaskLog } from "../../node/backends.ts";
+import { openTaskLog } from "../../node/lifecycle/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CliContext, Command } from "../command.ts";

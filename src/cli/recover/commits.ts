@@ -1,7 +1,7 @@
 /** Reads and rewrites the group's commits, for both kinds of plan. */
 import { formatMetadata, type FullCommitMetadata, parseMetadata } from "../../core/member/partition/metadata.ts";
-import { WAITING_PARTITION } from "../../records/later.ts";
-import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+import { WAITING_PARTITION } from "../../tasks/records/later.ts";
+import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";
 import type { TopicFacts } from "./facts.ts";
 
 /** Returns null if the partition has no commit, or if another program has made it. */

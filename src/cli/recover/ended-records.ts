@@ -9,7 +9,7 @@
 import { BITMAP_OFFSETS_MAX } from "../../core/member/partition/metadata.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
-import type { NamedRows } from "../../wire/journal-columns.ts";
+import type { NamedRows } from "../../node/journal/format/journal-columns.ts";
 
 const SPAN = BITMAP_OFFSETS_MAX;
 

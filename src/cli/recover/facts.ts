@@ -1,10 +1,10 @@
 /** What `vouch recover` has read from the servers (`read-facts.ts`), and decides from (`plan.ts`). */
-import type { TaskType } from "../../api/task-type.ts";
+import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import type { TopicList, TopicRecord, UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
-import type { PausesRecord } from "../../coordinator/pauses-record.ts";
+import type { TopicList, TopicRecord, UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../backends/coordinator/pauses-record.ts";
 import type { RowsEnd } from "../../core/protocol/rows.ts";
-import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";
 import type { EndedRecords } from "./ended-records.ts";
 
 export type Facts = KeptCellFacts | LostCellFacts;

@@ -1,12 +1,12 @@
 /** Reads the whole journal for `vouch recover`, because a topic's first and last rows can be anywhere in it. */
-import { isUserDefined } from "../../api/task-type.ts";
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import type { RowsEnd } from "../../core/protocol/rows.ts";
-import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
-import type { NamedRows } from "../../wire/journal-columns.ts";
-import { type DecodedRecord, readJournalRecord } from "../../wire/journal-record.ts";
-import { unpackRecords } from "../../wire/journal-snapshot.ts";
+import { type NamedLog, PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import type { NamedRows } from "../../node/journal/format/journal-columns.ts";
+import { type DecodedRecord, readJournalRecord } from "../../node/journal/format/journal-record.ts";
+import { unpackRecords } from "../../node/journal/format/journal-snapshot.ts";
 import { EndedRecords } from "./ended-records.ts";
 import type { DefinedTopic, JournalSummary, TopicFacts } from "./facts.ts";
 

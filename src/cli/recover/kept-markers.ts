@@ -5,7 +5,7 @@
  * Example: orders:0:7 waits for a retry, and a forced cancel has stored the position [0, 7]. The marker keeps its
  * renewal, and the position moves to `earlier`. So the retry stays stopped, and the new record at offset 7 runs.
  */
-import type { CancelMarker, PausesRecord } from "../../coordinator/pauses-record.ts";
+import type { CancelMarker, PausesRecord } from "../../backends/coordinator/pauses-record.ts";
 
 export function withKeptMarkers(record: PausesRecord, topic: string, from: number, to: number): PausesRecord {
   const keep = (marker: CancelMarker): CancelMarker => {

@@ -1,10 +1,10 @@
 /** The cases in which `vouch recover` does not rebuild a lost cell, because its plan could lose or repeat a task. */
-import { isUserDefined } from "../../api/task-type.ts";
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { EPOCH_MAX } from "../../core/protocol/identity.ts";
-import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
-import { timeText } from "../../text/words.ts";
+import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { timeText } from "../../admin/text/words.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { listDuePartitions, parseCommit } from "./commits.ts";
 import type { LostCellFacts } from "./facts.ts";

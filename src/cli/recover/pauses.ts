@@ -1,6 +1,6 @@
 /** The pauses with which recovered topics begin, so that an operator can repeat the cancels that are lost. */
-import type { PauseChange, PausesRecord } from "../../coordinator/pauses-record.ts";
-import { newestNumber } from "../../runtime/pauses/pause-manager.ts";
+import type { PauseChange, PausesRecord } from "../../backends/coordinator/pauses-record.ts";
+import { newestNumber } from "../../node/pauses/pause-manager.ts";
 import { COMMAND_INCARNATION } from "../stored/direct-pause.ts";
 import type { Facts } from "./facts.ts";
 

@@ -14,16 +14,16 @@
  * A watermark cannot say that 115 has ended too. Its task may be dead, closed or cancelled, and in doubt it would run,
  * because its check finds no effect. So such a partition also gets a commit, which marks 115 as final (R15a).
  */
-import { isUserDefined } from "../../api/task-type.ts";
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
-import type { CellTopic, TopicRecord, WatermarkRecord } from "../../coordinator/coordinator.ts";
-import type { CellRecords } from "../../coordinator/record-store.ts";
+import type { CellTopic, TopicRecord, WatermarkRecord } from "../../backends/coordinator/coordinator.ts";
+import type { CellRecords } from "../../backends/coordinator/record-store.ts";
 import { bitsEnd, formatMetadata } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM, RECREATED_OFFSET_STEP } from "../../core/protocol/identity.ts";
-import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
-import { Shift } from "../../runtime/failure-calls/shift.ts";
-import { JOURNAL_RECORD_NAME } from "../../runtime/journal/journal-topic.ts";
-import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { Shift } from "../../node/failure-calls/shift.ts";
+import { JOURNAL_RECORD_NAME } from "../../node/journal/journal-topic.ts";
+import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";
 import { carryOver, listDuePartitions, parseCommit } from "./commits.ts";
 import type { DefinedTopic, LostCellFacts, Progress } from "./facts.ts";
 import { epochAt, refuseUnclearLoss } from "./lost-cell-checks.ts";

@@ -1,7 +1,7 @@
 /** The plan of `vouch recover` in words: what has happened, what will run, and what the operator must do. */
-import { isUserDefined } from "../../api/task-type.ts";
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
-import { counted, timeText } from "../../text/words.ts";
+import { counted, timeText } from "../../admin/text/words.ts";
 import type { Facts, KeptCellFacts, LostCellFacts } from "./facts.ts";
 import type { CellPlan, RestoredTopic } from "./plan-cell.ts";
 import type { Renewal, TopicsPlan } from "./plan-topics.ts";

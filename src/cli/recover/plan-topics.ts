@@ -8,12 +8,12 @@
  * 2 the cell begins at offset 0, and drops those of the 30 whose ids it has executed.
  */
 import { journalTopicOf } from "../../config/node-config.ts";
-import type { CellTopic, TopicList, TopicRecord } from "../../coordinator/coordinator.ts";
-import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
-import { JOURNAL_RECORD_NAME } from "../../runtime/journal/journal-topic.ts";
-import { highestVersion } from "../../runtime/topics/settle-times.ts";
-import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
-import { FAILED_CALLS_SUFFIX } from "../../task-types/on-failed.ts";
+import type { CellTopic, TopicList, TopicRecord } from "../../backends/coordinator/coordinator.ts";
+import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { JOURNAL_RECORD_NAME } from "../../node/journal/journal-topic.ts";
+import { highestVersion } from "../../node/topics/settle-times.ts";
+import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";
+import { FAILED_CALLS_SUFFIX } from "../../tasks/loading/on-failed.ts";
 import { buildRemoval, carryOver, listDuePartitions, parseCommit } from "./commits.ts";
 import type { KeptCellFacts, TopicFacts } from "./facts.ts";
 import { otherJournalRefusal, refusal } from "./refusal.ts";

@@ -10,10 +10,10 @@
  */
 import { BITMAP_OFFSETS_MAX, setBit } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
-import { DueRecord } from "../../records/later.ts";
-import { hashedTaskId, idFromPosition } from "../../records/task-id.ts";
-import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
-import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
+import { DueRecord } from "../../tasks/records/later.ts";
+import { hashedTaskId, idFromPosition } from "../../tasks/records/task-id.ts";
+import { type NamedLog, PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import type { GroupOffset, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { EndedOffsets, type EndedRecords } from "./ended-records.ts";
 import type { DefinedTopic, Progress } from "./facts.ts";
 

@@ -1,17 +1,17 @@
 /** Reads from Kafka and the coordinator all that `plan.ts` needs. It changes no record of the cell. */
 import { randomBytes } from "node:crypto";
-import { isUserDefined } from "../../api/task-type.ts";
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
-import type { TopicRecord, UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
-import { INITIAL_PAUSES } from "../../coordinator/records.ts";
+import type { TopicRecord, UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
+import { INITIAL_PAUSES } from "../../backends/coordinator/records.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
-import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
-import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
-import { recordName } from "../../runtime/unresolved/reconciler.ts";
-import { withCode } from "../../task-log/kafka/client/kafka-errors.ts";
-import { PartitionReader } from "../../task-log/partition-reader.ts";
-import { TASKS_POOL } from "../../task-log/task-log.ts";
-import { counted } from "../../text/words.ts";
+import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../node/journal/journal-topic.ts";
+import { recordName } from "../../node/unresolved/reconciler.ts";
+import { withCode } from "../../backends/task-log/kafka/client/kafka-errors.ts";
+import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import { TASKS_POOL } from "../../backends/task-log/task-log.ts";
+import { counted } from "../../admin/text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { CellStore, Servers } from "./cell-store.ts";

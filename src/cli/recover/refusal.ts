@@ -1,5 +1,5 @@
 /** The errors with which `vouch recover` declines to act, because a person must judge what has happened. */
-import { formatAcl } from "../../task-log/acls.ts";
+import { formatAcl } from "../../backends/task-log/acls.ts";
 import { VouchError } from "../../util/errors.ts";
 
 export const Runbook = {

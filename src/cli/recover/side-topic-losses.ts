@@ -1,6 +1,6 @@
 /** Says which delayed, dead and parked tasks are left. Whoever deletes a topic often deletes its side topics too. */
-import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
-import { counted, timeText } from "../../text/words.ts";
+import type { UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
+import { counted, timeText } from "../../admin/text/words.ts";
 import type { KeptCellFacts, TopicFacts } from "./facts.ts";
 
 const CONTENTS = { later: "delayed tasks and retries", dead: "dead tasks", parked: "parked tasks" } as const;

@@ -1,19 +1,19 @@
 /**
  * `vouch rehearse`: tests a definition's `check` by running the handler in worker processes, killing it at many
  * moments, and comparing the check's answer with what the handler had done. This file has the options and the output;
- * the rehearsal itself is in `src/testing/rehearsal`.
+ * the rehearsal itself is in `src/sdk/testing/rehearsal`.
  */
 import { createInterface } from "node:readline";
-import type { TaskDefaults } from "../../api/task-type.ts";
+import type { TaskDefaults } from "../../tasks/definition/task-type.ts";
 import { loadOptions } from "../../config/load.ts";
 import { bound, ms, offByDefault, option, switchFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { text } from "../../config/option-types.ts";
 import { postOptions } from "../../config/post-options.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
-import { TASK_DEFAULTS } from "../../task-types/resolve.ts";
-import { Rehearsal, runsMax, type SampleResult } from "../../testing/rehearsal/rehearsal.ts";
-import { type Sample, Stage } from "../../testing/rehearsal/stage.ts";
+import { TASK_DEFAULTS } from "../../tasks/loading/resolve.ts";
+import { Rehearsal, runsMax, type SampleResult } from "../../sdk/testing/rehearsal/rehearsal.ts";
+import { type Sample, Stage } from "../../sdk/testing/rehearsal/stage.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadTasks, TASK_POSITIONALS, type TaskSource, parseTaskSource } from "../task-source.ts";
@@ -74,7 +74,7 @@ export const rehearseCommand: Command = {
 async function rehearse(context: CliContext): Promise<ExitCode> {
   const { argv, environment } = context;
   if (argv[0] === WORKER) {
-    const { work } = await import("../../testing/rehearsal/worker.ts");
+    const { work } = await import("../../sdk/testing/rehearsal/worker.ts");
     const { source, defaults } = JSON.parse(environment[WORKER_SETTINGS]!) as WorkerSettings;
     return work(() => loadTasks(source, defaults));
   }

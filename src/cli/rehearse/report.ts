@@ -1,9 +1,9 @@
 /** The result of `vouch rehearse`, as JSON and as text for a terminal. */
-import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
-import type { Finding } from "../../testing/rehearsal/findings.ts";
-import type { TopicFacts } from "../../testing/rehearsal/protocol.ts";
-import type { SampleResult, Trial } from "../../testing/rehearsal/rehearsal.ts";
+import type { Finding } from "../../sdk/testing/rehearsal/findings.ts";
+import type { TopicFacts } from "../../sdk/testing/rehearsal/protocol.ts";
+import type { SampleResult, Trial } from "../../sdk/testing/rehearsal/rehearsal.ts";
 
 /** What `vouch rehearse --json` prints. */
 export interface RehearsalReport {

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { describeError, VouchError } from "../../util/errors.ts";
 import { parseKeepingDigits } from "../../util/exact-numbers.ts";
 import { isObject } from "../../util/values.ts";
-import type { TopicFacts } from "../../testing/rehearsal/protocol.ts";
-import type { Fresh, Sample } from "../../testing/rehearsal/stage.ts";
+import type { TopicFacts } from "../../sdk/testing/rehearsal/protocol.ts";
+import type { Fresh, Sample } from "../../sdk/testing/rehearsal/stage.ts";
 
 export interface SampleOptions {
   readonly topic: string;

@@ -3,12 +3,12 @@
  * node does (rules R25 and R27a), so a topic can be paused or limited before the cell starts again.
  */
 import { nodeOptions } from "../../config/option-table.ts";
-import type { InSyncRecord, Versioned, VisitedCell } from "../../coordinator/coordinator.ts";
-import { INITIAL_IN_SYNC } from "../../coordinator/records.ts";
-import type { ActionProgress } from "../../http-api/actions.ts";
-import type { ChangeOptions } from "../../admin/actions/progress/confirmed-change.ts";
-import { type LimitRequest, runLimit } from "../../admin/actions/limit/limit-action.ts";
-import { type PauseRequest, runPause } from "../../admin/actions/pause/pause-action.ts";
+import type { InSyncRecord, Versioned, VisitedCell } from "../../backends/coordinator/coordinator.ts";
+import { INITIAL_IN_SYNC } from "../../backends/coordinator/records.ts";
+import type { ActionProgress } from "../../admin/api/actions.ts";
+import type { ChangeOptions } from "../../node/operations/actions/progress/confirmed-change.ts";
+import { type LimitRequest, runLimit } from "../../node/operations/actions/limit/limit-action.ts";
+import { type PauseRequest, runPause } from "../../node/operations/actions/pause/pause-action.ts";
 import { VouchError } from "../../util/errors.ts";
 
 /** The author of the change. No node has this incarnation, so the first node that starts records it in the journal. */

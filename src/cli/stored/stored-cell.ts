@@ -6,18 +6,22 @@
 import { chmodSync, constants, copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listCellFiles, readStoredRecords, type StoredRecords } from "../../coordinator/embedded/stored-records.ts";
+import {
+  listCellFiles,
+  readStoredRecords,
+  type StoredRecords,
+} from "../../backends/coordinator/embedded/stored-records.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
-import type { HistoryPage, HistoryQuery } from "../../http-api/history.ts";
+import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
 import { codeOf, describeError, VouchError } from "../../util/errors.ts";
-import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
-import { RECORDS_FILE, storedNames } from "../../task-log/embedded/stored-names.ts";
-import type { DirectTopic, TaskLog } from "../../task-log/task-log.ts";
-import { readJournalRecord } from "../../wire/journal-record.ts";
-import { JournalSearch } from "../../runtime/journal/journal-search.ts";
-import { isRunning } from "../../runtime/membership/process-identity.ts";
-import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
-import { PartitionNames } from "../../runtime/topics/partition-names.ts";
+import { openEmbeddedTaskLog } from "../../backends/task-log/embedded/embedded-task-log.ts";
+import { RECORDS_FILE, storedNames } from "../../backends/task-log/embedded/stored-names.ts";
+import type { DirectTopic, TaskLog } from "../../backends/task-log/task-log.ts";
+import { readJournalRecord } from "../../node/journal/format/journal-record.ts";
+import { JournalSearch } from "../../node/journal/journal-search.ts";
+import { isRunning } from "../../node/membership/process-identity.ts";
+import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { PartitionNames } from "../../node/topics/partition-names.ts";
 
 export interface StoredCell extends StoredRecords, AsyncDisposable {
   readonly folder: string;

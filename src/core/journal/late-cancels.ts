@@ -14,7 +14,7 @@ import type { JournalEntry } from "../protocol/rows.ts";
 
 const IDS_MAX = 20_000;
 const OFFSETS_PER_ID_MAX = 8;
-/** See `records/replay-id.ts`. */
+/** See `tasks/records/replay-id.ts`. */
 const REPLAY_SUFFIX = /~vouch(?=-)(?:-again-\d+)?(?:-replay-\d+)?$/;
 
 export class RecentLateCancels {

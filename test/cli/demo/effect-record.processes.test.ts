@@ -3,8 +3,8 @@ import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { EffectReader, EffectWriter, type EffectLine } from "../../../src/cli/demo/effect-record.ts";
 import { demoTasks, NODE_ENVIRONMENT, RECORD_ENVIRONMENT } from "../../../src/cli/demo/tasks.ts";
-import type { Task, TaskContext } from "../../../src/api/define.ts";
-import { FencingToken } from "../../../src/api/fencing-token.ts";
+import type { Task, TaskContext } from "../../../src/tasks/definition/define.ts";
+import { FencingToken } from "../../../src/tasks/definition/fencing-token.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { partialFake } from "../../support/typed.ts";
 

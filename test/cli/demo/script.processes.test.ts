@@ -6,7 +6,7 @@ import { DEMO_TOPIC, planDemo } from "../../../src/cli/demo/plan.ts";
 import { Progress } from "../../../src/cli/demo/progress.ts";
 import { Script } from "../../../src/cli/demo/script.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
-import { RecordStore } from "../../../src/task-log/embedded/record-store.ts";
+import { RecordStore } from "../../../src/backends/task-log/embedded/record-store.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
 

@@ -1,14 +1,14 @@
 /** `vouch move-cell`, and nodes with the wrong coordinator, on real servers. */
 import { expect, test } from "bun:test";
 import { nodeConfig } from "../../../src/config/node-config.ts";
-import { type RunningNode, startNode } from "../../../src/node/node.ts";
-import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
+import { type RunningNode, startNode } from "../../../src/node/lifecycle/node.ts";
+import { openKafkaTaskLog } from "../../../src/backends/task-log/kafka/index.ts";
 import { createLogger } from "../../../src/util/log.ts";
-import { readNode, valueOf, withClient } from "../../conformance/zookeeper-client.ts";
+import { readNode, valueOf, withClient } from "../../backends/conformance/zookeeper-client.ts";
 import { sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
 import { LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
-import { quickOptions, Recorder } from "../../task-log/kafka/recorder.ts";
+import { quickOptions, Recorder } from "../../backends/task-log/kafka/recorder.ts";
 import { runHere } from "../run-here.ts";
 
 const WAIT_MS = 90_000;

@@ -1,21 +1,21 @@
 /** The move between a real ZooKeeper and the Kafka coordinator on the embedded log, which is quick to set up. */
 import { expect, test } from "bun:test";
 import { moveCell, type MoveOptions } from "../../../src/cli/move/move-cell.ts";
-import type { Coordinator, TopicList, TopicRecord } from "../../../src/coordinator/coordinator.ts";
-import type { PausesRecord } from "../../../src/coordinator/pauses-record.ts";
-import { openKafkaCoordinator, readCell } from "../../../src/coordinator/kafka/kafka-coordinator.ts";
+import type { Coordinator, TopicList, TopicRecord } from "../../../src/backends/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../../src/backends/coordinator/pauses-record.ts";
+import { openKafkaCoordinator, readCell } from "../../../src/backends/coordinator/kafka/kafka-coordinator.ts";
 import { nodeConfig } from "../../../src/config/node-config.ts";
-import { encodeStep } from "../../../src/coordinator/kafka/steps.ts";
-import { newCellOf } from "../../../src/node/backends.ts";
-import { refuseLostCell } from "../../../src/runtime/compatibility/lost-cell.ts";
+import { encodeStep } from "../../../src/backends/coordinator/kafka/steps.ts";
+import { newCellOf } from "../../../src/node/lifecycle/backends.ts";
+import { refuseLostCell } from "../../../src/node/compatibility/lost-cell.ts";
 import {
   exportFromZooKeeper,
   openZooKeeperCoordinator,
-} from "../../../src/coordinator/zookeeper/zookeeper-coordinator.ts";
-import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
-import type { TaskLog } from "../../../src/task-log/task-log.ts";
-import { memberInfo } from "../../conformance/coordinator-spec.ts";
-import { valueOf, withClient } from "../../conformance/zookeeper-client.ts";
+} from "../../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
+import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
+import type { TaskLog } from "../../../src/backends/task-log/task-log.ts";
+import { memberInfo } from "../../backends/conformance/coordinator-spec.ts";
+import { valueOf, withClient } from "../../backends/conformance/zookeeper-client.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
 import { serversDyingAfter } from "../../support/dying-command.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";

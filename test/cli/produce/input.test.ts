@@ -5,7 +5,7 @@ import { type InputOptions, readTasks, parseTasks } from "../../../src/cli/produ
 import { parseTaskLine } from "../../../src/cli/produce/task-object.ts";
 import { JsonScanner } from "../../../src/util/json-scanner.ts";
 import { LineError } from "../../../src/util/files/text-file.ts";
-import type { OutgoingRecord } from "../../../src/task-log/task-log.ts";
+import type { OutgoingRecord } from "../../../src/backends/task-log/task-log.ts";
 
 const DEFAULTS: InputOptions = {
   idField: "",

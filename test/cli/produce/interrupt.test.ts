@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
+import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
 import { ROOT } from "../../support/cluster-node.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 

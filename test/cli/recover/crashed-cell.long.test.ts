@@ -1,8 +1,8 @@
 /** `vouch recover` for three nodes that were killed in the middle of their work. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { treeOf, valueOf, withClient } from "../../conformance/zookeeper-client.ts";
-import { type LiveCell, withCell } from "../../e2e/harness/cell.ts";
+import { treeOf, valueOf, withClient } from "../../backends/conformance/zookeeper-client.ts";
+import { type LiveCell, withCell } from "../../system/e2e/harness/cell.ts";
 import { createTopicAgain, deleteGroup, deleteTopic } from "../../support/foreign-client.ts";
 import { runHere } from "../run-here.ts";
 import { type Kind, KINDS } from "./real-cell.ts";

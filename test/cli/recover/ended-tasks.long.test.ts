@@ -1,7 +1,7 @@
 /** `vouch recover` without offsets: the forms of `ended-tasks.ts` that `recover.servers.test.ts` leaves out. */
 import { decode, encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
-import { FailedForGood, NothingHappened } from "../../../src/api/outcome-errors.ts";
+import { FailedForGood, NothingHappened } from "../../../src/tasks/errors/outcome-errors.ts";
 import { endedTasks } from "./ended-tasks.ts";
 import { newCell, numbered, type RealCell } from "./real-cell.ts";
 

@@ -1,7 +1,7 @@
 /** A cell that has dead, closed and cancelled tasks loses its records and its offsets. None of them may run afterwards. */
 import { expect } from "bun:test";
-import type { TaskDefinition } from "../../../src/api/define.ts";
-import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/api/outcome-errors.ts";
+import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
+import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/tasks/errors/outcome-errors.ts";
 import { clientOf } from "../../support/foreign-client.ts";
 import { type CellOptions, type Kind, newCell, numbered, type RealCell } from "./real-cell.ts";
 

@@ -9,10 +9,10 @@ import type {
 } from "../../../src/cli/recover/facts.ts";
 import { describePlan } from "../../../src/cli/recover/plan-text.ts";
 import { planRecovery } from "../../../src/cli/recover/plan.ts";
-import type { CellTopic } from "../../../src/coordinator/coordinator.ts";
-import { INITIAL_PAUSES } from "../../../src/coordinator/records.ts";
+import type { CellTopic } from "../../../src/backends/coordinator/coordinator.ts";
+import { INITIAL_PAUSES } from "../../../src/backends/coordinator/records.ts";
 import { emptyCommit, formatMetadata, type FullCommitMetadata } from "../../../src/core/member/partition/metadata.ts";
-import type { GroupOffset } from "../../../src/task-log/task-log.ts";
+import type { GroupOffset } from "../../../src/backends/task-log/task-log.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
 
 export const UUID = "a".repeat(32);

@@ -1,17 +1,17 @@
 /** A lost cell comes back whole or not at all, after whichever write the command dies. */
 import { expect, test } from "bun:test";
-import { hasCellExpired, replaceExpiredCell } from "../../../src/coordinator/kafka/expired-cell.ts";
-import { readCell } from "../../../src/coordinator/kafka/kafka-coordinator.ts";
-import { type CellRecords, encodeRecords } from "../../../src/coordinator/record-store.ts";
-import { INITIAL_PAUSES } from "../../../src/coordinator/records.ts";
+import { hasCellExpired, replaceExpiredCell } from "../../../src/backends/coordinator/kafka/expired-cell.ts";
+import { readCell } from "../../../src/backends/coordinator/kafka/kafka-coordinator.ts";
+import { type CellRecords, encodeRecords } from "../../../src/backends/coordinator/record-store.ts";
+import { INITIAL_PAUSES } from "../../../src/backends/coordinator/records.ts";
 import {
   exportFromZooKeeper,
   openZooKeeperCoordinator,
   restoreInZooKeeper,
-} from "../../../src/coordinator/zookeeper/zookeeper-coordinator.ts";
-import { durableCellTopic } from "../../../src/coordinator/kafka/cell-topic.ts";
-import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
-import { memberInfo } from "../../conformance/coordinator-spec.ts";
+} from "../../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
+import { durableCellTopic } from "../../../src/backends/coordinator/kafka/cell-topic.ts";
+import { openKafkaTaskLog } from "../../../src/backends/task-log/kafka/index.ts";
+import { memberInfo } from "../../backends/conformance/coordinator-spec.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
 import { serversDyingAfter } from "../../support/dying-command.ts";
 import { deleteRecordsBelow } from "../../support/foreign-client.ts";

@@ -4,11 +4,11 @@ import { findProgress } from "../../../src/cli/recover/progress.ts";
 import { bitAt } from "../../../src/core/member/partition/metadata.ts";
 import { packAnyOrder } from "../../../src/core/protocol/offsets.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
-import { IdentityStamps } from "../../../src/runtime/journal/identity-stamps.ts";
-import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
-import type { NamedLog } from "../../../src/task-log/partition-reader.ts";
-import { encodeJournal, encodeSnapshot, type JournalHead } from "../../../src/wire/journal-record.ts";
-import { packRecords } from "../../../src/wire/journal-snapshot.ts";
+import { IdentityStamps } from "../../../src/node/journal/identity-stamps.ts";
+import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
+import type { NamedLog } from "../../../src/backends/task-log/partition-reader.ts";
+import { encodeJournal, encodeSnapshot, type JournalHead } from "../../../src/node/journal/format/journal-record.ts";
+import { packRecords } from "../../../src/node/journal/format/journal-snapshot.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { definitions, topic, UUID } from "./facts.ts";
 

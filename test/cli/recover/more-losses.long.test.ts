@@ -1,9 +1,9 @@
 /** `vouch recover` on real servers: the forms that `recover.servers.test.ts` leaves out, and its refusals. */
 import { expect, test } from "bun:test";
-import { FailedForGood } from "../../../src/api/outcome-errors.ts";
-import { outboxRelay } from "../../../src/adapters/postgres/index.ts";
-import { newDatabase } from "../../adapters/outbox/support.ts";
-import { listAnonymousAccess, treeOf, withClient } from "../../conformance/zookeeper-client.ts";
+import { FailedForGood } from "../../../src/tasks/errors/outcome-errors.ts";
+import { outboxRelay } from "../../../src/sdk/postgres/index.ts";
+import { newDatabase } from "../../sdk/postgres/outbox/support.ts";
+import { listAnonymousAccess, treeOf, withClient } from "../../backends/conformance/zookeeper-client.ts";
 import { deleteRecordsBelow } from "../../support/foreign-client.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
 import { KINDS, newCell, numbered, type RealCell, refused } from "./real-cell.ts";

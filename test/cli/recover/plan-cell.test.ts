@@ -2,8 +2,13 @@ import { expect, test } from "bun:test";
 import type { LostCellFacts } from "../../../src/cli/recover/facts.ts";
 import { planCell } from "../../../src/cli/recover/plan-cell.ts";
 import { parseMetadata } from "../../../src/core/member/partition/metadata.ts";
-import { encodeRecords } from "../../../src/coordinator/record-store.ts";
-import { decodePauses, decodeTopic, decodeTopicList, decodeWatermarks } from "../../../src/coordinator/records.ts";
+import { encodeRecords } from "../../../src/backends/coordinator/record-store.ts";
+import {
+  decodePauses,
+  decodeTopic,
+  decodeTopicList,
+  decodeWatermarks,
+} from "../../../src/backends/coordinator/records.ts";
 import { answerTo, committed, definitions, lostCell, NOW_MS, progress, topic, UUID } from "./facts.ts";
 
 const SECONDS_OF_2026 = 365 * 86_400;

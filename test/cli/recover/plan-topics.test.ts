@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { planTopics } from "../../../src/cli/recover/plan-topics.ts";
-import { INITIAL_PAUSES } from "../../../src/coordinator/records.ts";
+import { INITIAL_PAUSES } from "../../../src/backends/coordinator/records.ts";
 import { runHere } from "../run-here.ts";
 import { answerTo, committed, entryOf, keptCell, NOW_MS, topic } from "./facts.ts";
 

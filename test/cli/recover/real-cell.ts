@@ -1,17 +1,17 @@
 /** A cell on real servers whose single node runs in this process, with the losses that `vouch recover` repairs. */
 import { expect } from "bun:test";
 import { join } from "node:path";
-import type { TaskDefinition } from "../../../src/api/define.ts";
-import type { FencingToken } from "../../../src/api/fencing-token.ts";
+import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
+import type { FencingToken } from "../../../src/tasks/definition/fencing-token.ts";
 import { nodeConfig } from "../../../src/config/node-config.ts";
 import type { NodeConfig } from "../../../src/config/option-table.ts";
-import type { Credentials } from "../../../src/coordinator/zookeeper/connection-port.ts";
-import { type RunningNode, runtimeOptions, startWithApps } from "../../../src/node/node.ts";
-import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
-import { PartitionReader } from "../../../src/task-log/partition-reader.ts";
-import { resolveTasks } from "../../../src/task-types/resolve.ts";
+import type { Credentials } from "../../../src/backends/coordinator/zookeeper/connection-port.ts";
+import { type RunningNode, runtimeOptions, startWithApps } from "../../../src/node/lifecycle/node.ts";
+import { openKafkaTaskLog } from "../../../src/backends/task-log/kafka/index.ts";
+import { PartitionReader } from "../../../src/backends/task-log/partition-reader.ts";
+import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { createLogger } from "../../../src/util/log.ts";
-import { treeOf, valueOf, withClient } from "../../conformance/zookeeper-client.ts";
+import { treeOf, valueOf, withClient } from "../../backends/conformance/zookeeper-client.ts";
 import { type ClusterServers, sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
 import { LOCAL } from "../../support/embedded-cell.ts";
 import { adminOf } from "../../support/foreign-client.ts";

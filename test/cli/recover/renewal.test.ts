@@ -1,12 +1,12 @@
 /** After `vouch recover`, a task of the earlier topic and one of the new topic can wait with the same origin (J6). */
 import { expect, test } from "bun:test";
 import { withKeptMarkers } from "../../../src/cli/recover/kept-markers.ts";
-import { INITIAL_PAUSES } from "../../../src/coordinator/records.ts";
-import { buildDeadLetter } from "../../../src/records/dead-letter.ts";
-import { rescheduleRecord } from "../../../src/records/decision.ts";
-import { DueRecord, toWaitingRecord } from "../../../src/records/later.ts";
-import { CancelMarkers } from "../../../src/runtime/pauses/cancel-markers.ts";
-import { type OutgoingRecord, type TaskRecord, toHeaderList } from "../../../src/task-log/task-log.ts";
+import { INITIAL_PAUSES } from "../../../src/backends/coordinator/records.ts";
+import { buildDeadLetter } from "../../../src/tasks/records/dead-letter.ts";
+import { rescheduleRecord } from "../../../src/tasks/records/decision.ts";
+import { DueRecord, toWaitingRecord } from "../../../src/tasks/records/later.ts";
+import { CancelMarkers } from "../../../src/node/pauses/cancel-markers.ts";
+import { type OutgoingRecord, type TaskRecord, toHeaderList } from "../../../src/backends/task-log/task-log.ts";
 
 const DUE_AT_MS = Date.UTC(2027, 0, 1);
 const CELL = { topic: "pay", group: "cell", dedupEpoch: 0 };

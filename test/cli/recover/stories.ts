@@ -1,6 +1,6 @@
 /** The losses that `vouch recover` repairs, from the first task to the last. Each works with either coordinator. */
 import { expect } from "bun:test";
-import type { TaskDefinition } from "../../../src/api/define.ts";
+import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
 import { type CellOptions, type Kind, newCell, numbered, type RealCell, refused } from "./real-cell.ts";
 
 /** Runs the command with `--yes` until it is done. */

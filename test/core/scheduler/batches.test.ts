@@ -1,6 +1,6 @@
 /** What the core does about calls of a `batched` function. */
 import { expect, test } from "bun:test";
-import { topicWaits } from "../../../src/inspect/task-waits.ts";
+import { topicWaits } from "../../../src/node/inspect/task-waits.ts";
 import { BusyNode, type Ending, endsOf } from "./busy-node.ts";
 
 function refusal(retryAfterMs: number): Ending {

@@ -16,7 +16,7 @@ import { STALL_MS } from "../../../src/core/member/slots/slow-start.ts";
 import { givesTask, type ReportMessage, ClaimVerdict } from "../../../src/core/protocol/messages.ts";
 import { covers } from "../../../src/core/collections/ranges.ts";
 import { type CoreSettings, LIMITS, type TopicSettings } from "../../../src/core/protocol/settings.ts";
-import { topicWaits, describeWait } from "../../../src/inspect/task-waits.ts";
+import { topicWaits, describeWait } from "../../../src/node/inspect/task-waits.ts";
 import { Heap } from "../../support/heap.ts";
 import { OneMember } from "../one-member.ts";
 import { hashesOf, listOf, settingsOf, watermarkOf } from "../support.ts";

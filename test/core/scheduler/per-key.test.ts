@@ -1,8 +1,8 @@
 /** R28: limits per key, on one busy node. */
 import { expect, test } from "bun:test";
-import { limitText } from "../../../src/text/words.ts";
+import { limitText } from "../../../src/admin/text/words.ts";
 import type { Limit, TopicSettings } from "../../../src/core/protocol/settings.ts";
-import { describeWait, topicWaits } from "../../../src/inspect/task-waits.ts";
+import { describeWait, topicWaits } from "../../../src/node/inspect/task-waits.ts";
 import { BusyNode, endsOf, type Ending, startsIn, type Task } from "./busy-node.ts";
 
 const [BIG, SMALL] = [{ keyOf: () => 1 }, { keyOf: () => 2 }];

@@ -1,7 +1,7 @@
 /** Real nodes must take what `ageCell` writes for their own past. */
 import { expect, test } from "bun:test";
-import { openCoordinator } from "../../../src/node/backends.ts";
-import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
+import { openCoordinator } from "../../../src/node/lifecycle/backends.ts";
+import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
 import { EmbeddedCell, tasksOf } from "../embedded-cell.ts";
 import { until } from "../until.ts";
 import { ageCell } from "./aged-cell.ts";

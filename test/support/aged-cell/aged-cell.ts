@@ -6,15 +6,15 @@
  * The first nodes that start afterwards write the snapshots that are due, of the journal and of `<topic>.later`. For a
  * small journal, `snapshot.ts` writes one.
  */
-import type { Coordinator } from "../../../src/coordinator/coordinator.ts";
+import type { Coordinator } from "../../../src/backends/coordinator/coordinator.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
-import { buildDeadLetter } from "../../../src/records/dead-letter.ts";
-import { buildTombstone, WAITING_PARTITION } from "../../../src/records/later.ts";
-import { hashedTaskId } from "../../../src/records/task-id.ts";
-import { HASHED_SUFFIX } from "../../../src/runtime/journal/journal-topic.ts";
-import { buildDeadLetterEntry } from "../../../src/runtime/unresolved/entry-records.ts";
-import type { DirectTopic, OutgoingRecord, TaskLog } from "../../../src/task-log/task-log.ts";
-import { decodeJournal } from "../../../src/wire/journal-record.ts";
+import { buildDeadLetter } from "../../../src/tasks/records/dead-letter.ts";
+import { buildTombstone, WAITING_PARTITION } from "../../../src/tasks/records/later.ts";
+import { hashedTaskId } from "../../../src/tasks/records/task-id.ts";
+import { HASHED_SUFFIX } from "../../../src/node/journal/journal-topic.ts";
+import { buildDeadLetterEntry } from "../../../src/node/unresolved/entry-records.ts";
+import type { DirectTopic, OutgoingRecord, TaskLog } from "../../../src/backends/task-log/task-log.ts";
+import { decodeJournal } from "../../../src/node/journal/format/journal-record.ts";
 import { waitingRecord } from "../waiting-records.ts";
 import { type CellHead, writeOldJournal } from "./old-journal.ts";
 import { countLetters, endedAtMs, letter, type OldLetter, type Past, reminder, REMINDER_LEAD_MS } from "./past.ts";

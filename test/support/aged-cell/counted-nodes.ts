@@ -1,9 +1,9 @@
 /** Nodes in this process that count the bytes of all records that they fetch by offset. */
-import { sizeOf } from "../../../src/admin/lists/node-share.ts";
+import { sizeOf } from "../../../src/node/operations/lists/node-share.ts";
 import type { NodeConfig } from "../../../src/config/node-config.ts";
-import { runtimeOptions } from "../../../src/node/node.ts";
-import { type RunningNode, startRuntime } from "../../../src/node/running-node.ts";
-import type { TaskLog } from "../../../src/task-log/task-log.ts";
+import { runtimeOptions } from "../../../src/node/lifecycle/node.ts";
+import { type RunningNode, startRuntime } from "../../../src/node/lifecycle/running-node.ts";
+import type { TaskLog } from "../../../src/backends/task-log/task-log.ts";
 import { type EmbeddedCell, LOCAL, type tasksOf } from "../embedded-cell.ts";
 
 export class CountedNodes implements AsyncDisposable {

@@ -1,11 +1,11 @@
 /** An embedded cell with a long journal, whose nodes read it through hooks of the test. */
 import type { NodeConfig } from "../../../src/config/option-table.ts";
-import { openCoordinator } from "../../../src/node/backends.ts";
-import { runtimeOptions } from "../../../src/node/node.ts";
-import type { RuntimeOptions } from "../../../src/node/options.ts";
-import { type RunningNode, startRuntime } from "../../../src/node/running-node.ts";
-import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
-import type { DirectTopic } from "../../../src/task-log/task-log.ts";
+import { openCoordinator } from "../../../src/node/lifecycle/backends.ts";
+import { runtimeOptions } from "../../../src/node/lifecycle/node.ts";
+import type { RuntimeOptions } from "../../../src/node/lifecycle/options.ts";
+import { type RunningNode, startRuntime } from "../../../src/node/lifecycle/running-node.ts";
+import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
+import type { DirectTopic } from "../../../src/backends/task-log/task-log.ts";
 import { EmbeddedCell, tasksOf } from "../embedded-cell.ts";
 import { waitUntil } from "../servers/processes.ts";
 import { ageJournal, type StoppedCell } from "./aged-cell.ts";

@@ -5,23 +5,23 @@
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
-import { BatchHasher } from "../../../src/runtime/hashing/batch-hasher.ts";
-import { Checkpoints, type NewCheckpoint } from "../../../src/runtime/journal/checkpoints.ts";
-import { JournalBlocks } from "../../../src/runtime/journal/journal-blocks.ts";
-import { RowTranslator } from "../../../src/runtime/journal/journal-rows.ts";
-import { HASHED_SUFFIX } from "../../../src/runtime/journal/journal-topic.ts";
-import { storedBytesOf } from "../../../src/runtime/journal/journal-window.ts";
-import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
-import { hashedTaskId } from "../../../src/records/task-id.ts";
-import type { DirectTopic } from "../../../src/task-log/task-log.ts";
-import type { NamedRows } from "../../../src/wire/journal-columns.ts";
+import { BatchHasher } from "../../../src/node/hashing/batch-hasher.ts";
+import { Checkpoints, type NewCheckpoint } from "../../../src/node/journal/checkpoints.ts";
+import { JournalBlocks } from "../../../src/node/journal/journal-blocks.ts";
+import { RowTranslator } from "../../../src/node/journal/journal-rows.ts";
+import { HASHED_SUFFIX } from "../../../src/node/journal/journal-topic.ts";
+import { storedBytesOf } from "../../../src/node/journal/journal-window.ts";
+import { PartitionNames } from "../../../src/node/topics/partition-names.ts";
+import { hashedTaskId } from "../../../src/tasks/records/task-id.ts";
+import type { DirectTopic } from "../../../src/backends/task-log/task-log.ts";
+import type { NamedRows } from "../../../src/node/journal/format/journal-columns.ts";
 import {
   type DecodedRecord,
   decodeJournal,
   encodeCheckpoint,
   encodeJournal,
   type JournalHead,
-} from "../../../src/wire/journal-record.ts";
+} from "../../../src/node/journal/format/journal-record.ts";
 import { hashedTopics } from "../named-topics.ts";
 import {
   closeOf,

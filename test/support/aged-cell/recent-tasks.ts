@@ -1,5 +1,5 @@
 /** Tasks of every kind, which the real nodes of an aged cell run. `vouch task` is then asked about each. */
-import type { TaskProducer } from "../../../src/task-log/task-log.ts";
+import type { TaskProducer } from "../../../src/backends/task-log/task-log.ts";
 import { waitUntil } from "../servers/processes.ts";
 
 const PATIENCE_MS = 90_000;

@@ -2,9 +2,9 @@
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { IdMemory } from "../../../src/core/journal/id-memory.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
-import { BatchHasher } from "../../../src/runtime/hashing/batch-hasher.ts";
-import { Journal } from "../../../src/runtime/journal/journal.ts";
-import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
+import { BatchHasher } from "../../../src/node/hashing/batch-hasher.ts";
+import { Journal } from "../../../src/node/journal/journal.ts";
+import { PartitionNames } from "../../../src/node/topics/partition-names.ts";
 import { hashedTopics } from "../named-topics.ts";
 import { waitUntil } from "../servers/processes.ts";
 import { readHead, type StoppedCell } from "./aged-cell.ts";

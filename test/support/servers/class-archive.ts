@@ -1,7 +1,7 @@
 /** Builds the JVM's class data sharing archive for the test brokers. The gate runs this file as a script. */
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
-import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
+import { openKafkaTaskLog } from "../../../src/backends/task-log/kafka/index.ts";
 import { readTopicOf } from "../read-topic.ts";
 import { classArchive } from "./java.ts";
 import { startKafka } from "./kafka.ts";

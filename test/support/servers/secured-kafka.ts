@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from "kafkajs";
-import { type Acl as DocumentedRight, listRequiredAcls } from "../../../src/task-log/acls.ts";
+import { type Acl as DocumentedRight, listRequiredAcls } from "../../../src/backends/task-log/acls.ts";
 import { type Authority, newAuthority } from "../certificates.ts";
 import { adminOf } from "../foreign-client.ts";
 import { withFreshPorts } from "./java.ts";

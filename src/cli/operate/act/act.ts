@@ -10,7 +10,7 @@ import {
   type ActionRequest,
   REPEAT_WARNINGS,
   TAKEN_BACK_WARNING,
-} from "../../../http-api/actions.ts";
+} from "../../../admin/api/actions.ts";
 import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson, escapeText } from "../../../util/escape.ts";

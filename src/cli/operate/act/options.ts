@@ -5,8 +5,8 @@
 import { hostname, userInfo } from "node:os";
 import { type Option, option, type OptionValues, switchFlag } from "../../../config/option.ts";
 import { integer, text } from "../../../config/option-types.ts";
-import { type Selection, WHY_LENGTH_MAX } from "../../../http-api/actions.ts";
-import { BY_LENGTH_MAX, TEXT_LENGTH_MAX } from "../../../admin/http/action-request.ts";
+import { type Selection, WHY_LENGTH_MAX } from "../../../admin/api/actions.ts";
+import { BY_LENGTH_MAX, TEXT_LENGTH_MAX } from "../../../node/operations/http/action-request.ts";
 import { askOptions } from "../cell-client.ts";
 
 export const ACTION = "Action";

@@ -1,7 +1,7 @@
 /** Formats the result of an action for a terminal, and counts the tasks that did not end as the operator asked. */
-import type { ActionOutcome, ActionProgress } from "../../../http-api/actions.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../../text/layout.ts";
-import { counted, numberText } from "../../../text/words.ts";
+import type { ActionOutcome, ActionProgress } from "../../../admin/api/actions.ts";
+import { TERMINAL_COLUMNS, wrap } from "../../../admin/text/layout.ts";
+import { counted, numberText } from "../../../admin/text/words.ts";
 import { idText } from "../../../util/escape.ts";
 
 /** For each action, the outcomes that count as success. A task with any other outcome makes the exit code `partly`. */

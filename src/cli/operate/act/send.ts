@@ -4,15 +4,15 @@ import {
   type ActionProgress,
   type ActionRequest,
   CANCEL_WAIT_MS_MAX,
-} from "../../../http-api/actions.ts";
+} from "../../../admin/api/actions.ts";
 import {
   failureText,
   fetchFromNode,
   isConnectionRefused,
   describeErrorResponse,
   routeUrl,
-} from "../../../http-api/node-request.ts";
-import { BODY_BYTES_MAX, IDS_MAX } from "../../../admin/http/action-request.ts";
+} from "../../../admin/requests/node-request.ts";
+import { BODY_BYTES_MAX, IDS_MAX } from "../../../node/operations/http/action-request.ts";
 import { VouchError } from "../../../util/errors.ts";
 import type { CellClient } from "../cell-client.ts";
 import { isAsAsked, outcomesText } from "./outcome-text.ts";

@@ -4,7 +4,7 @@
  */
 import { type Option, option } from "../../../config/option.ts";
 import { moment, parseFutureMoment, parsePastMoment, text } from "../../../config/option-types.ts";
-import { parseTime } from "../../../records/later.ts";
+import { parseTime } from "../../../tasks/records/later.ts";
 import { escapedJson } from "../../../util/escape.ts";
 
 /** Whether `15m` lies before now, or after it. */

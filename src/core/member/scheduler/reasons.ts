@@ -2,7 +2,7 @@
  * Finds out why the tasks of a lane do not start. Operators see this reason in the status of a task or a topic. If
  * tasks wait and there is none, `stall-monitor.ts` raises an alarm. Nothing here changes the state.
  *
- * `inspect/wait-reasons.ts` adds those of single tasks. A lane holds a partition's tasks of one kind: untried tasks,
+ * `node/inspect/wait-reasons.ts` adds those of single tasks. A lane holds a partition's tasks of one kind: untried tasks,
  * retries, checks or ticks.
  */
 import type { PartitionState } from "../partition/partition-state.ts";

@@ -5,7 +5,7 @@
  * call gets `Retry-After: 3600` at 0 s. One other task starts at 5 s, and is refused too. The next starts at 10 s and
  * succeeds, which ends the pause. The refused tasks still wait for their hour, as retries.
  *
- * The pause for a quota has no probes (`api/quota-detector.ts` says which refusals count as one). A probe's one row would
+ * The pause for a quota has no probes (`tasks/batches/quota-detector.ts` says which refusals count as one). A probe's one row would
  * fit into what the refused call has left over, and the next full call would be refused again.
  *
  * Invariant: while the pause lasts, at most one task starts in each `PROBE_INTERVAL_MS`.

@@ -1,6 +1,6 @@
 /**
  * The core's part of `coalesce` (R30). A task is *covered* if the last run of its key stands for it. The runtime knows
- * that, because it has the records (`src/runtime/coalescing`). This file decides when to ask, and tells the runtime
+ * that, because it has the records (`src/node/coalescing`). This file decides when to ask, and tells the runtime
  * which runs are repeats.
  */
 import { isLater } from "../../../protocol/identity.ts";

@@ -1,0 +1,85 @@
+/** Turns the alarms of all nodes into problems of the overview: one for each alarm name, with a headline and advice. */
+import { isLater, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { AlarmName } from "../api/alarm-names.ts";
+import type { NodeStatus } from "../api/node-status.ts";
+import { listText } from "../text/words.ts";
+import { ALARMS, type AlarmSummary } from "./alarm-table.ts";
+import type { ProblemWithCost } from "./problem.ts";
+
+/** For an alarm from a node of another release, whose name is unknown here or is not reported. */
+const OTHER: AlarmSummary = { level: "warning", headline: "An alarm is raised on {nodes}", advice: "" };
+const UNNAMED = "other";
+
+/** These alarms affect only the topics or partitions that are their subjects. Their cost is those topics' tasks. */
+const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
+  "topic-fails",
+  "no-handler",
+  "stalled",
+  "order",
+  "commit-fatal",
+  "takeover-refused",
+  "position-below-from",
+  "unreadable",
+]);
+/** Each of these alarms affects about one task. */
+const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule", "ticks-skipped"]);
+
+/**
+ * `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` returns the advice for the errors of
+ * some topics, which replaces `{errors}`.
+ */
+export function alarmProblems(
+  answered: readonly NodeStatus[],
+  tasksIn: (topics: readonly string[]) => number,
+  errorsOf: (messageByTopic: ReadonlyMap<string, string>) => string,
+): ProblemWithCost[] {
+  const all = answered.flatMap(({ nodeId, alarms, raised }) =>
+    (raised ?? alarms.map((message) => ({ alarm: UNNAMED, subject: "", message }))).map((each) => ({
+      ...each,
+      nodeId,
+    })),
+  );
+  const byName = Map.groupBy(all, ({ alarm }): string => (Object.hasOwn(ALARMS, alarm) ? alarm : UNNAMED));
+  return [...Object.entries(ALARMS), [UNNAMED, OTHER] as const].flatMap(([name, { level, headline, advice }]) => {
+    const raised = byName.get(name);
+    if (raised === undefined) return [];
+    const text = headline.replace(/\{(nodes|subjects)\}/g, (_, which) =>
+      listText(raised.map(({ nodeId, subject }) => (which === "nodes" ? nodeId : subject))),
+    );
+    // A subject can be a partition, such as "payments/3" or "payments.later/1".
+    const topics = raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""));
+    const problem = {
+      alarm: name,
+      level,
+      text,
+      detail: raised[0]!.message,
+      advice: advice.replace("{errors}", () =>
+        errorsOf(new Map(raised.map(({ subject, message }) => [subject, message]))),
+      ),
+    };
+    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, answered)))
+      return { ...problem, ...inSomePartitions(topics, problem.advice), tasks: tasksIn(topics) };
+    if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
+    return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;
+  });
+}
+
+/** Whether a partition of the topic has an owner without the alarm `topic-fails`. */
+function worksElsewhere(topic: string, answered: readonly NodeStatus[]): boolean {
+  return answered.some(
+    ({ core, topics, raised = [] }) =>
+      core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic) &&
+      !raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic),
+  );
+}
+
+/**
+ * It names no node. If one tenant's key is wrong, its tasks fail on whichever node owns their partition, and a restart
+ * only moves them. Nor does it name a key: in an outage for everybody, the largest tenant's would come first too.
+ */
+function inSomePartitions(topics: readonly string[], advice: string): Pick<ProblemWithCost, "text" | "advice"> {
+  return {
+    text: `Tasks of ${listText(topics)} keep failing in some partitions`,
+    advice: `Look first at what the failing tasks share, such as a key. ${advice}`,
+  };
+}

@@ -1,0 +1,142 @@
+/**
+ * Computes the `Overview` of a cell from the statuses and samples of its nodes. Nodes of older releases lack some
+ * fields, and contribute what they have.
+ */
+import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { CellView } from "../requests/cell-status.ts";
+import { ownEntry, type NodeStatus } from "../api/node-status.ts";
+import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
+import { type CellFacts, type Census, takeCensus, historyOf, ownedBy } from "./cell-facts.ts";
+import { nodeOverviews } from "./node-overview.ts";
+import type { Overview, Summary, TopicOverview } from "../api/overview.ts";
+import { findProblems } from "./problems.ts";
+import { Rates } from "./rates.ts";
+import { countRetrying } from "./retrying.ts";
+import { waitsAsPlanned } from "./standstill.ts";
+import { topicTimes } from "./topic-times.ts";
+import { waitTexts } from "./topic-waits.ts";
+import { counted } from "../text/words.ts";
+import { ALL_WELL } from "../../util/released-texts.ts";
+
+/** `asked` names the node that has collected the facts, and its current time. */
+export function buildOverview(facts: CellFacts, asked: Pick<Overview, "cell" | "nodeId" | "at">): Overview {
+  const census = takeCensus(facts);
+  const nowMs = Date.parse(asked.at);
+  const rates = new Rates(facts.histories, nowMs);
+  return { ...asked, ...assessCell(facts, census, rates), nodes: nodeOverviews(facts, census, nowMs) };
+}
+
+/** For `vouch status`, which may have only the statuses. Rates, and nodes that have left, are then unknown. */
+export function buildSummary(view: CellView, missingTopic?: string): Summary {
+  const facts = { ...view, histories: [], lost: [], cutOff: "", missingTopic };
+  const { sentence, problems } = assessCell(facts, takeCensus(facts), new Rates([], 0));
+  return { sentence, problems };
+}
+
+function assessCell(facts: CellFacts, census: Census, rates: Rates): Summary & Pick<Overview, "topics"> {
+  const { answered } = census;
+  const names = [...new Set(answered.flatMap(({ topics }) => topics))]
+    .filter((topic) => !isRetired(topic, facts, census))
+    .sort();
+  const timesOf = topicTimes(facts.histories);
+  const topics = names.map((topic) => ({ ...topicOverview(topic, facts, census, rates), times: timesOf(topic) }));
+  const { problems, headline } = findProblems(facts, census, topics, rates);
+  if (headline !== undefined) return { sentence: headline, problems, topics };
+  const perMinute = topics.reduce((sum, topic) => sum + topic.perMinute, 0);
+  const isCounted = answered.every((status) => historyOf(facts, status) !== undefined);
+  const rate = isCounted ? `, ${counted(perMinute, "task")} per minute` : "";
+  return { sentence: `${ALL_WELL}: ${counted(answered.length, "node")}${rate}`, problems, topics };
+}
+
+/** Whether a topic is no longer in use: no node has had its handler in the last hour, and it was deleted in Kafka. */
+function isRetired(topic: string, { histories }: CellFacts, { answered, absent }: Census): boolean {
+  const uses = ({ topicStatus }: NodeStatus): boolean => topicStatus?.some((each) => each.topic === topic) ?? true;
+  const finds = ({ unhandledTopics }: NodeStatus): boolean => unhandledTopics?.includes(topic) ?? true;
+  return (
+    absent.length === 0 &&
+    !answered.some((node) => uses(node) || finds(node)) &&
+    !histories.some(({ status }) => uses(status))
+  );
+}
+
+function topicOverview(topic: string, facts: CellFacts, census: Census, rates: Rates): TopicOverview {
+  const { answered } = census;
+  // Each node's own numbers for the topic.
+  const shares = answered.flatMap(({ topicStatus = [] }) => topicStatus.filter((share) => share.topic === topic));
+  const sum = (field: "backlog" | "running" | "slots"): number => shares.reduce((all, each) => all + each[field], 0);
+  const [oldest = null] = shares.flatMap((share) => share.oldest ?? []).sort((a, b) => b.ageMs - a.ageMs);
+  const left = sum("backlog") + unreportedBacklog(topic, facts, census);
+  // The tasks in `<topic>.later` that are due, and wait only for the limits of their keys.
+  const keyBacklog = Math.max(0, ...answered.map(({ keyBacklogs }) => ownEntry(keyBacklogs, topic) ?? 0));
+  const due = left + keyBacklog;
+  const pause = answered.map(({ pauses }) => ownEntry(pauses, topic)).find((each) => each !== undefined) ?? null;
+  const limits = answered.flatMap(({ operatorLimits }) => ownEntry(operatorLimits, topic) ?? []);
+  const limit = limits.find(({ defined }) => defined !== undefined) ?? limits[0];
+  const backlog = { topic, left, running: sum("running"), oldest, ...(limit !== undefined && { limit }) };
+  const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
+    ({ skippedTotal: _ofOneNode, ...schedule }) => {
+      const runs = facts.recentRuns?.find((each) => each.topic === topic && each.name === schedule.name)?.runs;
+      return { ...schedule, ...(runs && { runs }) };
+    },
+  );
+  const failuresOf = [...new Set(shares.flatMap((share) => share.failuresOf ?? []))];
+  return {
+    ...backlog,
+    ...(failuresOf.length > 0 && { failuresOf }),
+    ...(keyBacklog > 0 && { keyBacklog }),
+    ...(pause !== null && due > 0
+      ? { doneInMs: null, stuck: false }
+      : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
+    perMinute: rates.perMinute(topic),
+    failingShare: rates.attempts(topic).failingShare,
+    slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),
+    open: unresolvedCounts(topic, answered),
+    ...countRetrying(topic, census),
+    pause,
+    ...(schedules.length > 0 && { schedules }),
+    waits: waitTexts(topic, facts, census),
+    curve: rates.curve(topic),
+  };
+}
+
+/**
+ * Returns the part of a topic's backlog that no `TopicStatus` includes: the lag of partitions whose owner is of an
+ * older release, and the last known lag of those whose owner does not respond.
+ */
+function unreportedBacklog(topic: string, { histories }: CellFacts, { answered, absent, unowned }: Census): number {
+  const lags = new Map<PartitionId, number>();
+  const note = ({ topics, core }: NodeStatus, counts: (partitionId: PartitionId) => boolean): void => {
+    for (const { pid: partitionId, position, logEnd } of core.partitions) {
+      if (topics[topicIndexOf(partitionId)] === topic && counts(partitionId))
+        lags.set(partitionId, Math.max(0, logEnd - position));
+    }
+  };
+  // A node outside of the consumer group still reports the backlog of its former partitions, which must not be counted
+  // twice.
+  if ((unowned.has(topic) || absent.length > 0) && answered.every(({ groupJoined }) => groupJoined)) {
+    const owned = ownedBy(answered);
+    // A history's `uptimeMs` goes on after its node is gone, so the difference is the age of its last status.
+    const stalestFirst = histories.toSorted((a, b) => b.uptimeMs - b.status.uptimeMs - a.uptimeMs + a.status.uptimeMs);
+    for (const { status } of stalestFirst) note(status, (partitionId) => !owned.has(partitionId));
+  }
+  for (const status of answered) if (status.topicStatus === undefined) note(status, () => true);
+  return [...lags.values()].reduce((sum, lag) => sum + lag, 0);
+}
+
+/**
+ * Counts the topic's delayed, dead and parked tasks. Only the owner of partition 0 of `<topic>.later` reports these
+ * counts. Returns null if no node does.
+ */
+function unresolvedCounts(topic: string, answered: readonly NodeStatus[]): TopicOverview["open"] {
+  for (const { openLetters, oldestOpenMs, delayedTasks } of answered) {
+    const unresolved = ownEntry(openLetters, topic);
+    if (unresolved === undefined) continue;
+    const ages = ownEntry(oldestOpenMs, topic);
+    return {
+      delayed: { count: ownEntry(delayedTasks, topic) ?? 0, oldestMs: ages?.delayed ?? 0 },
+      dead: { count: unresolved.dead, oldestMs: ages?.dead ?? 0 },
+      parked: { count: unresolved.parked, oldestMs: ages?.parked ?? 0 },
+    };
+  }
+  return null;
+}

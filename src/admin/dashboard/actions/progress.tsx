@@ -1,0 +1,93 @@
+/** Shows the progress and the result of an action in its dialog: a bar, a badge per outcome, and the notable tasks. */
+import type { VNode } from "preact";
+import type { ActionOutcome, ActionProgress } from "../../api/actions.ts";
+import { parseZonedTime } from "../../../util/iso-time.ts";
+import { count } from "../format.ts";
+import { Badge, Notice, type Tone } from "../parts/layout.tsx";
+import { Ago, Clock, Id, TaskLink, Text } from "../parts/text.tsx";
+
+const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: Tone]>> = {
+  executed: ["ran", "good"],
+  checked: ["done before", "good"],
+  closed: ["closed", "good"],
+  cancelled: ["cancelled", "good"],
+  rescheduled: ["due now", "good"], // the dashboard reschedules only with "Run now"
+  triggered: ["triggered", "good"],
+  aborted: ["aborted", "good"],
+  unconfirmed: ["not confirmed", "warning"],
+  delayed: ["waiting for a retry", "busy"],
+  pending: ["still to take effect", "busy"],
+  stale: ["decided before", "plain"],
+  "not-open": ["not open", "warning"],
+  failed: ["failed again", "error"],
+  "too-late": ["too late", "warning"],
+  refused: ["refused", "warning"],
+};
+
+function isAmiss(outcome: ActionOutcome): boolean {
+  return OUTCOMES[outcome][1] === "error" || OUTCOMES[outcome][1] === "warning";
+}
+
+/** The result of a trigger's dry run. The page works out the tick's age, which a node of 0.8.0 does not give. */
+export function TickPreview({ at, result }: { readonly at: string; readonly result: ActionProgress }): VNode {
+  const [tick] = result.tasks;
+  if (tick === undefined)
+    return (
+      <Notice tone="error">
+        <Text of={result.text} />
+      </Notice>
+    );
+  const time = new Date(parseZonedTime(at)).toISOString();
+  return (
+    <Notice tone="warning">
+      <Id of={tick.id} /> is the tick of <Clock at={time} />,{" "}
+      <b>
+        <Ago at={time} />
+      </b>
+      .
+      <p>
+        Dry run: <Text of={tick.outcome === "pending" ? result.text : tick.text} />.
+      </p>
+    </Notice>
+  );
+}
+
+export function Progress({ of }: { readonly of: ActionProgress }): VNode {
+  const outcomes = (Object.entries(of.outcomes) as [ActionOutcome, number][]).filter(([, tasks]) => tasks > 0);
+  const ended = outcomes.reduce((sum, [, tasks]) => sum + tasks, 0);
+  const listed = of.tasks.filter(
+    ({ outcome }) => isAmiss(outcome) || of.action === "replay" || outcome === "triggered" || outcome === "aborted",
+  );
+  const endTone = outcomes.some(([outcome]) => isAmiss(outcome)) ? "warning" : "good";
+  const summary = of.text.replace(/^([^;]*?\d) rescheduled/, `$1 ${OUTCOMES.rescheduled[0]}`);
+  const badges = outcomes.map(([outcome, tasks]) => `${count(tasks)} ${OUTCOMES[outcome][0]}`);
+  const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
+  return (
+    <>
+      <Notice tone={of.state === "running" ? "busy" : of.state === "failed" ? "error" : endTone}>
+        <Text of={summary} />
+      </Notice>
+      {of.state === "running" && (
+        <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes ? of.sent : ended} />
+      )}
+      {outcomes.length > 0 && badges.join(", ") !== summary && (
+        <p class="badges">
+          {outcomes.map(([outcome], index) => (
+            <Badge key={outcome} tone={OUTCOMES[outcome][1]}>
+              {badges[index]}
+            </Badge>
+          ))}
+        </p>
+      )}
+      {listed.length > 0 && (
+        <ul class="results">
+          {listed.map(({ id, text }, index) => (
+            <li key={index}>
+              <TaskLink id={id} topic={of.topic} /> <Text of={text} />
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,136 @@
+/**
+ * The dashboard's root component. It follows the node's overview, shares it with all views through `CellContext`, picks
+ * the view by the URL's hash, and opens the dialog for an action.
+ */
+import type { FunctionComponent, VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { maySeePayloads } from "../api/access.ts";
+import { ActionDialog } from "./actions/dialog.tsx";
+import type { Proposal } from "./proposal.ts";
+import { type Cell, CellContext } from "./cell.ts";
+import { NodeLost, TokenForm, TopBar } from "./frame.tsx";
+import { useLive } from "./node/live.ts";
+import { Empty, Head, Notice } from "./parts/layout.tsx";
+import { Clock, Text } from "./parts/text.tsx";
+import { linkTo, type Route, useRoute, type ViewName, type ViewProps } from "./route.ts";
+import { FailedView } from "./views/failed.tsx";
+import { GroupView } from "./views/group.tsx";
+import { KeyView } from "./views/key.tsx";
+import { ListView } from "./views/list.tsx";
+import { OverviewView } from "./views/overview.tsx";
+import { SendView } from "./views/send.tsx";
+import { TaskView } from "./views/task.tsx";
+import { TopicView } from "./views/topic.tsx";
+
+const VIEWS: Readonly<Record<ViewName, FunctionComponent<ViewProps>>> = {
+  "": OverviewView,
+  topic: TopicView,
+  list: ListView,
+  key: KeyView,
+  failed: FailedView,
+  group: GroupView,
+  task: TaskView,
+  send: SendView,
+};
+
+export function App(): VNode {
+  const route = useRoute();
+  // These two counters only serve to restart requests: after a token is entered, and after an action has ended.
+  const [tokensGiven, setTokensGiven] = useState(0);
+  const [actionsEnded, setActionsEnded] = useState(0);
+  const [proposal, propose] = useState<Proposal | null>(null);
+  const { access, overview, errorText, lacksToken } = useLive(tokensGiven);
+
+  if (lacksToken || access === null || overview === null) {
+    return (
+      <>
+        <TopBar overview={null} route={route} />
+        <main>
+          {lacksToken ? (
+            <TokenForm onGiven={() => setTokensGiven(tokensGiven + 1)} />
+          ) : (
+            <Connecting errorText={errorText} />
+          )}
+        </main>
+      </>
+    );
+  }
+
+  const isLive = errorText === "";
+  const cell: Cell = {
+    overview,
+    nowMs: Date.parse(overview.at),
+    isLive,
+    mayAct: access.mayAct,
+    isReader: access.isReader === true,
+    seesPayloads: maySeePayloads(access),
+    actionsEnded,
+    propose,
+  };
+  return (
+    <CellContext.Provider value={cell}>
+      <TopBar overview={overview} route={route} />
+      <Main route={route}>
+        {!isLive && <NodeLost overview={overview} errorText={errorText} route={route} />}
+        {!access.mayAct && (
+          <Notice tone="plain">
+            You can look, but not act: <Text of={cell.isReader ? "this tab has the read token." : access.why} />
+          </Notice>
+        )}
+      </Main>
+      <footer>
+        {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> · <Clock at={overview.at} />
+      </footer>
+      {proposal !== null && (
+        <ActionDialog
+          proposal={proposal}
+          onEnded={() => setActionsEnded((ended) => ended + 1)}
+          onClosed={() => propose(null)}
+        />
+      )}
+    </CellContext.Provider>
+  );
+}
+
+const Main: FunctionComponent<{ readonly route: Route }> = ({ route: { view, query, hash }, children }) => {
+  const main = useRef<HTMLElement>(null);
+  const shownHash = useRef(hash);
+  // As after the load of a page, a keyboard and a screen reader begin a new view at its top.
+  useLayoutEffect(() => {
+    if (shownHash.current === hash) return;
+    shownHash.current = hash;
+    main.current!.focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }, [hash]);
+  const View = Object.hasOwn(VIEWS, view) ? VIEWS[view as ViewName] : NoSuchView;
+  return (
+    <main ref={main} tabIndex={-1}>
+      {children}
+      <View key={hash} query={query} />
+    </main>
+  );
+};
+
+function Connecting({ errorText }: { readonly errorText: string }): VNode {
+  return (
+    <>
+      <Head>Connecting…</Head>
+      {errorText !== "" && (
+        <Notice tone="warning">
+          <Text of={errorText} />. The page keeps trying.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function NoSuchView(): VNode {
+  return (
+    <>
+      <Head>No such view</Head>
+      <Empty>
+        <a href={linkTo("")}>Go to the overview</a>
+      </Empty>
+    </>
+  );
+}

@@ -1,0 +1,108 @@
+/** The chart of the last day, for one topic or for all, with the replay of a selected period. */
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { STEP_MS, type Throughput } from "../../api/throughput.ts";
+import { useCell } from "../cell.ts";
+import { count } from "../format.ts";
+import { usePolling } from "../node/polling.ts";
+import { RequestStatus } from "../parts/layout.tsx";
+import { Text } from "../parts/text.tsx";
+import { withQuery } from "../route.ts";
+import { minuteText, secondText } from "./drawing.tsx";
+import { countsIn, gapsOf, type Period, wholeBars } from "./periods.ts";
+import { Plot } from "./plot.tsx";
+import { ReplayOffer } from "./replay-offer.tsx";
+import { StartPicker } from "./start-picker.tsx";
+
+const POLL_MS = 5_000;
+const HOUR_MS = 3_600_000;
+const HOURS = [1, 6, 24];
+
+/** `topic`: "" for all. */
+export function History({ topic }: { readonly topic: string }): VNode {
+  const asked = usePolling<Throughput>(withQuery("throughput", { topic }), () => POLL_MS);
+  return (
+    <section aria-label="History">
+      {asked.response === null ? <RequestStatus asked={asked} /> : <Chart day={asked.response} topic={topic} />}
+    </section>
+  );
+}
+
+/** The fewest hours that show all counts. */
+function hoursToShow({ ended, failed }: Throughput): number {
+  const first = ended.findIndex((each, i) => each + failed[i]! > 0);
+  return HOURS.find((hours) => first < 0 || hours * HOUR_MS >= (ended.length - first) * STEP_MS)!;
+}
+
+function Chart({ day, topic }: { readonly day: Throughput; readonly topic: string }): VNode {
+  const { isLive } = useCell();
+  const [hours, setHours] = useState(() => hoursToShow(day));
+  const [selected, select] = useState<Period | null>(null);
+  const [pointedMs, point] = useState<number | null>(null);
+  const endMs = day.fromMs + day.ended.length * STEP_MS;
+  const view = { sinceMs: endMs - hours * HOUR_MS, untilMs: endMs };
+
+  // The legend is about the bar under the mouse, or else the selected bars, or else all that are visible.
+  const part = pointedMs === null ? selected : { sinceMs: pointedMs, untilMs: pointedMs + 1 };
+  const bars = wholeBars(part ?? view);
+  const { ended, failed } = countsIn(day, bars);
+  // The sum of the whole view does not lack the time before the history began.
+  const gaps = part === null ? gapsOf(day) : day.unknown;
+  const isUnknown = gaps.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
+  const figure = (value: number): string => {
+    if (!isUnknown) return count(value);
+    return value === 0 ? "?" : `≥ ${count(value)}`;
+  };
+  const when = part === null ? `in ${hours} h, by 5 min` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
+  const starts = day.starts.filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs);
+  const selection = selected === null ? "None" : `${secondText(selected.sinceMs)} to ${secondText(selected.untilMs)}`;
+
+  return (
+    <div class="card history">
+      <div class="history-head">
+        <p class="legend">
+          <span class="ended">
+            <b>{figure(ended)}</b> {ended === 1 ? "task" : "tasks"} ended
+          </span>
+          <span class="failed">
+            <b>{figure(failed)}</b> {failed === 1 ? "attempt" : "attempts"} failed
+          </span>
+          <span class="muted">{when}</span>
+          {day.unknown.some(([, toMs]) => toMs > view.sinceMs) && <span class="unknown muted">unknown</span>}
+        </p>
+        <small class="how">
+          <Text
+            of={
+              starts.map(({ node, atMs }) => `${node} started at ${secondText(atMs)}`).join(", ") ||
+              "Select a period to replay"
+            }
+          />
+        </small>
+        <div role="group" aria-label="Hours shown">
+          {HOURS.map((each) => (
+            <button key={each} disabled={!isLive} aria-pressed={each === hours} onClick={() => setHours(each)}>
+              {each} h
+            </button>
+          ))}
+        </div>
+      </div>
+      <Plot
+        day={day}
+        view={view}
+        selected={selected}
+        description={`${selection}. ${figure(ended)} tasks ended and ${figure(failed)} attempts failed, ${when}`}
+        onSelect={select}
+        onPoint={point}
+      />
+      {selected !== null && (
+        <StartPicker
+          nowMs={day.nowMs}
+          starts={day.starts.filter(({ atMs }) => atMs >= view.sinceMs)}
+          period={selected}
+          onSelect={select}
+        />
+      )}
+      {selected !== null && <ReplayOffer topic={topic} period={selected} onClear={() => select(null)} />}
+    </div>
+  );
+}

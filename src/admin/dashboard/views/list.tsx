@@ -1,0 +1,72 @@
+/** The view "Tasks": a tab for each state, and a search by the beginning of an id. */
+import type { VNode } from "preact";
+import { LIST_NAMES } from "../../api/task-list.ts";
+import { useCell } from "../cell.ts";
+import { typedId } from "../format.ts";
+import { readField, submitTo, VERBATIM } from "../forms.ts";
+import { FailedList } from "../lists/failed-list.tsx";
+import { StateList } from "../lists/state-list.tsx";
+import { TAB_NAMES, Tabs, TABS } from "../lists/tabs.tsx";
+import { ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
+import { Head, useTitle } from "../parts/layout.tsx";
+import { TopicLink } from "../parts/text.tsx";
+import { TopicSelect } from "../parts/topic-select.tsx";
+import { Totals } from "../parts/totals.tsx";
+import { linkTo, type ViewProps } from "../route.ts";
+
+export function ListView({ query }: ViewProps): VNode {
+  const topic = query.get("topic") ?? "";
+  const prefix = query.get("prefix") ?? "";
+  const from = query.get("from") ?? "";
+  const asked = (prefix === "" ? TABS : LIST_NAMES).filter((each) => query.get("state")?.split(",").includes(each));
+  const tab = asked.length === 1 ? asked[0] : undefined;
+  const states = LIST_NAMES.filter((each) => asked.includes(each));
+  useTitle(`${tab === undefined ? "Tasks" : TAB_NAMES[tab]}${topic && ` in ${topic}`}`);
+  const narrow = (form: FormData): void => {
+    location.hash = linkTo("list", {
+      topic: readField(form, "topic"),
+      state: asked.join(),
+      prefix: typedId(readField(form, "prefix")),
+    });
+  };
+  return (
+    <section>
+      <div class="list-bar">
+        <Head>Tasks{topic !== "" && <> of {<TopicLink topic={topic} />}</>}</Head>
+        {useCell().seesPayloads && <a href={linkTo("key", { topic })}>Search by key</a>}
+        <form onSubmit={submitTo(narrow)}>
+          <TopicSelect value={topic} />
+          <input
+            name="prefix"
+            aria-label="Id begins with"
+            placeholder="Id begins with"
+            defaultValue={prefix}
+            {...VERBATIM}
+          />
+          <button type="submit">Search</button>
+        </form>
+      </div>
+      <Tabs topic={topic} prefix={prefix} current={asked.join()} />
+      {prefix !== "" && from === "" && <Totals topic={topic} prefix={prefix} />}
+      {tab === "dead" || tab === "parked" ? (
+        <>
+          <FailureNotices topic={topic} />
+          <FailedList
+            topic={topic}
+            kind={tab}
+            from={from}
+            linkFrom={(from) => linkTo("list", { topic, state: tab, from })}
+          />
+        </>
+      ) : (
+        <StateList states={states.length === 0 ? LIST_NAMES : states} topic={topic} prefix={prefix} from={from} />
+      )}
+    </section>
+  );
+}
+
+/** A page of failures does not say why tasks may be missing, but the report does. */
+function FailureNotices({ topic }: { readonly topic: string }): VNode | null {
+  const asked = useFailedReport(topic);
+  return asked.response && <ReportNotices asked={asked} />;
+}

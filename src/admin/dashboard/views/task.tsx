@@ -1,0 +1,165 @@
+/** The view of one task, from `/task/story`: one sentence, its payload, the time line of its runs, and its follow-ups. */
+import type { VNode } from "preact";
+import { idForUrl } from "../../requests/id-for-url.ts";
+import type { SentRecord, TaskStory } from "../../api/task-story.ts";
+import { callText } from "../../text/call-text.ts";
+import { buildStoryEvents, findScheduledTime, mainRecords, missingRunsText } from "../../text/story-events.ts";
+import { mainUnresolvedRecord } from "../../text/task-headline.ts";
+import { idText } from "../../../util/escape.ts";
+import { HISTORY_HINT, IF_UNREAD } from "../../../util/released-texts.ts";
+import { useCell } from "../cell.ts";
+import { type Polled, usePolling } from "../node/polling.ts";
+import { Activity } from "../parts/activity.tsx";
+import { FailureCalls, FollowUps } from "../parts/follow-ups.tsx";
+import { Empty, Head, Notice, Notices, RequestStatus, Section, useTitle } from "../parts/layout.tsx";
+import { Id, Text, TopicLink } from "../parts/text.tsx";
+import { linkTo, type ViewProps, withQuery } from "../route.ts";
+import { KeyTasks } from "./key.tsx";
+import { TaskRecord } from "./task/record.tsx";
+import { Summary } from "./task/summary.tsx";
+import { Timeline } from "./task/timeline.tsx";
+import { UnresolvedCard } from "./task/unresolved.tsx";
+
+/**
+ * The polling interval. Each request reaches all nodes, so a task that has ended or waits long is polled less often.
+ */
+function askAgainMs({ state, complete, open, followUpStates = [], onFailed = [] }: TaskStory): number {
+  const related = [...followUpStates, ...onFailed];
+  // Each follow-up costs a look-up of its own.
+  if (related.some((each) => each.state === "running" || each.state === "waiting"))
+    return Math.max(2_000, 100 * related.length);
+  const isDue = state === "later" && open.every(({ dueAt }) => Date.parse(dueAt ?? "") < Date.now() + 10_000);
+  return !complete || isDue || ["in-flight", "adopted", "doubtful", "finished", "decided"].includes(state)
+    ? 2_000
+    : 10_000;
+}
+
+export function TaskView({ query }: ViewProps): VNode {
+  const id = query.get("id") ?? "";
+  const topic = query.get("topic") ?? "";
+  const asked = useStory({ id, topic, againMs: askAgainMs });
+  const story = asked.response;
+  const { seesPayloads } = useCell();
+  const failedTask = story?.sent?.[0]?.failedTask ?? story?.open[0]?.failedTask;
+  useTitle(failedTask ? callText(failedTask) : id);
+  // The search field gives no topic, and takes an id or a key.
+  if (topic === "" && story !== null && buildStoryEvents(story).length === 0)
+    return (
+      <>
+        <Head above="Search">
+          <Id of={id} />
+        </Head>
+        <Section title="Tasks with this key">
+          <KeyTasks typed={idText(id)} topic="" />
+        </Section>
+        <Section title="No task with this id">
+          <RequestStatus asked={asked} />
+          <StoryContent story={story} id={id} />
+        </Section>
+      </>
+    );
+  return (
+    <>
+      <Head
+        above={topic === "" ? "Task" : <>Task of {<TopicLink topic={topic} />}</>}
+        actions={
+          topic === "" && seesPayloads && <a href={linkTo("key", { key: idText(id) })}>Search for this as a key</a>
+        }
+      >
+        {failedTask ? (
+          <>
+            onFailed of{" "}
+            <a href={linkTo("task", { ...failedTask })}>
+              <Id of={failedTask.id} />
+            </a>
+          </>
+        ) : (
+          <Id of={id} />
+        )}
+      </Head>
+      <RequestStatus asked={asked} />
+      {story !== null && <StoryContent story={story} id={id} />}
+    </>
+  );
+}
+
+interface StoryProps {
+  readonly id: string;
+  readonly topic: string;
+  readonly againMs: (story: TaskStory) => number;
+}
+
+function useStory({ id, topic, againMs }: StoryProps): Polled<TaskStory> {
+  return usePolling<TaskStory>(withQuery("task/story", { id: idForUrl(id), topic }), againMs);
+}
+
+export function Story({ id, topic, againMs }: StoryProps): VNode {
+  const asked = useStory({ id, topic, againMs });
+  const story = asked.response;
+  return (
+    <>
+      <RequestStatus asked={asked} />
+      {story !== null && <StoryContent story={story} id={id} />}
+    </>
+  );
+}
+
+function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: string }): VNode {
+  const { open, troubles = [] } = story;
+  const events = buildStoryEvents(story);
+  const missing = missingRunsText(story);
+  const sent = mainRecords(story);
+  const topics = [...new Set(events.map(({ topic }) => topic))];
+  const sentTo = (name: string): SentRecord | undefined => sent.find(({ topic }) => topic === name);
+  return (
+    <>
+      {topics.map((topic) => (
+        <Summary key={topic} story={story} task={{ topic, id }} sent={sentTo(topic)} />
+      ))}
+      {!story.complete && (
+        <Notice tone="warning">
+          This may not be all: a node did not answer, none leads, or the journal is not read yet.
+        </Notice>
+      )}
+      <Notices tone="warning" of={troubles} />
+      {topics.map((topic) => {
+        const record = mainUnresolvedRecord(story, topic)?.record ?? sentTo(topic)?.record ?? null;
+        return (
+          <section key={topic} class="card stack padded">
+            {topics.length > 1 && <TopicLink topic={topic} />}
+            {record === null && sentTo(topic) === undefined && findScheduledTime(story, topic) !== undefined ? (
+              <p class="muted">This is a scheduled run. Its key and payload are those of its schedule.</p>
+            ) : (
+              <TaskRecord of={record} />
+            )}
+          </section>
+        );
+      })}
+      {story.activity?.map((each) => (
+        <Activity key={each.topic} of={each} namesTopic={topics.length > 1} />
+      ))}
+      {events.length > 0 ? <Timeline events={events} missing={missing} /> : <Unknown story={story} id={id} />}
+      <FollowUps of={story} />
+      <FailureCalls of={story} />
+      {open.map((task) => (
+        <UnresolvedCard
+          key={`${task.kind} ${task.origin}`}
+          task={task}
+          isMain={task === mainUnresolvedRecord(story, task.topic)}
+        />
+      ))}
+    </>
+  );
+}
+
+function Unknown({ story: { text, topic }, id }: { readonly story: TaskStory; readonly id: string }): VNode {
+  // The node's text is also written for terminals. Remove the commands that it suggests: the link replaces them.
+  const message = text.replace(HISTORY_HINT, "").replace(new RegExp(`${IF_UNREAD}.*`), "");
+  return (
+    <Empty>
+      <Text of={message} />
+      <br />
+      <a href={linkTo("list", { topic, prefix: id })}>Search for tasks whose id begins like this</a>
+    </Empty>
+  );
+}

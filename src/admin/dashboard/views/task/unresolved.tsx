@@ -1,0 +1,84 @@
+/** A task's records that are dead, parked or waiting in `.later`: their errors, and the buttons that resolve them. */
+import type { VNode } from "preact";
+import type { OpenTask } from "../../../api/failures.ts";
+import { isRetrying } from "../../../text/task-headline.ts";
+import { DEAD_LETTER_GONE } from "../../../../util/released-texts.ts";
+import { DeadLetterButtons, WaitingButtons } from "../../actions/buttons.tsx";
+import { count } from "../../format.ts";
+import { Kind, reasonText } from "../../parts/failure-facts.tsx";
+import { Badge, Fact } from "../../parts/layout.tsx";
+import { Ago, Clock, Id, Lines, Text } from "../../parts/text.tsx";
+import { linkTo } from "../../route.ts";
+import { TaskRecord } from "./record.tsx";
+
+export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode {
+  const { id, topic, kind, rerunNeeds, group, asOf, waitsForKey } = task;
+  const error = task.deadLetterGone ? DEAD_LETTER_GONE : task.error;
+  const cancelled = task.cancelled === undefined ? 0 : 1;
+  return (
+    <div class="buttons">
+      {kind === "delayed" ? (
+        <WaitingButtons topic={topic} id={id} isDelayed={!waitsForKey} />
+      ) : (
+        <DeadLetterButtons
+          of={{ topic, selection: { ids: [id], group, asOf }, count: 1, cancelled, kind, error, rerunNeeds }}
+          isMain={kind === "dead" && rerunNeeds === "nothing"}
+        />
+      )}
+    </div>
+  );
+}
+
+interface CardProps {
+  readonly task: OpenTask;
+  /** The page has the buttons and the payload of this record at its top. */
+  readonly isMain: boolean;
+}
+
+/** A card for one unresolved record of the task: a dead letter, or a record in `.later`. */
+export function UnresolvedCard({ task, isMain }: CardProps): VNode {
+  const { topic, kind, error, stack, waitsForKey, record } = task;
+  const dueAt = waitsForKey ? null : task.dueAt;
+  return (
+    <section class="card stack padded">
+      <div class="section-head">
+        <h2>
+          {kind === "delayed" && isRetrying(task) ? <Badge tone="warning">retrying</Badge> : <Kind of={kind} />}{" "}
+          {dueAt === null ? (
+            <Text of={waitsForKey ? "Due when its key has room" : reasonText(task)} />
+          ) : (
+            <>Due {<Ago at={dueAt} />}</>
+          )}
+        </h2>
+        {!isMain && <UnresolvedButtons task={task} />}
+      </div>
+      <dl class="facts">
+        <Fact name="Record">
+          <Id of={task.origin} />
+        </Fact>
+        {/* A run can fail and use no attempt, as after an abort. Then "0" would contradict the time line. */}
+        {task.attempts > 0 && (
+          <Fact name="Failed attempts">
+            {count(task.attempts)}
+            {task.attemptsMax !== undefined && ` of ${task.attemptsMax}`}
+          </Fact>
+        )}
+        <Fact name={dueAt === null ? "Since" : "Due at"}>
+          <Clock at={dueAt ?? task.at} />
+        </Fact>
+        {kind !== "delayed" && (
+          <Fact name="Others">
+            <a href={linkTo("group", { topic, key: task.group })}>All of this kind</a>
+          </Fact>
+        )}
+      </dl>
+      {error + stack !== "" && (
+        <div>
+          <h3>Error</h3>
+          <Lines of={stack.includes(error) ? stack : `${error}\n${stack}`.trimEnd()} />
+        </div>
+      )}
+      {!isMain && <TaskRecord of={record} />}
+    </section>
+  );
+}

@@ -1,0 +1,104 @@
+/** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
+import { ABORTED_BY, ALL_WELL, DUE_IN, DUPLICATE_WAIT, MUST_WAIT } from "../../util/released-texts.ts";
+
+const NAMES_MAX = 3;
+
+export function numberText(count: number): string {
+  return count.toLocaleString("en-US");
+}
+
+/** "1 node", "1,204 tasks". */
+export function counted(count: number, noun: string): string {
+  return `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+export function durationText(ms: number): string {
+  const seconds = Math.round(ms / 1_000);
+  if (seconds < 100) return `${seconds} s`;
+  if (seconds < 6_000) return `${Math.round(seconds / 60)} min`;
+  return seconds < 48 * 3_600 ? `${Math.round(seconds / 3_600)} h` : `${Math.round(seconds / 86_400)} days`;
+}
+
+/** Like `durationText`, but with tenths of a second. For times that were measured. */
+export function ageText(ms: number): string {
+  return ms < 100_000 ? `${(ms / 1_000).toFixed(1)} s` : durationText(ms);
+}
+
+/** Like `ageText`, but with milliseconds below a second. */
+export function measuredText(ms: number): string {
+  return ms < 1_000 ? `${ms} ms` : ageText(ms);
+}
+
+/** "n1", "n1 and n2", "n1, n2 and 5 more". */
+export function listText(names: readonly string[]): string {
+  const all = [...new Set(names)];
+  const shown = all.length > NAMES_MAX ? [...all.slice(0, NAMES_MAX - 1), `${all.length - NAMES_MAX + 1} more`] : all;
+  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
+}
+
+export function countingText(topics: readonly string[]): string {
+  return `Still counting the dead and parked tasks of ${listText(topics)}`;
+}
+
+/**
+ * Returns the headline that replaces "All well" while older failures are unresolved, or may be: those of the
+ * `uncounted` topics are not known yet. Returns undefined if `sentence` can stay. In JSON, it always stays.
+ */
+export function openFailuresText(
+  sentence: string,
+  sumOf: (kind: "dead" | "parked") => number,
+  uncounted: readonly string[],
+): { readonly text: string; readonly advice: string } | undefined {
+  const kinds = (["dead", "parked"] as const).filter((kind) => sumOf(kind) > 0);
+  if (kinds.length + uncounted.length === 0 || !sentence.startsWith(ALL_WELL)) return undefined;
+  const advice = sentence.replace(ALL_WELL, "Nothing else is wrong");
+  if (kinds.length === 0) return { text: countingText(uncounted), advice };
+  const tasks = listText(kinds.map((kind) => `${numberText(sumOf(kind))} ${kind}`));
+  const text = `${tasks} ${sumOf("dead") + sumOf("parked") === 1 ? "task waits" : "tasks wait"} for a decision`;
+  return { text: uncounted.length === 0 ? text : `At least ${text}`, advice };
+}
+
+/** `at` is a text in ISO 8601, or milliseconds since 1970. */
+export function timeText(at: string | number): string {
+  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+/** With milliseconds, for the end of a task: as the bound of a period, the text then includes that task. */
+export function exactTimeText(at: string | number): string {
+  return `${new Date(at).toISOString().slice(0, 23).replace("T", " ")} UTC`;
+}
+
+/** "10 per second and 5 at a time"; "" if there is neither value. */
+export function limitText({
+  perSecond,
+  concurrency,
+}: Partial<Record<"perSecond" | "concurrency", number | undefined>>): string {
+  const rate = perSecond && `${Number(perSecond < 1 ? perSecond.toPrecision(3) : perSecond.toFixed(3))} per second`;
+  return [rate, concurrency && `${concurrency} at a time`].filter(Boolean).join(" and ");
+}
+
+/** Returns a message of the alarm `later` without its topic's name, so that those of one cause are equal. */
+export function withoutLaterTopic(message: string): string {
+  const name = new RegExp(`${DUE_IN}(\\S+)${MUST_WAIT}`).exec(message)?.[1];
+  return name === undefined ? message : message.replaceAll(name, "");
+}
+
+/** Records and JSON give an aborted task the reason "poison". People read "aborted". */
+export function reasonWord({ reason, error }: { readonly reason: string; readonly error: string }): string {
+  return reason === "poison" && error.startsWith(`AbortError: ${ABORTED_BY}`) ? "aborted" : reason;
+}
+
+/** JSON gives a waiting duplicate the state of a task in doubt, although it has never run. */
+export function isWaitingDuplicate({ text }: { readonly text: string }): boolean {
+  return text.includes(`waits for ${DUPLICATE_WAIT}`);
+}
+
+/** "attempt 2 of 4, next on …". "" unless the task has failed under `retry`, which gives it `attemptsMax`, and has more. */
+export function retryText(
+  { attempts, attemptsMax = 0 }: { readonly attempts: number; readonly attemptsMax?: number | undefined },
+  dueAt: string | number,
+): string {
+  return attempts === 0 || attempts >= attemptsMax
+    ? ""
+    : `attempt ${attempts + 1} of ${attemptsMax}, next on ${timeText(dueAt)}`;
+}

@@ -1,0 +1,337 @@
+/**
+ * Keeps a node registered in ZooKeeper, and reports changes of the members and the leader as `CoordinatorEvent`s.
+ * `SessionCoordinator` uses it as its `CellSession`. `ZooKeeperSession` below it keeps a connection alive.
+ *
+ * The problem: watches do not survive a connection here, an ephemeral record does not survive its session, and either
+ * can end between any two requests. So after each new connection the node *arrives* (`#arrive`):
+ * 1. It checks that the cell's UUID is the one that it knows, and creates the cell's records if it is the first node.
+ * 2. It ends the session of its dead predecessor, and writes its own member record.
+ * 3. It reads the members and the leader, with watches, and only then emits "connected".
+ *
+ * Each arrival has its own `ZooKeeperCell` object, and `#arrival` is the current one. Suppose that arrival A waits for
+ * the list of members when the connection breaks, and arrival B then completes on a new connection. A must not report
+ * anything, or retry. That is why `arrival` is compared with `#arrival` after the `await`s and in each callback.
+ *
+ * Invariants:
+ * - "connected" is emitted only after the member record was written in the current session.
+ * - Z10: each watch is set before or with the read of its record, so no change is missed. A watch that fires marks
+ *   its record as stale, and `#refresh` reads until nothing is stale.
+ * - If the cell's records have vanished, the node emits "failed" and never creates them again.
+ */
+import { formatAddress } from "../../../util/address.ts";
+import { VouchError, describeError } from "../../../util/errors.ts";
+import type { CoordinatorEvent, MemberInfo, MemberRecord, Succession } from "../coordinator.ts";
+import type { CellSession } from "../session-coordinator.ts";
+import { quarantineDelayMs } from "../replacement.ts";
+import { SessionEventEmitter } from "../session-event-emitter.ts";
+import type { CellPaths } from "./connect-string.ts";
+import { hasCredentials } from "./connection-port.ts";
+import { PredecessorSession } from "./predecessor.ts";
+import { describeMove } from "./seal.ts";
+import { RecordProtection } from "./security/protection.ts";
+import { type SessionOptions, ZooKeeperSession } from "./session.ts";
+import type { SessionTicket } from "./session-supervisor.ts";
+import { type LeaderResult, type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
+import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
+
+export interface PresenceOptions {
+  readonly session: SessionOptions;
+  readonly paths: CellPaths;
+  readonly self: MemberInfo;
+  /**
+   * How long a node may start handlers without hearing from its leader. It decides whether a leader whose session still
+   * lives may be replaced. Without it, this node neither replaces a leader nor can be replaced.
+   */
+  readonly leaseMs?: number | undefined;
+  /**
+   * Passes sessions from one process of this node (the predecessor) to the next, so that a restart need not wait for
+   * their expiry.
+   */
+  readonly succession?: Succession | undefined;
+  readonly onEvent: (event: CoordinatorEvent) => void;
+}
+
+export class ZooKeeperPresence implements CellSession {
+  readonly #options: PresenceOptions;
+  readonly #session: ZooKeeperSession;
+  readonly #events: SessionEventEmitter;
+  /** null without credentials. */
+  readonly #protection: RecordProtection | null;
+  readonly #predecessor: PredecessorSession | null;
+  #clusterUuid: string | null = null;
+  #highestEpoch = 0;
+  #longestLeaderSessionMs = 0;
+  /** The current arrival, running or complete; null without a connection. */
+  #arrival: ZooKeeperCell | null = null;
+  /** The last arrival that has completed. */
+  #arrived: ZooKeeperCell | null = null;
+  #phase: "away" | "connected" | "suspended" = "away"; // "away" before the first session and after "lost"
+  #lostAtMs = 0;
+  /** The epoch whose leader this node suspects to have failed, for its member record. */
+  #suspects: number | null = null;
+  /** What must be read again. `self` means that this node's record must be written again. */
+  #stale = { members: false, leader: false, self: false };
+  /** The arrival for which `#refresh` is running. */
+  #refreshing: ZooKeeperCell | null = null;
+  #retry: ReturnType<typeof setTimeout> | null = null;
+  #warnedTimeoutMs = 0;
+
+  constructor(options: PresenceOptions) {
+    this.#options = options;
+    this.#events = new SessionEventEmitter(options.self.nodeId, options.session.sessionMs, options.onEvent);
+    const protection = new RecordProtection(options.paths, options.self.nodeId, (message) => this.warn(message));
+    this.#protection = hasCredentials(options.session) ? protection : null;
+    const session = { ...options.session, aclOfNewRecords: () => protection.aclOfNewRecords };
+    this.#session = new ZooKeeperSession(session, {
+      connected: (ticket) => this.#onConnected(ticket),
+      suspended: () => this.#onSuspended(),
+      lost: () => this.#onLost(),
+      failed: (server, attempt, reason) => this.warn(failureText(server, attempt, reason)),
+    });
+    const predecessor = options.succession?.predecessor ?? null;
+    this.#predecessor = predecessor && new PredecessorSession(predecessor, this.#session);
+  }
+
+  started(): Promise<void> {
+    return this.#events.started.promise;
+  }
+
+  clusterUuid(): string | null {
+    return this.#clusterUuid;
+  }
+
+  /**
+   * How long this node may still rely on its session; negative after that. This ends before ZooKeeper would expire the
+   * session: see `Coordinator.remainingMs`.
+   */
+  remainingMs(): number {
+    const untilMs = this.#phase === "away" ? this.#lostAtMs : this.#session.deadlineMs;
+    return Math.max(untilMs, 0) - this.#session.nowMs();
+  }
+
+  quarantineDelayMs(): number {
+    const sessionMs = Math.max(this.#longestLeaderSessionMs, this.#session.timeoutMs);
+    return quarantineDelayMs(sessionMs, this.#options.leaseMs ?? 0);
+  }
+
+  cell(): ZooKeeperCell | null {
+    this.#session.catchUp();
+    return this.#phase === "connected" ? this.#arrival : null;
+  }
+
+  sessionId(): string | null {
+    this.#session.catchUp();
+    return this.#phase === "away" ? null : this.#session.sessionId;
+  }
+
+  suspect(epoch: number | null): void {
+    if (epoch === this.#suspects) return;
+    this.#suspects = epoch;
+    // Without a connection, the next arrival writes the record.
+    if (this.#arrival !== null) this.#onWatch(this.#arrival, "self");
+  }
+
+  #ownRecord(): MemberRecord {
+    const { self } = this.#options;
+    return this.#suspects === null ? self : { ...self, suspects: this.#suspects };
+  }
+
+  async close(): Promise<void> {
+    this.#events.close();
+    this.#arrival = null;
+    this.#phase = "away";
+    this.#lostAtMs = 0;
+    if (this.#retry !== null) clearTimeout(this.#retry);
+    await this.#session.close();
+  }
+
+  #onConnected(ticket: SessionTicket): void {
+    const wantedMs = this.#options.session.sessionMs;
+    if (ticket.timeoutMs !== wantedMs && ticket.timeoutMs !== this.#warnedTimeoutMs) {
+      this.#warnedTimeoutMs = ticket.timeoutMs;
+      this.warn(`ZooKeeper grants sessions of ${ticket.timeoutMs} ms; ${wantedMs} ms were asked for`);
+    }
+    this.#options.succession?.onSession(ticket);
+    this.#startArrival(ticket.id);
+  }
+
+  #onSuspended(): void {
+    this.#arrival = null;
+    if (this.#phase !== "connected") return;
+    this.#phase = "suspended";
+    this.#events.emitSessionState("suspended");
+  }
+
+  #onLost(): void {
+    this.#arrival = null;
+    if (this.#phase === "away") return;
+    this.#phase = "away";
+    this.#lostAtMs = this.#session.nowMs();
+    this.#events.emitSessionState("lost");
+  }
+
+  #startArrival(session: string): void {
+    const arrival = new ZooKeeperCell(this.#session, session, this.#options.paths, this.#options.leaseMs);
+    this.#arrival = arrival;
+    void this.#arrive(arrival).catch((error: unknown) => this.#onFailure(arrival, error));
+  }
+
+  async #arrive(arrival: ZooKeeperCell): Promise<void> {
+    // Compare the UUID before creating anything: a cell that lost its records must not look like a new one.
+    if (this.#clusterUuid !== null) {
+      const found = await arrival.readUuid();
+      if (arrival !== this.#arrival) return;
+      if (found !== this.#clusterUuid) return this.#fail(this.#clusterUuid, found);
+    }
+    // A cell is "open" while its ACLs let anybody change its records. New records must then stay open too.
+    if (this.#protection !== null) await this.#protection.detectOpenCell(arrival.ask);
+    const uuid = await arrival.prepare();
+    if (arrival !== this.#arrival) return;
+    this.#takeUuid(uuid);
+    if (this.#predecessor !== null) await this.#predecessor.end(arrival, this.#options.self.nodeId);
+    if (arrival !== this.#arrival) return;
+    const outcome = await arrival.register(this.#ownRecord());
+    if (arrival !== this.#arrival) return;
+    if (outcome === "taken") {
+      this.#events.warnIdIsTaken(this.#session.nowMs());
+      this.#retryLater(arrival);
+      return;
+    }
+    this.#events.registered();
+    const members = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
+    const leader = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
+    if (this.#protection !== null) await this.#protect(arrival, members.value);
+    if (arrival !== this.#arrival) return;
+    this.#phase = "connected";
+    this.#events.emitSessionState("connected");
+    this.#reportMembers(members);
+    this.#reportLeader(leader);
+    this.#events.started.resolve();
+    this.#arrived = arrival;
+    // Members or leader may have changed while they were read.
+    if (this.#isStale()) void this.#refresh(arrival);
+  }
+
+  #isStale(): boolean {
+    return this.#stale.members || this.#stale.leader || this.#stale.self;
+  }
+
+  /** Restricts the cell's records to this node's ZooKeeper users, once all `members` share a user with it. */
+  async #protect(arrival: ZooKeeperCell, members: readonly MemberInfo[]): Promise<void> {
+    const nodeIds = members.map(({ nodeId }) => nodeId);
+    await this.#protection?.apply(arrival.ask, arrival.session, nodeIds);
+  }
+
+  #takeUuid(uuid: string): void {
+    const { paths } = this.#options;
+    if (!/^[0-9a-f]{32}$/.test(uuid))
+      throw new VouchError("refused", describeMove(paths.base, uuid) ?? `${paths.uuid} is not a UUID: ${uuid}`);
+    this.#clusterUuid = uuid;
+  }
+
+  /**
+   * The cell's records are gone, or have moved. The node must not create new ones, because a new cell would not know
+   * which tasks have run.
+   */
+  #fail(known: string, found: string | null): void {
+    const { paths, session } = this.#options;
+    const moved = describeMove(paths.base, found);
+    if (moved !== null) return this.#events.emit({ type: "failed", message: moved });
+    const servers = session.servers.map(formatAddress).join(",");
+    const what =
+      found === null
+        ? `${paths.uuid} is gone: its data was wiped, or set up again`
+        : `${paths.uuid} is ${found}, and this node knows ${known}: its data was set up again, or it is another ensemble`;
+    this.#events.emit({
+      type: "failed",
+      message:
+        `ZooKeeper ${servers} has no records of this cell any more (${what}). Without a backup, ` +
+        `${RECOVER_ADVICE}. Or do it by hand: ` +
+        `Stop all nodes of the cell and restore ZooKeeper's data from a backup; or, if there is none, remove ${paths.base} with all below it, create ` +
+        `${paths.uuid} with the text ${known} and ${paths.epoch} with the text ${this.#highestEpoch}, and start the nodes: ` +
+        `what may have run and is not committed is then checked before it runs again`,
+    });
+  }
+
+  #onFailure(arrival: ZooKeeperCell, error: unknown): void {
+    if (!(error instanceof VouchError)) throw error;
+    if (arrival !== this.#arrival) return;
+    if (error.code === "refused" && this.#clusterUuid === null) {
+      this.#events.started.reject(new VouchError("configuration", describeError(error), { cause: error }));
+    }
+    this.warn(describeError(error));
+    // A connection keeps the certificate that it began with. To try a replaced file, the retry must reconnect.
+    this.#retryLater(arrival, error.code === "refused" && Boolean(this.#options.session.tls?.certificate));
+  }
+
+  #retryLater(arrival: ZooKeeperCell, reconnects: boolean = false): void {
+    if (this.#retry !== null) clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => {
+      if (arrival !== this.#arrival) return;
+      if (reconnects) this.#session.reconnect("connecting again, with the certificate that the file has now");
+      else this.#startArrival(arrival.session);
+    }, this.#session.timeoutMs / 6);
+  }
+
+  #onWatch(arrival: ZooKeeperCell, what: "members" | "leader" | "self"): void {
+    if (arrival !== this.#arrival) return;
+    this.#stale[what] = true;
+    if (this.#arrived === arrival && this.#refreshing !== arrival) void this.#refresh(arrival);
+  }
+
+  async #refresh(arrival: ZooKeeperCell): Promise<void> {
+    this.#refreshing = arrival;
+    try {
+      while (arrival === this.#arrival && this.#isStale()) {
+        await this.#refreshOnce(arrival);
+      }
+    } catch (error) {
+      this.#onFailure(arrival, error);
+    } finally {
+      if (this.#refreshing === arrival) this.#refreshing = null;
+    }
+  }
+
+  async #refreshOnce(arrival: ZooKeeperCell): Promise<void> {
+    const { members, leader, self } = this.#stale;
+    this.#stale = { members: false, leader: false, self: false };
+    if (members) {
+      const result = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
+      if (arrival !== this.#arrival) return;
+      this.#reportMembers(result);
+      // An operator may have deleted this node's record. Then register again.
+      if (!result.value.some((member) => member.nodeId === this.#options.self.nodeId))
+        this.#startArrival(arrival.session);
+      else if (this.#protection?.isOpen === true) await this.#protect(arrival, result.value);
+    }
+    if (leader && arrival === this.#arrival) {
+      const result = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
+      if (arrival === this.#arrival) this.#reportLeader(result);
+    }
+    if (self && arrival === this.#arrival) await arrival.register(this.#ownRecord());
+  }
+
+  #reportMembers(result: QueryResult<readonly MemberInfo[]>): void {
+    for (const warning of result.unreadable) this.warn(warning);
+    this.#events.emitIfChanged({ type: "members", members: result.value });
+  }
+
+  #reportLeader(result: LeaderResult): void {
+    for (const warning of result.unreadable) this.warn(warning);
+    this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
+    this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, result.sessionMs ?? 0);
+    this.#events.emitIfChanged({
+      type: "leader",
+      leader: result.value,
+      ...(result.isReplaceable && { isReplaceable: true }),
+    });
+  }
+
+  warn(message: string): void {
+    this.#events.warn(message);
+  }
+}
+
+export function failureText(server: string, attempt: number, reason: string): string {
+  return `ZooKeeper ${server}: ${reason} (try ${attempt})`;
+}

@@ -1,0 +1,339 @@
+/**
+ * `TaskAdmin` on Kafka: describes and creates topics, and reads a group's offsets, for nodes and commands. It connects
+ * on first use, and connects again after a request has failed with `unavailable`.
+ */
+import type Cluster from "kafkajs/src/cluster";
+import { createErrorFromCode } from "kafkajs/src/protocol/error";
+import { ConfigurationError, describeError, VouchError } from "../../../util/errors.ts";
+import { endsWithin } from "../../../util/waiting.ts";
+import { partitionKey } from "../partition-positions.ts";
+import { type Acl, formatAcl } from "../acls.ts";
+import {
+  type CellGroup,
+  clientIdOf,
+  type DurableTopic,
+  type GroupMembers,
+  type GroupOffset,
+  type PartitionCommit,
+  type TaskAdmin,
+  type TopicDescription,
+  type TopicDurability,
+  type TopicPartition,
+} from "../task-log.ts";
+import {
+  anyBroker,
+  describeGroup,
+  findBrokerById,
+  findGroupCoordinator,
+  type Partitions,
+  requestPartitions,
+} from "./admin-requests.ts";
+import {
+  probeCommitMetadataLimit,
+  lacksTopicIds,
+  littleMetadataText,
+  missingRequests,
+  missingRequestsText,
+  noEpochEndsText,
+  noTopicIdsText,
+} from "./broker-support.ts";
+import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
+import { createCommand, isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
+import {
+  byTopic,
+  fetchCommits,
+  committedOffsets,
+  EARLIEST,
+  ERROR,
+  LATEST,
+  listOffsets,
+  newCluster,
+} from "./client/kafkajs-hooks.ts";
+import { offersEpochEnds } from "./client/metadata-requests.ts";
+import { creationAdvice } from "./creation-advice.ts";
+import { createPlainTopic, TopicCreator } from "./durable-topics.ts";
+import { beginInitialDelay } from "./group/initial-delay.ts";
+import { removeMembers } from "./group/remove-members.ts";
+import { cellTagIn } from "./group/sticky-assigner.ts";
+import { checkAcls } from "./inspection/acl-check.ts";
+import { describeTopics } from "./topic-durability.ts";
+
+const CLOSE_MS = 5_000;
+const BUSY_MS = 10_000;
+const BUSY_POLL_MS = 100;
+const CREATED_WITHIN_MS = 30_000;
+const CREATED_POLL_MS = 50;
+
+const isGroupForbidden = withCode("GROUP_AUTHORIZATION_FAILED");
+
+interface Connected {
+  readonly client: KafkaClient;
+  readonly cluster: Promise<Cluster>;
+}
+
+/**
+ * The topics whose settings are unreadable and have been warned about, per task log (keyed by its options object). A
+ * node reads the journal's settings every minute, and must not repeat the warning each time.
+ */
+const HIDDEN_TOPICS = new WeakMap<object, Set<string>>();
+
+export class KafkaAdmin implements TaskAdmin {
+  readonly hasExclusiveGroups = true;
+  readonly #options: KafkaTaskLogOptions;
+  readonly #name: string;
+  readonly #onEnded: () => void;
+  readonly #creator = new TopicCreator({ isDryRun: false });
+  #connected: Connected | null = null;
+  #closing: Promise<void> | null = null;
+
+  constructor(options: KafkaTaskLogOptions, onEnded: () => void) {
+    this.#options = options;
+    this.#name = `Kafka ${options.brokers.join(",")}`;
+    this.#onEnded = onEnded;
+  }
+
+  async checkVersions(): Promise<void> {
+    const missing = await this.#request("describing the broker failed", async (cluster) =>
+      missingRequests(await anyBroker(cluster)),
+    );
+    if (missing.length > 0) throw new ConfigurationError([missingRequestsText(this.#name, missing)]);
+  }
+
+  deniedAcls(acls: readonly Acl[]): Promise<readonly Acl[]> {
+    return this.#request("checking the ACLs failed", async (cluster) => {
+      const verdicts = await checkAcls(await anyBroker(cluster), acls);
+      return acls.filter((acl) => verdicts.get(acl) === "denied");
+    });
+  }
+
+  async warnOfLimits(groupId: string, topic: string, metadataBytes: number): Promise<void> {
+    const { onWarning } = this.#options;
+    if (await this.#request(`describing ${topic} failed`, (cluster) => lacksTopicIds(cluster, topic)))
+      onWarning(noTopicIdsText(this.#name));
+    if (!offersEpochEnds(await this.#request("describing the broker failed", anyBroker)))
+      onWarning(noEpochEndsText(this.#name));
+    // A failure of this probe is ignored. A commit that is too large stops its partition, but loses nothing.
+    const lack = await this.#request(`asking the group coordinator of ${groupId} failed`, (cluster) =>
+      probeCommitMetadataLimit(cluster, groupId, topic, metadataBytes),
+    ).catch(() => "");
+    if (lack !== "") onWarning(littleMetadataText(this.#name, lack));
+  }
+
+  howToCreate(topic: string): string {
+    return createCommand(topic);
+  }
+
+  async describeTopic(topic: string): Promise<TopicDescription | null> {
+    const partitions = await this.#request(`describing ${topic} failed`, (cluster) =>
+      describePartitions(cluster, topic),
+    );
+    return partitions === null ? null : { topic, partitions: partitions.length };
+  }
+
+  async describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>> {
+    const described = [
+      ...(await this.#request("describing topics failed", (cluster) => describeTopics(cluster, topics))),
+    ];
+    const warned = HIDDEN_TOPICS.get(this.#options) ?? new Set<string>();
+    HIDDEN_TOPICS.set(this.#options, warned);
+    const notYetWarned = described.filter(([name]) => !warned.has(name));
+    for (const [reason, hidden] of Map.groupBy(notYetWarned, ([, { hiddenBecause }]) => hiddenBecause)) {
+      if (reason === "") continue;
+      for (const [name] of hidden) warned.add(name);
+      const names = hidden.map(([name]) => name).join(", ");
+      this.#options.onWarning(
+        `the settings of ${names} cannot be read, so no warning comes if they lose records: ${reason}`,
+      );
+    }
+    return new Map(described.map(([name, { durability }]) => [name, durability]));
+  }
+
+  async createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void> {
+    const wanted = { topic, numPartitions: partitions };
+    await this.#request(`creating ${topic} failed`, async (cluster) => {
+      try {
+        if (durable === undefined) return await createPlainTopic(cluster, wanted);
+        const { warning } = await this.#creator.create(cluster, wanted, durable);
+        if (warning !== "") this.#options.onWarning(warning);
+      } catch (thrown) {
+        const advice = creationAdvice(topic, thrown, durable);
+        throw advice === "" ? thrown : toVouchError(`${this.#name}: creating ${topic} failed`, thrown, advice);
+      }
+    });
+    // The controller responds before the partitions have leaders.
+    const startedMs = performance.now();
+    while (!(await this.#request(`describing ${topic} failed`, (cluster) => hasLeaders(cluster, topic)))) {
+      if (performance.now() - startedMs > CREATED_WITHIN_MS) {
+        throw new VouchError("unavailable", `topic ${topic} was created, but has no leaders yet`);
+      }
+      await Bun.sleep(CREATED_POLL_MS);
+    }
+  }
+
+  groupOffsets(groupId: string, topic: string): Promise<readonly GroupOffset[]> {
+    const what = `asking for the positions of group ${groupId} in ${topic} failed`;
+    return this.#groupRequest(groupId, what, (cluster) => listGroupOffsets(cluster, groupId, topic));
+  }
+
+  logEnds(topic: string): Promise<readonly number[]> {
+    return this.#request(`asking for the ends of ${topic} failed`, (cluster) => listLogEnds(cluster, topic));
+  }
+
+  groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]> {
+    return this.#groupRequest(groupId, `asking for the commits of group ${groupId} failed`, async (cluster) =>
+      fetchCommits(await findGroupCoordinator(cluster, groupId), groupId, needed),
+    );
+  }
+
+  replaceCommits(groupId: string, commits: readonly PartitionCommit[]): Promise<void> {
+    const topics = byTopic(commits, ({ partition, position, metadata }) => ({
+      partition,
+      offset: String(position),
+      metadata,
+    }));
+    return this.#groupRequest(groupId, `setting the offsets of group ${groupId} failed`, async (cluster) => {
+      const coordinator = await findGroupCoordinator(cluster, groupId);
+      await coordinator.offsetCommit({ groupId, memberId: "", groupGenerationId: -1, topics });
+    });
+  }
+
+  groupMembers(groupId: string): Promise<GroupMembers> {
+    return this.#groupRequest(groupId, `asking for the members of group ${groupId} failed`, async (cluster) => {
+      const { assigner, members } = await describeGroup(await findGroupCoordinator(cluster, groupId), groupId);
+      return { cellTag: cellTagIn(assigner), clientIds: members.map(({ clientId }) => clientId) };
+    });
+  }
+
+  /** Does not wait for a busy coordinator: meanwhile the node may join again, which only the caller can know. */
+  removeFromGroup(groupId: string, nodeId: string, cellTag: string): Promise<boolean> {
+    const remove = (cluster: Cluster): Promise<boolean> =>
+      removeMembers(cluster, groupId, { clientId: clientIdOf(nodeId), cellTag });
+    return this.#groupRequest(groupId, `removing ${nodeId} from group ${groupId} failed`, remove, 0);
+  }
+
+  async beginInitialDelay(group: CellGroup): Promise<void> {
+    // The error is dropped inside the request, which would otherwise close the connection that others share.
+    const begin = (cluster: Cluster): Promise<void> => beginInitialDelay(cluster, this.#options, group).catch(() => {});
+    await Promise.allSettled([this.#request(`joining group ${group.groupId} failed`, begin, 0)]);
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#disconnect().then(() => this.#onEnded());
+    return this.#closing;
+  }
+
+  /** Reports a missing ACL on the group as `unavailable`, so that a node waits for the ACL instead of exiting. */
+  async #groupRequest<T>(
+    groupId: string,
+    what: string,
+    send: (cluster: Cluster) => Promise<T>,
+    busyMs = BUSY_MS,
+  ): Promise<T> {
+    try {
+      return await this.#request(what, send, busyMs);
+    } catch (thrown) {
+      if (!isGroupForbidden(thrown)) throw thrown;
+      const toDo = `to do: allow this node's user ${formatAcl({ operation: "Read", type: "group", name: groupId })}`;
+      throw new VouchError("unavailable", `${describeError(thrown)}; ${toDo}`);
+    }
+  }
+
+  /**
+   * Runs a request on the shared connection. While Kafka is busy, as during an election, retries for up to `busyMs`.
+   * @param what the beginning of the error message
+   */
+  async #request<T>(what: string, send: (cluster: Cluster) => Promise<T>, busyMs = BUSY_MS): Promise<T> {
+    const startedMs = performance.now();
+    for (;;) {
+      if (this.#closing !== null) throw new VouchError("closed", "the admin was closed");
+      this.#connected ??= this.#connect();
+      const connected = this.#connected;
+      try {
+        const cluster = await connected.cluster;
+        await cluster.connect();
+        return await send(cluster);
+      } catch (thrown) {
+        if (!isBusy(thrown) || performance.now() - startedMs >= busyMs) {
+          const error = toVouchError(`${this.#name}: ${what}`, thrown);
+          if (error.code === "unavailable" && this.#connected === connected) await this.#disconnect();
+          throw error;
+        }
+      }
+      await Bun.sleep(BUSY_POLL_MS);
+    }
+  }
+
+  #connect(): Connected {
+    const client = createClient(this.#options, this.#options.onWarning);
+    return { client, cluster: newCluster(client.kafka) };
+  }
+
+  async #disconnect(): Promise<void> {
+    const connected = this.#connected;
+    this.#connected = null;
+    if (connected === null) return;
+    const { client, cluster } = connected;
+    await endsWithin(
+      cluster.then((open) => open.disconnect()),
+      CLOSE_MS,
+    );
+    client.closeSockets();
+  }
+}
+
+/** Returns null if the topic does not exist. */
+async function describePartitions(cluster: Cluster, topic: string): Promise<Partitions | null> {
+  const { errorCode, value } = (await requestPartitions(cluster, [topic])).get(topic)!;
+  if (errorCode === ERROR.unknownTopic) return null;
+  if (errorCode !== ERROR.none) throw createErrorFromCode(errorCode);
+  return value;
+}
+
+async function hasLeaders(cluster: Cluster, topic: string): Promise<boolean> {
+  const partitions = (await describePartitions(cluster, topic)) ?? [];
+  return partitions.length > 0 && partitions.every(({ leader }) => leader >= 0);
+}
+
+async function findLeaders(cluster: Cluster, topic: string): Promise<(TopicPartition & { readonly leader: number })[]> {
+  const partitions = await describePartitions(cluster, topic);
+  if (partitions === null) throw createErrorFromCode(ERROR.unknownTopic);
+  if (partitions.some(({ leader }) => leader < 0)) throw createErrorFromCode(ERROR.noLeader);
+  return partitions.map(({ partitionId, leader }) => ({ topic, partition: partitionId, leader }));
+}
+
+/** Rethrows "unknown topic" as a retriable error: the topic is known to exist, so that broker's metadata only lags. */
+function failForKnownTopic(thrown: unknown): never {
+  throw isUnknownTopic(thrown) ? createErrorFromCode(ERROR.noLeader) : thrown;
+}
+
+async function listLogEnds(cluster: Cluster, topic: string): Promise<readonly number[]> {
+  const ends: number[] = [];
+  const asking = [...Map.groupBy(await findLeaders(cluster, topic), ({ leader }) => leader)].map(async ([id, own]) => {
+    const listed = await listOffsets(await findBrokerById(cluster, id), own, LATEST);
+    for (const { partition } of own) ends[partition] = listed.get(partitionKey(topic, partition))!;
+  });
+  await Promise.all(asking).catch(failForKnownTopic);
+  return ends;
+}
+
+async function listGroupOffsets(cluster: Cluster, groupId: string, topic: string): Promise<readonly GroupOffset[]> {
+  const coordinator = findGroupCoordinator(cluster, groupId);
+  // If both requests fail, the topic's error is thrown. This handler keeps the other from being an unhandled rejection.
+  coordinator.catch(() => {});
+  const asked = await findLeaders(cluster, topic);
+  const offsets: GroupOffset[] = [];
+  // The log ends are requested last, so that no committed offset and no log start can lie above its log end.
+  const committed = committedOffsets({ coordinator: await coordinator, groupId }, asked);
+  const asking = [...Map.groupBy(asked, ({ leader }) => leader)].map(async ([id, own]) => {
+    const leader = await findBrokerById(cluster, id);
+    const [commits, starts] = await Promise.all([committed, listOffsets(leader, own, EARLIEST)]);
+    const ends = await listOffsets(leader, own, LATEST);
+    for (const { partition } of own) {
+      const key = partitionKey(topic, partition);
+      const commit = commits.get(key) ?? { committed: null, metadata: "" };
+      offsets.push({ partition, ...commit, logStart: starts.get(key)!, logEnd: ends.get(key)! });
+    }
+  });
+  await Promise.all([committed, ...asking]).catch(failForKnownTopic);
+  return offsets.toSorted((a, b) => a.partition - b.partition);
+}

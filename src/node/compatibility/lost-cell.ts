@@ -1,0 +1,140 @@
+/**
+ * Keeps a node from creating a new cell where one has run before. With `--coordinator kafka`, an empty topic looks like
+ * a new cell. But the topic may have been deleted, or the cell may still have its records in ZooKeeper. A new cell
+ * would then lack the pauses, cancels and schedules, and its epochs would begin again at 1. So a starting node and
+ * `vouch doctor` look for the traces of a cell: a move that has begun, the group's commits, and the journal.
+ *
+ * With ZooKeeper, the commits reveal a lost cell in `group-owner.ts`, and the journal does in `refuseLostWatermarks`.
+ */
+import type { TaskType } from "../../tasks/definition/task-type.ts";
+import type { Coordinator, WatermarkRecord } from "../../backends/coordinator/coordinator.ts";
+import { encodeRecord, INITIAL_WATERMARKS } from "../../backends/coordinator/records.ts";
+import { LATER_FROM } from "../../core/protocol/identity.ts";
+import { WAITING_PARTITION } from "../../tasks/records/later.ts";
+import type { PartitionCommit, TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
+import { ConfigurationError } from "../../util/errors.ts";
+import { refuseForeignJournal } from "../journal/journal-topic.ts";
+import { listCellCommits } from "./group-owner.ts";
+import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+
+const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${OTHER_GROUP_WARNING}`;
+
+export interface NewCell {
+  readonly taskLog: Pick<TaskLog, "admin" | "journal">;
+  readonly tasks: readonly Pick<TaskType, "topic" | "laterTopic">[];
+  readonly cell: string;
+  readonly cellTopic: string;
+  readonly group: string;
+  readonly journalTopic: string;
+  readonly journalIds: "readable" | "hashed";
+  readonly dedupEpoch: number;
+  /** Whether `vouch move-cell` has written to the cell's topic. */
+  readonly hasMoveBegun: () => Promise<boolean>;
+}
+
+/**
+ * Call this if the cell's topic holds no cell. Writes nothing.
+ * @param commits the group's commits, if the caller has them already
+ * @throws ConfigurationError if there was a cell; VouchError (retriable) while Kafka does not answer
+ */
+export async function refuseLostCell(cell: NewCell, commits?: readonly PartitionCommit[]): Promise<void> {
+  const { taskLog, group, journalTopic: name } = cell;
+  if (await cell.hasMoveBegun())
+    throw new ConfigurationError([
+      `the cell's move from ZooKeeper to the topic ${cell.cellTopic} is unfinished; to do: run "vouch move-cell" again`,
+    ]);
+  await using stack = new AsyncDisposableStack();
+  const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
+  const [newest] = listCellCommits(commits ?? (await admin.groupCommits(group)));
+  if (newest !== undefined) {
+    const trace = `group ${group} has a cell's commits in topic ${newest.topic}`;
+    throw refusal(cell, trace, createLine(cell, newest.uuid, String(newest.epoch)));
+  }
+  // A cell that has had no task yet has left no trace, but its nodes are in the group. Doctor checks those by itself.
+  const members = commits === undefined ? await admin.groupMembers?.(group) : undefined;
+  if (members !== undefined && members.cellTag !== "")
+    throw new ConfigurationError([
+      `topic ${cell.cellTopic} holds no cell, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
+        "to do: if they use ZooKeeper, stop them and run vouch move-cell. " +
+        FOR_ANOTHER_CELL,
+    ]);
+  if ((await admin.describeTopic(name)) === null) return;
+  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  const { ends, tail } = await refuseForeignJournal({ ...cell, topic, name });
+  // After a stop beyond all retentions, the end of the empty journal is the only trace.
+  if (ends.logEnd === 0) return;
+  // The journal names neither the cell's UUID nor its epoch. Without commits, no UUID is wrong.
+  const blanks = "with any 32 hex digits as UUID, and a number above the cell's last epoch as EPOCH";
+  const trace = `the journal ${name} ${tail.length > 0 ? `has records of group ${group}` : "had records, which have expired"}`;
+  if (cell.tasks.length === 0) throw refusal(cell, trace, "(name the task modules to see it)");
+  const watermarks = encodeRecord({ ...INITIAL_WATERMARKS, partitions: await listLogStarts(cell, admin) });
+  throw refusal(cell, trace, `${createLine(cell, "UUID", "EPOCH", watermarks)}, ${blanks}`);
+}
+
+export interface ZooKeeperCell extends Omit<NewCell, "cell" | "cellTopic" | "hasMoveBegun"> {
+  readonly coordinator: Pick<Coordinator, "changeTopicList" | "readWatermarks">;
+  readonly admin: TaskAdmin;
+}
+
+/**
+ * Refuses a node if only the journal is left of its cell, so that nothing says how far the partitions have come. Call
+ * this before the node lists its topics. Writes nothing, and does nothing on a log without servers.
+ * @throws ConfigurationError; VouchError (retriable) while a server does not answer
+ */
+export async function refuseLostWatermarks(cell: ZooKeeperCell): Promise<void> {
+  const { admin, taskLog, group, journalTopic: name } = cell;
+  if (admin.hasExclusiveGroups !== true || !(await looksNew(cell))) return;
+  if ((await admin.describeTopic(name)) === null || listCellCommits(await admin.groupCommits(group)).length > 0) return;
+  await using stack = new AsyncDisposableStack();
+  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  const { ends } = await refuseForeignJournal({ ...cell, topic, name });
+  // Another node of a new cell may have written to the journal meanwhile. But it has listed its topics before that.
+  if (ends.logEnd === 0 || !(await looksNew(cell))) return;
+  const partitions = await listLogStarts(cell, admin);
+  if (Object.keys(partitions).length === 0) return;
+  throw new ConfigurationError([
+    `ZooKeeper has no watermarks of this cell, and group ${group} has no commits, but the journal ${name} shows that ` +
+      "a cell has run here, so finished tasks could run again; to do: if the data was lost, " +
+      `${RECOVER_ADVICE}. Otherwise check --cell, --zookeeper and --zookeeper-root. To begin afresh, delete the ` +
+      `journal. A restore by hand (docs/operate/data-loss.md) needs these watermarks: ${encodeRecord({ ...INITIAL_WATERMARKS, partitions })}`,
+  ]);
+}
+
+async function looksNew({ coordinator }: ZooKeeperCell): Promise<boolean> {
+  const { topics } = await coordinator.changeTopicList((list) => list);
+  return topics.length === 0 && Object.keys((await coordinator.readWatermarks()).value.partitions).length === 0;
+}
+
+/**
+ * A partition with neither a commit nor a watermark looks new (R15c), so its finished tasks would run again. With a
+ * watermark at its first record, all of its tasks are in doubt instead.
+ */
+async function listLogStarts(
+  { tasks, group, dedupEpoch }: Pick<NewCell, "tasks" | "group" | "dedupEpoch">,
+  admin: TaskAdmin,
+): Promise<Record<string, WatermarkRecord>> {
+  const rows: Record<string, WatermarkRecord> = {};
+  for (const { topic, laterTopic } of tasks)
+    for (const name of [topic, laterTopic]) {
+      if ((await admin.describeTopic(name)) === null) continue;
+      for (const { partition, logStart, logEnd } of await admin.groupOffsets(group, name))
+        if (logStart < logEnd && (name === topic || partition !== WAITING_PARTITION))
+          rows[`${topic}#${name === topic ? partition : LATER_FROM + partition}`] = [logStart, logStart, dedupEpoch];
+    }
+  return rows;
+}
+
+/** The record with which an operator puts the cell back into its topic. */
+function createLine({ cell }: NewCell, uuid: string, epoch: string, watermarks?: string): string {
+  const records = watermarks === undefined ? "" : `,"records":${JSON.stringify([["watermarks", watermarks]])}`;
+  return `{"vouch":1,"type":"create","cell":"${cell}","uuid":"${uuid}","epoch":${epoch}${records}}`;
+}
+
+function refusal({ cellTopic }: NewCell, trace: string, line: string): ConfigurationError {
+  return new ConfigurationError([
+    `topic ${cellTopic} holds no cell, but one has run here: ${trace}; to do: if the topic was lost, ` +
+      `${RECOVER_ADVICE}. If that cell's records are in ZooKeeper, stop all nodes and run vouch move-cell. ` +
+      `${FOR_ANOTHER_CELL}. A restore by hand (docs/operate/data-loss.md) needs this line: ${line}`,
+  ]);
+}

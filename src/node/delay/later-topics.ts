@@ -1,0 +1,317 @@
+/**
+ * All of this node's work on the `<topic>.later` topics, mostly on behalf of `Consumption`:
+ * - It runs a `LaterTopic`, which moves due records, for each partition 0 that this node owns.
+ * - It turns the records of the due partitions (all but partition 0) back into tasks, and writes their tombstones when
+ *   they are done.
+ * - It writes the core's pulls of key backlogs (`backlogs.ts`).
+ */
+import { LATER_FROM, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
+import type { DeliveredBatch, StartConditions } from "../../core/protocol/events.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import { usesKeys } from "../../core/protocol/settings.ts";
+import { describeError } from "../../util/errors.ts";
+import type { RuntimeLog } from "../../util/log.ts";
+import { CANCELLABLE_HEADER, isPlainRecord, readHeaderText } from "../../tasks/records/headers.ts";
+import { buildTombstone, DueRecord, isInBacklog, parseRunAt } from "../../tasks/records/later.ts";
+import type {
+  AssignedPartition,
+  CommitOutcome,
+  TaskConsumer,
+  TaskLog,
+  TaskProducer,
+  TaskRecord,
+} from "../../backends/task-log/task-log.ts";
+import type { OpenedTopic } from "../topics/opened-topic.ts";
+import { type HashKey, buildPullRecord } from "./backlogs.ts";
+import type { CellClock } from "../membership/cell-clock.ts";
+import type { UnresolvedTaskReconciler } from "../unresolved/reconciler.ts";
+import type { LongWait } from "../../admin/api/long-waits.ts";
+import type { RetryingShare } from "../../admin/api/retrying.ts";
+import { RetryingWaits } from "./retrying-waits.ts";
+import { FailedWaits } from "./failed-waits.ts";
+import { MoveErrorLog } from "./move-errors.ts";
+import { LaterTopic } from "./later-topic.ts";
+import type { SnapshotLimits } from "./snapshot-writer.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+import { isTickOffset } from "../../tasks/records/tick.ts";
+
+export interface LaterTopicsOptions {
+  readonly taskLog: Pick<TaskLog, "journal" | "producer">;
+  readonly topics: readonly Pick<OpenedTopic, "task" | "laterPartitions">[];
+  readonly names: PartitionNames;
+  /** The cell's time. `leadMs` is how far the latest clock of any node is ahead of it. */
+  readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
+  readonly unresolvedTasks?: Pick<UnresolvedTaskReconciler, "open" | "close">;
+  readonly hashKey?: HashKey;
+  readonly group: string;
+  readonly isPaused?: (topic: string) => boolean;
+  readonly snapshotLimits?: SnapshotLimits | undefined;
+  readonly onFatal: (error: Error) => void;
+  readonly log: RuntimeLog;
+}
+
+const PULLS_PER_WRITE_MAX = 1_000;
+const PULL_AGAIN_MS = 1_000;
+
+type Waits = NonNullable<DeliveredBatch["waits"]>;
+
+export class LaterTopics {
+  readonly #options: LaterTopicsOptions;
+  readonly #producer: TaskProducer;
+  readonly #errorLog: MoveErrorLog;
+  /** The topics whose tasks run in order per key (`order: "key"`). */
+  readonly #ordered: ReadonlySet<string>;
+  readonly #open = new Map<string, LaterTopic>();
+  /** The pulls that are not written yet, by topic and key. A topic is here while its pulls are being written. */
+  readonly #pulls = new Map<string, Map<number, number>>();
+  readonly #wholeReads = new Map<string, number>();
+
+  constructor(options: LaterTopicsOptions) {
+    this.#options = options;
+    this.#errorLog = new MoveErrorLog(options.log);
+    this.#ordered = new Set(options.topics.flatMap(({ task }) => (task.order === undefined ? [] : task.topic)));
+    this.#producer = options.taskLog.producer();
+  }
+
+  get topics(): LaterTopicsOptions["topics"] {
+    return this.#options.topics;
+  }
+
+  get errors(): readonly string[] {
+    return this.#owned().flatMap(([, { lastError }]) => (lastError === "" ? [] : lastError));
+  }
+
+  /** How many tasks wait in each `<topic>.later` whose records this node moves. */
+  get counts(): Readonly<Record<string, number>> {
+    return Object.fromEntries(this.#owned().map(([name, { count }]) => [name, count]));
+  }
+
+  /** How many of the waiting tasks are in the backlogs of keys, by the name of the user's topic. */
+  get keyBacklogs(): Readonly<Record<string, number>> {
+    return Object.fromEntries(
+      this.#owned().map(([name, { waiting }]) => [this.#findByLaterTopic(name).task.topic, waiting.keyBacklog]),
+    );
+  }
+
+  /** By the name of the user's topic: how often this node has read partition 0 from its start, without a snapshot. */
+  get wholeReads(): ReadonlyMap<string, number> {
+    return new Map(this.topics.map(({ task }) => [task.topic, this.#wholeReads.get(task.topic) ?? 0]));
+  }
+
+  get longWaits(): readonly LongWait[] {
+    const nowMs = this.#options.clock.nowMs();
+    return this.topics.flatMap(({ task }) => {
+      const open = this.#open.get(task.laterTopic);
+      return open?.isOwned === true ? open.failed!.longWaits(task.topic, nowMs) : [];
+    });
+  }
+
+  get retrying(): readonly RetryingShare[] {
+    const nowMs = this.#options.clock.nowMs();
+    return this.#owned().flatMap(([name, { retrying }]) => {
+      const { topic } = this.#findByLaterTopic(name).task;
+      return retrying?.isComplete
+        ? retrying.shares(topic, nowMs)
+        : { topic, isDelayed: true, count: null, oldestMs: 0 };
+    });
+  }
+
+  retryingIn(laterTopic: string): Pick<RetryingWaits, "has" | "isComplete"> | undefined {
+    return this.#open.get(laterTopic)?.retrying;
+  }
+
+  /** The first record of the user's topic that this node should have moved by now; null if there is none. */
+  firstDue(topic: string): { readonly laterTopic: string; readonly offset: number } | null {
+    const { topics, clock, isPaused } = this.#options;
+    const laterTopic = topics.find(({ task }) => task.topic === topic)?.task.laterTopic ?? "";
+    const open = this.#open.get(laterTopic);
+    if (open?.isOwned !== true || isPaused?.(topic) === true) return null;
+    const [offset] = open.waiting.due(clock.nowMs(), 1);
+    return offset === undefined ? null : { laterTopic, offset };
+  }
+
+  #owned(): (readonly [name: string, LaterTopic])[] {
+    return [...this.#open].filter(([, { isOwned }]) => isOwned);
+  }
+
+  forEachWaiting(laterTopic: string, visit: (offset: number, dueAtMs: number) => void): void {
+    this.#open.get(laterTopic)?.waiting.forEach(visit);
+  }
+
+  /** From now on this node moves the due records of these partitions, and of no others. */
+  own(partitions: readonly AssignedPartition[], generation: number, consumer: Pick<TaskConsumer, "commit">): void {
+    this.#closeExcept(partitions.map(({ topic }) => topic));
+    for (const { topic, partition, committed, topicId } of partitions) {
+      const commit = (position: number): Promise<CommitOutcome> =>
+        consumer.commit(generation, [{ topic, partition, position, metadata: "" }]);
+      (this.#open.get(topic) ?? this.#openTopic(topic)).own({ generation, topicId, committed, commit });
+    }
+  }
+
+  /** Moves nothing until the next `own`. What was read stays in memory, because a rebalance moves few partitions. */
+  pause(): void {
+    for (const topic of this.#open.values()) topic.pause();
+  }
+
+  /**
+   * Turns fetched records of a due partition into tasks, with the key and value that they had in the user's topic.
+   * Leaves out the records of other cells. Records of any other partition are returned as they are.
+   */
+  restoreRecords(partitionId: PartitionId, records: readonly TaskRecord[]): readonly TaskRecord[] {
+    // The core numbers partition n of `<topic>.later` as `LATER_FROM` + n.
+    if (partitionOf(partitionId) < LATER_FROM) return records;
+    const topic = this.#options.names.topicOf(partitionId);
+    return records.flatMap(
+      (record) => DueRecord.of(record, topic, this.#options.group, partitionOf(partitionId)) ?? [],
+    );
+  }
+
+  /**
+   * Returns, by offset, how long each task must still wait, and the attempts and uncounted retries that it had before
+   * it was requeued. Returns undefined if there is nothing to report about any of the records.
+   * `gatherUntil` is given for a topic with `gatherMs`, and returns the time of a task that has no `run-at` (R30).
+   */
+  computeWaits(
+    records: readonly TaskRecord[],
+    topic = "",
+    gatherUntil?: (record: TaskRecord) => number,
+  ): Waits | undefined {
+    if (gatherUntil === undefined && records.every(isPlainRecord)) return undefined;
+    const isOrdered = this.#ordered.has(topic);
+    const nowMs = this.#options.clock.nowMs();
+    const leadMs = this.#options.clock.leadMs();
+    let waits: Map<number, StartConditions> | undefined;
+    for (const record of records) {
+      if (record instanceof DueRecord) {
+        waits ??= new Map();
+        const { attempts, runs } = record;
+        const uncountedRetries = record.uncountedRetriesAt(nowMs);
+        const ms = record.decision?.action === "reschedule" ? Math.max(0, parseRunAt(record) - nowMs) : 0;
+        const backlog = isInBacklog(record.laterHeaders) && { isBacklog: true };
+        const tick = isTickOffset(record.origin.offset) && { isTick: true };
+        waits.set(record.offset, {
+          attempts,
+          ms,
+          ...tick,
+          ...backlog,
+          ...(record.isRescheduled && { isRescheduled: true }),
+          ...(uncountedRetries && { uncountedRetries }),
+          ...(runs && { runs }),
+        });
+        continue;
+      }
+      const runAt = parseRunAt(record);
+      const gatherMs = runAt === 0 && gatherUntil !== undefined ? gatherUntil(record) - nowMs : 0;
+      if (gatherMs > 0)
+        (waits ??= new Map()).set(record.offset, { attempts: 0, ms: gatherMs, isCancellable: true, isGathering: true });
+      // In a topic with an order (`order: "key"`), a record with a key and `run-at` is refused when its key's turn
+      // comes (R26). It gets no wait, so that it does not block its key until then.
+      if (!(runAt > 0) || (isOrdered && record.key !== null)) continue;
+      waits ??= new Map();
+      const ms = Math.max(0, runAt - nowMs);
+      const isCancellable = ms > 0 && readHeaderText(record.headers, CANCELLABLE_HEADER) === "true";
+      waits.set(record.offset, {
+        attempts: 0,
+        ms,
+        ...(leadMs > 0 && { leadMs }),
+        ...(isCancellable && { isCancellable }),
+      });
+    }
+    return waits;
+  }
+
+  /** Writes tombstones for finished records of a due partition, so that compaction removes them. */
+  deleteFinished(partitionId: PartitionId, batches: readonly { readonly records: readonly TaskRecord[] }[]): void {
+    if (partitionOf(partitionId) < LATER_FROM) return;
+    const { topic, partition } = this.#options.names.toTopicPartition(partitionId);
+    const tombstones = batches.flatMap(({ records }) =>
+      records.flatMap((record) =>
+        record instanceof DueRecord ? buildTombstone(record.laterKey, partition, record.offset) : [],
+      ),
+    );
+    if (tombstones.length === 0) return;
+    // If this fails, the records only use disk space.
+    void this.#producer.send(topic, tombstones).catch(() => undefined);
+  }
+
+  /** Asks the owner of partition 0 to release `count` tasks that wait there for the key with the hash `key`. */
+  pull({ partitionId, key, count }: EffectOf<"pull">): void {
+    const topic = this.#options.names.topicOf(partitionId);
+    if (!this.#pulls.has(topic)) queueMicrotask(() => void this.#writePulls(topic));
+    this.#pulls.getOrInsert(topic, new Map()).set(key, count);
+  }
+
+  async #writePulls(topic: string): Promise<void> {
+    const { laterTopic } = this.topics.find(({ task }) => task.topic === topic)!.task;
+    for (let pulls = this.#pulls.get(topic); pulls?.size; pulls = this.#pulls.get(topic)) {
+      const batch = [...pulls.entries().take(PULLS_PER_WRITE_MAX)];
+      for (const [key] of batch) pulls.delete(key);
+      try {
+        await this.#producer.send(
+          laterTopic,
+          batch.map(([key, count]) => buildPullRecord(this.#options.group, key, count)),
+        );
+      } catch (error) {
+        // If the topic is gone from the map, `close` was called.
+        if (!this.#pulls.has(topic)) return;
+        this.#options.log("warn", `could not write to ${laterTopic}; it will be tried again`, {
+          error: describeError(error),
+        });
+        for (const [key, count] of batch) pulls.getOrInsert(key, count);
+        await Bun.sleep(PULL_AGAIN_MS);
+      }
+    }
+    this.#pulls.delete(topic);
+  }
+
+  async close(): Promise<void> {
+    this.#pulls.clear();
+    this.#closeExcept([]);
+    await this.#producer.close();
+  }
+
+  #closeExcept(names: readonly string[]): void {
+    for (const [name, topic] of this.#open) {
+      if (names.includes(name)) continue;
+      this.#open.delete(name);
+      this.#options.unresolvedTasks?.close(this.#findByLaterTopic(name).task.topic);
+      void topic.close();
+    }
+  }
+
+  #findByLaterTopic(name: string): LaterTopicsOptions["topics"][number] {
+    return this.#options.topics.find(({ task }) => task.laterTopic === name)!;
+  }
+
+  #openTopic(name: string): LaterTopic {
+    const { clock, group, log, onFatal, taskLog } = this.#options;
+    const nowMs = (): number => clock.nowMs();
+    const { task, laterPartitions: duePartitions } = this.#findByLaterTopic(name);
+    // `taskLog.journal` opens any topic for reading by offset. "later" names the pool of connections.
+    const topic = taskLog.journal(name, "later");
+    const producer = this.#producer;
+    const unresolved = this.#options.unresolvedTasks?.open(task.topic, { name, topic, producer }, () => opened.isOwned);
+    const opened: LaterTopic = new LaterTopic({
+      name,
+      duePartitions,
+      // Tasks with an order never move, so their keys have no backlogs.
+      hashKey: task.order === undefined ? this.#options.hashKey : undefined,
+      coPartitionsFor: usesKeys(task) ? task.topic : undefined,
+      group,
+      topic,
+      producer,
+      nowMs,
+      unresolved,
+      isTopicPaused: () => this.#options.isPaused?.(task.topic) ?? false,
+      failed: new FailedWaits(task),
+      retrying: new RetryingWaits(task),
+      snapshotLimits: this.#options.snapshotLimits,
+      onWholeRead: () => this.#wholeReads.set(task.topic, (this.#wholeReads.get(task.topic) ?? 0) + 1),
+      errorLog: this.#errorLog,
+      onFatal,
+      log,
+    });
+    this.#open.set(name, opened);
+    return opened;
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * The records in partition 0 of `<topic>.later` whose tasks are retrying, and since when. The table is empty in a
+ * healthy topic, however many tasks are delayed.
+ *
+ * Its columns come last in a snapshot, where 0.9.0 ignores them. A snapshot of 0.9.0 lacks them. Then every record
+ * that could be a retry gets an *unread* row, and `readSome` looks at these records while tasks already move. For
+ * example, with a back-off of at most 10 s, that leaves out a million reminders that are due tomorrow.
+ */
+import { type BackOff, longestOwnWaitMs } from "../../core/protocol/back-off.ts";
+import type { RetryingShare } from "../../admin/api/retrying.ts";
+import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
+import { peekHeaderText } from "../../tasks/records/headers.ts";
+import { isInBacklog } from "../../tasks/records/later.ts";
+import { parseRetryingSince } from "../../tasks/records/retrying.ts";
+import type { ScatteredReader } from "../../backends/task-log/scattered-reader.ts";
+import type { TaskRecord } from "../../backends/task-log/task-log.ts";
+import { OffsetTable } from "../../util/offset-table.ts";
+
+const COLUMNS = { sinceMs: Float64Array, isInBacklog: Uint8Array };
+/** The `sinceMs` of an unread row. */
+const UNREAD = -1;
+/** Due tasks wait for one such read at most. */
+const READ_RECORDS_MAX = 500;
+const READ_BYTES_MAX = 1024 * 1024;
+
+export class RetryingWaits {
+  readonly #backOff: BackOff;
+  #table = new OffsetTable(COLUMNS);
+  /** No row below this offset is unread. Infinity if none is. */
+  #unreadFrom = Infinity;
+
+  constructor(backOff: BackOff) {
+    this.#backOff = backOff;
+  }
+
+  get isComplete(): boolean {
+    return this.#unreadFrom === Infinity;
+  }
+
+  /** A retry that is due later than this from now is in `FailedWaits`, unless an operator has rescheduled it. */
+  get horizonMs(): number {
+    return longestOwnWaitMs(this.#backOff);
+  }
+
+  /** Call this for each waiting record, in the order of their offsets. */
+  take(record: TaskRecord, nowMs: number): void {
+    const sinceMs = parseRetryingSince(record);
+    if (sinceMs !== null) this.#fill(this.#table.add(record.offset), record, Math.min(sinceMs, nowMs));
+  }
+
+  /** Offsets must rise. */
+  addUnread(offset: number): void {
+    const row = this.#table.add(offset);
+    this.#table.columns.sinceMs[row] = UNREAD;
+    this.#unreadFrom = Math.min(this.#unreadFrom, offset);
+  }
+
+  async readSome(reader: Pick<ScatteredReader, "read">, nowMs: number): Promise<void> {
+    const table = this.#table;
+    const offsets: number[] = [];
+    for (let row = table.from(this.#unreadFrom); row >= 0 && offsets.length < READ_RECORDS_MAX; row = table.after(row))
+      if (table.columns.sinceMs[row] === UNREAD) offsets.push(table.offsetAt(row));
+    this.#unreadFrom = offsets[0] ?? Infinity;
+    if (offsets.length === 0) return;
+    const { records, missing } = await reader.read(offsets, READ_BYTES_MAX);
+    for (const offset of missing) this.delete(offset);
+    for (const record of records) {
+      const sinceMs = parseRetryingSince(record);
+      if (sinceMs === null) this.delete(record.offset);
+      else this.#fill(table.rowOf(record.offset), record, Math.min(sinceMs, nowMs));
+    }
+  }
+
+  has(offset: number): boolean {
+    return this.#table.rowOf(offset) >= 0;
+  }
+
+  delete(offset: number): void {
+    const row = this.#table.rowOf(offset);
+    if (row >= 0) this.#table.remove(row);
+  }
+
+  save(): ArrayBuffer[] {
+    return this.#table.save();
+  }
+
+  load(saved: Uint8Array<ArrayBuffer>[]): void {
+    this.#table.load(saved);
+    if (this.#table.columns.sinceMs.includes(UNREAD)) this.#unreadFrom = 0;
+  }
+
+  clear(): void {
+    this.#table = new OffsetTable(COLUMNS);
+    this.#unreadFrom = Infinity;
+  }
+
+  /** Only for a complete table. An outage can leave a million rows, so the loop only compares local numbers. */
+  shares(topic: string, nowMs: number): RetryingShare[] {
+    const table = this.#table;
+    const { sinceMs, isInBacklog: inBacklog } = table.columns;
+    let firstMs = nowMs;
+    let due = 0;
+    for (let row = 0, { length } = table; row < length; row++) {
+      if (sinceMs[row]! < firstMs && table.has(row)) firstMs = sinceMs[row]!;
+      if (inBacklog[row] === 1 && table.has(row)) due++;
+    }
+    const oldestMs = Math.round(nowMs - firstMs);
+    const delayed = { topic, isDelayed: true, count: table.size - due, oldestMs };
+    return due === 0 ? [delayed] : [delayed, { topic, isDelayed: false, count: due, oldestMs }];
+  }
+
+  #fill(row: number, record: TaskRecord, sinceMs: number): void {
+    const { columns } = this.#table;
+    columns.sinceMs[row] = sinceMs;
+    columns.isInBacklog[row] = Number(
+      peekHeaderText(record, DeadLetterHeader.backlog) !== "" && isInBacklog(record.headers),
+    );
+  }
+}

@@ -1,0 +1,259 @@
+/**
+ * Runs the user's checks, for `Runner`. The core asks for a check when a task is in doubt: an earlier run may or may
+ * not have had its effect. The check looks that up, for example at the bank, and answers "executed", "not-executed" or
+ * "unknown".
+ *
+ * A wrong answer would lose the task or run it twice. So an error, a time-out, an abort or any other value becomes the
+ * result "none", and the core decides when to ask again. An answer also counts only once the follow-ups that the check
+ * has sent are stored.
+ *
+ * Example, with `checkTimeoutMs` 10 s, for a check that starts at 0 s and returns "not-executed" at 14 s:
+ * - At 10 s, `sweep` aborts its signal and reports "none". The check is now *overdue*. Its code still runs and may
+ *   hold a connection, so the event `overdue-checks` makes the core keep a slot occupied for it (R21).
+ * - At 14 s, its answer is discarded, because another run may have had the effect meanwhile. A second event
+ *   `overdue-checks` frees the slot.
+ *
+ * Invariant: each call of `ask` leads to exactly one event `check-result`. A check is in `#running` until that result
+ * is queued, and in `#overdue` only afterwards.
+ */
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import type { CheckResult } from "../../core/protocol/events.ts";
+import type { TaskRecord } from "../../backends/task-log/task-log.ts";
+import { Attempt, type AttemptHost, computeHangCost } from "./attempt.ts";
+import type { HangingCall, SharedOptions } from "./attempts.ts";
+import type { Task } from "../../tasks/definition/define.ts";
+import type { TaskType } from "../../tasks/definition/task-type.ts";
+import { mayBePromise, whenSettled } from "../../util/settled.ts";
+import { InvalidRecord, type TaskMaker } from "../../tasks/decoding/task-maker.ts";
+
+export type CheckEffect = EffectOf<"check">;
+
+export interface CheckCounters {
+  checks: number;
+  checksTimedOut: number;
+  checksUseless: number; // the check threw, or gave no valid answer
+}
+
+interface RunningCheck {
+  readonly type: TaskType;
+  readonly attempt: Attempt;
+  readonly effect: CheckEffect;
+}
+
+export interface CheckOptions extends SharedOptions {
+  readonly host: AttemptHost;
+  readonly count: CheckCounters;
+}
+
+/** A placeholder for the task argument of `call` while the record is still being decoded. */
+const NO_TASK = {} as Task<unknown>;
+
+const NO_FOLLOW_UPS =
+  'a check answered "executed" and sent no follow-up, but handlers of its topic send some. If the run ended before ' +
+  "its context.send, that follow-up is lost: send it from the check too";
+
+export class Checks {
+  readonly #options: CheckOptions;
+  /** Checks whose answer is awaited. */
+  readonly #running = new Set<RunningCheck>();
+  /** Checks that have been reported as "none" after their time limit, and whose code has not ended. */
+  readonly #overdue = new Set<RunningCheck>();
+
+  constructor(options: CheckOptions) {
+    this.#options = options;
+  }
+
+  get size(): number {
+    return this.#running.size;
+  }
+
+  /** The overdue checks that have had `abortGraceMs` to obey their signal. */
+  hanging(): HangingCall[] {
+    const now = this.#options.now();
+    const overdue = [...this.#overdue];
+    return overdue
+      .map((check) => ({
+        ...check.attempt.logFields(),
+        slots: 1,
+        ...computeHangCost(check.type, overdue.filter(({ type }) => type === check.type).length),
+        ageMs: now - check.attempt.deadlineMs + check.type.checkTimeoutMs,
+        hangsForMs: now - check.attempt.deadlineMs - check.type.abortGraceMs,
+      }))
+      .filter(({ hangsForMs }) => hangsForMs >= 0);
+  }
+
+  /** Decodes the record and calls the check. A topic without a check gets the result "unknown" at once. */
+  ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null): void {
+    const { type } = maker;
+    const { now, host, count, tracing, call } = this.#options;
+    const deadlineMs = now() + type.checkTimeoutMs;
+    const { partitionId, offset, epoch, grantNumber } = effect;
+    // A check whose promise never settles cannot make a task run twice, so it is no reason to kill the process.
+    const killAtMs = Number.POSITIVE_INFINITY;
+    // The attempt number 0 marks a check.
+    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, host);
+    const running = { type, attempt, effect };
+    this.#running.add(running);
+    if (type.check === null) {
+      this.#end(running, "unknown", "");
+      return;
+    }
+    if (record === null) {
+      this.#end(running, "none", "its record is not kept any more");
+      return;
+    }
+    count.checks++;
+    tracing.findSdk();
+    tracing.start(attempt, maker, record);
+    attempt.setParent(maker, record);
+    let task: Task<unknown> | Promise<Task<unknown>>;
+    try {
+      // `decode` and `schema` run in the check's async context, so that an uncaught error can be traced to its task.
+      task = call(() => maker.make(record), NO_TASK, attempt) as typeof task;
+    } catch (thrown) {
+      this.#onThrown(running, thrown);
+      return;
+    }
+    if (task instanceof Promise) {
+      whenSettled(
+        task,
+        (decoded) => this.#call(running, decoded as Task<unknown>),
+        (thrown) => this.#onThrown(running, thrown),
+      );
+    } else this.#call(running, task);
+  }
+
+  #call(running: RunningCheck, task: Task<unknown>): void {
+    const { check } = running.type;
+    if (check === null || this.#discardIfAborted(running)) return;
+    let answer: unknown;
+    try {
+      answer = this.#options.call(check, task, running.attempt);
+    } catch (thrown) {
+      this.#onThrown(running, thrown);
+      return;
+    }
+    if (!mayBePromise(answer)) {
+      this.#onReturned(running, answer);
+      return;
+    }
+    whenSettled(
+      answer,
+      (value) => this.#onReturned(running, value),
+      (thrown) => this.#onThrown(running, thrown),
+    );
+  }
+
+  /** An answer counts only when the check's follow-ups are stored. */
+  #onReturned(running: RunningCheck, answer: unknown): void {
+    const { attempt, type } = running;
+    const { followUps, failures } = this.#options;
+    if (followUps.has(attempt)) {
+      followUps.finish(attempt, answer).then(
+        () => this.#onAnswer(running, answer),
+        (thrown: unknown) => this.#onThrown(running, thrown),
+      );
+      return;
+    }
+    if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
+      failures.warn({ message: NO_FOLLOW_UPS }, type.topic, running.attempt.logFields());
+    this.#onAnswer(running, answer);
+  }
+
+  /** Ends the checks whose time is over with the result "none", and marks them as overdue. */
+  sweep(now: number): void {
+    for (const running of this.#running) {
+      if (running.attempt.deadlineMs > now) continue;
+      this.#overdue.add(running);
+      this.#reportOverdue(running, 1);
+      running.attempt.poll(); // aborts the signal
+      this.#endAsAborted(running);
+    }
+  }
+
+  abortAll(reason: DOMException): void {
+    for (const { attempt } of this.#running) attempt.abort(reason, Number.POSITIVE_INFINITY);
+  }
+
+  /**
+   * Call this when user code has ended. If the check was aborted, its answer does not count: then this reports "none",
+   * or frees the slot if `sweep` has reported that already, and returns true.
+   */
+  #discardIfAborted(running: RunningCheck): boolean {
+    if (!running.attempt.poll()) return false;
+    if (this.#overdue.delete(running)) this.#reportOverdue(running, -1);
+    else this.#endAsAborted(running);
+    return true;
+  }
+
+  /** `change` is 1 when a check becomes overdue, before its answer "none", and -1 when it ends. */
+  #reportOverdue({ effect }: RunningCheck, change: 1 | -1): void {
+    this.#options.post({ type: "overdue-checks", partitionId: effect.partitionId, change });
+  }
+
+  #endAsAborted(running: RunningCheck): void {
+    const isOverTime = this.#options.now() >= running.attempt.deadlineMs;
+    if (isOverTime) this.#options.count.checksTimedOut++;
+    const problem = isOverTime
+      ? `it ran longer than ${running.type.checkTimeoutMs} ms (--check-timeout-ms). If it waits for a pooled connection, lower --check-concurrency`
+      : "its signal was aborted before it answered";
+    this.#end(running, "none", problem);
+  }
+
+  #onAnswer(running: RunningCheck, answer: unknown): void {
+    if (this.#discardIfAborted(running)) return;
+    if (answer === "executed" || answer === "not-executed" || answer === "unknown") {
+      this.#end(running, answer, "");
+      return;
+    }
+    this.#options.count.checksUseless++;
+    const shown = typeof answer === "string" ? JSON.stringify(answer.slice(0, 60)) : typeof answer;
+    const problem = `it answered ${shown}, expected "executed", "not-executed" or "unknown"`;
+    this.#options.tracing.recordError(running.attempt, new TypeError(problem));
+    this.#end(running, "none", problem);
+  }
+
+  #onThrown(running: RunningCheck, thrown: unknown): void {
+    if (this.#discardIfAborted(running)) return;
+    this.#options.failures.rememberForTask(running.effect, thrown);
+    // If an earlier run may have decoded the record that is refused now, the task stays in doubt.
+    if (isInvalidRecord(thrown)) {
+      this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);
+      return;
+    }
+    this.#options.count.checksUseless++;
+    this.#end(running, "none", "it threw", thrown);
+  }
+
+  /** Queues the check's result for the core. `problem` is the logged reason why there is no answer, or "". */
+  #end(running: RunningCheck, answer: CheckResult, problem: string, thrown?: unknown): void {
+    const { type, attempt, effect } = running;
+    const { now, tracing, followUps, notes, failures, batcher } = this.#options;
+    this.#running.delete(running);
+    tracing.end(attempt, answer, thrown);
+    followUps.end(attempt);
+    if (type.check !== null) {
+      const tookMs = now() - attempt.deadlineMs + type.checkTimeoutMs;
+      notes.recordCall(attempt, tookMs, answer, thrown ?? (problem || undefined));
+    }
+    failures.recordCheck(effect.partitionId, problem, thrown);
+    if (problem !== "") {
+      failures.warn(
+        { message: `a check gave no answer and is asked again: ${problem}` },
+        type.topic,
+        attempt.logFields(),
+        thrown,
+      );
+    }
+    const { partitionId, offset, epoch, grantNumber } = effect;
+    batcher.addCheckResult({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
+  }
+}
+
+function isInvalidRecord(thrown: unknown): thrown is InvalidRecord {
+  try {
+    return thrown instanceof InvalidRecord;
+  } catch {
+    return false; // a proxy can throw here
+  }
+}

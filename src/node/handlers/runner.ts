@@ -1,0 +1,525 @@
+/**
+ * The entrance to this folder. It performs three effects of the core, which `node/lifecycle/effects.ts` passes on, and reports
+ * each result back exactly once, as an event:
+ *
+ *   effect              method             done by             event
+ *   execute             execute            Attempts            results
+ *   check               check              Checks              check-result
+ *   side-topic-write    moveToSideTopic    SideTopicWriter     side-topic-result
+ *
+ * The core has decided that a task may start, but time passes before it does. Suppose that an effect has the offsets
+ * 40 to 42 and is valid for another 100 ms, and that the handler of 40 computes for 150 ms. By then the node's lease
+ * may be over. So the clock is read again before each handler, and 41 and 42 are reported as `notStarted`.
+ *
+ * User code can also block this thread for good. So before the runner calls user code, it gives the watchdog's thread
+ * the time after which it must kill the process. While handlers or checks are pending, one timer (the sweep) enforces
+ * all their time limits; there is no timer for each task.
+ *
+ * Guarantees:
+ * - A handler starts only while this node's lease is valid, and only if the watchdog answered recently (R9, R12).
+ * - The outcome of an aborted handler is unknown, however the handler ends (R23b).
+ * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
+ */
+import { PositionMap } from "../../core/collections/position-map.ts";
+import type { Activity } from "./activity.ts";
+import { assert } from "../../core/assert.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { partitionOf, type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { Operator } from "../../core/protocol/operator.ts";
+import type { CoveringRun } from "../../core/protocol/runs.ts";
+import type { RuntimeLog } from "../../util/log.ts";
+import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
+import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
+import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts";
+import { checkedHeader } from "../../tasks/records/checked-header.ts";
+import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
+import type { TaskType } from "../../tasks/definition/task-type.ts";
+import { type ErrorExchange, FailureLog, type Refusals } from "./failure-log.ts";
+import { FollowUps } from "./follow-ups.ts";
+import { handlerContext } from "./handler-context.ts";
+import { DueRecord, computeWaitingState } from "../../tasks/records/later.ts";
+import type { TaskError } from "../../tasks/records/dead-letter.ts";
+import type { AbortReply } from "./operator-aborts.ts";
+import type { FindFollowUp } from "./replayed-follow-ups.ts";
+import { findKeptFailure } from "./kept-failure.ts";
+import { findParkedReference } from "./parked-reference.ts";
+import { ResultBatcher } from "./result-batcher.ts";
+import { findOriginalEpoch } from "../../tasks/records/redrive.ts";
+import { conflictHeaders, describeDeadLetter, type SideTopicRequest, SideTopicWriter } from "./side-topic-writer.ts";
+import { TaskMakers } from "../../tasks/decoding/task-maker.ts";
+import type { TaskTimes } from "./task-times.ts";
+import type { Tracing } from "./tracing/tracing.ts";
+import type { KillTimer } from "./watchdog/kill-timer.ts";
+import type { WorkGuard } from "./watchdog/watchdog.ts";
+import type { TaskNotes } from "./task-notes.ts";
+import { computeRetryingSince } from "../../tasks/records/retrying.ts";
+import { readStamp } from "../../tasks/records/rerun-stamp.ts";
+
+export type { CheckEffect };
+export type ExecuteEffect = EffectOf<"execute">;
+export type SideTopicEffect = EffectOf<"side-topic-write">;
+
+export interface RunnerOptions {
+  /** By topic number. */
+  readonly tasks: ReadonlyMap<number, TaskType>;
+  /** The monotonic clock that the core and the watchdog use too, in milliseconds. */
+  readonly now: () => number;
+  /** The cell's wall clock, in milliseconds since 1970. Delayed tasks become due by this clock. */
+  readonly cellMs: () => number;
+  /**
+   * Returns true when another node may already run the tasks that run here (R12). Must be fast: every read of a signal
+   * calls this function.
+   */
+  readonly isCutOff: () => boolean;
+  /** Only for `context.yieldTurn()`, which leaves more time to a node that must get its lease back. */
+  readonly hasLease?: () => boolean;
+  /** True if an operator has paused the topic. Then no handler starts, not even one that waits for `decode`. */
+  readonly isPaused: (partitionId: PartitionId) => boolean;
+  /** The same for one task that has a cancel marker (J16). */
+  readonly isCancelled?: (partitionId: PartitionId, offset: number) => boolean;
+  /** Returns who has cancelled the task with `closeDead`, if anyone has. */
+  readonly findCloser?: (partitionId: PartitionId, offset: number) => Operator | undefined;
+  /** When this node last read a new limit that an operator has set for the topic, by `now`. */
+  readonly limitedAt: (partitionId: PartitionId) => number;
+  /** Returns a fetched record, or null if the node no longer keeps it. */
+  readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
+  /** Called before each handler of a topic with `coalesce` (R30). */
+  readonly beginCoveringRun?: (partitionId: PartitionId, record: TaskRecord, isRepeat: boolean) => CoveringRun | null;
+  /** Returns the journal's end offset at the time when this record was delivered, or -1 if that is not known (J13). */
+  readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
+  /** The journal's present end, as far as this node knows it. */
+  readonly journalEnd?: () => number;
+  /** Chooses the next `WaitingState.turn` for a task of this partition. */
+  readonly nextTurn?: (partitionId: PartitionId, last: number) => number;
+  readonly producer: TaskProducer;
+  /** The watchdog. Null only in tests and simulations: without it, nothing kills a process whose handlers hang. */
+  readonly guard: WorkGuard | null;
+  /** Armed while a handler runs. A check does not arm it, because a late check repeats no effect. */
+  readonly killTimer?: Pick<KillTimer, "setArmed">;
+  /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
+  readonly identityOf: (topic: string) => string;
+  /** See `TopicRecord.renewal`. */
+  readonly renewalOf?: (topic: string) => number | undefined;
+  /** See `DeadLetterContent`. */
+  readonly hasFollowUpsByTask?: () => boolean;
+  readonly findFollowUp?: FindFollowUp;
+  readonly dedupEpoch: number;
+  readonly group: string; // the consumer group of this cell
+  /**
+   * The dead-letter topics that delete old records. A dead letter in such a topic gets the present time, because with
+   * the timestamp of its original record it could be deleted at once.
+   */
+  readonly topicsWithTimeRetention: ReadonlySet<string>;
+  readonly post: (event: CoreEvent) => void;
+  readonly tracing: Tracing;
+  readonly notes: TaskNotes;
+  readonly errorExchange?: ErrorExchange;
+  readonly log: RuntimeLog;
+}
+
+/** Within one `execute`, the watchdog's time limit is renewed only this often, and not for every task. */
+const WATCHDOG_UPDATE_INTERVAL_MS = 20;
+// The sweep runs four times within the shortest time limit of any topic, but its interval stays within these bounds.
+const SWEEP_MS_MIN = 5;
+const SWEEP_MS_MAX = 100;
+
+export class Runner implements AsyncDisposable {
+  readonly counters: AttemptCounters & CheckCounters = {
+    started: 0,
+    succeeded: 0,
+    failed: 0,
+    unknown: 0,
+    notStarted: 0,
+    timedOut: 0,
+    checks: 0,
+    checksTimedOut: 0,
+    checksUseless: 0,
+  };
+  readonly #options: RunnerOptions;
+  readonly #makers: TaskMakers;
+  readonly #attempts: Attempts;
+  readonly #checks: Checks;
+  readonly #followUps: FollowUps;
+  readonly #failures: FailureLog;
+  readonly #batcher: ResultBatcher;
+  readonly #writer: SideTopicWriter;
+  readonly #sweepMs: number;
+  #sweepTimer: ReturnType<typeof setInterval> | null = null;
+  #watchdogUpdatedAtMs = Number.NEGATIVE_INFINITY;
+  #idleWaiters: (() => void)[] = [];
+  #closed = false;
+
+  constructor(options: RunnerOptions) {
+    this.#options = options;
+    this.#failures = new FailureLog(options.log, options.now, options.errorExchange);
+    this.#batcher = new ResultBatcher(
+      options.post,
+      () => this.#onFlushed(),
+      (partitionId) => this.#attempts.oldestRunMs(partitionId),
+    );
+    this.#makers = new TaskMakers(options.tasks, options.identityOf);
+    this.#followUps = new FollowUps(options);
+    const shared = {
+      ...options,
+      followUps: this.#followUps,
+      call: handlerContext(options.tracing),
+      failures: this.#failures,
+      batcher: this.#batcher,
+      count: this.counters,
+    };
+    this.#attempts = new Attempts({ ...shared, mayStartLate: (attempt) => this.#mayStartLate(attempt) });
+    this.#checks = new Checks({ ...shared, host: this.#attempts });
+    this.#writer = new SideTopicWriter(options, (request, done) => this.#onSideTopicResult(request, done));
+    const shortest = Math.min(
+      ...options.tasks.values().map((type) => Math.min(type.handlerTimeoutMs, type.checkTimeoutMs)),
+    );
+    this.#sweepMs = Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, shortest / 4));
+  }
+
+  /** Starts the handlers of the effect's tasks one after another, and does not wait for their promises. */
+  execute(effect: ExecuteEffect): void {
+    const { partitionId, offsets, grantNumbers, attempts, epoch, repeats } = effect;
+    assert(grantNumbers.length === offsets.length && attempts.length === offsets.length, "one entry for each task");
+    const maker = this.#makers.of(partitionId);
+    const { type } = maker;
+    const results = this.#batcher.partition(partitionId);
+    const endedBefore = results.count;
+    const until = this.#startDeadline(partitionId, effect.validUntil);
+    const times = this.timesOf(topicIndexOf(partitionId))!;
+    this.#options.tracing.findSdk();
+    const beganAtMs = this.#options.now();
+    let now = beganAtMs;
+    let isWatchdogUpdated = false;
+    for (let i = 0; i < offsets.length; i++, now = this.#options.now()) {
+      const offset = offsets[i]!;
+      times.onClockRead(now);
+      const record = now < until ? this.#options.record(partitionId, offset) : null;
+      if (record === null) {
+        if (now < until)
+          this.#options.log("warn", "a task to execute has no record any more", { pid: partitionId, offset });
+        this.#attempts.reportNotStarted(partitionId, offset);
+        continue;
+      }
+      // Give the watchdog the time limit before the start, because the handler may block this thread.
+      if (!isWatchdogUpdated || now - this.#watchdogUpdatedAtMs >= WATCHDOG_UPDATE_INTERVAL_MS) {
+        this.#updateWatchdog(now, type.handlerTimeoutMs + type.abortGraceMs);
+        this.#options.killTimer?.setArmed(true);
+        isWatchdogUpdated = true;
+      }
+      this.#options.guard?.setCurrentTask?.(partitionId, offset, false);
+      const deadlineMs = now + type.handlerTimeoutMs;
+      const killAtMs = deadlineMs + type.abortGraceMs;
+      const attempt = new Attempt(
+        type,
+        partitionId,
+        offset,
+        epoch,
+        grantNumbers[i]!,
+        attempts[i]!,
+        deadlineMs,
+        killAtMs,
+        this.#attempts,
+      );
+      if (effect.areUntried) times.onFirstStart(record, now);
+      if (repeats) attempt.coveringRun = this.#options.beginCoveringRun!(partitionId, record, repeats[i]!);
+      const ended = results.count;
+      this.#attempts.start(attempt, maker, record);
+      if (results.count > ended) times.onEndedSynchronously(now);
+    }
+    this.#updateWatchdog(now, null);
+    times.onClockRead(now);
+    // Synchronous handlers delay each other, so the time of the whole batch counts for each of them.
+    results.handlerMs += (results.count - endedBefore) * (now - beganAtMs);
+    if (results.count > endedBefore) this.#batcher.schedule();
+    if (this.#attempts.size > 0) this.#startSweep();
+  }
+
+  /** Calls the user's check for one task in doubt. */
+  check(effect: CheckEffect): void {
+    const maker = this.#makers.of(effect.partitionId);
+    const { type } = maker;
+    const record = this.#closed ? null : this.#options.record(effect.partitionId, effect.offset);
+    this.#updateWatchdog(this.#options.now(), type.checkTimeoutMs + type.abortGraceMs);
+    this.#options.guard?.setCurrentTask?.(effect.partitionId, effect.offset, true);
+    this.#checks.ask(maker, effect, record);
+    this.#updateWatchdog(this.#options.now(), null);
+    if (this.#checks.size > 0) this.#startSweep();
+  }
+
+  /** Queues the write of a task's record to `.dead`, `.parked` or `.later`. */
+  moveToSideTopic(effect: SideTopicEffect): void {
+    const { partitionId, offset, kind, reason, attempts, conflict } = effect;
+    const record = this.#closed ? null : this.#options.record(partitionId, offset);
+    if (record === null) {
+      this.#options.log("warn", `a ${kind} record is not kept any more and cannot be written`, {
+        pid: partitionId,
+        offset,
+      });
+      this.#batcher.addSideTopicResult(partitionId, offset, false);
+      return;
+    }
+    const maker = this.#makers.of(partitionId);
+    const { topic } = maker.type;
+    const target = maker.type[`${kind}Topic`];
+    const taskId = maker.idOf(record);
+    const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
+    const endNow = this.#options.journalEnd?.() ?? -1;
+    const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
+    // A call of `onFailed` snoozes on a node that lacks the handler.
+    const move = { ...effect, followsPolicy, visitsNodes: followsPolicy || maker.type.failuresOf !== undefined };
+    const renewal = record instanceof DueRecord ? record.renewal : this.#options.renewalOf?.(topic);
+    const waiting =
+      kind === "later"
+        ? {
+            ...computeWaitingState(record, move, this.#options.cellMs(), this.#options.nextTurn),
+            renewal,
+            journalEnd: endNow > journalEnd ? endNow : undefined,
+          }
+        : null;
+    const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
+    const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
+    const retryingSinceMs =
+      moveReason === "snooze" ? undefined : computeRetryingSince(record, effect, this.#options.cellMs());
+    const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);
+    const kept = findKeptFailure(effect, record, this.#options.errorExchange);
+    const former = effect.takenBack && record instanceof DueRecord ? readStamp(record) : kept;
+    if (effect.takenBack) this.#options.notes.recordCancel(effect, "takenBack", effect.takenBack);
+    if (effect.stopped) this.#options.notes.recordCancel(effect, "stopped", effect.stopped);
+    const closer = (effect.takenBack ?? effect.stopped) && this.#options.findCloser?.(partitionId, offset);
+    if (closer) this.#options.notes.recordCancel(effect, "cancelled", closer);
+    this.#write({
+      ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
+      kind,
+      target,
+      partitionId,
+      record,
+      topic,
+      partition: partitionOf(partitionId),
+      taskId: typeof taskId === "string" ? taskId : null,
+      reason,
+      attempts: attempts || (former?.attempts ?? 0),
+      // A snoozed task gets no error, because that of an earlier attempt would look like the reason why it waits.
+      error: moveReason === "snooze" ? null : (kept?.error ?? error ?? former?.error ?? null),
+      conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.partitionId).topic, conflict),
+      dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
+      firstEpoch: findOriginalEpoch(record, topic, this.#options),
+      group: this.#options.group,
+      onFailedAtMs: kind !== "later" && maker.type.onFailed ? Math.floor(this.#options.cellMs()) : undefined,
+      hasFollowUpsByTask: kind !== "later" && this.#options.hasFollowUpsByTask?.() === true,
+      parked: findParkedReference(effect, record, maker.type, this.#options),
+      keepsTime: !this.#options.topicsWithTimeRetention.has(target),
+      waiting: waiting && { ...waiting, retryingSinceMs },
+    });
+  }
+
+  /** An attempt can end on the former owner after a rebalance. Its result then comes here faster than its error. */
+  #write(request: SideTopicRequest): void {
+    const { kind, attempts, partitionId, record } = request;
+    const { errorExchange, notes } = this.#options;
+    const write = (error: TaskError | null): void => {
+      if (error?.abort) notes.recordAbort({ partitionId, offset: record.offset }, error.abort);
+      this.#writer.add({ ...request, error });
+    };
+    const expectsError = kind !== "later" && attempts > 0;
+    if (request.error !== null || !expectsError || !errorExchange) return write(request.error);
+    void errorExchange.catchUp().then(() => {
+      if (!this.#closed) write(errorExchange.find(partitionId, record.offset));
+    });
+  }
+
+  handOverErrors(): void {
+    this.#failures.handOverAll();
+  }
+
+  /** Aborts the signals of all running handlers and checks. */
+  abortAll(reason: string): void {
+    const now = this.#options.now();
+    const error = new DOMException(reason, "AbortError");
+    this.#attempts.abortAll(error, now);
+    this.#checks.abortAll(error);
+    this.#updateWatchdog(now, null);
+  }
+
+  /** Aborts one attempt for the operator `by`. See `OperatorAborts.abort`. */
+  abort(partitionId: PartitionId, offset: number, operator: Operator | null): AbortReply {
+    return this.#attempts.abort(partitionId, offset, operator);
+  }
+
+  timesOf(topicNumber: number): TaskTimes | undefined {
+    return this.#attempts.timesOf(topicNumber);
+  }
+
+  /** Describes the side topics that refuse writes or do not respond, for an alarm. Returns "" if there are none. */
+  describeSideTopicProblems(): string {
+    return this.#writer.describeProblems();
+  }
+
+  /** How many attempts have not ended, including those that hang. */
+  running(): number {
+    return this.#attempts.size;
+  }
+
+  hanging(): HangingCall[] {
+    return this.#attempts.hanging();
+  }
+
+  /** For each topic that has any: the tasks that were invalid or failed for good since its last success. */
+  refusals(): (readonly [topic: string, Refusals])[] {
+    return [...this.#failures.refusals].map(([number, each]) => [this.#options.tasks.get(number)!.topic, each]);
+  }
+
+  recentErrors(topicNumber: number): TaskError[] {
+    return this.#failures.recentErrors(topicNumber);
+  }
+
+  lastFailedTasks(topicNumber: number): ReturnType<FailureLog["lastFailedTasks"]> {
+    return this.#failures.lastFailedTasks(topicNumber);
+  }
+
+  checkError(topicNumber: number): string {
+    return this.#failures.checkError(topicNumber);
+  }
+
+  hangingChecks(): HangingCall[] {
+    return this.#checks.hanging();
+  }
+
+  findRun(partitionId: PartitionId, offset: number): ReturnType<Attempts["findRun"]> {
+    return this.#attempts.findRun(partitionId, offset);
+  }
+
+  activityOf(partitionId: PartitionId, offset: number): Attempt["activity"] {
+    return this.#attempts.find(partitionId, offset)?.activity ?? null;
+  }
+
+  /** Returns the progress of all running attempts of a topic. */
+  progressIn(topicNumber: number): PositionMap<Activity["progress"]> {
+    const found = new PositionMap<Activity["progress"]>();
+    for (const { partitionId, offset, activity } of this.#attempts.inTopic(topicNumber))
+      if (activity !== null) found.set(partitionId, offset, activity.progress);
+    return found;
+  }
+
+  errorOf(partitionId: PartitionId, offset: number): TaskError | null {
+    return this.#failures.errorOf(partitionId, offset);
+  }
+
+  /** Traces an uncaught error to its task. See `Attempts.blame`. */
+  blame(thrown: unknown): boolean {
+    return this.#attempts.blame(thrown);
+  }
+
+  /** Resolves when nothing runs and all results are posted. It does not wait for hanging handlers or overdue checks. */
+  async idle(): Promise<void> {
+    if (this.#isIdle()) return;
+    await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
+  }
+
+  /** Starts nothing more and waits for everything that runs. Call `abortAll` first to shorten the wait. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#writer.close();
+    await this.idle();
+    await this.#followUps.close();
+    this.#stopSweep();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /**
+   * The lease may end during a slow `decode`. The handler can start even then, because the leader counts the task as
+   * running until this node is cut off (R12). But an attempt from before an operator's limit has no slot or token of
+   * that limit, so its task must start anew (R27a).
+   */
+  #mayStartLate({ partitionId, offset, startedAtMs }: Attempt): boolean {
+    if (this.#options.isCancelled?.(partitionId, offset)) return false;
+    if (startedAtMs <= this.#options.limitedAt(partitionId)) return false;
+    return !this.#options.isCutOff() && this.#options.now() < this.#startDeadline(partitionId, Infinity);
+  }
+
+  /** Returns the time before which a handler may start, or -Infinity if none may. */
+  #startDeadline(partitionId: PartitionId, validUntil: number): number {
+    if (this.#closed || this.#options.isPaused(partitionId)) return Number.NEGATIVE_INFINITY;
+    return this.#options.guard === null ? validUntil : Math.min(validUntil, this.#options.guard.healthyUntil());
+  }
+
+  #onSideTopicResult(request: SideTopicRequest, acknowledged: boolean): void {
+    const { partitionId, record } = request;
+    if (acknowledged) {
+      if (request.waiting === null) this.#logDeadLetter(request);
+      this.#failures.forget(partitionId, record.offset);
+    }
+    this.#batcher.addSideTopicResult(partitionId, record.offset, acknowledged);
+  }
+
+  #logDeadLetter(request: SideTopicRequest): void {
+    const { topic, partitionId, record, taskId, reason, attempts, error } = request;
+    const task = formatTaskPosition(topic, partitionId, record.offset);
+    const fields = {
+      task,
+      ...(taskId !== null && { taskId }),
+      reason,
+      attempts,
+      ...(error && { error: error.message }),
+    };
+    this.#options.log("warn", describeDeadLetter(request), fields, "task-outcome");
+  }
+
+  #onFlushed(): void {
+    this.#updateWatchdog(this.#options.now(), null);
+    this.#wakeIdle();
+  }
+
+  #isIdle(): boolean {
+    const { size } = this.#attempts;
+    const isDone = size === 0 || size === this.hanging().reduce((sum, { slots }) => sum + slots, 0);
+    return isDone && this.#checks.size === 0 && this.#writer.isIdle() && this.#batcher.isEmpty();
+  }
+
+  #wakeIdle(): void {
+    if (this.#idleWaiters.length === 0 || !this.#isIdle()) return;
+    for (const wake of this.#idleWaiters.splice(0)) wake();
+  }
+
+  /**
+   * Gives the watchdog the number of running tasks and the earliest time at which one of them must have ended.
+   * `inlineMs` is the time limit of the user code that the caller is about to call, or null if it calls none.
+   */
+  #updateWatchdog(now: number, inlineMs: number | null): void {
+    this.#watchdogUpdatedAtMs = now;
+    const { guard, killTimer } = this.#options;
+    if (inlineMs === null) killTimer?.setArmed(this.#attempts.size > 0);
+    if (guard === null) return;
+    let remainingMs = inlineMs ?? Number.POSITIVE_INFINITY;
+    const urgent = this.#attempts.mostUrgent();
+    const killAtMs = urgent === null ? Infinity : computeKillTime(urgent);
+    if (urgent !== null && killAtMs - now < remainingMs) {
+      remainingMs = killAtMs - now;
+      if (inlineMs === null) guard.setCurrentTask?.(urgent.partitionId, urgent.offset, false);
+    }
+    guard.work(this.#attempts.size + (inlineMs === null ? 0 : 1), remainingMs);
+  }
+
+  #startSweep(): void {
+    this.#sweepTimer ??= setInterval(() => this.#sweepOnce(), this.#sweepMs);
+  }
+
+  #stopSweep(): void {
+    if (this.#sweepTimer !== null) clearInterval(this.#sweepTimer);
+    this.#sweepTimer = null;
+  }
+
+  #sweepOnce(): void {
+    if (this.#attempts.size === 0 && this.#checks.size === 0) {
+      this.#stopSweep();
+      return;
+    }
+    const now = this.#options.now();
+    this.#attempts.sweep(now);
+    this.#checks.sweep(now);
+    this.#updateWatchdog(now, null);
+  }
+}

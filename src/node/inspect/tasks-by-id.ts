@@ -1,0 +1,68 @@
+/** Finds many task ids in this node's memory, for `POST /tasks/status`. One scan of the topic serves all of them. */
+import { Flag, isFinal, LocalTaskState } from "../../core/member/partition/task-life.ts";
+import type { MemberState } from "../../core/member/state/state.ts";
+import { nodeIdOf, type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { ListState } from "../../admin/api/task-list.ts";
+import { listOf } from "./held-tasks.ts";
+import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
+
+export interface TaskInMemory {
+  readonly id: string;
+  readonly partitionId: PartitionId;
+  readonly offset: number;
+  /** Null if the record has ended or moves to a side topic, and its journal row may still be missing. */
+  readonly list: ListState | null;
+  readonly wasTried: boolean;
+  readonly isUnstartedInQueue?: true;
+}
+
+/** `ids` are in the form in which the journal stores them. */
+export function tasksById(member: MemberState, topic: number, ids: ReadonlySet<string>): TaskInMemory[] {
+  const found: TaskInMemory[] = [];
+  for (const [partitionId, partition] of member.partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
+    for (let offset = partition.base; offset < partition.fetchPosition; offset++) {
+      const id = partition.idOf(offset);
+      if (id === null || !ids.has(id)) continue;
+      const state = partition.stateOf(offset);
+      if (state === LocalTaskState.absent || (isFinal(state) && partition.has(offset, Flag.recorded))) continue;
+      const list = isEnding(state) ? null : listOf(partition, offset);
+      const task = { id, partitionId, offset, list, wasTried: partition.waits.wasTried(offset) };
+      found.push(isUnstartedInQueue(partition, offset) ? { ...task, isUnstartedInQueue: true } : task);
+    }
+  }
+  // Of a partition that has moved away, the new owner reports the tasks that wait.
+  for (const [partitionId, tasks] of member.revoked.partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
+    for (const [offset, { id, state }] of tasks)
+      if (id !== null && ids.has(id) && (state === LocalTaskState.executing || isEnding(state)))
+        found.push({ id, partitionId, offset, list: isEnding(state) ? null : "running", wasTried: false });
+  }
+  return found;
+}
+
+function isEnding(state: number): boolean {
+  return state === LocalTaskState.writing || isFinal(state);
+}
+
+/**
+ * Returns the high halves of the hashes of the task ids that these nodes hold a grant for. No task starts before each
+ * in-sync node has its grant in its table, so these nodes run no other id. Null if this node may not be in sync.
+ */
+export function hashesHeldBy(
+  { admitted, lease, table: { partitions } }: MemberState,
+  topic: number,
+  nodeIds: ReadonlySet<string>,
+  now: number,
+): Set<number> | null {
+  if (!admitted || !lease.valid(now)) return null;
+  const hashes = new Set<number>();
+  for (const [partitionId, table] of partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
+    for (let offset = table.watermark; offset < table.top; offset++) {
+      const holder = table.holderOf(offset);
+      if (holder !== "" && nodeIds.has(nodeIdOf(holder))) hashes.add(table.hashes[2 * table.slot(offset)]!);
+    }
+  }
+  return hashes;
+}

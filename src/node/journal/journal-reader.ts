@@ -1,0 +1,126 @@
+/**
+ * Reads the journal for an operator's searches (`journal-search.ts`), in either direction. All searches share one queue
+ * of reads, with a pause after each, so that they do not crowd out the node's own work.
+ */
+import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import type { LogPart, DirectTopic, TaskRecord } from "../../backends/task-log/task-log.ts";
+import type { DecodedRecord } from "./format/journal-record.ts";
+import type { Chunk, OffsetRange } from "./journal-times.ts";
+import { RecordCodec } from "./record-codec.ts";
+
+/** The pause after each read, in which the node does its own work. */
+const PAUSE_MS = 1;
+const FIRST_STEP_RECORDS = 64;
+
+/** One read of the journal, whose records are decoded only if they are asked for. */
+export interface LazyChunk extends OffsetRange {
+  /** Returns null unless the record is of this cell's consumer group. */
+  recordAt(offset: number): DecodedRecord | null;
+}
+
+export class JournalReader {
+  bytesRead = 0;
+  readonly #reader: PartitionReader;
+  readonly #group: string;
+  readonly #codec: RecordCodec;
+  #reading: Promise<unknown> = Promise.resolve();
+  /** The calls of `chunkWith` that the next pass serves, by offset. */
+  readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
+  #lastPass: Promise<void> = Promise.resolve();
+
+  constructor(topic: DirectTopic, group: string, codec: RecordCodec = new RecordCodec()) {
+    this.#codec = codec;
+    this.#reader = new PartitionReader({ name: "the journal", topic }, 0, { mayEndEarly: true });
+    this.#group = group;
+  }
+
+  /**
+   * Reads one chunk, and keeps the records of this cell's consumer group. At the end of the journal, the chunk's `to`
+   * equals `from`.
+   */
+  async read(from: number, bytesMax?: number): Promise<Chunk> {
+    const { records, next } = await this.#enqueueRead(from, bytesMax);
+    const found = records.flatMap((each) => {
+      const record = this.#decode(each);
+      return record === null ? [] : [{ offset: each.offset, record }];
+    });
+    return { from, to: next, records: found };
+  }
+
+  async #readLazily(from: number): Promise<LazyChunk> {
+    const { records, next } = await this.#enqueueRead(from);
+    const decoded = new Map<number, DecodedRecord | null>();
+    const decodeAt = (offset: number): DecodedRecord | null =>
+      this.#decode(records.find((record) => record.offset === offset));
+    return { from, to: next, recordAt: (offset) => decoded.getOrInsertComputed(offset, decodeAt) };
+  }
+
+  #decode(stored: TaskRecord | undefined): DecodedRecord | null {
+    const record = stored && this.#codec.decode(stored.value);
+    return record?.group === this.#group ? record : null;
+  }
+
+  /**
+   * Returns a chunk that covers this offset. Concurrent calls share one pass over the journal: a cancel looks up
+   * hundreds of tasks at once, whose rows lie close together.
+   */
+  chunkWith(offset: number): Promise<LazyChunk> {
+    if (this.#wanted.size === 0) this.#lastPass = this.#lastPass.then(() => this.#readWanted());
+    return this.#wanted.getOrInsertComputed(offset, () => Promise.withResolvers()).promise;
+  }
+
+  async #readWanted(): Promise<void> {
+    const wanted = [...this.#wanted].sort(([a], [b]) => a - b);
+    this.#wanted.clear();
+    let chunk: LazyChunk | null = null;
+    for (const [offset, { resolve, reject }] of wanted)
+      try {
+        if (chunk === null || offset >= chunk.to) chunk = await this.#readLazily(offset);
+        resolve(chunk);
+      } catch (error) {
+        reject(error);
+      }
+  }
+
+  async *forwards(part: OffsetRange): AsyncGenerator<Chunk, void> {
+    for (let { from } = part; from < part.to;) {
+      const chunk = await this.read(from);
+      if (chunk.to === from) return;
+      yield truncateChunk(part.to, chunk);
+      from = chunk.to;
+    }
+  }
+
+  /** Kafka reads only forwards. So each step goes back by somewhat fewer records than the last read gave. */
+  async *backwards(part: OffsetRange): AsyncGenerator<Chunk, void> {
+    let step = FIRST_STEP_RECORDS;
+    for (let { to } = part; to > part.from;) {
+      const from = Math.max(part.from, to - step);
+      const chunk = await this.read(from);
+      const count = chunk.to - from;
+      // The read did not reach `to`, and would leave a gap. Try again with a shorter step.
+      if (count > 0 && chunk.to < to) {
+        step = Math.ceil(0.75 * count);
+        continue;
+      }
+      // A read that ends with the journal does not show how much a read can give.
+      step = Math.max(step, Math.ceil(0.75 * count));
+      yield truncateChunk(to, chunk);
+      to = from;
+    }
+  }
+
+  async #enqueueRead(position: number, bytesMax?: number): Promise<LogPart> {
+    const part = this.#reading.then(() => this.#reader.read(position, bytesMax));
+    this.#reading = part.then(
+      () => Bun.sleep(PAUSE_MS),
+      () => undefined,
+    );
+    for (const { value } of (await part).records) this.bytesRead += value?.length ?? 0;
+    return part;
+  }
+}
+
+function truncateChunk(to: number, chunk: Chunk): Chunk {
+  return chunk.to <= to ? chunk : { ...chunk, to, records: chunk.records.filter(({ offset }) => offset < to) };
+}

@@ -1,0 +1,160 @@
+/**
+ * The cell's last day, as the sum of the nodes' tallies: the counts, the nodes' starts, and the time that is unknown.
+ *
+ * An idle node writes nothing, so silence alone cannot mean "unknown". The rows tell: each node covers its rows with a
+ * tally within a minute. Example: n1 writes a tally at 02:11:00, and rows from 02:11:01 to 02:11:40. Then it is killed.
+ * Its next process starts at 02:12:30, and covers only what comes from then on. So 02:11:01 to 02:11:40 becomes a gap.
+ * The rows of a release that writes no tallies become one in the same way.
+ *
+ * Invariant: no batch is counted twice, so a count is never too high.
+ */
+import { STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
+import type { DaySum, Tally, TimeSpan } from "../format/journal-throughput.ts";
+import { StepCounts } from "./step-counts.ts";
+
+/** Of each: processes, nodes with uncounted rows, and gaps. */
+const ENTRIES_MAX = 500;
+/** Rows whose tally has not come after this time are shown as unknown. */
+const TALLY_DUE_MS = 75_000;
+
+interface Process {
+  readonly node: string;
+  readonly startedMs: number;
+  lastBatch: number;
+}
+
+/** Sorts the spans, and joins those that touch. */
+function joinSpans(spans: readonly TimeSpan[]): TimeSpan[] {
+  const joined: [number, number][] = [];
+  for (const [fromMs, toMs] of spans.toSorted(([a], [b]) => a - b)) {
+    const last = joined.at(-1);
+    if (last !== undefined && fromMs <= last[1]) last[1] = Math.max(last[1], toMs);
+    else joined.push([fromMs, toMs]);
+  }
+  return joined;
+}
+
+export class Day {
+  readonly #counts = new StepCounts();
+  /** From this time on, all tallies were added. */
+  #sinceMs = Infinity;
+  /** The process with the newest tally is the last. */
+  readonly #processes = new Map<string, Process>();
+  /** By node: when it wrote the rows that no tally has covered yet. */
+  readonly #uncounted = new Map<string, [fromMs: number, toMs: number]>();
+  #gaps: TimeSpan[] = [];
+
+  static of(sum: DaySum, nowMs: number): Day {
+    const day = new Day();
+    day.#counts.moveTo(nowMs);
+    day.#counts.unpack(sum);
+    day.#sinceMs = sum.sinceMs;
+    for (const [node, startedMs, lastBatch] of sum.processes) day.#processOf(node, startedMs).lastBatch = lastBatch;
+    for (const [node, fromMs, toMs] of sum.uncounted) day.addRows(node, fromMs, toMs);
+    day.#addGaps(sum.gaps);
+    return day;
+  }
+
+  addRows(node: string, fromMs: number, toMs: number = fromMs): void {
+    const span = this.#uncounted.get(node);
+    if (span !== undefined) {
+      span[0] = Math.min(span[0], fromMs);
+      span[1] = Math.max(span[1], toMs);
+      return;
+    }
+    this.#uncounted.set(node, [fromMs, toMs]);
+    if (this.#uncounted.size <= ENTRIES_MAX) return;
+    const [oldest, itsSpan] = this.#uncounted.entries().next().value!;
+    this.#uncounted.delete(oldest);
+    this.#addGaps([itsSpan]);
+  }
+
+  hasUncountedRows(node: string): boolean {
+    return this.#uncounted.has(node);
+  }
+
+  addTally(node: string, { startedMs, toMs, batches }: Tally, nowMs: number): void {
+    this.#counts.moveTo(nowMs);
+    this.#sinceMs = Math.min(this.#sinceMs, batches.length === 0 || batches[0]![0] > 1 ? toMs : startedMs);
+    const process = this.#processOf(node, startedMs);
+    for (const [number, step, counts] of batches) {
+      if (number <= process.lastBatch) continue;
+      process.lastBatch = number;
+      for (const count of counts) this.#counts.add(step, count);
+    }
+    const rows = this.#uncounted.get(node);
+    if (rows === undefined) return;
+    if (rows[0] < startedMs) this.#addGaps([[rows[0], Math.min(rows[1], startedMs)]]);
+    if (rows[1] <= toMs) this.#uncounted.delete(node);
+    else rows[0] = Math.max(rows[0], toMs);
+  }
+
+  /** Call this if records were passed over. Their tallies are missing, and may have covered the rows read so far. */
+  markSkipped(): void {
+    this.#sinceMs = Infinity;
+    this.#uncounted.clear();
+  }
+
+  /** Takes over what only `other` knows. Both must have got the same newest tallies. */
+  merge(other: Day, nowMs: number): void {
+    for (const day of [this, other]) day.#counts.moveTo(nowMs);
+    this.#counts.raiseTo(other.#counts);
+    this.#sinceMs = Math.min(this.#sinceMs, other.#sinceMs);
+    for (const { node, startedMs, lastBatch } of other.#processes.values()) {
+      const process = this.#processOf(node, startedMs);
+      process.lastBatch = Math.max(process.lastBatch, lastBatch);
+    }
+    for (const [node, [fromMs, toMs]] of other.#uncounted) this.addRows(node, fromMs, toMs);
+    this.#addGaps(other.#gaps);
+  }
+
+  #processOf(node: string, startedMs: number): Process {
+    const key = `${startedMs} ${node}`;
+    const process = this.#processes.get(key) ?? { node, startedMs, lastBatch: 0 };
+    this.#processes.delete(key);
+    this.#processes.set(key, process);
+    if (this.#processes.size > ENTRIES_MAX) this.#processes.delete(this.#processes.keys().next().value!);
+    return process;
+  }
+
+  #addGaps(spans: readonly TimeSpan[]): void {
+    const dayMs = this.#counts.firstStep * STEP_MS;
+    const gaps = joinSpans([...this.#gaps, ...spans]).filter(([, toMs]) => toMs >= dayMs);
+    // Too many gaps: the oldest become one.
+    const oldest = gaps.splice(0, Math.max(0, gaps.length - ENTRIES_MAX + 1));
+    this.#gaps = oldest.length === 0 ? gaps : [[oldest[0]![0], oldest.at(-1)![1]], ...gaps];
+  }
+
+  sum(nowMs: number): DaySum {
+    this.#counts.moveTo(nowMs);
+    const { firstStep } = this.#counts;
+    const uncounted = [...this.#uncounted].filter(([, [, toMs]]) => toMs >= firstStep * STEP_MS);
+    return {
+      sinceMs: Math.min(this.#sinceMs, nowMs),
+      firstStep,
+      topics: this.#counts.pack(),
+      processes: [...this.#processes.values()].map(({ node, startedMs, lastBatch }) => [node, startedMs, lastBatch]),
+      uncounted: uncounted.map(([node, span]) => [node, ...span]),
+      gaps: this.#gaps,
+    };
+  }
+
+  report(topic: string, nowMs: number): Throughput {
+    this.#counts.moveTo(nowMs);
+    const fromMs = this.#counts.firstStep * STEP_MS;
+    const spans: TimeSpan[] = [
+      [0, this.#sinceMs],
+      ...this.#gaps,
+      ...this.#uncounted.values().filter(([firstMs]) => firstMs < nowMs - TALLY_DUE_MS),
+      ...this.#counts.stepsLeftOut(topic).map((step): TimeSpan => [step * STEP_MS, (step + 1) * STEP_MS]),
+    ];
+    const unknown = joinSpans(spans)
+      .filter(([from, to]) => to > fromMs && from <= nowMs)
+      .map(([from, to]): TimeSpan => [Math.max(from, fromMs), Math.min(to, nowMs)]);
+    const starts = [...this.#processes.values()]
+      .filter(({ startedMs }) => startedMs >= fromMs)
+      .map(({ node, startedMs }) => ({ node, atMs: Math.min(startedMs, nowMs) }))
+      .sort((a, b) => a.atMs - b.atMs);
+    return { fromMs, nowMs, ...this.#counts.of(topic), unknown, starts };
+  }
+}

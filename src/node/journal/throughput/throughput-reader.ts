@@ -1,0 +1,70 @@
+/**
+ * Builds the `Day` from the journal's records, and knows when its sum must be written again.
+ *
+ * A starting node reads only the newest records one by one: those after the last checkpoint that it uses, after the
+ * snapshot, and with the newest task ids. It must find a `DaySum` among them. So a sum is due well before the last one
+ * leaves any of these three ranges. A quiet cell needs none for days, because a start reads all its tallies anyway.
+ */
+import { TIMES_MAX } from "../../../core/journal/id-memory.ts";
+import type { DecodedRecord } from "../format/journal-record.ts";
+import type { DaySum, Tally } from "../format/journal-throughput.ts";
+import { Day } from "./day.ts";
+
+/** No checkpoint replaces the newest `TIMES_MAX` records. */
+const RECORDS_PER_SUM = TIMES_MAX / 4;
+/** A sum arrives within this time. It lacks the tallies that were written meanwhile. */
+const SUM_ARRIVES_MS = 30_000;
+
+export class ThroughputReader {
+  readonly day = new Day();
+  /** A starting node reads the records of twice `remember` task ids (`replay-start.ts`). */
+  readonly #idsPerSum: number;
+  #recentTallies: { readonly node: string; readonly atMs: number; readonly tally: Tally }[] = [];
+  /** The offset of the newest sum, and the count of task ids before it. The journal's beginning stands for an empty sum. */
+  #sum: { readonly offset: number; readonly ids: number } | null = { offset: 0, ids: 0 };
+  #offset = 0;
+  #ids = 0;
+
+  constructor(remember: number) {
+    this.#idsPerSum = remember / 2;
+  }
+
+  get isSumDue(): boolean {
+    const sum = this.#sum;
+    return sum === null || this.#offset - sum.offset >= RECORDS_PER_SUM || this.#ids - sum.ids >= this.#idsPerSum;
+  }
+
+  /** Call this for each record of the cell's group that is read, in order. A record may come again after a loss. */
+  read(offset: number, record: DecodedRecord): void {
+    const { node, atMs, rows, tally, day, snapshot, formerOffset } = record;
+    this.#offset = offset;
+    this.#ids = Math.max(this.#ids, record.named);
+    // A record that a repair has written again is old: tallies before it have covered its rows, and are not in its sum.
+    const isNew = formerOffset === undefined;
+    if (rows.length > 0 && isNew) this.day.addRows(node, atMs);
+    if (tally !== undefined) {
+      this.day.addTally(node, tally, Date.now());
+      this.#recentTallies = this.#recentTallies.filter((each) => Math.abs(atMs - each.atMs) < SUM_ARRIVES_MS);
+      this.#recentTallies.push({ node, atMs, tally });
+    }
+    const sumOffset = this.#sum?.offset ?? 0;
+    const isReplaced = snapshot !== undefined && "parts" in snapshot && snapshot.to > sumOffset;
+    if (isReplaced || offset < sumOffset) this.#sum = null;
+    if (day !== undefined && isNew) this.#readSum(day);
+  }
+
+  #readSum(sum: DaySum): void {
+    const nowMs = Date.now();
+    const summed = Day.of(sum, nowMs);
+    for (const { node, tally } of this.#recentTallies) summed.addTally(node, tally, nowMs);
+    this.day.merge(summed, nowMs);
+    this.#sum = { offset: this.#offset, ids: this.#ids };
+  }
+
+  /** Call this when the node passes over records. */
+  skip(): void {
+    this.day.markSkipped();
+    this.#recentTallies = [];
+    this.#sum = null;
+  }
+}

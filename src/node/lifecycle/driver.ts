@@ -1,0 +1,180 @@
+/**
+ * The main loop of a node. The core handles one event at a time, and its effects are carried out before the next event.
+ * A timer also posts the event "timer", so that the core can act on its deadlines.
+ *
+ * Before every event, hooks report clock jumps and the coordinator's deadline to the core, so that no decision relies
+ * on outdated times.
+ *
+ * The core is the node's state machine. It does no I/O, but returns effects: requests such as "commit" or "execute".
+ */
+import assert from "node:assert/strict";
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { toError } from "../../util/errors.ts";
+
+export interface DrivenCore {
+  /**
+   * `more`: true if another event follows at once. The core may then postpone work that several events need only once.
+   */
+  step(event: CoreEvent, now: number, more: boolean): readonly CoreEffect[];
+  /** True if the events so far have left no work that needs the fast timer. */
+  isIdle?(): boolean;
+}
+
+export interface DriverOptions {
+  readonly core: DrivenCore;
+  readonly now: () => number;
+  readonly carryOut: (effect: CoreEffect) => void;
+  /** These functions are called before every event. If one returns an event, that event is handled first. */
+  readonly preStepHooks: readonly ((now: number) => CoreEvent | null)[];
+  /** Called each time the timer fires, before the core gets the event "timer". */
+  readonly onTimer: () => void;
+  /**
+   * The core or one of its effects threw. The driver has stopped, because nothing may be decided after a half-done
+   * step.
+   */
+  readonly onFault: (error: Error) => void;
+}
+
+/** The timer's interval while events arrive, and while the node is idle. */
+export const BUSY_INTERVAL_MS = 20;
+export const IDLE_INTERVAL_MS = 100;
+/** The core handles at most this many events before the driver yields to sockets and timers. */
+const EVENTS_PER_PASS_MAX = 1_000;
+/**
+ * It also yields once the events have taken this long. An event can concern thousands of tasks, and a node that reads
+ * no socket for seconds loses its lease. This is elapsed time, so a node with little CPU yields after less work.
+ */
+const YIELD_AFTER_MS = 50;
+/** The core may postpone work for at most this many events in a row, so that no response waits for a long queue. */
+const EVENTS_TOGETHER_MAX = 16;
+
+export class Driver {
+  readonly #options: DriverOptions;
+  #queue: CoreEvent[] = [];
+  #head = 0;
+  #scheduled = false;
+  /**
+   * The events since the driver last yielded. The count goes on across microtasks, because these block the loop too.
+   */
+  #handled = 0;
+  /** How long these events have taken, with their effects. */
+  #handledMs = 0;
+  #stepping = false;
+  /** How many events in a row the core has been allowed to postpone work for. */
+  #eventsInGroup = 0;
+  #running = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #timerMs = 0;
+  /** True if an event has come since the timer last fired, and the core still has work. It selects the fast timer. */
+  #busy = false;
+
+  constructor(options: DriverOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    assert(!this.#running);
+    this.#running = true;
+    this.#arm(BUSY_INTERVAL_MS);
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#running = false;
+    clearTimeout(this.#timer);
+    this.#queue = [];
+    this.#head = 0;
+  }
+
+  post(event: CoreEvent): void {
+    this.#queue.push(event);
+    if (!this.#running) return;
+    this.#schedule();
+    // The "watchdog" event comes several times a second, and needs no fast timer.
+    if (event.type !== "watchdog") this.#busy = true;
+  }
+
+  #schedule(): void {
+    if (this.#scheduled || this.#stepping) return;
+    this.#scheduled = true;
+    queueMicrotask(() => this.#drainQueue());
+  }
+
+  #drainQueue(): void {
+    this.#scheduled = false;
+    const beganAt = this.#options.now() - this.#handledMs;
+    while (this.#running && this.#head < this.#queue.length) {
+      // Within a group, the core has been promised another event.
+      if (this.#mustYield && this.#eventsInGroup === 0) {
+        this.#yieldAndContinue();
+        return;
+      }
+      this.#handled++;
+      const event = this.#queue[this.#head++];
+      assert(event !== undefined);
+      if (this.#head === this.#queue.length) {
+        this.#queue = [];
+        this.#head = 0;
+      }
+      this.#eventsInGroup++;
+      const last = this.#head >= this.#queue.length || this.#mustYield;
+      const more = !last && this.#eventsInGroup < EVENTS_TOGETHER_MAX;
+      if (!more) this.#eventsInGroup = 0;
+      this.#handle(event, more);
+      this.#handledMs = this.#options.now() - beganAt;
+    }
+    this.#busy &&= this.#options.core.isIdle?.() !== true;
+    // An idle node has the slow timer. Work that these events have started must not wait for it.
+    if (this.#running && this.#busy && this.#timerMs > BUSY_INTERVAL_MS) this.#arm(BUSY_INTERVAL_MS);
+  }
+
+  get #mustYield(): boolean {
+    return this.#handled >= EVENTS_PER_PASS_MAX || this.#handledMs >= YIELD_AFTER_MS;
+  }
+
+  #yieldAndContinue(): void {
+    this.#scheduled = true;
+    setImmediate(() => {
+      this.#handled = this.#handledMs = 0;
+      this.#drainQueue();
+    });
+  }
+
+  #handle(event: CoreEvent, more: boolean): void {
+    for (const hook of this.#options.preStepHooks) {
+      const hookEvent = hook(this.#options.now());
+      if (hookEvent !== null) this.#step(hookEvent, true);
+    }
+    this.#step(event, more);
+  }
+
+  #step(event: CoreEvent, more: boolean): void {
+    if (!this.#running) return;
+    assert(!this.#stepping, "the core was entered twice");
+    this.#stepping = true;
+    try {
+      for (const effect of this.#options.core.step(event, this.#options.now(), more)) this.#options.carryOut(effect);
+    } catch (thrown) {
+      this.stop();
+      this.#options.onFault(toError(thrown));
+    } finally {
+      this.#stepping = false;
+    }
+  }
+
+  #arm(delayMs: number): void {
+    clearTimeout(this.#timer);
+    this.#timerMs = delayMs;
+    this.#timer = setTimeout(() => this.#handleTimer(), delayMs);
+  }
+
+  #handleTimer(): void {
+    const wasBusy = this.#busy;
+    this.#options.onTimer();
+    this.#queue.push({ type: "timer" });
+    this.#schedule();
+    this.#busy = false;
+    this.#arm(wasBusy ? BUSY_INTERVAL_MS : IDLE_INTERVAL_MS);
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * What a `RunningNode` is given: its options, its process, and a way to create its core. `assemble.ts` builds these.
+ */
+import type { AdminOptions, InspectedCore } from "../operations/node-handle.ts";
+import type { CellTopic, ProcessIdentity, TopicRecord } from "../../backends/coordinator/coordinator.ts";
+import type { CoreSettings, TopicSettings } from "../../core/protocol/settings.ts";
+import type { CoreStatus } from "../../admin/api/core-status.ts";
+import type { TaskQuery, TaskView } from "../../admin/api/task-view.ts";
+import type { RetryingTask } from "../inspect/retrying-tasks.ts";
+import type { CoreWaits } from "../inspect/find-long-waits.ts";
+import type { OverdueTasks } from "../inspect/find-overdue.ts";
+import type { CoreTopic, LimitedTopic, TopicCounts } from "../inspect/read-topics.ts";
+import type { KernelTimer, MissingTimer } from "../handlers/watchdog/kill-timer.ts";
+import type { WatchdogOptions } from "../handlers/watchdog/watchdog.ts";
+import type { Clocks } from "./clock.ts";
+import type { CellSecrets } from "../peers/links/cell-secrets.ts";
+import type { LinkSettings } from "../peers/links/link-settings.ts";
+import type { AckTotalsByMember } from "../operations/alarms/slow-members.ts";
+import type { HealthLimits, HealthSample } from "../operations/alarms/health.ts";
+import type { BearerToken } from "../operations/bearer-token.ts";
+import type { CoordinatorKind } from "../compatibility/group-owner.ts";
+import type { OpenedTopic } from "../topics/opened-topic.ts";
+import type { FileMonitor } from "../../util/files/file-monitor.ts";
+import type { LockedFile } from "../../util/files/locked-file.ts";
+import type { TlsFiles } from "../../util/files/tls-files.ts";
+import type { RuntimeLog } from "../../util/log.ts";
+import type { HelloParameter } from "../peers/wire/hello.ts";
+import type { DrivenCore } from "./driver.ts";
+import type { SnapshotLimits } from "../delay/snapshot-writer.ts";
+import type { RecreatedTopics } from "../failure-calls/recreated-topics.ts";
+import type { NodeLock } from "../membership/node-lock.ts";
+import type { ProcessState } from "../membership/process-identity.ts";
+import type { ScheduleManager } from "../schedules/schedule-manager.ts";
+import type { Address } from "../../util/address.ts";
+
+/** The core is the node's state machine, which does no I/O. These are the runtime's questions to it. */
+export interface RunningCore extends DrivenCore, InspectedCore {
+  status(now: number): CoreStatus;
+  topics(): readonly CoreTopic[];
+  topicCounts(): readonly TopicCounts[];
+  limitedTopics(now: number): readonly LimitedTopic[];
+  longWaits(now: number): CoreWaits;
+  retrying(now: number): Iterable<RetryingTask>;
+  overdue(topic: number, now: number): OverdueTasks;
+  /** Searches whole tables, so call it only when an operator asks. */
+  query(query: TaskQuery, now: number): TaskView;
+  /** The topics whose retries wait for the end of an outage. */
+  deferringTopics(): readonly string[];
+  /** The newest change of the operators' limits that this node has reported to a leader (R27a). */
+  reportedLimitNumber(): number;
+  /** What the node is waiting for, and its leader's incarnation. Each is "" if there is none. */
+  waits(): Pick<CoreStatus, "waitingFor" | "leader">;
+  /** How long this node waits for verdicts, the leader's responses to its requests to run tasks. */
+  verdicts(now: number): HealthSample;
+  ackTotals(): AckTotalsByMember;
+  /**
+   * Whether the grant table shows that a node has treated this record as a task, perhaps under another filter (J15).
+   */
+  wasTask(partitionId: number, offset: number): boolean;
+  leads(): boolean;
+  /** When running handlers must be aborted: at most `isolationGraceMs` after the end of the last lease (R12). */
+  isolationDeadline(): number;
+  hasLease(now: number): boolean;
+}
+
+/** The process in which the node runs, and its clocks. */
+export interface OwnProcess {
+  /** 128 random bits as 32 hex digits, never used before. */
+  readonly bootId: string;
+  readonly process: ProcessIdentity;
+  readonly readProcess: (pid: number) => ProcessState;
+  readonly lockFile?: (path: string) => LockedFile;
+  /** Not in a simulation or a test cell, whose time is not the kernel's. */
+  readonly openKernelTimer?: () => KernelTimer | MissingTimer;
+  readonly uptimeMs: () => number;
+  /** In milliseconds since 1970. */
+  readonly wallMs: () => number;
+}
+
+export interface RuntimeOptions extends AdminOptions {
+  readonly self: OwnProcess;
+  /** Only on a node with `onFailed`. `taskLog` gets its offsets in the dead-letter topics from this. */
+  readonly recreatedTopics?: RecreatedTopics;
+  /**
+   * Locks a file, by which the node's next process can prove that this one is dead. Returns null if this node runs
+   * without a lock.
+   */
+  readonly takeLock: () => NodeLock | null;
+  readonly version: string;
+  /** What the node promises in its member record (R12). The core's settings must have the same value. */
+  readonly aloneGraceMs?: number | undefined;
+  readonly peerListen: Address;
+  readonly cellSecrets?: CellSecrets | undefined;
+  /** Peers without a secret are accepted, also on an address that is not loopback. */
+  readonly insecure: boolean;
+  readonly readToken?: BearerToken | undefined;
+  readonly clientToken?: BearerToken | undefined;
+  /** With a certificate, the HTTP port speaks TLS. */
+  readonly httpTls?: TlsFiles;
+  /** The files with certificates and secrets, which this node reads again when they change. */
+  readonly files?: FileMonitor;
+  /** Returns the address under which other nodes reach a port that this node has opened. */
+  readonly advertise: (opened: Address) => Address;
+  readonly singleNode: boolean;
+  /** The embedded coordinator counts as "zookeeper". */
+  readonly coordinatorKind: CoordinatorKind;
+  /** See `cellLocationOf`. */
+  readonly cellLocation?: string;
+  /** The topic in which the Kafka coordinator keeps the cell, or would keep it. */
+  readonly cellTopic: string;
+  readonly journalTopic: string;
+  readonly remember: number; // how many task ids the journal must keep
+  /** Whether the node's other options would allow this value for `remember`. */
+  readonly canRemember: (ids: number) => boolean;
+  readonly startAt: TopicRecord["startAt"];
+  /**
+   * Closes what the definitions' `setup` has opened. Called when the node has stopped, unless a handler hangs. Never
+   * rejects.
+   */
+  readonly closeApps?: () => Promise<void>;
+  /** Called after the coordinator has responded, because the cluster UUID is not known before. */
+  readonly settings: (
+    clusterUuid: string,
+    bootId: string,
+    topics: readonly CellTopic[],
+    own: readonly OpenedTopic[],
+  ) => CoreSettings;
+  /** Without `own`, this node has no handler for the topic. */
+  readonly topicSettings: (topic: CellTopic, own?: OpenedTopic) => TopicSettings;
+  /** The parameters that all nodes of a cell must share (R19). */
+  readonly parameters: (settings: CoreSettings) => readonly HelloParameter[];
+  readonly core: (settings: CoreSettings, random: () => number, now: number) => RunningCore;
+  readonly links: LinkSettings;
+  /** What leases and time limits are measured by. Default: the clocks of the process. */
+  readonly clocks?: Clocks;
+  /** Only a node whose clock jumps or pauses sets these: that of a test cell, or of `vouch dev --inspect`. */
+  readonly watchdog?: Pick<WatchdogOptions, "healthyMs" | "pollMs" | "kills">;
+  /** Only the node of a test cell sets this, because the test decides when a tick is sent. */
+  readonly scheduleManager?: typeof ScheduleManager;
+  /** Only a simulated node sets these, so that its few tasks are enough for snapshots of `<topic>.later`. */
+  readonly snapshotLimits?: SnapshotLimits | undefined;
+  readonly health: HealthLimits;
+  /** Gets the log lines about single tasks. Unlike `log`, it never leaves out a repeat. */
+  readonly workLog: RuntimeLog;
+  /** Stops the node, also while it starts. */
+  readonly signal: AbortSignal;
+}

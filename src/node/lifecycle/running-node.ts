@@ -1,0 +1,493 @@
+/**
+ * One run of a node, from its start to its end: opens its parts (`start-up.ts`), creates the core, drives it
+ * (`driver.ts`), reports its status, and closes everything again.
+ *
+ * Guarantees: everything that was opened is closed again, also if the start fails. The watchdog guards as long as any
+ * handler may run (R12). Nothing of the node runs when `ended` resolves, so the next node may start in this process.
+ *
+ * The core is the node's state machine, which does no I/O. The watchdog is a second thread. It kills the process if
+ * handlers go on for so long without the leader that another node could get their tasks.
+ */
+import { CUT_OFF_REASON } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { toIncarnation, type Incarnation, type RecordPosition } from "../../core/protocol/identity.ts";
+import { describeError, formatStack, toError, VouchError } from "../../util/errors.ts";
+import { currentAttempt } from "../handlers/handler-context.ts";
+import { flushSpans } from "../handlers/tracing/sdk.ts";
+import { noRunText, runAfterUnknownText } from "../../admin/text/no-run-text.ts";
+import type { LogFields, RuntimeLog } from "../../util/log.ts";
+import { LoopLag } from "./loop-lag.ts";
+import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
+import { partitionName, type NodeStatus } from "../../admin/api/node-status.ts";
+import type { NodeTaskAnswer, TaskQuestion } from "../../admin/api/task-answer.ts";
+import type { TaskQuery, TaskView } from "../../admin/api/task-view.ts";
+import { CellClock } from "../membership/cell-clock.ts";
+import { NodeClock } from "./clock.ts";
+import { type DrivenCore, Driver } from "./driver.ts";
+import { carryOut, type Shell } from "./effects.ts";
+import { blockingHangReason, hangingTaskIds, hangTexts, findRestartReason, killWarning } from "./hanging-handlers.ts";
+import { abortLeadMs, killDelayMs, killTimerDelayMs } from "./kill-delay.ts";
+import { detectLoopStalls } from "./loop-stalls.ts";
+import { NodeAlarms } from "./node-alarms.ts";
+import { AdminServices } from "../operations/admin-services.ts";
+import { adminRoutes } from "../operations/routes.ts";
+import type { RunningCore, RuntimeOptions } from "./options.ts";
+import { PartitionNames } from "../topics/partition-names.ts";
+import { Relays, relaysOf } from "./relays.ts";
+import { openParts, type NodeParts } from "./start-up.ts";
+import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../operations/task/task-query.ts";
+import { StandstillMonitor } from "../operations/overview/standstill-monitor.ts";
+import { withDefinedLimits } from "../../admin/text/operator-limits.ts";
+import { TopicSampler } from "../operations/overview/topic-sampler.ts";
+import { waitsBehindLeader } from "./standby.ts";
+import { WaitNotice, waitText } from "./wait-notice.ts";
+import { endsWithin } from "../../util/waiting.ts";
+import { writeShutdownMarker } from "./shutdown-marker.ts";
+import { memberUrl } from "../../admin/requests/node-request.ts";
+import { totalsOf } from "./throughput.ts";
+import { StartLog } from "./start-log.ts";
+
+export interface NodeEnd {
+  /** True if the node's handlers ended, the node committed, and it left the group. */
+  readonly clean: boolean;
+  readonly reason: string;
+  /** Why the node gave up by itself; null if it was told to stop. */
+  readonly error: Error | null;
+}
+
+/** The `reason` of a node that has ended because its own code threw. */
+export const FAULT = "a fault in Vouch";
+
+/** `onAdminServices` is for a caller that acts on the cell without an HTTP port. */
+export async function startRuntime(
+  options: RuntimeOptions,
+  onAdminServices?: (adminServices: AdminServices) => void,
+): Promise<RunningNode> {
+  const node = new RunningNode(options);
+  const adminServices = await node.start();
+  onAdminServices?.(adminServices);
+  const { signal } = options;
+  const stop = (): void => void node.stop();
+  signal.addEventListener("abort", stop, { once: true });
+  if (signal.aborted) stop();
+  void node.ended.then(() => signal.removeEventListener("abort", stop));
+  return node;
+}
+
+const POLL_MS = 1_000;
+const CLOSING_MS = 2_000;
+
+export class RunningNode implements AsyncDisposable {
+  readonly incarnation: Incarnation;
+  readonly #options: RuntimeOptions;
+  readonly #writeLog: RuntimeLog;
+  readonly #clock: NodeClock;
+  readonly #cellClock: CellClock;
+  readonly #startedAt: number;
+  readonly #names = new PartitionNames();
+  readonly #ended = Promise.withResolvers<NodeEnd>();
+  /** The events that were posted before the driver existed. */
+  readonly #earlyEvents: CoreEvent[] = [];
+  #stack = new AsyncDisposableStack();
+  #parts: NodeParts | null = null;
+  #core: RunningCore | null = null;
+  #driver: Driver | null = null;
+  #adminServices: AdminServices | null = null;
+  #error: Error | null = null;
+  #stopping = false;
+  /** The last warning during the start, which usually says what the start is waiting for; "" if there was none. */
+  #startingOn = "";
+  readonly #startLog: StartLog;
+  readonly #waits = new WaitNotice();
+  readonly #sampler = new TopicSampler(() => this.#cellClock.nowMs());
+  readonly #standstills = new StandstillMonitor();
+  readonly #relays = new Relays();
+  readonly #alarms: NodeAlarms;
+  #pollsAt = 0;
+  /** How long before the core's isolation deadline the handlers are aborted (`kill-delay.ts`); usually 0. */
+  #abortLeadMs = 0;
+
+  /** @internal Call `startNode` instead. */
+  constructor(options: RuntimeOptions) {
+    this.#options = { ...options, log: (...line) => this.#log(...line) };
+    this.#writeLog = options.log;
+    this.#startLog = new StartLog(options);
+    const { nodeId, minInSync, self } = options;
+    this.#clock = new NodeClock(options.clocks ?? { ...self, monotonicMs: () => performance.now() });
+    this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.sync() });
+    this.#startedAt = this.#clock.now();
+    this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock, this.#relays);
+    this.incarnation = toIncarnation(options.nodeId, options.self.bootId);
+  }
+
+  /** Resolves when nothing of this node runs or is open any more. Never rejects. */
+  get ended(): Promise<NodeEnd> {
+    return this.#ended.promise;
+  }
+
+  /** `host:port` where other nodes reach this node. */
+  get peerAddress(): string {
+    return this.#parts?.self.peerAddress ?? "";
+  }
+
+  /** `host:port`, or "" without an HTTP port. */
+  get httpAddress(): string {
+    return this.#parts?.self.httpAddress ?? "";
+  }
+
+  /** The user code that runs now, for example "the handler of payments:0:17 and 3 more"; "" for none. */
+  busyWith(): string {
+    return this.#parts?.watchdog.busyWith() ?? "";
+  }
+
+  /**
+   * Call this in the listener of `uncaughtException`. Returns true if a handler or a check threw the error. Then that
+   * run ends unknown, and the node goes on.
+   */
+  blame(thrown: unknown): boolean {
+    return this.#parts?.runner.blame(thrown) ?? false;
+  }
+
+  /** null while the node is starting. */
+  status(): NodeStatus | null {
+    if (this.#core === null || this.#parts === null) return null;
+    const core = this.#core.status(this.#clock.sync());
+    const { raised } = this.#alarms.alarms;
+    const journalReadPercent = this.#parts.journal.start.percent;
+    return {
+      nodeId: this.#options.nodeId,
+      cell: this.#options.cell,
+      version: this.#options.version,
+      pid: process.pid,
+      peerAddress: this.#parts.self.peerAddress,
+      httpAddress: this.#parts.self.httpAddress,
+      uptimeMs: this.#clock.now() - this.#startedAt,
+      ...(this.#options.singleNode && waitsBehindLeader(core, this.#parts) && { standby: true }),
+      ...(journalReadPercent !== null && { journalReadPercent }),
+      groupJoined: this.#parts.consumption.joined,
+      groupTrouble: this.#parts.consumption.lastWarning,
+      // These keys are public JSON. "Set aside" means a move to `.dead`, `.parked` or `.later`. "Open letters" are the
+      // dead and parked tasks that were neither rerun nor closed.
+      setAsideTrouble: this.#parts.runner.describeSideTopicProblems(),
+      hanging: hangTexts(this.#parts.runner),
+      waitingTasks: this.#parts.later.counts,
+      openLetters: this.#parts.unresolvedTasks.openLetters,
+      delayedTasks: this.#parts.unresolvedTasks.delayedTasks,
+      keyBacklogs: this.#parts.later.keyBacklogs,
+      ...this.#sampler.waits(this.#core, this.#parts, this.#clock.now()),
+      oldestOpenMs: this.#parts.unresolvedTasks.oldestOpenMs,
+      dedupWindows: this.#alarms.dedupWindows(this.#core),
+      topics: this.#names.topics,
+      // A topic that this node does not read (yet) is shown with 0 partitions.
+      partitionCounts: this.#core.partitionCounts.map((count, number) =>
+        this.#parts!.topics.begun.includes(this.#names.topics[number]!) ? count : 0,
+      ),
+      pauses: this.#parts.pauses.all,
+      operatorLimits: withDefinedLimits(this.#parts.pauses.limits.all, this.#parts.settings.topics),
+      crashes: this.#parts.crashes.recent,
+      topicStatus: this.#standstills.complete(
+        this.#sampler.sample(this.#core.topics(), { ...this.#parts, tasks: this.#options.tasks }, this.#clock.now()),
+      ),
+      core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
+      records: this.#parts.consumption.memory,
+      edges: this.#parts.edges(),
+      alarms: raised.map(({ message }) => message),
+      raised,
+      unhandledTopics: this.#alarms.unhandledTopics,
+      missingTopics: this.#parts.consumption.missingTopics,
+      unreadable: this.#parts.consumption.unreadableMessages,
+      ...this.#relays.status,
+    };
+  }
+
+  /** What this node and the journal know of a task; null while the node is starting. */
+  task(question: TaskQuestion): Promise<NodeTaskAnswer | null>;
+  /** Returns at once, from this node's memory. `await` the result to get the journal's rows too. */
+  task(id: string): InstantAnswer | null;
+  task(asked: TaskQuestion | string): Promise<NodeTaskAnswer | null> | InstantAnswer | null {
+    const [core, parts, decisions] = [this.#core, this.#parts, this.#adminServices?.decisions];
+    if (core === null || parts === null) return typeof asked === "string" ? null : Promise.resolve(null);
+    const query = (query: TaskQuery): TaskView => withRunning(core.query(query, this.#clock.sync()), parts.runner);
+    const sources = { ...parts, names: this.#names, decisions, query, status: () => this.status()! };
+    return typeof asked === "string" ? answerAtOnce(asked, sources) : answerTask(asked, sources);
+  }
+
+  /** Returns finished tasks from the journal, or null while the node is starting. */
+  async history(question: HistoryQuery): Promise<HistoryPage | null> {
+    if (this.#parts === null) return null;
+    return { topics: this.#names.topics, ...(await this.#parts.journal.search.page(question)) };
+  }
+
+  /**
+   * Finishes what runs, commits, leaves the group and closes everything. Inside a handler or a check, `stop` resolves
+   * at once, with `clean` false, because the node waits for that handler or check to end.
+   */
+  stop(): Promise<NodeEnd & void>; // `void`, so that programs can return it as a `Promise<void>`
+  async stop(): Promise<NodeEnd> {
+    if (!this.#stopping) {
+      this.#stopping = true;
+      this.#post({ type: "drain" });
+    }
+    return currentAttempt() === undefined ? this.ended : { clean: false, reason: "still draining", error: null };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+  }
+
+  /** @internal Called once, by `startNode`. */
+  async start(): Promise<AdminServices> {
+    await using stack = new AsyncDisposableStack();
+    const lock = this.#options.takeLock();
+    // This comes last when the node ends. While a handler hangs, only the end of the process may free the lock (R12).
+    stack.defer(() => {
+      if ((this.#parts?.runner.running() ?? 0) === 0) lock?.release();
+    });
+    const lag = stack.use(new LoopLag((lagMs) => this.#recordLag(lagMs)));
+    const parts = await openParts(
+      this.#options,
+      {
+        names: this.#names,
+        now: () => this.#clock.now(),
+        clock: this.#cellClock,
+        isCutOff: () => this.#isCutOff(),
+        hasLease: () => this.#core?.hasLease(this.#clock.now()) === true,
+        wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
+        findFollowUp: (followUp, times) => this.#adminServices!.followUps.find(followUp, times),
+        failureGate: () => this.#adminServices!.failureGate,
+        post: (event) => this.#post(event),
+        fail: (error) => this.#fail(error),
+        status: () => this.status(),
+        routes: adminRoutes(
+          () => this.#adminServices,
+          () => this.#startingOn,
+        ),
+        vitals: {
+          alarms: this.#alarms.alarms,
+          health: this.#alarms.health,
+          takeLagMaxMs: () => lag.takeMaxMs(),
+          wholeReads: () => this.#parts?.later.wholeReads ?? new Map(),
+        },
+        cellUuid: () => this.#parts?.settings.clusterUuid ?? "",
+        // The lock file passes the ZooKeeper sessions of this node from one process to the next.
+        succession: lock ?? undefined,
+        startingOn: () => this.#startingOn,
+        unhealthy: () => (this.#error === null ? "" : describeError(this.#error)),
+      },
+      stack,
+    ).catch((error: unknown) => {
+      if (!this.#options.signal.aborted) throw error;
+      const waited = this.#startingOn === "" ? "" : `; it waited: ${this.#startingOn}`;
+      throw new VouchError("closed", `the node was stopped while it was starting${waited}`);
+    });
+    this.#parts = parts;
+    this.#alarms.attach(parts);
+    const core = this.#options.core(parts.settings, Math.random, this.#clock.sync());
+    this.#run(core, { ...parts, timers: [...parts.timers, lag.timer] }, stack);
+    this.#adminServices = stack.use(this.#openAdminServices(core, parts));
+    stack.use(this.#startRelays(parts));
+    parts.acceptPeers();
+    this.#stack = stack.move();
+    return this.#adminServices;
+  }
+
+  #openAdminServices(core: RunningCore, parts: NodeParts): AdminServices {
+    return new AdminServices({
+      options: this.#options,
+      parts,
+      core,
+      names: this.#names,
+      cellClock: this.#cellClock,
+      now: () => this.#clock.sync(),
+      post: (event) => this.#post(event),
+      status: () => this.status()!,
+      task: async (question) => (await this.task(question))!,
+      history: async (question) => (await this.history(question))!,
+    });
+  }
+
+  #startRelays({ topics, settings }: NodeParts): Relays {
+    const { tasks, taskLog, consumer, log } = this.#options;
+    return this.#relays.start(relaysOf(tasks), {
+      cell: { uuid: settings.clusterUuid, group: consumer.groupId, isOnKafka: taskLog.isEmbedded !== true },
+      cellTopics: () => this.#names.topics,
+      // A task that is sent before the cell knows where to begin could be passed over.
+      types: () => tasks.filter(({ topic }) => topics.begun.includes(topic)),
+      producer: () => taskLog.producer(),
+      log,
+    });
+  }
+
+  #run(core: RunningCore, parts: NodeParts, stack: AsyncDisposableStack): void {
+    const { settings, watchdog, coordination, deaths } = parts;
+    const delayMs = killDelayMs(this.#options.tasks, settings);
+    this.#abortLeadMs = abortLeadMs(this.#options.tasks, settings);
+    const shell: Shell = {
+      ...parts,
+      onReport: (effect) => this.#handleReport(effect),
+      onStopped: ({ clean, reason }) => void this.#end(clean, reason),
+    };
+    parts.pauses.limits.attach(() => core.reportedLimitNumber());
+    const driver = new Driver({
+      core: this.#withKillTimer(core, parts),
+      now: () => this.#clock.now(),
+      carryOut: (effect) => carryOut(effect, shell),
+      // The clock comes first: it notices whether the machine slept, so that the next hook gets the correct time.
+      preStepHooks: [
+        () => (this.#clock.takeJump() ? { type: "clock-jump" } : null),
+        (now) => coordination.pollDeadline(now),
+        () => parts.pauses.takeUpdate(),
+        detectLoopStalls(watchdog),
+      ],
+      onTimer: () => {
+        const now = this.#clock.sync();
+        // Renew the watchdog's countdown: it kills the process if a handler still runs `delayMs` after the isolation
+        // deadline, which is the end of the last lease plus a grace.
+        watchdog.lease(core.isolationDeadline() + delayMs - now);
+        // The core aborts handlers only at the isolation deadline itself. If that would be too late, abort them here.
+        if (this.#abortLeadMs > 0 && this.#isCutOff()) parts.runner.abortAll(CUT_OFF_REASON);
+        // The result is not needed: the call reads the watchdog's response, and posts it as an event.
+        watchdog.healthyUntil();
+        for (const timer of parts.timers) timer.runIfNearlyDue();
+        deaths.pollIfDue(now);
+        this.#poll(core, parts, now);
+      },
+      onFault: (error) => this.#endOnFault(error),
+    });
+    stack.defer(() => driver.stop());
+    this.#core = core;
+    this.#driver = driver;
+    for (const event of this.#earlyEvents.splice(0)) driver.post(event);
+    driver.post({ type: "earlier-crashes", count: parts.crashes.predecessors.length });
+    driver.start();
+  }
+
+  /**
+   * Gives the kill timer each new isolation deadline before the effects of that step. The driver's timer would be too
+   * late: a node that was cut off while idle can get a lease and start a handler in between, and would die at once.
+   */
+  #withKillTimer(core: RunningCore, { killTimer, settings }: NodeParts): DrivenCore {
+    if (killTimer === undefined) return core;
+    const delayMs = killTimerDelayMs(this.#options.tasks, settings);
+    const readClock = (): number => this.#clock.sync();
+    let lastDeadline = -Infinity;
+    return {
+      isIdle: core.isIdle?.bind(core),
+      step(event, now, more) {
+        const effects = core.step(event, now, more);
+        const deadline = core.isolationDeadline();
+        if (deadline !== lastDeadline) killTimer.setDeadline(deadline + delayMs, readClock);
+        lastDeadline = deadline;
+        return effects;
+      },
+    };
+  }
+
+  /**
+   * True if handlers must be aborted, because the node has been without its leader for too long (R12). It reads the
+   * clock itself, because events and timers may be late.
+   */
+  #isCutOff(): boolean {
+    return this.#core !== null && this.#clock.sync() >= this.#core.isolationDeadline() - this.#abortLeadMs;
+  }
+
+  #post(event: CoreEvent): void {
+    if (event.type === "disconnected") this.#parts?.deaths.pollOften(this.#clock.now());
+    if (this.#driver === null) this.#earlyEvents.push(event);
+    else this.#driver.post(event);
+  }
+
+  #log(...[level, message, fields, tag]: Parameters<RuntimeLog>): void {
+    if (level === "warn" && this.#core === null) this.#startingOn = message;
+    this.#writeLog(level, message, fields, tag);
+  }
+
+  #recordLag(lagMs: number): void {
+    this.#alarms.recordLag(lagMs, this.#clock.now());
+    this.#adminServices?.monitor.recordStall(lagMs);
+  }
+
+  #poll(core: RunningCore, parts: NodeParts, now: number): void {
+    if (now < this.#pollsAt) return;
+    this.#pollsAt = now + POLL_MS;
+    if (!this.#stopping) parts.topics.poll(now);
+    const reason = findRestartReason(parts.runner, parts.settings);
+    if (reason !== "" && !this.#stopping) this.#failForHangs(reason);
+    if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
+    this.#alarms.poll(core, parts, now);
+    this.#standstills.poll(core, parts, now);
+    this.#sampler.limits.poll(core, parts.consumption.joined, now);
+    this.#adminServices?.monitor.poll(now);
+    parts.throughput.poll(() => totalsOf(core), now, this.#stopping);
+    const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
+    if (text !== "") this.#log("info", text, {}, "notice");
+    if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));
+  }
+
+  #handleReport(effect: Parameters<Shell["onReport"]>[0]): void {
+    const { log } = this.#options;
+    if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
+    else if (effect.type === "log") {
+      const taskId = effect.task && this.#ownIdAt(effect.task);
+      log(effect.level, effect.message, taskId === undefined ? {} : { taskId });
+    } else if (effect.type === "no-run" && effect.reason === "coalesced")
+      this.#parts!.notes.recordCoalesced(effect.partitionId, effect.offsets); // routine, and so not worth a log line
+    else if (effect.type === "no-run" || effect.type === "reran-after-unknown") {
+      if (effect.type === "no-run" && effect.reason === "duplicate")
+        this.#parts!.coalescing.recordDuplicates(effect.partitionId, effect.offsets);
+      const idAt = (offset: number): unknown => this.#ownIdAt({ partitionId: effect.partitionId, offset });
+      const { topics } = this.#names;
+      const { level, message, fields } =
+        effect.type === "no-run" ? noRunText(effect, topics, idAt) : runAfterUnknownText(effect, topics, idAt);
+      log(level, message, fields);
+    } else if (effect.type === "hang-blocks") {
+      const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;
+      this.#failForHangs(blockingHangReason(task));
+    } else this.#alarms.recordEffect(effect, this.#clock.now());
+  }
+
+  #ownIdAt({ partitionId, offset }: RecordPosition): string | undefined {
+    const id = this.#parts?.consumption.record(partitionId, offset)?.knownId;
+    return typeof id === "string" ? id : undefined;
+  }
+
+  #failForHangs(message: string): void {
+    this.#fail(new VouchError("closed", message), { taskIds: hangingTaskIds(this.#parts!.runner) });
+  }
+
+  /** Stops the node with a normal drain, because it cannot go on. */
+  #fail(error: Error, fields: LogFields = {}): void {
+    if (this.#error !== null) return;
+    this.#error = error;
+    this.#options.log("error", `the node gives up: ${describeError(error)}`, fields);
+    void this.stop();
+  }
+
+  /** Ends the node without a drain, because the core or one of its effects has thrown. */
+  #endOnFault(error: Error): void {
+    this.#error ??= error;
+    const message = `the node ends, since there is a fault in Vouch: ${describeError(error)}`;
+    this.#options.log("error", message, { stack: formatStack(error) });
+    void this.#end(false, FAULT);
+  }
+
+  async #end(clean: boolean, reason: string): Promise<void> {
+    this.#driver?.stop();
+    try {
+      if (clean && this.#parts !== null) {
+        const tally = this.#parts.throughput.lastTally(() => totalsOf(this.#core!));
+        const written = writeShutdownMarker(this.incarnation, this.#parts.journal, tally, this.#options);
+        await endsWithin(Promise.all([written, this.#parts.crashes.stop()]), CLOSING_MS);
+      }
+      await this.#stack.disposeAsync();
+    } catch (error) {
+      this.#error ??= toError(error);
+      this.#options.log("error", `closing the node failed in part: ${describeError(error)}`, {});
+    }
+    const flushed = flushSpans(this.#options.log);
+    // If a handler hangs, the watchdog will kill the process. So nothing may delay its orderly end.
+    if (this.#parts?.runner.running() === 0) await flushed.then(this.#options.closeApps);
+    else if (this.#parts !== null) this.#log("warn", killWarning(this.#parts.runner, this.#parts.settings), {});
+    this.#ended.resolve({ clean: clean && this.#error === null, reason, error: this.#error });
+  }
+}

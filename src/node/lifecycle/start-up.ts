@@ -1,0 +1,454 @@
+/**
+ * Opens and wires everything that a node needs, for `RunningNode`: its ports, its registration with the coordinator,
+ * its topics, and the task pipeline. Each part goes onto the stack as soon as it is open, so that a failed start closes
+ * the part again. Several callbacks here use parts that are created further down, and are called only later.
+ */
+import type { RuntimeServices } from "../operations/node-handle.ts";
+import { guessesFromErrors, isUserDefined } from "../../tasks/definition/task-type.ts";
+import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import type { CellTopic, MemberInfo, OldIds, Succession } from "../../backends/coordinator/coordinator.ts";
+import { toIncarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import { METADATA_BYTES_MAX } from "../../core/member/partition/metadata.ts";
+import type { CoreSettings } from "../../core/protocol/settings.ts";
+import type { OpenedTopic } from "../topics/opened-topic.ts";
+import { formatAddress } from "../../util/address.ts";
+import { VouchError } from "../../util/errors.ts";
+import { KillTimer, type MissingTimer } from "../handlers/watchdog/kill-timer.ts";
+import { startWatchdog, type Watchdog } from "../handlers/watchdog/watchdog.ts";
+import { parseAddress } from "../peers/links/address.ts";
+import { PeerEndpoint } from "../peers/links/endpoint.ts";
+import type { Periodic } from "../../util/waiting.ts";
+import { openHttp } from "../operations/http/server.ts";
+import type { Route } from "../operations/http/route.ts";
+import { NodeMetrics, type Vitals } from "../operations/metrics/metrics.ts";
+import type { NodeStatus } from "../../admin/api/node-status.ts";
+import { CODEC_NAME } from "../peers/wire/codec.ts";
+import { BatchHasher, hashedTopic, KEY_FORMAT } from "../hashing/batch-hasher.ts";
+import { CrashLog } from "../membership/crash-log.ts";
+import { ScheduleManager } from "../schedules/schedule-manager.ts";
+import { CellTopics } from "../topics/cell-topics.ts";
+import { Coordination } from "../membership/coordination.ts";
+import { DeathDetector } from "../membership/death-detector.ts";
+import { PROTOCOL_VERSION, PROTOCOL_REVISION } from "../peers/wire/limits.ts";
+import type { RuntimeOptions } from "./options.ts";
+import { PauseManager } from "../pauses/pause-manager.ts";
+import { AclMonitor } from "../topics/acl-monitor.ts";
+import { Peers } from "../membership/peers.ts";
+import { TopicIdentity } from "../topics/topic-identity.ts";
+import { openTopics } from "../topics/open-topics.ts";
+import { computeJournalBytes, openJournalTopic, recordMove } from "../journal/journal-topic.ts";
+import { retry } from "../../util/retry.ts";
+import { cellTagOf } from "../compatibility/group-owner.ts";
+import { refuseLostWatermarks } from "../compatibility/lost-cell.ts";
+import { inspectStoredData, keepOldIds } from "../compatibility/upgrade.ts";
+import { refuseOtherCoordinator } from "./other-coordinator.ts";
+import { createTaskPipeline, type PipelineInputs, type TaskPipeline, type PipelineHooks } from "./task-pipeline.ts";
+import { logStart } from "./start-log.ts";
+
+export interface NodeHooks extends PipelineHooks {
+  readonly status: () => NodeStatus | null;
+  readonly routes: readonly Route[];
+  readonly vitals: Omit<Vitals, "cell">;
+  /** "" while the node is starting. */
+  readonly cellUuid: () => string;
+  /** The node's lock file, which can prove that its earlier process (the predecessor) is dead. */
+  readonly succession: Succession | undefined;
+  /** What the start is waiting for; "" if nothing is known. */
+  readonly startingOn: () => string;
+  /** Why the process should be restarted; "" if it should not. */
+  readonly unhealthy: () => string;
+}
+
+export interface NodeParts extends TaskPipeline, RuntimeServices {
+  /**
+   * The driver's timer runs those of these timers that are nearly due, so that they rarely wake the process themselves.
+   */
+  readonly timers: readonly Periodic[];
+  readonly aclMonitor: AclMonitor;
+  readonly watchdog: Watchdog;
+  readonly killTimer?: KillTimer;
+  readonly peers: Peers;
+  readonly deaths: DeathDetector;
+  readonly crashes: CrashLog;
+  /** Counters of the I/O around the core, for the status. */
+  readonly edges: () => Readonly<Record<string, number>>;
+  /** Lets the peer port accept other nodes. Call this once the core runs. */
+  readonly acceptPeers: () => void;
+}
+
+/** Keeps trying while a server does not answer, until `options.signal` is aborted. */
+export async function openParts(
+  options: RuntimeOptions,
+  hooks: NodeHooks,
+  stack: AsyncDisposableStack,
+): Promise<NodeParts> {
+  const { coordinator, taskLog, log } = options;
+  stack.defer(() => taskLog.close());
+  stack.defer(() => coordinator.close());
+  const httpAddress = serveHttp(options, hooks, stack);
+  const peers = new Peers({
+    ...hooks,
+    nodeId: options.nodeId,
+    memberOf: (incarnation) => coordination.memberOf(incarnation),
+    log,
+  });
+  const endpoint = openEndpoint(options, peers, stack);
+  const predecessor = hooks.succession?.predecessor?.bootId;
+  const self: MemberInfo = {
+    ...memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress),
+    ...(predecessor !== undefined && { predecessor }),
+  };
+  const incarnation = toIncarnation(self.nodeId, self.bootId);
+  const { killTimer, missing } = openKillTimer(options, stack);
+  logStart(options, missing);
+  log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
+  logGuessingTopics(options);
+  const deaths = new DeathDetector(
+    self.process,
+    (dead, proof) => {
+      log("info", `a process of ${nodeIdOf(dead)} is proven dead: ${proof}; its tasks need no quarantine`, {
+        peer: dead,
+      });
+      hooks.post({ type: "death-proven", incarnation: dead, hasItsLock: nodeIdOf(dead) === self.nodeId });
+    },
+    options.self.readProcess,
+  );
+  const coordination = new Coordination({
+    coordinator,
+    names: hooks.names,
+    post: hooks.post,
+    onMembers: (members) => deaths.members(members, hooks.now()),
+    onFailed: hooks.fail,
+    log,
+    dedupEpoch: options.dedupEpoch,
+    beforeElection: async () => void (await topics.learn()),
+    isDeleted: async (topic) => {
+      const admin = taskLog.admin();
+      try {
+        return (await admin.describeTopic(topic)) === null;
+      } finally {
+        await admin.close();
+      }
+    },
+  });
+  // This begins before the topics are opened, because a pause waits for this node's acknowledgement as soon as the node
+  // is registered.
+  const pauses = new PauseManager({
+    coordinator,
+    incarnation,
+    topics: hooks.names.topics,
+    now: hooks.now,
+    cellMs: () => hooks.clock.nowMs(),
+    onFatal: hooks.fail,
+    log,
+  });
+  stack.defer(() => pauses.close());
+  const aclMonitor = new AclMonitor(options);
+  // `own` are the topics for which this node has a handler. `oldIds` says which records keep the task ids that they had
+  // in the first release.
+  const {
+    topics: own,
+    oldIds,
+    ...opened
+  } = await register(options, aclMonitor, async () => {
+    await coordinator.start(self, (event) => coordination.onEvent(event), hooks.succession);
+    log("info", "registered", { incarnation, peerAddress: self.peerAddress });
+  });
+  pauses.readNow();
+  const addKnownTopics = (topics: readonly CellTopic[]): void => {
+    hooks.names.add(topics.filter(({ topic }) => !hooks.names.topics.includes(topic)));
+    for (const { topic, laterTopic, generation, laterGeneration } of topics) {
+      coordination.generations.set(topic, generation);
+      coordination.generations.set(laterTopic, laterGeneration);
+    }
+  };
+  const topics = new CellTopics({
+    coordinator,
+    incarnation,
+    own,
+    learn: (changedTopics) => {
+      // The journal's reader drops the rows of topics that it does not know. Without these rows, this node would miss
+      // duplicates as a leader. Only a restart reads them again.
+      const skipped = [...changedTopics.values()].filter(({ topic }) => journal.hasSkipped(topic));
+      if (skipped.length > 0) {
+        const names = skipped.map(({ topic }) => topic).join(", ");
+        const what = `the journal has rows of ${names}, which this node did not know when it read them`;
+        hooks.fail(new VouchError("closed", `${what}: this process must be restarted`));
+        throw new VouchError("closed", "this node stops");
+      }
+      for (const [number, topic] of changedTopics)
+        if (number >= hooks.names.topics.length) hasher.add(hashedTopic(topic));
+      addKnownTopics([...changedTopics.values()]);
+      const findOwn = ({ topic }: CellTopic): OpenedTopic | undefined => own.find(({ task }) => task.topic === topic);
+      hooks.post({
+        type: "topics",
+        topics: new Map(
+          [...changedTopics].map(([number, topic]) => [number, options.topicSettings(topic, findOwn(topic))]),
+        ),
+      });
+    },
+    begin: (ready) => consumption.subscribe(ready.flatMap(({ task }) => [task.topic, task.laterTopic])),
+    onList: (list) => {
+      hooks.names.deadLetterTopics = list.letterTopics ?? [];
+      schedules.take(list);
+      crashes.take(list);
+      options.recreatedTopics?.take(list);
+    },
+    log,
+  });
+  const { topics: all, letterTopics = [] } = await retry(options, "the cell's topics", () => topics.open());
+  hooks.names.deadLetterTopics = letterTopics;
+  addKnownTopics(all);
+  const keptIds = await retry(options, "the cell's topics", () =>
+    keepOldIds(coordinator, oldIds, own, options.journalIds),
+  );
+  const settings = options.settings(coordinator.clusterUuid(), self.bootId, all, own);
+  const hash = await loadKeyHash(settings.filter.seed);
+  const identity = new TopicIdentity(coordinator, own, log);
+  const identityOf = (topic: string): string => identity.idOf(topic);
+  const cell = { group: options.consumer.groupId, dedupEpoch: settings.dedupEpoch, identityOf, log };
+  const hasher = new BatchHasher(
+    hash,
+    settings.dedupEpoch,
+    all.map((each) => ({ ...hashedTopic(each, { own, cell }), keptId: keptIds.get(each.topic) })),
+  );
+  const watchdog = stack.use(
+    await startWatchdog({
+      ...options.watchdog,
+      now: hooks.now,
+      topics: hooks.names.topics,
+      onHealthy: (healthyUntil) => hooks.post({ type: "watchdog", healthyUntil }),
+      onFailure: hooks.fail,
+    }),
+  );
+  const pipeline = createTaskPipeline(options, hooks, stack, {
+    ...opened,
+    settings,
+    hasher,
+    identity,
+    watchdog,
+    killTimer,
+    topics: own,
+    isPaused: (topic) => pauses.has(topic),
+    markersOf: (topic) => pauses.markersOf(topic),
+    limitedAt: (topic) => pauses.limits.limitedAt(topic),
+    members: () => coordination.lastView.members,
+  });
+  const { consumption, journal, runner } = pipeline;
+  pauses.attach({
+    writePause: ({ atMs, ...change }) => journal.writePause({ ...change, at: atMs }),
+    onChange: () => consumption.pausesChanged(),
+    onMarkersChanged: () => hooks.post({ type: "timer" }),
+    leaseMs: settings.leaseMs,
+    isCurrent: ({ topic, dedupEpoch, generation }) =>
+      dedupEpoch === settings.dedupEpoch && generation === coordination.generations.get(topic),
+    record: (partitionId, offset) => consumption.record(partitionId, offset),
+  });
+  const schedules: ScheduleManager = new (options.scheduleManager ?? ScheduleManager)({
+    ...cell,
+    coordinator,
+    taskLog,
+    tasks: options.tasks,
+    incarnation,
+    registered: () => coordination.registered,
+    leads() {
+      const { leader } = coordination.lastView;
+      return leader !== null && toIncarnation(leader.nodeId, leader.bootId) === incarnation;
+    },
+    isMember() {
+      const core = hooks.status()?.core;
+      return core !== undefined && core.member && core.leaseRemainingMs > 0;
+    },
+    isOpen: (topic) => !pauses.has(topic) && topics.begun.includes(topic),
+    journalEnd: () => journal.end,
+    now: hooks.now,
+    cellMs: () => hooks.clock.nowMs(),
+  });
+  stack.defer(() => schedules.close());
+  const crashes = new CrashLog({
+    coordinator,
+    incarnation,
+    registered: () => coordination.registered,
+    cellMs: () => hooks.clock.nowMs(),
+    log,
+  });
+  await retry(options, "the cell's topics", () => crashes.start());
+  return {
+    crashes,
+    topics,
+    pauses,
+    identityOf,
+    renewalOf: (topic: string) => identity.renewalOf(topic),
+    learnIdentity: (topic: string) => identity.learn(topic),
+    aclMonitor,
+    schedules,
+    waitingTopics: new Map(
+      own.flatMap(({ task, waiting }) => (waiting === "" ? [] : [[task.topic, waiting] as const])),
+    ),
+    settings,
+    self,
+    watchdog,
+    killTimer,
+    peers,
+    coordination,
+    ...pipeline,
+    hasher,
+    deaths,
+    edges: () => ({ ...endpoint.counters, staleBatches: consumption.staleBatches, timedOut: runner.counters.timedOut }),
+    timers: [endpoint.sweeper, watchdog.timer],
+    acceptPeers: () => identify(endpoint, options, settings),
+  };
+}
+
+/** `vouch dev` gets none: no other node takes over its tasks, and a laptop often sleeps. */
+function openKillTimer(
+  { isDev, self }: RuntimeOptions,
+  stack: AsyncDisposableStack,
+): { killTimer?: KillTimer; missing?: MissingTimer } {
+  if (isDev || self.openKernelTimer === undefined) return {};
+  const opened = self.openKernelTimer();
+  return "cause" in opened ? { missing: opened } : { killTimer: stack.use(new KillTimer(opened)) };
+}
+
+/** Opens the HTTP port. Returns its advertised address, or "" if the node has none. */
+function serveHttp(options: RuntimeOptions, hooks: NodeHooks, stack: AsyncDisposableStack): string {
+  const { httpListen } = options;
+  if (httpListen === null) return "";
+  const metrics = new NodeMetrics({
+    ...hooks.vitals,
+    cell: () => ({ name: options.cell, groupId: options.consumer.groupId, uuid: hooks.cellUuid() }),
+  });
+  const http = stack.use(
+    openHttp({
+      listen: httpListen,
+      adminToken: options.adminToken,
+      readToken: options.readToken,
+      clientToken: options.clientToken,
+      log: options.log,
+      tls: options.httpTls,
+      status: hooks.status,
+      routes: hooks.routes,
+      startingOn: hooks.startingOn,
+      metrics,
+      dead: hooks.unhealthy,
+    }),
+  );
+  return formatAddress(options.advertise({ host: httpListen.host, port: http.port }));
+}
+
+function openEndpoint(options: RuntimeOptions, peers: Peers, stack: AsyncDisposableStack): PeerEndpoint {
+  const { peerListen, cellSecrets: secrets, insecure, links } = options;
+  const listen = formatAddress(peerListen);
+  const endpoint = stack.use(new PeerEndpoint({ listen, secrets, insecure, settings: links, handlers: peers }));
+  peers.attach(endpoint);
+  return endpoint;
+}
+
+/**
+ * Registers with the coordinator, checks the stored data, and opens the journal's topic and the topics of the tasks.
+ */
+async function register(
+  options: RuntimeOptions,
+  aclMonitor: AclMonitor,
+  joinCoordinator: () => Promise<void>,
+): Promise<
+  Pick<PipelineInputs, "topics" | "journalTopic" | "lost"> & { readonly oldIds: ReadonlyMap<string, OldIds> }
+> {
+  const { coordinator, taskLog, tasks, consumer, signal } = options;
+  if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
+  const admin = taskLog.admin();
+  const giveUp = (): void => void coordinator.close();
+  signal.addEventListener("abort", giveUp, { once: true });
+  let delayBegun: Promise<void> | undefined;
+  try {
+    // Kafka as the coordinator would fail at an old broker or at the first missing ACL, before these checks name them.
+    const joinsFirst = options.coordinatorKind !== "kafka";
+    if (joinsFirst) await joinCoordinator();
+    const { groupId } = consumer;
+    await retry(options, "the task log", async () => admin.checkVersions?.());
+    await aclMonitor.begin(admin);
+    if (!joinsFirst) await joinCoordinator();
+    const onWarning = (message: string): void => options.log("warn", message, {});
+    const node = { ...options, clusterUuid: coordinator.clusterUuid(), group: groupId, admin, onWarning };
+    await retry(options, "the cell's stored data", () => refuseOtherCoordinator(node));
+    const oldIds = await retry(options, "the cell's stored data", () =>
+      inspectStoredData({ coordinator, admin, groupId, tasks }),
+    );
+    if (options.coordinatorKind === "zookeeper")
+      await retry(options, "the cell's stored data", () => refuseLostWatermarks(node));
+    const journalTopic = taskLog.journal(options.journalTopic);
+    const taskTopics = tasks.filter(isUserDefined).map((task) => task.topic);
+    const name = options.journalTopic;
+    // `lost` says what is wrong with the journal, or is "". `moved` is set if the cell has moved to another Kafka
+    // cluster with its whole journal.
+    const { lost, moved } = await retry(options, `the journal ${name}`, () =>
+      openJournalTopic({ ...options, admin, topic: journalTopic, name, group: groupId, taskTopics }),
+    );
+    await retry(options, "the task log", async () => admin.warnOfLimits?.(groupId, name, METADATA_BYTES_MAX));
+    const hasMoved = moved !== null;
+    const journal = { name, sources: taskTopics, bytesMin: computeJournalBytes(options.remember) };
+    const cellTag = cellTagOf(node.clusterUuid, options.coordinatorKind);
+    // Not earlier: the group must be known to be this cell's, and `warnOfLimits` may need it empty.
+    delayBegun = admin.beginInitialDelay?.({ ...consumer, cellTag });
+    const topics = await openTopics({ ...options, admin, groupId, journal, hasMoved });
+    if (hasMoved) await retry(options, "the move", () => recordMove(coordinator, moved));
+    // An abort closes the coordinator. A node that still went on starting would wait for the coordinator forever.
+    if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
+    return { topics, journalTopic, lost, oldIds };
+  } finally {
+    signal.removeEventListener("abort", giveUp);
+    await delayBegun;
+    await admin.close();
+  }
+}
+
+/** Gives the peer port what it needs for its handshake. From then on it accepts other nodes. */
+function identify(
+  endpoint: PeerEndpoint,
+  { cell, parameters }: Pick<RuntimeOptions, "cell" | "parameters">,
+  settings: CoreSettings,
+): void {
+  const { clusterUuid, nodeId, bootId } = settings;
+  endpoint.identify({
+    cell,
+    clusterUuid,
+    nodeId,
+    bootId,
+    parameters: [
+      ...parameters(settings),
+      { name: "codec", value: CODEC_NAME },
+      { name: "key format", value: KEY_FORMAT },
+    ],
+  });
+}
+
+/**
+ * Logs the topics in which Vouch guesses from a handler's error whether its effect happened. Topics with `onUnknown:
+ * "execute"` are left out, because they accept a second effect anyway.
+ */
+function logGuessingTopics({ tasks, log }: Pick<RuntimeOptions, "tasks" | "log">): void {
+  const topics = tasks
+    .filter((type) => guessesFromErrors(type) && type.onUnknown !== "execute")
+    .map(({ topic }) => topic);
+  if (topics.length === 0) return;
+  const cure = 'if an effect must not repeat, add a check or onError: "unknown"';
+  const guess = "Vouch guesses from a handler's error whether its effect happened";
+  log("info", `${guess}, in ${topics.join(", ")}; ${cure}`, {}, "notice");
+}
+
+function memberInfo(options: RuntimeOptions, peerAddress: string, httpAddress: string): MemberInfo {
+  const { nodeId, self, httpTls, cellSecrets, insecure } = options;
+  return {
+    nodeId,
+    bootId: self.bootId,
+    peerAddress,
+    httpAddress,
+    ...(httpTls?.certificate && { httpTls: true }),
+    protocolVersion: PROTOCOL_VERSION,
+    protocolRevision: PROTOCOL_REVISION,
+    ...(options.aloneGraceMs !== undefined && { aloneGraceMs: options.aloneGraceMs }),
+    // Publishes that this node has the cell's secret, and whether it also accepts peers without one.
+    ...(cellSecrets === undefined ? {} : { seals: insecure ? "if-possible" : "always" }),
+    process: self.process,
+  };
+}

@@ -1,0 +1,348 @@
+/**
+ * Creates and wires the task pipeline: the parts of a node that fetch, run, delay and record tasks. `start-up.ts` calls
+ * this when the node is registered and its topics are open.
+ */
+import { isUserDefined } from "../../tasks/definition/task-type.ts";
+import type { MemberInfo } from "../../backends/coordinator/coordinator.ts";
+import { allSupportFollowUpsByTask } from "../peers/wire/revision.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import {
+  LATER_FROM,
+  type PartitionId,
+  partitionOf,
+  toPartitionId,
+  topicIndexOf,
+} from "../../core/protocol/identity.ts";
+import { type CoreSettings, usesKeys } from "../../core/protocol/settings.ts";
+import type { OpenedTopic } from "../topics/opened-topic.ts";
+import { DueRecord, nextTurnElsewhere } from "../../tasks/records/later.ts";
+import { idFromPosition } from "../../tasks/records/task-id.ts";
+import { Tracing } from "../handlers/tracing/tracing.ts";
+import type { KillTimer } from "../handlers/watchdog/kill-timer.ts";
+import type { Watchdog } from "../handlers/watchdog/watchdog.ts";
+import type { DirectTopic } from "../../backends/task-log/task-log.ts";
+import { type BatchHasher, KEY_FORMAT } from "../hashing/batch-hasher.ts";
+import type { CellClock } from "../membership/cell-clock.ts";
+import { Coalescing } from "../coalescing/coalescing.ts";
+import { Consumption } from "../consumer/consumption.ts";
+import { OriginalRecordComparer } from "../consumer/original-records.ts";
+import { UnresolvedTaskReconciler } from "../unresolved/reconciler.ts";
+import { JournalEndsAtDelivery } from "../unresolved/journal-ends-at-delivery.ts";
+import { findCellViolations } from "../../backends/coordinator/kafka/cell-topic.ts";
+import { SideTopicMonitor } from "../operations/alarms/side-topic-monitor.ts";
+import { behindFailureGate, type FailureGate } from "../operations/on-failed/failure-gate.ts";
+import { Runner } from "../handlers/runner.ts";
+import { HASHED_SUFFIX, recordLoss } from "../journal/journal-topic.ts";
+import { Journal } from "../journal/journal.ts";
+import { LaterTopics } from "../delay/later-topics.ts";
+import type { ThroughputWriter } from "../journal/throughput/throughput-writer.ts";
+import type { RuntimeOptions } from "./options.ts";
+import { openThroughputWriter } from "./throughput.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+import { retry } from "../../util/retry.ts";
+import type { TopicIdentity } from "../topics/topic-identity.ts";
+import { topicRolesOf } from "../topics/side-topics.ts";
+import { cellTagOf, refuseOthersGroup } from "../compatibility/group-owner.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import { removeMember } from "../consumer/remove-member.ts";
+import type { FindFollowUp } from "../handlers/replayed-follow-ups.ts";
+import type { CancelMarker } from "../../backends/coordinator/pauses-record.ts";
+import { operatorOf } from "../../core/protocol/operator.ts";
+import { PROTOCOL_REVISION } from "../peers/wire/limits.ts";
+import { TaskNotes } from "../handlers/task-notes.ts";
+import type { RuntimeServices } from "../operations/node-handle.ts";
+import type { CancelMarkers } from "../pauses/cancel-markers.ts";
+
+export interface PipelineHooks {
+  readonly names: PartitionNames;
+  readonly now: () => number;
+  readonly clock: CellClock;
+  /** True when this node must abort its handlers, because another node can soon get their tasks (R12). */
+  readonly isCutOff: () => boolean;
+  readonly hasLease: () => boolean;
+  /**
+   * Whether the grant table shows that a node has treated this record as a task, perhaps under another filter (J15).
+   */
+  readonly wasTask: (partitionId: PartitionId, offset: number) => boolean;
+  readonly findFollowUp: FindFollowUp;
+  readonly failureGate: () => FailureGate;
+  readonly post: (event: CoreEvent) => void;
+  readonly fail: (error: Error) => void;
+}
+
+export interface TaskPipeline extends Pick<
+  RuntimeServices,
+  "consumption" | "journal" | "later" | "unresolvedTasks" | "runner"
+> {
+  readonly coalescing: Coalescing;
+  readonly throughput: ThroughputWriter;
+  /** Finds out whether the original record of a redriven dead letter is still in the log. */
+  readonly firstRecords: OriginalRecordComparer;
+  readonly sideTopics: SideTopicMonitor;
+  readonly journalEndsAtDelivery: JournalEndsAtDelivery;
+  /** Details about tasks, which are kept until they are written into the journal with the tasks' rows. */
+  readonly notes: TaskNotes;
+  /** Removes another node from the consumer group, at the leader's request. */
+  readonly removeMember: (effect: EffectOf<"remove-member">) => void;
+}
+
+/** What the start has opened or found out before the pipeline can be created. */
+export interface PipelineInputs {
+  readonly settings: CoreSettings;
+  readonly hasher: BatchHasher;
+  readonly identity: TopicIdentity;
+  readonly watchdog: Watchdog;
+  readonly killTimer?: KillTimer;
+  readonly topics: readonly OpenedTopic[];
+  readonly journalTopic: DirectTopic;
+  /** What is wrong with the journal; "" if it is complete. */
+  readonly lost: string;
+  readonly isPaused: (topic: string) => boolean;
+  readonly markersOf: (topic: string) => CancelMarkers;
+  readonly limitedAt: (topic: string) => number;
+  /** The nodes that the coordinator has reported last. */
+  readonly members: () => readonly MemberInfo[];
+}
+
+/** The time for one node's write to the journal, and another's read of it. */
+const ERROR_ARRIVES_MS = 1_000;
+
+export function createTaskPipeline(
+  options: RuntimeOptions,
+  { names, now, clock, isCutOff, hasLease, wasTask, findFollowUp, failureGate, post, fail }: PipelineHooks,
+  stack: AsyncDisposableStack,
+  {
+    settings,
+    hasher,
+    identity,
+    watchdog,
+    killTimer,
+    topics,
+    journalTopic,
+    lost,
+    isPaused,
+    markersOf,
+    limitedAt,
+    members,
+  }: PipelineInputs,
+): TaskPipeline {
+  const { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, dedupEpoch, nodeId, version } = options;
+  const group = consumer.groupId;
+  const producer = taskLog.producer();
+  stack.defer(() => producer.close());
+  const hashesIds = options.journalIds === "hashed";
+  const notes = new TaskNotes(hashesIds);
+  const journal = new Journal({
+    topic: journalTopic,
+    name: options.journalTopic,
+    lost,
+    remember: options.remember,
+    identity: {
+      clusterUuid: settings.clusterUuid,
+      cellLocation: options.cellLocation ?? "",
+      firstIdOf: (topic) => identity.firstIdOf(topic),
+    },
+    head: {
+      revision: PROTOCOL_REVISION,
+      group,
+      dedupEpoch,
+      node: nodeId,
+      boot: settings.bootId,
+      // Identifies how this node hashes task ids. A reader that hashes in another way hashes them again.
+      hashing: `${KEY_FORMAT}:${settings.filter.seed}${hashesIds ? HASHED_SUFFIX : ""}`,
+    },
+    names,
+    hasher,
+    idAt: (topic, partition, offset) => idFromPosition(topic, identity.idOf(topic), partition, offset),
+    deadLetterTopicAt: (topic, kind, atMs) =>
+      names.deadLetterTopicAt(topic, kind, atMs) ?? tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
+    takeNotes: (rows) => notes.take(rows),
+    generationOf: (topicIndex) => settings.topics[topicIndex]?.topicGeneration ?? 1,
+    recordLoss: (loss) =>
+      retry(options, "the coordinator's record of the journal", () => recordLoss(coordinator, loss)),
+    post,
+    onFatal: fail,
+    log,
+  });
+  stack.defer(() => journal.close());
+  const throughput = openThroughputWriter(options, journal, members);
+  stack.defer(() => throughput.close());
+  const unresolvedTasks = new UnresolvedTaskReconciler({
+    coordinator,
+    journal,
+    names,
+    hasher,
+    group,
+    dedupEpoch,
+    hashesIds,
+    log,
+  });
+  const withTimeRetention = new Set(topics.flatMap(({ topicsWithTimeRetention }) => topicsWithTimeRetention));
+  const sideTopics = new SideTopicMonitor({
+    topics,
+    ...(options.coordinatorKind === "kafka" && {
+      findCellViolations: (admin) => findCellViolations(admin, options.cellTopic),
+    }),
+    unresolvedTasks,
+    admin: () => taskLog.admin(),
+    withTimeRetention,
+    log,
+  });
+  const later = new LaterTopics({
+    taskLog,
+    topics,
+    names,
+    clock,
+    unresolvedTasks,
+    hashKey: (key) => hasher.hashKey(key),
+    group,
+    isPaused,
+    snapshotLimits: options.snapshotLimits,
+    onFatal: fail,
+    log,
+  });
+  stack.defer(() => later.close());
+  const journalEndsAtDelivery = new JournalEndsAtDelivery();
+  // With an order or limits per key, one node must own both a partition and the partition of `<topic>.later` through
+  // which its tasks return.
+  const coPartitionedTopics = tasks.filter(usesKeys).map(({ topic, laterTopic }) => [topic, laterTopic] as const);
+  const cellTag = cellTagOf(settings.clusterUuid, options.coordinatorKind);
+  const checkOwner = async (): Promise<void> => {
+    const admin = taskLog.admin();
+    try {
+      refuseOthersGroup(await admin.groupCommits(group), group, coordinator.clusterUuid());
+    } finally {
+      await admin.close();
+    }
+  };
+  const coalescing: Coalescing = new Coalescing({
+    tasks,
+    topicOf: (partitionId) => names.topicOf(partitionId),
+    identityOf: (topic) => identity.idOf(topic),
+    fetched: (partitionId) => consumption.fetched(partitionId),
+    cellMs: () => clock.nowMs(),
+    now,
+    log,
+  });
+  const consumption = new Consumption({
+    consumer: (read) =>
+      taskLog.consumer({
+        ...consumer,
+        topics: read,
+        coPartitionedTopics,
+        topicRoles: topicRolesOf(tasks),
+        checkOwner,
+        cellTag,
+      }),
+    later,
+    coalescing,
+    failureTopics: new Set(tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic))),
+    identity,
+    groupId: group,
+    names,
+    hasher,
+    post: (event) => {
+      if (event.type === "delivered") {
+        const { partitionId, nextPosition, waits } = event.batch;
+        journalEndsAtDelivery.delivered(partitionId, nextPosition, journal.end);
+        waits?.forEach(({ isTick }, offset) => {
+          if (isTick) notes.recordTick(partitionId, consumption.record(partitionId, offset));
+        });
+      }
+      post(event.type === "assigned" || event.type === "commit-result" ? { ...event, cellMs: clock.nowMs() } : event);
+    },
+    onFatal: fail,
+    log,
+    recordBytesMax,
+    isPaused,
+    wasTask,
+    beforeRevoke: (): void => runner.handOverErrors(),
+  });
+  stack.defer(() => consumption.close());
+  const record = consumption.record.bind(consumption);
+  const firstRecords = new OriginalRecordComparer({ taskLog, names, hasher, record, post, log });
+  stack.defer(() => firstRecords.close());
+  const findMarker = (partitionId: PartitionId, offset: number): CancelMarker | undefined => {
+    const markers = markersOf(names.topicOf(partitionId));
+    const task = markers.all.length === 0 ? null : record(partitionId, offset);
+    return task === null ? undefined : markers.findMarker(task, partitionOf(partitionId));
+  };
+  const runner = new Runner({
+    tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), behindFailureGate(task, failureGate)])),
+    now,
+    cellMs: () => clock.nowMs(),
+    isCutOff,
+    hasLease,
+    isPaused: (partitionId) => isPaused(names.topicOf(partitionId)),
+    isCancelled: (partitionId, offset) => findMarker(partitionId, offset) !== undefined,
+    findCloser(partitionId, offset) {
+      const marker = findMarker(partitionId, offset);
+      return marker?.closesDead && operatorOf(marker);
+    },
+    limitedAt: (partitionId) => limitedAt(names.topicOf(partitionId)),
+    record,
+    beginCoveringRun: (partitionId, task, isRepeat) => coalescing.beginRun(partitionId, task, isRepeat),
+    journalEnd: () => journal.end,
+    journalEndOf(partitionId, offset) {
+      // This offset goes into the task's next record, and says that no earlier row of the journal forbids a run. But
+      // the leader grants a reschedule without looking at the rows that have come since its result. So its record is
+      // verified only up to the decision's own offset (J14).
+      const due = record(partitionId, offset);
+      const decision = due instanceof DueRecord ? due.decision : null;
+      return decision?.action === "reschedule"
+        ? decision.since
+        : journalEndsAtDelivery.journalEndOf(partitionId, offset);
+    },
+    nextTurn(partitionId, last) {
+      const { laterPartitions } = topics.find(({ task }) => task.topic === names.topicOf(partitionId))!;
+      return nextTurnElsewhere(last, laterPartitions, (partition) =>
+        consumption.owns(toPartitionId(topicIndexOf(partitionId), LATER_FROM + partition)),
+      );
+    },
+    producer,
+    guard: watchdog,
+    killTimer,
+    notes,
+    errorExchange: {
+      hasRecord: (partitionId, offset) => record(partitionId, offset) !== null,
+      handOver: (partitionId, offset, error) =>
+        journal.taskErrors.add([names.topicOf(partitionId), partitionOf(partitionId), offset], error),
+      find: (partitionId, offset) =>
+        journal.taskErrors.find([names.topicOf(partitionId), partitionOf(partitionId), offset]),
+      catchUp() {
+        journal.pace.hurry();
+        return Bun.sleep(ERROR_ARRIVES_MS);
+      },
+    },
+    post,
+    identityOf: (topic) => identity.idOf(topic),
+    findFollowUp,
+    renewalOf: (topic) => identity.renewalOf(topic),
+    hasFollowUpsByTask: () => allSupportFollowUpsByTask(members()),
+    dedupEpoch,
+    group,
+    topicsWithTimeRetention: withTimeRetention,
+    tracing: new Tracing({ nodeId, version, group, hashesIds, now, log: workLog }),
+    log: workLog,
+  });
+  stack.defer(async () => {
+    runner.abortAll("the node stops");
+    await runner.close();
+  });
+  const remove: TaskPipeline["removeMember"] = (effect) =>
+    void removeMember(effect, { taskLog, groupId: group, cellTag, post, log });
+  return {
+    coalescing,
+    consumption,
+    firstRecords,
+    journal,
+    throughput,
+    later,
+    unresolvedTasks,
+    sideTopics,
+    journalEndsAtDelivery,
+    runner,
+    notes,
+    removeMember: remove,
+  };
+}

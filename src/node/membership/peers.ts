@@ -1,0 +1,214 @@
+/**
+ * Connects the core with the TCP links to other nodes (`src/node/peers/links`). It dials, sends and disconnects for the core, and
+ * turns what happens on the links into events. It also adapts each message to the peer's protocol revision, and
+ * exchanges the clock readings for `CellClock`.
+ *
+ * A revision counts the compatible additions to the protocol; 0 is the oldest, and is assumed while it is unknown. A
+ * link is sealed if it uses the cell's secret. A node's registration has `seals` if the node has such a secret.
+ */
+import type { MemberInfo } from "../../backends/coordinator/coordinator.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { toIncarnation, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
+import type { PeerMessage } from "../../core/protocol/messages.ts";
+import type { Usage } from "../../core/protocol/shares.ts";
+import { isLoopback } from "../../util/address.ts";
+import { codeOf, describeError, VouchError } from "../../util/errors.ts";
+import { parseAddress } from "../peers/links/address.ts";
+import type { EndpointHandlers, PeerEndpoint } from "../peers/links/endpoint.ts";
+import type { Link } from "../peers/links/link.ts";
+import type { RuntimeLog } from "../../util/log.ts";
+import type { ClockFrame } from "../peers/wire/clock-frame.ts";
+import { forRevision, withAllUsages } from "../peers/wire/revision.ts";
+import type { CellClock } from "./cell-clock.ts";
+
+export interface PeersOptions {
+  readonly nodeId: string;
+  readonly post: (event: CoreEvent) => void;
+  /** A node's registration with the coordinator. */
+  readonly memberOf: (node: Incarnation) => Pick<MemberInfo, "peerAddress" | "protocolRevision" | "seals"> | undefined;
+  readonly clock: CellClock;
+  readonly now: () => number;
+  readonly log: RuntimeLog;
+}
+
+type Send = EffectOf<"send">;
+
+const ASK_CLOCKS_EVERY_MS = 2_000;
+
+interface OpenLink {
+  readonly link: Link;
+  /**
+   * The peer's protocol revision. It is kept here, because the peer's registration can appear late and vanish early.
+   */
+  revision: number;
+  /**
+   * By topic: the last usage of its limits, for peers whose revision needs the usages of all topics in each message.
+   */
+  readonly usages: Map<number, Usage>;
+  /** The last request for clock readings. Only links to nodes with revision 1 or later have one. */
+  clockRequest: { readonly askedAt: number; isAnswered: boolean } | null;
+}
+
+export class Peers implements EndpointHandlers {
+  readonly #options: PeersOptions;
+  readonly #links = new Map<number, OpenLink>();
+  readonly #lastFailure = new Map<Incarnation, string>();
+  /**
+   * The revision of each peer at the time when it was dialled. A revision that is too low would strip the limits from
+   * this node's messages, and the leader would give this node's slots away (R27).
+   */
+  readonly #dialledRevisions = new Map<Incarnation, number>();
+  /** By node id: the last incarnation that this node has dialled with success. Its address is not at fault. */
+  readonly #lastReached = new Map<string, Incarnation>();
+  #endpoint: PeerEndpoint | null = null;
+  /**
+   * Caches the receiver of the last message, so that its incarnation need not be built and compared for each message.
+   */
+  #receiver = { bootId: "", to: "" };
+
+  constructor(options: PeersOptions) {
+    this.#options = options;
+  }
+
+  attach(endpoint: PeerEndpoint): void {
+    this.#endpoint = endpoint;
+  }
+
+  /** Why the last dial to this peer failed; "" if it did not. */
+  failureOf(peer: Incarnation): string {
+    return this.#lastFailure.get(peer) ?? "";
+  }
+
+  send({ connection, to, message }: Send): void {
+    const open = this.#links.get(connection);
+    if (open === undefined) return;
+    const { link, usages, clockRequest } = open;
+    // Only peers of revision 1 or later exchange clock readings.
+    open.revision = Math.max(open.revision, this.#revisionOf(link.peer), Number(clockRequest !== null));
+    link.send(bootIdOf(to), forRevision(withAllUsages(message, open.revision, usages), open.revision));
+  }
+
+  disconnect(connection: number, reason: string): void {
+    this.#links.get(connection)?.link.close(reason);
+  }
+
+  onLink(link: Link): void {
+    const revision = this.#dialledRevisions.get(link.peer) ?? 0;
+    const open: OpenLink = { link, revision, usages: new Map(), clockRequest: null };
+    this.#links.set(link.number, open);
+    this.#lastFailure.delete(link.peer);
+    if (!link.isSealed && this.#endpoint?.hasSecret === true) {
+      const message = "a link is not sealed, because its peer has no cell secret and this node has --insecure";
+      this.#options.log("warn", message, { peer: link.peer, remoteAddress: link.remoteAddress });
+    }
+    // Ask before the core sends anything. So both nodes know the clocks before they get tasks.
+    if (this.#revisionOf(link.peer) > 0) this.#askClocks(open);
+    // The peer has sent no message yet: a dialler waits for this node's hello, which leaves after this call, and a
+    // listener only responds. The core's own time would not do, because the process may freeze before its next step.
+    const { number: connection, peer, outgoing } = link;
+    this.#options.post({ type: "connected", connection, peer, outgoing, openedAt: this.#options.now() });
+  }
+
+  onMessage(link: Link, receiverBootId: string, message: PeerMessage): void {
+    if (receiverBootId !== this.#receiver.bootId)
+      this.#receiver = { bootId: receiverBootId, to: toIncarnation(this.#options.nodeId, receiverBootId) };
+    const { to } = this.#receiver;
+    this.#options.post({ type: "message", connection: link.number, to, message });
+    // Clock requests follow messages, not a timer. A timer's frames would keep a link open that the cores no longer
+    // use.
+    const open = this.#links.get(link.number)!;
+    const last = open.clockRequest;
+    if (last?.isAnswered === true && this.#options.now() >= last.askedAt + ASK_CLOCKS_EVERY_MS) this.#askClocks(open);
+  }
+
+  onClock(link: Link, frame: ClockFrame): void {
+    const { clock } = this.#options;
+    const open = this.#links.get(link.number)!;
+    const last = open.clockRequest;
+    if (frame.type === "ask") {
+      link.sendClock({ type: "answer", readings: clock.readings() });
+      // This node may not have seen the registration of the other one yet.
+      if (last === null) this.#askClocks(open);
+    } else if (last?.isAnswered === false) {
+      clock.recordResponse(nodeIdOf(link.peer), frame.readings, last.askedAt);
+      last.isAnswered = true;
+    }
+  }
+
+  #askClocks(open: OpenLink): void {
+    open.clockRequest = { askedAt: this.#options.now(), isAnswered: false };
+    open.link.sendClock({ type: "ask" });
+  }
+
+  #revisionOf(peer: Incarnation): number {
+    return this.#options.memberOf(peer)?.protocolRevision ?? 0;
+  }
+
+  onClosed(link: Link, reason: string): void {
+    this.#links.delete(link.number);
+    this.#options.log("info", `the link to ${nodeIdOf(link.peer)} closed: ${reason}`, { peer: link.peer });
+    this.#options.post({ type: "disconnected", connection: link.number });
+  }
+
+  onRefused(remoteAddress: string, reason: string): void {
+    // A stranger may have chosen the text after the first colon. This text is not part of the message: if it changed
+    // each time, the log would not leave out repeated messages, and the stranger could fill the log.
+    const [what = "", ...details] = reason.split(": ");
+    const detail = details.length === 0 ? {} : { detail: details.join(": ") };
+    this.#options.log("warn", `a connection to the peer port was not accepted: ${what}`, { remoteAddress, ...detail });
+  }
+
+  async dial(peer: Incarnation): Promise<void> {
+    const { peerAddress: address = null, seals } = this.#options.memberOf(peer) ?? {};
+    if (address !== null) this.#dialledRevisions.set(peer, this.#revisionOf(peer));
+    try {
+      if (address === null || this.#endpoint === null) throw new Error("it is not registered with the coordinator");
+      await this.#endpoint.dial(address, { nodeId: nodeIdOf(peer), bootId: bootIdOf(peer) }, seals !== undefined);
+      this.#lastReached.set(nodeIdOf(peer), peer);
+    } catch (error) {
+      const errorText = describeError(error);
+      // A refusal already names the peer. All other texts get the peer's name here.
+      const refused = error instanceof VouchError && error.code === "refused";
+      const hasAddress = address !== null && errorText.startsWith(`${address} `);
+      const detail = hasAddress ? `at ${errorText}` : `cannot be reached: ${errorText}`;
+      const wasReached = this.#lastReached.get(nodeIdOf(peer)) === peer;
+      const reason = refused
+        ? (this.#explainMissingSecret(peer, seals) ?? errorText)
+        : `${nodeIdOf(peer)} ${detail}${likelyCause(error, address ?? "", wasReached)}`;
+      if (this.#lastFailure.get(peer) !== reason) {
+        this.#lastFailure.set(peer, reason);
+        this.#options.log("warn", reason, { peer });
+      }
+      this.#options.post({ type: "dial-failed", peer });
+    }
+  }
+
+  /** A peer does not say why it refuses. But its registration shows if only one of the two nodes has a secret. */
+  #explainMissingSecret(peer: Incarnation, seals: MemberInfo["seals"]): string | null {
+    const noLink = `no link to ${nodeIdOf(peer)}`;
+    if (seals === "always" && this.#endpoint?.hasSecret === false)
+      return `${noLink}: it needs the cell's secret, and this node has no --cell-secret-file`;
+    if (seals === undefined && this.#endpoint?.acceptsUnsealed === false)
+      return `${noLink}: it has no --cell-secret-file; give it one, or this node --insecure until all nodes have one`;
+    return null;
+  }
+}
+
+/** Bun says "Failed to connect" and ECONNREFUSED also if there is no route. */
+function likelyCause(error: unknown, address: string, wasReached: boolean): string {
+  if (!(error instanceof VouchError) || error.code !== "unavailable") return "";
+  if (wasReached) return "; it was reached before, so it has stopped, stands still, or is cut off";
+  const code = codeOf(error.cause);
+  if (/^(ENOTFOUND|EAI_)/.test(code))
+    return "; its name does not resolve here: give it an --advertise-host that does, or its IP address";
+  if (isLoopback(parseAddress(address).host))
+    return "; if it runs on another machine or in another container, it needs a --peer-listen that is not loopback";
+  return code === "ECONNREFUSED"
+    ? "; it has stopped, or its --advertise-host does not lead to its --peer-listen"
+    : "; it stands still, or a firewall or a network policy drops the connection";
+}
+
+export function bootIdOf(incarnation: Incarnation): string {
+  return incarnation.slice(incarnation.lastIndexOf("/") + 1);
+}

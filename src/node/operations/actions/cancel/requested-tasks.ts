@@ -1,0 +1,113 @@
+/**
+ * What the steps of one pass of `CancelOrReschedule` share: the ids that it is about, which of them have an attempt that
+ * runs, and which still lack a result.
+ */
+import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
+import type { PositionInTopic } from "../../../../core/protocol/events.ts";
+import { DedupClass } from "../../../../core/protocol/outcomes.ts";
+import { ASKED_MAX, type RunningAttempt, type RunningAttempts, type TooLate } from "../lookup/running-attempts.ts";
+import { tooLateText } from "../lookup/too-late.ts";
+import type { Commits } from "../lookup/unfinished-records.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
+import type { DecisionRequest } from "../progress/tally.ts";
+
+export interface CancelOrRescheduleOptions extends ActionContext {
+  readonly request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>;
+  /**
+   * The reason and the new time of each id, as the operator gave it. A second pass has only some of the ids, so the
+   * request's lists no longer fit them.
+   */
+  readonly whyOf: (id: string) => string | undefined;
+  readonly newTimes: ReadonlyMap<string, number>;
+  /** Why the cell cannot use cancel markers (some nodes are of an older release), or null if it can. */
+  readonly refusal: string | null;
+  /** Some nodes are of a release before 0.7.0. */
+  readonly hasOlderNodes: boolean;
+  readonly attempts: RunningAttempts;
+  /**
+   * A second pass does not look for running attempts again. After a short snooze the next attempt may
+   * already have begun, so a task that runs at each look could otherwise never be cancelled.
+   */
+  readonly isSecondPass?: true;
+  /** How long the action waits for running attempts. */
+  readonly waitMs: number;
+  /** Set if `ForcedCancel` has marked the records. The rows of its markers lie at the journal offset `since` or later. */
+  readonly forced?: { readonly since: number; readonly skipsReruns: boolean };
+}
+
+export class RequestedTasks {
+  /** The ids as the operator gave them, by the form in which the journal stores them. */
+  readonly requestedIds: ReadonlyMap<string, string>;
+  /** The stored ids. */
+  readonly ids: ReadonlySet<string>;
+  /** The operator's ids that have no result yet. */
+  readonly withoutResult: Set<string>;
+  /** The attempts that run, by stored id. No record with such an id gets a decision or a marker in this pass. */
+  readonly running: Map<string, RunningAttempt> = new Map();
+  readonly idsJustInDoubt: Set<string> = new Set();
+  readonly #options: CancelOrRescheduleOptions;
+
+  constructor(options: CancelOrRescheduleOptions) {
+    const { request, view } = (this.#options = options);
+    this.requestedIds = view.lazyIndex.index.byStoredId(request.ids);
+    this.ids = new Set(this.requestedIds.keys());
+    this.withoutResult = new Set(request.ids);
+  }
+
+  whyOf(storedId: string): string | undefined {
+    return this.#options.whyOf(this.requestedIds.get(storedId)!);
+  }
+
+  tooLateText(state: TooLate): string {
+    const { view, request } = this.#options;
+    const isPaused = view.node.parts.pauses.has(request.topic);
+    return tooLateText(state, { action: request.action, hasCheck: view.hasCheck, isPaused });
+  }
+
+  countTooLate(id: string, state: TooLate, isRunning: boolean = state === "running"): void {
+    this.#options.tally.count(id, "too-late", this.tooLateText(state), {
+      ...((state === "running" || state === "in-doubt") && { mayStillRun: true }),
+      ...(isRunning && { isRunning }),
+      ...(state === "failed" && { hasFailed: true }),
+    });
+  }
+
+  /**
+   * Fills `running`. A task can run only if a commit reserves it (rule C1), so the nodes are asked only about those.
+   */
+  async findRunning(
+    found: readonly (readonly [id: string, position: PositionInTopic])[],
+    commits: Commits,
+  ): Promise<void> {
+    const { view, records, request, attempts, signal } = this.#options;
+    if (this.#options.isSecondPass) return;
+    const reserved = new Set(
+      found.flatMap(([id, position]) => (records.statusOf(position, commits) === "may-run" ? id : [])),
+    );
+    const find = async (id: string): Promise<void> => {
+      const attempt = await attempts.find({ id: this.requestedIds.get(id)!, topic: view.topic }, signal);
+      if (attempt === "in-doubt" || (attempt?.awaitsCheck === true && request.action === "cancel"))
+        this.idsJustInDoubt.add(id);
+      else if (attempt !== null) this.running.set(id, attempt);
+    };
+    await Promise.all([...reserved].slice(0, ASKED_MAX).map(find));
+  }
+
+  /**
+   * Returns the journal rows that show whether these tasks may have run, or are cancelled. Those are the rows of the
+   * class unknown or executed.
+   */
+  readRows(ids: readonly string[]): Promise<Map<string, TaskRow[]>> {
+    return this.#options.view.readRows(new Set(ids), DedupClass.unknown);
+  }
+
+  /**
+   * Notes that the task is getting a result, and returns its id as the operator gave it. An id with several original
+   * records gets a result for each, so the total grows.
+   */
+  takeRequestedId(storedId: string): string {
+    const id = this.requestedIds.get(storedId)!;
+    if (!this.withoutResult.delete(id)) this.#options.tally.total++;
+    return id;
+  }
+}

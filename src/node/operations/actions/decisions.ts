@@ -1,0 +1,329 @@
+/**
+ * Carries out the actions of `POST /actions` that are about tasks: rerun, replay, close, cancel, reschedule, abort and
+ * trigger. It picks the class for each action, streams its progress, and owns the producer that they share.
+ *
+ * An action only stores a decision (J14) or a cancel marker (J16). The leader and the owners of the partitions apply
+ * it, and make sure that it takes effect once. So any node can run an action, also beside another node.
+ *
+ * A decision is a record in `<topic>.later`. A cancel marker is stored in the coordinator, and covers records that are
+ * still in the task topic. To trigger is to create a tick (a task of a schedule) at once.
+ */
+import { usesKeys } from "../../../core/protocol/settings.ts";
+import type { ActionProgress } from "../../../admin/api/actions.ts";
+import type { TaskQuestion, TaskReport } from "../../../admin/api/task-answer.ts";
+import { RERUN_AFTER_CALL } from "../../../admin/text/call-text.ts";
+import { describeError, VouchError } from "../../../util/errors.ts";
+import { endsWithin } from "../../../util/waiting.ts";
+import type { TaskLog, TaskProducer } from "../../../backends/task-log/task-log.ts";
+import {
+  allSupportRowKinds,
+  FORCED_CANCELS_FROM,
+  LATE_CANCELS_FROM,
+  olderNodesText,
+  REASONS_FROM,
+  REPLAYS_FROM,
+  requireRevision,
+  whyDecisionsUnsupported,
+  whyNewActionUnsupported,
+  WIDE_MARKERS_FROM,
+} from "../../peers/wire/revision.ts";
+import type { FailedTasks } from "../failed/failed-tasks.ts";
+import type { ActionIndex, LazyFailureIndex } from "../failed/lazy-failure-index.ts";
+import { createListing } from "../failed/listing-lag.ts";
+import { Abort, type AbortingNode } from "./abort/abort.ts";
+import { BulkCancelQueue } from "./cancel/bulk-cancel-queue.ts";
+import { TaskSelector } from "./rerun/task-selector.ts";
+import { DecisionRun } from "./progress/decision-run.ts";
+import type { ActionContext } from "./markers/cancel-marker-store.ts";
+import { QUIET_MS } from "./cancel/backlog-tasks.ts";
+import { CancelOrReschedule } from "./cancel/cancel-or-reschedule.ts";
+import { type TopicReaders, UnfinishedRecords } from "./lookup/unfinished-records.ts";
+import { type ActingNode, LocalTopicView } from "./lookup/topic-view.ts";
+import { MarkerCleaner } from "./markers/marker-cleaner.ts";
+import { findDelayed } from "./rerun/find-delayed.ts";
+import { isMarkedCancelled, wasCancelledSince } from "./rerun/open-dead-letters.ts";
+import { MarkerWriter } from "./markers/marker-writer.ts";
+import { RunningAttempts } from "./lookup/running-attempts.ts";
+import { findStoredRecords, type StoredQuestion, type StoredRecords } from "./lookup/stored-records.ts";
+import { type DecisionRequest, Tally } from "./progress/tally.ts";
+import { runTrigger } from "./trigger/trigger.ts";
+import { CancelWaiting } from "./cancel/cancel-waiting.ts";
+import { stopReruns } from "./cancel/cancel-reruns.ts";
+import { newTimesById } from "./cancel/new-times.ts";
+import { cancelWithReplays } from "./cancel/cancel-replays.ts";
+import { catchUp } from "./markers/catch-up.ts";
+import { warnOfReplays } from "./replay/known-replays.ts";
+import { Replay, requireValidReplay } from "./replay/replay.ts";
+import { RerunOrder } from "./rerun/rerun-order.ts";
+import { findStop } from "./markers/stopped-task.ts";
+import type { Operator } from "../../../core/protocol/operator.ts";
+
+export interface DecisionsOptions {
+  readonly node: ActingNode & AbortingNode;
+  readonly failed: Pick<FailedTasks, "indexOf" | "handles">;
+  /** Asks all nodes about one task, and merges their responses. */
+  readonly task: (question: TaskQuestion, signal: AbortSignal) => Promise<TaskReport>;
+}
+
+const PROGRESS_MS = 500;
+/** How long a cancel waits for a running attempt by default. A client of release 0.3.0 gives up after 10 s. */
+const CANCEL_WAIT_MS = 5_000;
+const CLOSING_MS = 1_000;
+/** The actions that need a newer protocol revision on all nodes, with the name that a refusal gives them. */
+const NEW_ACTIONS: Partial<Record<DecisionRequest["action"], string>> = {
+  reschedule: "reschedule",
+  trigger: "trigger",
+  "cancel-waiting": "cancel --waiting",
+};
+
+export class Decisions {
+  readonly #options: DecisionsOptions;
+  readonly #attempts: RunningAttempts;
+  readonly #markerWriter: MarkerWriter;
+  readonly #closing = new AbortController();
+  readonly #markerCleaner = new MarkerCleaner((topic) => this.readersOf(topic), this.#closing.signal);
+  readonly #bulkCancels = new BulkCancelQueue();
+  readonly #running = new Set<Promise<ActionProgress>>();
+  /** By the index of a topic, so that an entry is released when its idle index is dropped. */
+  readonly #topics = new WeakMap<LazyFailureIndex, TopicReaders>();
+  #producer: TaskProducer | null = null;
+  #admin: ReturnType<TaskLog["admin"]> | null = null;
+
+  constructor(options: DecisionsOptions) {
+    this.#options = options;
+    this.#markerWriter = new MarkerWriter(options.node.options.coordinator);
+    this.#attempts = new RunningAttempts(options.task);
+  }
+
+  /**
+   * Runs an action, and yields its progress. Nothing more is written once `signal` is aborted or the caller stops
+   * iterating, except by a `cancel --waiting` that has stored its marker. `waitMs` is how long a cancel waits for a
+   * running attempt.
+   */
+  async *run(
+    request: DecisionRequest,
+    signal: AbortSignal,
+    waitMs: number = CANCEL_WAIT_MS,
+  ): AsyncGenerator<ActionProgress, void> {
+    if (request.action === "replay") await requireValidReplay(this.viewOf(request.topic), request);
+    const tally = new Tally(request);
+    const left = new AbortController();
+    const stop = AbortSignal.any([signal, left.signal, this.#closing.signal]);
+    const end = this.#act(request, tally, stop, waitMs)
+      .then(
+        () => tally.done(),
+        (error: unknown) => tally.failed(describeError(stop.aborted ? stop.reason : error)),
+      )
+      .then((last) => this.#logEnd(request, last));
+    this.#running.add(end);
+    void end.then(() => this.#running.delete(end));
+    try {
+      while (!(await endsWithin(end, PROGRESS_MS))) yield tally.running();
+      yield await end;
+    } finally {
+      left.abort(new VouchError("closed", "the caller has left"));
+    }
+  }
+
+  async findStored(topic: string, question: StoredQuestion): Promise<StoredRecords> {
+    return findStoredRecords(this.readersOf(topic), question);
+  }
+
+  async findStop(topic: string, id: string): Promise<Operator | undefined> {
+    return findStop(this.readersOf(topic), id, this.#closing.signal);
+  }
+
+  /** Returns one of these ticks that still waits or runs, or null. A schedule asks this to avoid overlapping ticks. */
+  async findUnfinishedTick(topic: string, ids: readonly string[]): Promise<string | null> {
+    const { view, records } = this.readersOf(topic);
+    using _ = view.lazyIndex.hold();
+    return await records.findUnfinished(ids, this.#closing.signal);
+  }
+
+  /** Ends the running actions, each with a last line of progress that gives the reason. */
+  async close(): Promise<void> {
+    this.#closing.abort(new VouchError("closed", "this node stops: ask another one"));
+    await endsWithin(Promise.all(this.#running), CLOSING_MS);
+    this.#producer?.abort?.();
+    await Promise.all([this.#producer?.close(), this.#admin?.close()]);
+  }
+
+  viewOf(topic: string): LocalTopicView {
+    return this.readersOf(topic).view;
+  }
+
+  readersOf(topic: string): TopicReaders {
+    const { node, failed } = this.#options;
+    this.#closing.signal.throwIfAborted();
+    return this.#topics.getOrInsertComputed(failed.indexOf(topic), (lazyIndex) => {
+      const view = new LocalTopicView(node, topic, lazyIndex);
+      return { view, records: new UnfinishedRecords(view, (this.#admin ??= node.options.taskLog.admin())) };
+    });
+  }
+
+  async #act(request: DecisionRequest, tally: Tally, stop: AbortSignal, waitMs: number): Promise<void> {
+    const { node, failed } = this.#options;
+    const { topic, action, dryRun = false } = request;
+    const { view, records } = this.readersOf(topic);
+    using _ = view.lazyIndex.hold();
+    using order = action === "rerun" || action === "replay" ? new RerunOrder(view, tally) : undefined;
+    const signal = order ? AbortSignal.any([stop, order.signal]) : stop;
+    const [{ members }, commits] = await Promise.all([
+      node.options.coordinator.observe(),
+      action === "cancel" || action === "reschedule" ? records.commits() : null,
+    ]);
+    const newAction = NEW_ACTIONS[action];
+    const refusal =
+      newAction === undefined ? whyDecisionsUnsupported(members) : whyNewActionUnsupported(newAction, members);
+    if (refusal !== null) throw new VouchError("refused", refusal);
+    if (request.why !== undefined || "whys" in request) requireRevision(members, REASONS_FROM, "a reason (--why)");
+    await view.node.parts.learnIdentity(topic);
+    const context: ActionContext = {
+      view,
+      records,
+      tally,
+      markerWriter: this.#markerWriter,
+      markerCleaner: this.#markerCleaner,
+      signal,
+      decide: this.#decider(request, view, signal, waitMs),
+    };
+    switch (request.action) {
+      case "abort":
+        return await new Abort({
+          ...context,
+          node,
+          members,
+          request,
+          lookUp: (id) => this.#options.task({ topic, id }, signal),
+          countActions: () => this.#running.size,
+        }).run();
+      case "cancel-waiting": {
+        if (request.delayed) requireRevision(members, WIDE_MARKERS_FROM, "cancel --delayed");
+        if (request.reruns) requireRevision(members, WIDE_MARKERS_FROM, "cancel --reruns");
+        signal.throwIfAborted();
+        // A stored marker counts even if the caller leaves. So the action then goes on, or the marker would stay until
+        // its last task is due, and abandoned calls would fill the coordinator's record.
+        const leftEarly = new AbortController();
+        signal.addEventListener("abort", () => tally.mayHaveStored || leftEarly.abort(signal.reason));
+        const lasting = AbortSignal.any([leftEarly.signal, this.#closing.signal]);
+        const decide = this.#decider(request, view, lasting, waitMs);
+        return await this.#cancelWaiting({ ...context, signal: lasting, decide }, request);
+      }
+      case "cancel":
+      case "reschedule": {
+        tally.total = new Set(request.ids).size;
+        const options = {
+          ...context,
+          whyOf: reasonsById(request),
+          newTimes: newTimesById(request),
+          refusal: whyNewActionUnsupported("the cancel of a task that is not delayed", members),
+          hasOlderNodes: !allSupportRowKinds(members),
+          attempts: this.#attempts,
+          waitMs: dryRun ? 0 : waitMs,
+        };
+        if (request.action === "cancel" && request.force) {
+          requireRevision(members, FORCED_CANCELS_FROM, "cancel --force");
+          // An older node cannot take a rerun back, which could then run a task that the answer calls closed.
+          if (request.closeDead) requireRevision(members, WIDE_MARKERS_FROM, "cancel --close-dead");
+          const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
+          const hasLateCancels = olderNodesText(members, LATE_CANCELS_FROM) === "";
+          return await cancelWithReplays({ ...options, request, rerunRefusal, hasLateCancels }, commits!);
+        }
+        await new CancelOrReschedule({ ...options, request }).run(commits!);
+        await warnOfReplays(context, request.action, request.ids);
+        return;
+      }
+      case "replay": {
+        requireRevision(members, REPLAYS_FROM, "replay");
+        const decide = this.#decider({ ...request, action: "rerun" }, view, signal, waitMs);
+        return await new Replay({ ...context, decide }, request, order!).run();
+      }
+      case "trigger":
+        return await runTrigger(context, request);
+      case "rerun":
+      case "close": {
+        if (request.action === "rerun" && request.ids === undefined) await catchUp(context);
+        tally.activity = `reading the unresolved tasks of ${topic}`;
+        const open = await view.lazyIndex.openForAction();
+        const selector = new TaskSelector({
+          ...view.cell,
+          request,
+          lazyIndex: open,
+          findDelayed: (ids) => findDelayed({ view, records }, ids, signal),
+          tally,
+          journal: node.parts.journal,
+          order,
+          listing: createListing(node),
+          topicIndex: node.names.topics.indexOf(topic),
+          knowsDefinition: failed.handles(topic),
+          wasCancelledSince: (entry) => wasCancelledSince(view, entry),
+          isMarkedCancelled: (entry) => isMarkedCancelled(view, entry),
+          stored: () => node.parts.unresolvedTasks.stored(topic),
+          signal,
+        });
+        await this.#decider(request, view, signal, waitMs, open)(selector.tasks(), tally);
+        await warnOfReplays(context, request.action, request.ids);
+        if (action === "rerun" && dryRun && tally.total > 0 && view.hasFailureCalls)
+          tally.advice = `take care: ${RERUN_AFTER_CALL}; \`vouch task ID\` shows what it has sent`;
+        return;
+      }
+    }
+  }
+
+  async #cancelWaiting(
+    context: ActionContext,
+    request: Extract<DecisionRequest, { action: "cancel-waiting" }>,
+  ): Promise<void> {
+    using place = this.#bulkCancels.enter(context.signal);
+    const awaitTurn = async (): Promise<void> => {
+      context.tally.activity = "waiting for earlier calls of cancel --waiting";
+      await place.turn;
+      context.tally.activity = "";
+    };
+    const awaitReruns = request.reruns && (await stopReruns(context, request));
+    if (request.reruns === "only") await awaitTurn();
+    else await new CancelWaiting(context, request).run(awaitTurn);
+    await awaitReruns?.();
+  }
+
+  /** Returns the function that writes a decision for each task, and waits for the results. */
+  #decider(
+    request: DecisionRequest,
+    { node: { parts, options }, topic, lazyIndex }: LocalTopicView,
+    signal: AbortSignal,
+    waitMs: number,
+    open: ActionIndex = lazyIndex,
+  ): ActionContext["decide"] {
+    return (tasks, tally, { patience, beforeSend } = {}) =>
+      new DecisionRun({
+        request,
+        tally,
+        journal: parts.journal,
+        duePartitions: parts.topics.find(topic)?.laterPartitions ?? 1,
+        // A topic with limits or order by key needs co-partitions (R28). If this node lacks the definition, it uses
+        // them too, because that is correct for every topic.
+        usesCoPartitions: options.tasks.every((task) => task.topic !== topic || usesKeys(task)),
+        send: (records) => (this.#producer ??= options.taskLog.producer()).send(lazyIndex.later.name, records),
+        open,
+        isPaused: () => parts.pauses.has(topic),
+        beforeSend,
+        patienceMs: patience?.quietMs,
+        checkPatienceMs: patience?.quietMs ?? Math.max(QUIET_MS, waitMs),
+        checksUntilMs: patience?.untilMs,
+        signal,
+      }).run(tasks);
+  }
+
+  #logEnd({ action, topic, by }: DecisionRequest, last: ActionProgress): ActionProgress {
+    if (last.sent > 0) this.#options.node.options.log("info", `${action} in ${topic}: ${last.text}`, { by });
+    return last;
+  }
+}
+
+/** Of an id that is named twice, the last reason counts. */
+function reasonsById(
+  request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>,
+): (id: string) => string | undefined {
+  const whys = new Map(request.action === "cancel" ? request.whys?.map((why, i) => [request.ids[i]!, why]) : []);
+  return (id) => whys.get(id) ?? request.why;
+}

@@ -1,0 +1,151 @@
+/**
+ * Sets or clears an operator's limit of a topic (R27a). It is stored and confirmed as a pause is. `POST /actions` uses
+ * this, and so does the command line if no node responds.
+ */
+import type { MemberRecord } from "../../../../backends/coordinator/coordinator.ts";
+import type { LimitChange, PausesRecord } from "../../../../backends/coordinator/pauses-record.ts";
+import type { Limit } from "../../../../core/protocol/settings.ts";
+import type { ActionProgress, ActionRequest } from "../../../../admin/api/actions.ts";
+import { nameOf, readNodes } from "../../../pauses/acks.ts";
+import { newestLimitNumber } from "../../../pauses/limit-changes.ts";
+import { RequiredAcks } from "../../../pauses/required-acks.ts";
+import { findLowerLimit, limitedText } from "../../../../admin/text/operator-limits.ts";
+import { counted, limitText } from "../../../../admin/text/words.ts";
+import { VouchError } from "../../../../util/errors.ts";
+import { olderNodesText, OPERATOR_LIMITS_FROM } from "../../../peers/wire/revision.ts";
+import { type ChangeOptions, ChangeProgress, type ConfirmedChange, runChange } from "../progress/confirmed-change.ts";
+import { NOTHING_CHANGED_TEXT } from "../../../../util/released-texts.ts";
+
+export type LimitRequest = Extract<ActionRequest, { action: "limit" }>;
+
+/** The limits' share of the coordinator's record: enough for about 900 topics. */
+const LIMITS_BYTES_MAX = 100_000;
+
+export function runLimit(
+  options: ChangeOptions,
+  request: LimitRequest,
+  signal: AbortSignal,
+): AsyncGenerator<ActionProgress, void> {
+  return runChange(new LimitAction(options, request), options, signal);
+}
+
+class LimitAction implements ConfirmedChange {
+  readonly progress: ChangeProgress;
+  readonly #options: ChangeOptions;
+  readonly #request: LimitRequest;
+  readonly #requiredAcks: RequiredAcks;
+  /** The number of the topic's last change when this action first tried to write; 0 if there was none. */
+  #follows: number | null = null;
+  /** The topic's last change after that write; null before it. */
+  #storedNumber: number | null = null;
+
+  constructor(options: ChangeOptions, request: LimitRequest) {
+    this.progress = new ChangeProgress(request);
+    this.#options = options;
+    this.#request = request;
+    this.#requiredAcks = new RequiredAcks(options.leaseMs);
+  }
+
+  async step(): Promise<ActionProgress | null> {
+    const { coordinator, pauseManager } = this.#options;
+    const { topic, clear = false, dryRun = false } = this.#request;
+    if (this.#storedNumber === null) {
+      const { members } = await coordinator.observe();
+      // A limit can always be cleared. Otherwise it would stay for as long as an older node that has joined since.
+      const older = clear || this.#follows !== null ? "" : olderNodesText(members, OPERATOR_LIMITS_FROM);
+      if (older !== "")
+        return this.progress.line(
+          "failed",
+          `limit needs this version of Vouch on all nodes; upgrade ${older} first; ${NOTHING_CHANGED_TEXT}`,
+        );
+      if (dryRun) {
+        const wanted = this.#wanted(this.#lastChange(await coordinator.readPauses()));
+        return this.progress.line(
+          "done",
+          `${topic} would be ${this.#stateText(wanted)} on ${counted(members.length, "node")}.`,
+        );
+      }
+      this.#storedNumber = this.#lastChange(await coordinator.changePauses((now) => this.#changed(now)))?.number ?? 0;
+      pauseManager?.readNow();
+    }
+    return this.#readConfirmations(this.#storedNumber);
+  }
+
+  failureText(error: string): string {
+    const { topic, clear = false, dryRun = false } = this.#request;
+    const why = error || "the action was interrupted";
+    if (dryRun) return `The limits cannot be read: ${why}.`;
+    const verb = clear ? "cleared" : "stored";
+    if (this.#storedNumber === null) return `The limit of ${topic} may not be ${verb}: ${why}.`;
+    if (error !== "" || this.progress.missing.length === 0)
+      return `The limit of ${topic} is ${verb}, but not confirmed: ${why}.`;
+    const risk = clear ? "obey" : "exceed";
+    return `The limit of ${topic} is ${verb}, but ${this.progress.missing.join(", ")} did not confirm it, and may still ${risk} it.`;
+  }
+
+  async #readConfirmations(number: number): Promise<ActionProgress | null> {
+    const { coordinator, now } = this.#options;
+    const { topic, clear = false } = this.#request;
+    const { members, present, evicted } = await readNodes(coordinator);
+    const record = await coordinator.readPauses();
+    const change = this.#lastChange(record);
+    if ((change?.number ?? 0) !== number || !this.#isAsWanted(change))
+      return this.progress.line(
+        "failed",
+        `${change?.by ?? "Somebody"} has changed the limit meanwhile: ${topic} is ${this.#stateText(change)}.`,
+      );
+    const needed = clear ? members.filter(obeysLimits).map(nameOf) : [...present];
+    const awaited = clear ? needed : this.#requiredAcks.requiredNodes(now(), present, evicted);
+    this.progress.count(record.limitsConfirmed, number, needed, awaited);
+    if (this.progress.missing.length > 0) return null;
+    const state = `${topic} is ${this.#stateText(change)}`;
+    const caveat = clear || this.#options.topics !== undefined ? "" : " A lower limit in its definition still holds.";
+    if (this.progress.total === 0)
+      return this.progress.line("done", `${state}. No node runs; each reads this when it starts.${caveat}`);
+    const rest = clear ? "The limits of its definition still hold." : "Running handlers go on.";
+    return this.progress.line(
+      "done",
+      `${state}, confirmed by ${counted(this.progress.total, "node")}. ${rest}${caveat}`,
+    );
+  }
+
+  /** This can be called several times: after a conflict with another writer, and after a lost response. */
+  #changed(record: PausesRecord): PausesRecord {
+    const { topic, by, clear = false } = this.#request;
+    const { limits = [] } = record;
+    const before = this.#lastChange(record);
+    this.#follows ??= before?.number ?? 0;
+    // The earlier write may have been applied, and undone by another operator. Then it must not take effect again.
+    if (this.#isAsWanted(before) || (before?.number ?? 0) !== this.#follows) return record;
+    const atMs = Math.floor(this.#options.cellMs());
+    const change = { topic, ...this.#wanted(before), by, atMs, number: newestLimitNumber(limits) + 1 };
+    const changed = { ...record, limits: [...limits.filter((each) => each !== before), change] };
+    if (!clear && Buffer.byteLength(JSON.stringify(changed.limits)) > LIMITS_BYTES_MAX)
+      throw new VouchError("refused", "the coordinator's record of limits is full");
+    return changed;
+  }
+
+  #stateText(limit: Limit = {}): string {
+    if (limitText(limit) === "") return "without an operator's limit";
+    return limitedText({ ...limit, ...findLowerLimit(this.#request.topic, limit, this.#options.topics ?? []) });
+  }
+
+  #lastChange({ limits }: PausesRecord): LimitChange | undefined {
+    return limits?.find(({ topic }) => topic === this.#request.topic);
+  }
+
+  /** A value that the request leaves out stays, so that a second limit never lifts the first. */
+  #wanted(before: Limit = {}): Limit {
+    const { clear = false, concurrency = before.concurrency, perSecond = before.perSecond } = this.#request;
+    return clear ? {} : { concurrency, perSecond };
+  }
+
+  #isAsWanted(limit: Limit = {}): boolean {
+    const { concurrency, perSecond } = this.#wanted(limit);
+    return concurrency === limit.concurrency && perSecond === limit.perSecond;
+  }
+}
+
+function obeysLimits({ protocolRevision = 0 }: MemberRecord): boolean {
+  return protocolRevision >= OPERATOR_LIMITS_FROM;
+}

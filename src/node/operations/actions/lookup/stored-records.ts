@@ -1,0 +1,134 @@
+/**
+ * Finds the records of some task ids that Kafka has, and that may still run or wait for an operator. It serves read
+ * requests, which cannot wait as long as an action. A search that runs out of time is continued by the next.
+ */
+import { formatPartition } from "../../../../core/protocol/identity.ts";
+import { DedupClass } from "../../../../core/protocol/outcomes.ts";
+import type { PolledStatus } from "../../../../admin/api/polled-status.ts";
+import type { NamedPosition } from "../../../../admin/api/task-end.ts";
+import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
+import type { DecisionTarget } from "../../../../tasks/records/decision.ts";
+import { readHeaderText } from "../../../../tasks/records/headers.ts";
+import { isInBacklog } from "../../../../tasks/records/later.ts";
+import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
+import { readFirstPark, readSinceMs, type UnresolvedEntry } from "../../../unresolved/entry-records.ts";
+import { answerWithin } from "../../../../util/waiting.ts";
+import { withoutCancelled } from "./earlier-decisions.ts";
+import { type Commits, isUntouched, type TopicReaders } from "./unfinished-records.ts";
+
+export interface SearchLimits {
+  /** Of a longer backlog, only the start of each partition is searched. */
+  readonly backlogMax?: number;
+  readonly withinMs?: number;
+}
+
+export interface StoredQuestion extends SearchLimits {
+  /** The ids to look for in the topic itself. */
+  readonly inBacklog: readonly string[];
+  /** The ids to look for in `<topic>.later`. */
+  readonly inLater: readonly string[];
+}
+
+export interface StoredRecord extends SeenRecord {
+  /** As the question has it. */
+  readonly id: string;
+  /** Who has set a confirmed cancel marker that covers it. Its state is "cancelled" only if it has not started. */
+  readonly markedBy?: string;
+  readonly markedWhy?: string | undefined;
+  /** Only for the entry of a dead task: what a decision about it needs. */
+  readonly failure?: DecisionTarget;
+  /** Only for the entry of a parked task: see `readFirstPark`. */
+  readonly firstPark?: string;
+  /** Only for a task that waits in `<topic>.later`: see `DueRecord.originalPosition`. */
+  readonly original?: NamedPosition;
+  /** Only for a task that waits there for its `run-at`, and has never been tried: when it is due. */
+  readonly plannedForMs?: number;
+}
+
+/** A list is null if its search has failed, or has run out of time. */
+export interface StoredRecords {
+  readonly backlog: readonly StoredRecord[] | null;
+  readonly later: readonly StoredRecord[] | null;
+}
+
+const SEARCH_MS = 2_000;
+
+export async function findStoredRecords(readers: TopicReaders, question: StoredQuestion): Promise<StoredRecords> {
+  const { view, records } = readers;
+  // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
+  using _ = view.lazyIndex.hold();
+  const stop = new AbortController();
+  // Read the markers before the commits. A task under a confirmed marker does not start any more, so if a later commit
+  // shows it as untouched, it has never run.
+  const markers = view.node.parts.pauses.markersOf(view.topic);
+  const searchBacklog = async (commits: Commits): Promise<StoredRecord[]> => {
+    const asked = view.lazyIndex.index.byStoredId(question.inBacklog);
+    const found = await records.inBacklog(new Set(asked.keys()), shorten(commits, question.backlogMax), stop.signal);
+    return found.map(({ id, partition, record }) => {
+      const stored = { id: asked.get(id)!, position: `${view.topic}:${partition}:${record.offset}` };
+      const marker = markers.findMarker(record, partition);
+      if (marker?.isConfirmed !== true) return { ...stored, state: "waiting" };
+      const isCancelled = isUntouched(records.statusOf([partition, record.offset], commits));
+      return { ...stored, state: isCancelled ? "cancelled" : "waiting", markedBy: marker.by, markedWhy: marker.why };
+    });
+  };
+  const pendingCommits = records.commits();
+  const inTime = (search: typeof searchBacklog): Promise<StoredRecord[] | null> =>
+    answerWithin(pendingCommits.then(search), question.withinMs ?? SEARCH_MS).catch(() => null);
+  const [backlog, later] = await Promise.all([
+    inTime(async (commits) => (question.inBacklog.length === 0 ? [] : searchBacklog(commits))),
+    inTime((commits) => searchLater(readers, question.inLater, commits, stop.signal)),
+  ]);
+  stop.abort();
+  return { backlog, later };
+}
+
+export function listRecords({ backlog, later }: StoredRecords): StoredRecord[] {
+  return [...(backlog ?? []), ...(later ?? [])];
+}
+
+export function stateOfEntry({ kind, record: { headers } }: UnresolvedEntry): PolledStatus["state"] {
+  if (kind !== "later") return kind;
+  if (readHeaderText(headers, DeadLetterHeader.error) !== "") return "retrying";
+  return isInBacklog(headers) ? "waiting" : "delayed";
+}
+
+function shorten(commits: Commits, backlogMax: number = Infinity): Commits {
+  const share = Math.ceil(backlogMax / commits.topic.length);
+  const topic = commits.topic.map((each) => ({
+    ...each,
+    logEnd: Math.min(each.logEnd, (each.committed ?? 0) + share),
+  }));
+  return { ...commits, topic };
+}
+
+async function searchLater(
+  { view, records }: TopicReaders,
+  ids: readonly string[],
+  commits: Commits,
+  signal: AbortSignal,
+): Promise<StoredRecord[]> {
+  if (ids.length === 0) return [];
+  const { index } = view.lazyIndex;
+  const asked = index.byStoredId(ids);
+  const all = await Array.fromAsync(records.inLaterTopic(new Set(asked.keys()), commits, signal));
+  const found = all.filter(({ unresolved }) => unresolved.reason !== "conflict");
+  const waiting = found.flatMap(({ unresolved, task }) => (task === null ? [] : index.storedId(unresolved.taskId)));
+  const rows = await view.readRows(new Set(waiting), DedupClass.unknown);
+  return (await withoutCancelled(view, found, rows)).map(({ unresolved, task, due }) => {
+    const original = task?.originalPosition(view.topic);
+    const stored = {
+      id: asked.get(index.storedId(unresolved.taskId))!,
+      state: stateOfEntry(unresolved),
+      ...(original && { original: { topic: view.topic, partition: original[0], offset: original[1] } }),
+    };
+    if (due !== null) return { ...stored, position: `${formatPartition(view.topic, due[0])}:${due[1]}` };
+    const entry = { ...stored, position: unresolved.origin, isEntry: true };
+    if (entry.state === "delayed" && task?.attempts === 0 && task.runs === null)
+      return { ...entry, plannedForMs: task.dueAtMs };
+    const { taskId, reason, origin, checkedTo } = unresolved;
+    if (unresolved.kind === "dead")
+      return { ...entry, diedAtMs: readSinceMs(unresolved), failure: { taskId, reason, origin, checkedTo } };
+    return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;
+  });
+}

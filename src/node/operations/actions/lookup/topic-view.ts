@@ -1,0 +1,125 @@
+/**
+ * One topic as this node sees it: which records are its tasks, which ids they have, and what the grant table and the
+ * journal say about them. It keeps no state, and works also on a node that lacks the topic's definition.
+ */
+import { DedupClass, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
+import type { IndexedRow } from "../../../../core/journal/id-index.ts";
+import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
+import { type PartitionId, toPartitionId, topicIndexOf } from "../../../../core/protocol/identity.ts";
+import { offsetAt } from "../../../../core/protocol/offsets.ts";
+import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
+import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../../../tasks/records/redrive.ts";
+import { idFromPosition, taskIdReader } from "../../../../tasks/records/task-id.ts";
+import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
+import type { NodeWith } from "../../node-handle.ts";
+
+export type ActingNode = NodeWith<
+  "options" | "core" | "names" | "cellClock" | "now" | "status",
+  | "coordination"
+  | "unresolvedTasks"
+  | "hasher"
+  | "identityOf"
+  | "renewalOf"
+  | "journal"
+  | "learnIdentity"
+  | "pauses"
+  | "schedules"
+  | "self"
+  | "settings"
+  | "topics"
+>;
+
+export class LocalTopicView {
+  readonly node: ActingNode;
+  readonly topic: string;
+  readonly lazyIndex: LazyFailureIndex;
+  readonly cell: CellScope;
+  readonly hasCheck: boolean;
+  /** Also true if this node lacks the topic's definition. */
+  readonly mayHaveCheck: boolean;
+  /** False for a record that the cell skips: it is filtered out, or is a redriven dead letter of another consumer. */
+  readonly isTask: (record: TaskRecord) => boolean;
+  /** Returns the task id as the journal stores it. A node without the topic's definition uses the header `task-id`. */
+  readonly idOf: (record: TaskRecord, partition: number) => string;
+
+  constructor(node: ActingNode, topic: string, lazyIndex: LazyFailureIndex) {
+    const { consumer, dedupEpoch, tasks } = node.options;
+    const type = tasks.find((each) => each.topic === topic);
+    const taskId = type?.taskId ?? taskIdReader(undefined, topic);
+    this.mayHaveCheck = type?.check !== null;
+    this.hasCheck = type !== undefined && this.mayHaveCheck;
+    this.node = node;
+    this.topic = topic;
+    this.lazyIndex = lazyIndex;
+    this.cell = { group: consumer.groupId, dedupEpoch };
+    this.isTask = (record) => {
+      const deadLetter = parseRedriveHeaders(record.headers, topic);
+      return deadLetter === null ? type?.filter?.(record) !== false : !mustSkipRedrive(deadLetter, this.cell);
+    };
+    this.idOf = (record, partition) => {
+      const id = taskId(record);
+      if (typeof id === "string") return lazyIndex.index.storedId(id);
+      return lazyIndex.index.storedId(idFromPosition(topic, node.parts.identityOf(topic), partition, record.offset));
+    };
+  }
+
+  /** Whether the topic has `onFailed`, or has had it: the cell reads its dead letters as tasks. */
+  get hasFailureCalls(): boolean {
+    return this.lazyIndex.sideLogs.some(({ name }) => this.node.names.topics.includes(name));
+  }
+
+  partitionIdOf(partition: number): PartitionId {
+    return toPartitionId(this.node.names.topics.indexOf(this.topic), partition);
+  }
+
+  /** This node's replica of the leader's grant table for the partition. */
+  tableOf(partition: number): ReturnType<ActingNode["core"]["tableOf"]> {
+    return this.node.core.tableOf(this.partitionIdOf(partition), this.node.now());
+  }
+
+  /** What the dedup index has for this stored id. It takes no request. */
+  locateRows(id: string): IndexedRow[] {
+    const topic = topicIndexOf(this.partitionIdOf(0));
+    return this.node.core.ids.find(...this.node.parts.hasher.taskIdPair(topic, id), topic);
+  }
+
+  /**
+   * Reads the journal rows that the dedup window has for these stored ids, in the journal's order. It looks only for
+   * rows of the class `lowest` or above, but may return others that are in the same journal records. Rows
+   * before the journal offset `from` are left out.
+   */
+  async readRows(
+    ids: ReadonlySet<string>,
+    lowest: DedupClass = DedupClass.failed,
+    from: number = -Infinity,
+  ): Promise<Map<string, TaskRow[]>> {
+    const { parts } = this.node;
+    const topic = topicIndexOf(this.partitionIdOf(0));
+    const indexed = [...ids].flatMap((id) => this.locateRows(id)).filter(({ offset }) => offset >= from);
+    const found = new Map([...ids].map((id) => [id, [] as TaskRow[]]));
+    const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
+    // A dismissal names the record with the death, whose row it may have evicted: see `JournalSearch.findByIds`.
+    const offsetsToRead = [...wanted].sort((a, b) => a - b);
+    for (const journalOffset of offsetsToRead)
+      for await (const { rows } of parts.journal.scan.between(journalOffset, journalOffset + 1))
+        for (const { partitionId, offsets, ends, decision, payloads, ids: named } of rows)
+          for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : []) {
+            const ofId = found.get(id!);
+            if (ofId === undefined) continue;
+            ofId.push({
+              partitionId,
+              offset: offsetAt(offsets, i),
+              journalOffset,
+              outcome: ends[i] ?? JournalOutcome.executed,
+              decision,
+              payloadHi: payloads[2 * i] ?? 0,
+              payloadLo: payloads[2 * i + 1] ?? 0,
+            });
+            if (decision?.action !== "dismiss" || decision.since < from || wanted.has(decision.since)) continue;
+            wanted.add(decision.since);
+            offsetsToRead.push(decision.since);
+          }
+    for (const rows of found.values()) rows.sort((a, b) => a.journalOffset - b.journalOffset);
+    return found;
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Pauses or resumes a topic (R25). The change is stored in the coordinator's record of pauses, with a sequence number.
+ * Each node reads that record, and writes back the number that it obeys. The action polls until every node that could
+ * still start a task has confirmed. `POST /actions` uses this, and so does the command line if no node responds.
+ */
+import type { PauseChange, PausesRecord } from "../../../../backends/coordinator/pauses-record.ts";
+import { nodeIdOf } from "../../../../core/protocol/identity.ts";
+import type { ActionProgress, ActionRequest } from "../../../../admin/api/actions.ts";
+import { counted } from "../../../../admin/text/words.ts";
+import { VouchError } from "../../../../util/errors.ts";
+import { nameOf, readNodes } from "../../../pauses/acks.ts";
+import { newestNumber, obeysPauses } from "../../../pauses/pause-manager.ts";
+import { RequiredAcks } from "../../../pauses/required-acks.ts";
+import { type ChangeOptions, ChangeProgress, type ConfirmedChange, runChange } from "../progress/confirmed-change.ts";
+
+export type PauseRequest = Extract<ActionRequest, { action: "pause" | "resume" }>;
+
+/** How long to wait for the change's journal entry. The action succeeds without it, and the entry is written later. */
+const JOURNAL_WAIT_MS = 3_000;
+/** ZooKeeper allows 1 MB for the record. Only pauses are refused above this size, so a resume always has room. */
+const RECORD_BYTES_MAX = 400_000;
+
+export function runPause(
+  options: ChangeOptions,
+  request: PauseRequest,
+  signal: AbortSignal,
+): AsyncGenerator<ActionProgress, void> {
+  return runChange(new PauseAction(options, request), options, signal);
+}
+
+class PauseAction implements ConfirmedChange {
+  readonly progress: ChangeProgress;
+  readonly #options: ChangeOptions;
+  readonly #request: PauseRequest;
+  /** The change that this action has tried to make. Null if the topic was in the wanted state already. */
+  #own: PauseChange | null = null;
+  /** The number of the topic's last change at the time when `#own` was made; 0 if there was none. */
+  #follows = 0;
+  #isStored = false;
+  readonly #requiredAcks: RequiredAcks;
+  /** The ids of the nodes whose release cannot pause. */
+  #tooOld: readonly string[] = [];
+
+  constructor(options: ChangeOptions, request: PauseRequest) {
+    this.progress = new ChangeProgress(request);
+    this.#options = options;
+    this.#request = request;
+    this.#requiredAcks = new RequiredAcks(options.leaseMs);
+  }
+
+  async step(elapsedMs: number): Promise<ActionProgress | null> {
+    const { coordinator, pauseManager } = this.#options;
+    const { topic, action, dryRun = false } = this.#request;
+    if (!dryRun && !this.#isStored) {
+      await coordinator.changePauses((record) => this.#changed(record));
+      this.#isStored = true;
+      pauseManager?.readNow();
+    }
+    const { members, present, evicted } = await readNodes(coordinator);
+    const record = await coordinator.readPauses();
+    const change = record.topics.find((each) => each.topic === topic);
+    // A node of an older release cannot pause. That fails a pause, and does not matter to a resume.
+    const old = action === "pause" ? members.filter((member) => !obeysPauses(member)).map(nameOf) : [];
+    const needed = action === "pause" ? [...present] : members.filter(obeysPauses).map(nameOf);
+    this.progress.total = needed.length;
+    this.#tooOld = old.map(nodeIdOf);
+    if (dryRun) return this.progress.line("done", this.#dryRunText(change));
+    // A topic that was never paused counts as resumed.
+    if ((change?.action ?? "resume") !== action)
+      return this.progress.line(
+        "failed",
+        `${change?.by ?? "Somebody"} has ${change?.action ?? "resume"}d ${topic} meanwhile.`,
+      );
+    // A pause also waits for nodes that have left, until their leases are over.
+    const awaited =
+      action === "pause" ? this.#requiredAcks.requiredNodes(this.#options.now(), present, evicted) : needed;
+    const able = awaited.filter((node) => !old.includes(node));
+    this.progress.count(record.confirmed, change?.number ?? 0, needed, able);
+    if (this.progress.missing.length > 0) return null;
+    // `unwritten` has the changes that the journal does not have yet.
+    const waitsForJournal = elapsedMs < JOURNAL_WAIT_MS;
+    if (waitsForJournal && members.length > 0 && record.unwritten.some(([, { number }]) => number === change?.number))
+      return null;
+    return old.length > 0
+      ? this.progress.line("failed", this.failureText(""))
+      : this.progress.line("done", this.#doneText(change));
+  }
+
+  /**
+   * Returns the record with the change. This can be called several times: after a conflict with another writer, and
+   * after a write whose response was lost.
+   */
+  #changed(record: PausesRecord): PausesRecord {
+    const { incarnation, cellMs } = this.#options;
+    const request = this.#request;
+    const { topic, action, by } = request;
+    const before = record.topics.find((each) => each.topic === topic);
+    if ((before?.action ?? "resume") === action) return record;
+    // The earlier write may have been applied, and undone by another operator. Then it must not take effect again.
+    if (this.#own !== null && (before?.number ?? 0) !== this.#follows) return record;
+    this.#follows = before?.number ?? 0;
+    const why = request.action === "pause" ? request.why : "";
+    this.#own = { topic, action, by, why, atMs: Math.floor(cellMs()), number: newestNumber(record) + 1 };
+    const topics = [...record.topics.filter((each) => each !== before), this.#own];
+    const changed = { ...record, topics, unwritten: [...record.unwritten, [incarnation, this.#own] as const] };
+    if (action === "pause" && Buffer.byteLength(JSON.stringify(changed)) > RECORD_BYTES_MAX)
+      throw new VouchError("refused", "the coordinator's record of pauses is full: resume some topics");
+    return changed;
+  }
+
+  #dryRunText(change: PauseChange | undefined): string {
+    const { topic, action } = this.#request;
+    if ((change?.action ?? "resume") === action) return `${topic} ${alreadyText(change)}: nothing would change.`;
+    return `${topic} would be ${action}d on ${counted(this.progress.total, "node")}${this.#tooOldText("; ")}.`;
+  }
+
+  #doneText(change: PauseChange | undefined): string {
+    const { topic, action } = this.#request;
+    const isOwn = change !== undefined && change.atMs === this.#own?.atMs && change.by === this.#own.by;
+    if (!isOwn) return `${topic} ${alreadyText(change)}.`;
+    if (this.progress.total === 0) return `${topic} is ${action}d. No node runs; each reads this when it starts.`;
+    const rest = action === "pause" ? ": running handlers finish, and nothing else starts" : "";
+    return `${topic} is ${action}d on ${counted(this.progress.total, "node")}${rest}.`;
+  }
+
+  failureText(error: string): string {
+    const { topic, action, dryRun } = this.#request;
+    if (dryRun === true) return `The pauses cannot be read: ${error}.`;
+    if (!this.#isStored) return `${topic} may not be ${action}d: ${error || "the action was interrupted"}.`;
+    const stored = `The ${action} of ${topic} is stored, but`;
+    if (error !== "") return `${stored} the confirmations cannot be read: ${error}.`;
+    const risk = action === "pause" ? ", and may still start its tasks" : "";
+    if (this.progress.missing.length > 0)
+      return `${stored} ${this.progress.missing.join(", ")} did not confirm it${risk}${this.#tooOldText("; ")}.`;
+    return `${stored}${this.#tooOldText(" ") || " the action was interrupted"}.`;
+  }
+
+  #tooOldText(before: string): string {
+    if (this.#tooOld.length === 0) return "";
+    return `${before}nodes of an older release know no pause, and go on until they are upgraded: ${this.#tooOld.join(", ")}`;
+  }
+}
+
+function alreadyText(change: PauseChange | undefined): string {
+  return change?.action === "pause" ? `was paused already, by ${change.by} (${change.why})` : "is not paused";
+}

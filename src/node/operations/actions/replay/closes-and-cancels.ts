@@ -1,0 +1,115 @@
+/**
+ * Finds what people have decided about a task, so that its replay does not overrule them (J17). The check cannot know
+ * that: it sees no payment that support has made by hand, and no customer who has left.
+ *
+ * A period leaves out a task that was closed by hand, or cancelled with `force`. To name the task's id is a newer
+ * decision about it, so that replays it. But a cancel that comes while the command is at work stops it in both cases.
+ */
+import { isRerun } from "../../../../core/protocol/decisions.ts";
+import { isDeadOrParked, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
+import { isReplayId, parseReplayId } from "../../../../tasks/records/replay-id.ts";
+import type { Period } from "../../../journal/journal-times.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
+import { catchUp } from "../markers/catch-up.ts";
+import type { FirstRun } from "./first-runs.ts";
+import type { JournalRows, Row, RowsById } from "./journal-rows.ts";
+import { deriveReplayState } from "./replay-state.ts";
+
+/** After one of these, a record that a cancel has stopped cannot succeed any more. */
+const ENDS: readonly number[] = [
+  JournalOutcome.cancelled,
+  ...Object.values(JournalOutcome).filter((outcome) => outcome !== JournalOutcome.conflict && isDeadOrParked(outcome)),
+];
+/** A late cancel is stale if its task was rescheduled before. `decided` announces a rerun. */
+const OUTCOMES = [JournalOutcome.tooLate, JournalOutcome.stale, JournalOutcome.decided, ...ENDS] as JournalOutcome[];
+/** For clocks that differ, and for a run that has waited for its slot or its check. */
+const TIME_SLACK_MS = 60_000;
+
+/**
+ * `replays` are all replays of the task, and `replayId` is the one that the action would send. If that one has failed
+ * and was closed, a repeated command must not bring it back. A replay of the other kind is a new order, for which the
+ * close has made way, unless the close said that the effect has happened.
+ */
+export function wasClosedByHand({ row, rows }: FirstRun, replays: RowsById, replayId: string): boolean {
+  const isHappened = ({ outcome }: Row): boolean => outcome === JournalOutcome.happened;
+  if (rows.some((each) => isHappened(each) && each.id === row.id)) return true;
+  if (deriveReplayState(replays.get(replayId) ?? []) === "closed") return true;
+  return replays
+    .values()
+    .some((some) => some.some((each) => isHappened(each) && each.journalOffset > row.journalOffset));
+}
+
+/** Follows the journal for the late cancels of one topic: see `cancel/late-cancels.ts`. */
+export class LateCancels {
+  readonly #context: ActionContext;
+  readonly #journal: JournalRows;
+  readonly #sinceMs: number;
+  /**
+   * The late cancels, and the ends and reruns after one, which the dedup index may have evicted. By the stored id of the
+   * task that its producer sent, so a cancel of any of its replays counts too.
+   */
+  readonly #rows = new Map<string, Row[]>();
+  #readTo: number;
+
+  /** Without a period, it finds only the cancels from now on. */
+  constructor(context: ActionContext, journal: JournalRows, period: Period | null) {
+    const { node, topic } = context.view;
+    // A cancel can come while its task runs, so it can be older than the period.
+    const { handlerTimeoutMs } = node.options.tasks.find((type) => type.topic === topic)!;
+    this.#context = context;
+    this.#journal = journal;
+    this.#sinceMs = period === null ? -Infinity : period.sinceMs - handlerTimeoutMs - TIME_SLACK_MS;
+    this.#readTo = period === null ? node.core.ids.readTo : 0;
+  }
+
+  /** Reads up to the journal's end, and returns that offset. */
+  async update(): Promise<number> {
+    await catchUp(this.#context);
+    const range = { from: this.#readTo, to: this.#context.view.node.core.ids.readTo };
+    if (range.to <= range.from) return range.to;
+    const search = { sinceMs: this.#sinceMs, outcomes: OUTCOMES };
+    for await (const rows of this.#journal.scan(range, search, "forwards"))
+      for (const row of rows)
+        if (isLateCancel(row)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
+        else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#firstIdOf(row.id))?.push(row);
+    return (this.#readTo = range.to);
+  }
+
+  /** Whether `update` has found a cancel of this task from this journal offset on. */
+  hasSince(id: string, journalOffset: number): boolean {
+    return (
+      this.#rows.get(this.#firstIdOf(id))?.some((row) => isLateCancel(row) && row.journalOffset >= journalOffset) ===
+      true
+    );
+  }
+
+  /**
+   * Whether a cancel holds for this run. One that came before the success holds only if it has stopped the very record
+   * that succeeded. Otherwise the id was sent again, or an operator has asked for the run since.
+   */
+  holdsFor({ id, row, rows, origin }: FirstRun): boolean {
+    const known = [...(this.#rows.get(this.#firstIdOf(id)) ?? []), ...rows];
+    const cancels = known.filter(isLateCancel);
+    const separators = known.filter((each) => separatesRuns(each) && each.journalOffset <= row.journalOffset);
+    return cancels.some(({ journalOffset, decision }) => {
+      if (journalOffset >= row.journalOffset) return true;
+      if (separators.some((each) => each.journalOffset > journalOffset)) return false;
+      return isReplayId(id) || decision!.answers.join() === origin?.join();
+    });
+  }
+
+  #firstIdOf(id: string): string {
+    return parseReplayId(this.#context.view.lazyIndex.index.storedId(id)).firstId;
+  }
+}
+
+function isLateCancel({ decision }: Row): boolean {
+  return decision?.isForced === true;
+}
+
+/** Whether a success after this row is that of another run than those that were under way before it. */
+function separatesRuns({ outcome, decision }: Row): boolean {
+  return (
+    ENDS.includes(outcome) || (outcome === JournalOutcome.decided && decision !== undefined && isRerun(decision.action))
+  );
+}

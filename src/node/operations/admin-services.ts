@@ -1,0 +1,100 @@
+/**
+ * Creates and owns the services behind the HTTP routes. A node builds one instance once it has started, and closes it
+ * before its runtime. Each route gets it as its context, and declares the services that it needs.
+ */
+import { SendQueue } from "../../tasks/sending/send-queue.ts";
+import type { OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
+import { changeOptions } from "./actions/progress/confirmed-change.ts";
+import { runLimit } from "./actions/limit/limit-action.ts";
+import { runPause } from "./actions/pause/pause-action.ts";
+import { Decisions } from "./actions/decisions.ts";
+import type { ActionRunner } from "./actions/route.ts";
+import { FailedTasks } from "./failed/failed-tasks.ts";
+import { createListing } from "./failed/listing-lag.ts";
+import { askCell } from "./task/cell-task.ts";
+import { CellMonitor } from "./overview/cell-monitor.ts";
+import { RecentRuns, withoutBacklog } from "./overview/recent-runs.ts";
+import { TaskCounter } from "./lists/count/task-counter.ts";
+import { ShareTurns } from "./lists/share-turns.ts";
+import type { NodeHandle } from "./node-handle.ts";
+import { FollowUpSearch } from "./actions/replay/follow-up-search.ts";
+import { KeySearch } from "./search/key-search.ts";
+import { FailureGate } from "./on-failed/failure-gate.ts";
+import { LastErrors } from "./task-status/last-errors.ts";
+import { ResultSearch } from "./task-status/result-search.ts";
+import { StatusRounds } from "./task-status/rounds.ts";
+import { StatusSearch } from "./task-status/status-search.ts";
+
+export class AdminServices implements AsyncDisposable {
+  readonly node: NodeHandle;
+  readonly failed: FailedTasks;
+  readonly decisions: Decisions;
+  readonly results: ResultSearch;
+  readonly lastErrors: LastErrors;
+  readonly statuses: StatusRounds;
+  readonly failureGate: FailureGate;
+  readonly followUps: FollowUpSearch;
+  readonly monitor: CellMonitor;
+  readonly keySearch: KeySearch;
+  readonly counter: TaskCounter;
+  readonly shareTurns = new ShareTurns();
+  /** Writes the tasks that applications send through this node. */
+  readonly sendQueue: SendQueue<OutgoingTask>;
+  readonly act: ActionRunner = (request, signal, waitMs) => {
+    if (request.action === "limit") return runLimit(changeOptions(this.node), request, signal);
+    if (request.action === "pause" || request.action === "resume")
+      return runPause(changeOptions(this.node), request, signal);
+    return this.decisions.run(request, signal, waitMs);
+  };
+  readonly #stack = new AsyncDisposableStack();
+
+  constructor(node: NodeHandle) {
+    this.node = node;
+    const { taskLog, tasks, consumer, dedupEpoch, journalIds } = node.options;
+    const cell = { group: consumer.groupId, dedupEpoch, hashesIds: journalIds === "hashed" };
+    this.failed = new FailedTasks({
+      ...cell,
+      taskLog,
+      tasks,
+      names: node.names,
+      listing: createListing(node),
+      locate: (topic, wanted, signal) => this.decisions.readersOf(topic).records.owner.locateSoon(wanted, signal),
+    });
+    this.#stack.defer(() => this.failed.close());
+    this.decisions = new Decisions({
+      node,
+      failed: this.failed,
+      task: (question, signal) => askCell(node, this.monitor.members(), question, signal),
+    });
+    node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
+    this.#stack.defer(() => this.decisions.close());
+    this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
+    this.results = new ResultSearch(this);
+    this.lastErrors = new LastErrors(this);
+    this.failureGate = new FailureGate(this);
+    this.#stack.defer(() => this.failureGate.closer.close());
+    this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
+    this.#stack.defer(() => this.sendQueue.abort("the node stops"));
+    const tickSearch = new StatusSearch({
+      node,
+      monitor: { members: () => this.monitor.members() },
+      decisions: withoutBacklog(this.decisions),
+    });
+    const recentRuns = new RecentRuns(node, (topic, ids, onSome) => tickSearch.find(topic, ids, onSome));
+    this.monitor = this.#stack.use(new CellMonitor(node, recentRuns));
+    this.keySearch = new KeySearch(this);
+    this.counter = new TaskCounter({
+      node,
+      failed: this.failed,
+      turns: this.shareTurns,
+      viewOf: (topic) => this.decisions.viewOf(topic),
+      members: () => this.monitor.members(),
+    });
+    const statusSearch = new StatusSearch(this);
+    this.statuses = new StatusRounds((topic, ids, stepAside) => statusSearch.find(topic, ids, stepAside));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#stack.disposeAsync();
+  }
+}

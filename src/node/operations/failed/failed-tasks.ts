@@ -1,0 +1,327 @@
+/**
+ * Answers queries about dead, parked and delayed tasks, for the routes below `/failed`, for a task's story, and for the
+ * command line when no node runs. It builds a topic's index on the first request, and drops it when it is idle.
+ */
+import type { TaskType } from "../../../tasks/definition/task-type.ts";
+import { LATER_FROM, toPartitionId } from "../../../core/protocol/identity.ts";
+import type { FailedPage, FailedReport, FailedTask, FailureGroup, OpenTask } from "../../../admin/api/failures.ts";
+import { describeError, VouchError } from "../../../util/errors.ts";
+import { answerWithin, endsWithin } from "../../../util/waiting.ts";
+import type { CellScope } from "../../../tasks/records/redrive.ts";
+import { hashedTaskId } from "../../../tasks/records/task-id.ts";
+import type { GroupOffset, TaskAdmin, TaskLog } from "../../../backends/task-log/task-log.ts";
+import type { PartitionNames } from "../../topics/partition-names.ts";
+import { LazyFailureIndex, type LocateEntries } from "./lazy-failure-index.ts";
+import type { FailureIndex } from "./failure-index.ts";
+import type { UpdatedIndex } from "./updated-index.ts";
+import type { Listing, ListingLag } from "./listing-lag.ts";
+import { plannedAttempts, type RetriedType, shownKey, shownPreview, toFailedTask, toOpenTask } from "./shown-tasks.ts";
+
+export interface FailedTasksOptions extends CellScope {
+  readonly taskLog: Pick<TaskLog, "journal" | "admin">;
+  readonly names: Pick<PartitionNames, "topics" | "toTopicPartition" | "listDeadLetterTopics">;
+  /** Measures how far the list of unresolved tasks is behind the journal. Missing if no node runs. */
+  readonly listing?: Listing;
+  /** Missing if no node runs. */
+  readonly locate?: LocateEntries;
+  readonly tasks: readonly (Pick<TaskType, "deadTopic" | "parkedTopic" | "check"> & RetriedType)[];
+  readonly hashesIds: boolean;
+  readonly idleMs?: number;
+}
+
+export interface PageRequest {
+  readonly topic: string;
+  readonly group?: string | undefined;
+  readonly from?: number | undefined;
+  readonly limit?: number | undefined;
+  /** Whether the caller may see keys. */
+  readonly withKeys?: boolean;
+  /** Counts only together with `withKeys`. */
+  readonly withPreviews?: boolean;
+  readonly kind?: FailedTask["kind"] | undefined;
+}
+
+export interface UnresolvedRequest {
+  readonly id: string;
+  readonly topic?: string | undefined;
+  readonly withRecord: boolean;
+  readonly withinMs?: number;
+}
+
+/** The unresolved records of one task: dead, parked or delayed. */
+export interface OpenTasks extends Pick<FailedReport, "complete" | "troubles"> {
+  readonly tasks: readonly OpenTask[];
+}
+
+export const PAGE_TASKS_MAX = 1_000;
+const PAGE_TASKS = 100;
+const RECORDS_SHOWN_MAX = 20;
+const RESPONSE_WITHIN_MS = 1_500;
+/** After the wait for an update, the records of the answer still have to be read. */
+const READ_WITHIN_MS = 1_000;
+/** While failures pour in, an update may outlast the wait of a request. One that ended this recently then counts. */
+const FRESH_MS = 2_000;
+/**
+ * An unused index is dropped after this time. That is much shorter than Kafka keeps the tombstones which an index must
+ * read to stay correct.
+ */
+const IDLE_MS = 600_000;
+
+export class FailedTasks {
+  readonly #options: FailedTasksOptions;
+  readonly #indexes = new Map<string, LazyFailureIndex>();
+  #admin: TaskAdmin | null = null;
+  #sweep: ReturnType<typeof setInterval> | undefined;
+  #isClosed = false;
+
+  constructor(options: FailedTasksOptions) {
+    this.#options = options;
+  }
+
+  /** The memory that the indexes use now. */
+  get bytes(): number {
+    return this.#indexes.values().reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /**
+   * Returns the groups of dead and parked tasks, of one topic or of all.
+   * @throws VouchError "usage" if the cell has no such topic
+   */
+  async report(topic?: string, withinMs: number = RESPONSE_WITHIN_MS): Promise<FailedReport> {
+    const { listing } = this.#options;
+    const { indexes, complete, troubles } = await this.#update(topic, withinMs, listing);
+    const lags = await Promise.all(
+      indexes.map(async ([name, { listedTo }]): Promise<ListingLag> => {
+        if (listing === undefined || !complete) return "none";
+        return listedTo === null ? "usual" : resultOr("usual", listing.lagFrom(name, listedTo));
+      }),
+    );
+    const groups: FailureGroup[] = [];
+    for (const [name, { failures }] of indexes) {
+      const own = await failures.index.groups();
+      groups.push(...own);
+      if (!this.handles(name) && own.length > 0)
+        troubles.push(`this node has no handler for ${name}, so it knows no check: ask a node that has the handler`);
+    }
+    return {
+      groups: groups.sort((a, b) => b.count - a.count || (a.key < b.key ? -1 : 1)),
+      complete: complete && !lags.includes("large"),
+      ...(lags.some((lag) => lag !== "none") && { counting: true }),
+      troubles,
+    };
+  }
+
+  /** @throws VouchError "usage" if the cell has no such topic; "unavailable" during the topic's first read */
+  async page(request: PageRequest): Promise<FailedPage> {
+    const { topic, group, kind, from = 0, limit = PAGE_TASKS, withKeys = false, withPreviews = false } = request;
+    if ((await this.#update(topic, RESPONSE_WITHIN_MS)).indexes.length === 0) return { tasks: [], next: null };
+    const { index, updatedAtMs } = this.indexOf(topic).failures;
+    // Negative until the first update has ended.
+    if (updatedAtMs < 0)
+      throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
+    index.requireEntries();
+    const entries = index.list(
+      from,
+      limit + 1,
+      (its) => (group ?? its.key) === its.key && (kind ?? its.kind) === its.kind,
+    );
+    const found = new Map<number, FailedTask>();
+    for await (const loaded of index.load(entries.slice(0, limit))) {
+      const letter = withKeys ? loaded.deadLetter : null;
+      const content = letter && { key: shownKey(letter.key), ...(withPreviews && shownPreview(letter)) };
+      found.set(loaded.unresolved.record.offset, { ...toFailedTask(loaded, topic), ...content });
+    }
+    return { tasks: entries.flatMap((entry) => found.get(entry) ?? []), next: entries[limit] ?? null };
+  }
+
+  /** Whether one of the topics is known to have failures that are not listed yet. Builds no index. */
+  async isCounting(topics: readonly string[]): Promise<boolean> {
+    const { listing } = this.#options;
+    if (listing === undefined) return false;
+    const lags = topics.map(async (topic) => listing.lagFrom(topic, await listing.listedTo(topic)));
+    return (await resultOr<ListingLag[]>([], Promise.all(lags))).some((lag) => lag !== "none");
+  }
+
+  /** Returns the unresolved records of one task, as far as they are found in time. An unknown topic has none. */
+  async open({ id, topic, withRecord, withinMs = RESPONSE_WITHIN_MS }: UnresolvedRequest): Promise<OpenTasks> {
+    const { group, names } = this.#options;
+    if (topic !== undefined && !names.topics.includes(topic)) return { tasks: [], complete: true, troubles: [] };
+    const { indexes, complete } = await this.#updateTask(id, topic, withinMs);
+    const troubles = indexes.flatMap(([, index]) => index.troubles);
+    const tasks: OpenTask[] = [];
+    const read = async ([name, index]: readonly [string, FailureIndex]): Promise<void> => {
+      const attemptsMax = plannedAttempts(this.#options.tasks, name);
+      try {
+        for await (const loaded of index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)))
+          if (index.isTask(loaded.unresolved, id))
+            tasks.push({ ...toOpenTask(loaded, { topic: name, group, withRecord }), attemptsMax });
+      } catch (error) {
+        troubles.push(describeError(error));
+      }
+    };
+    const isRead = await endsWithin(Promise.all(indexes.map(read)), READ_WITHIN_MS);
+    const sorted = tasks.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
+    return { tasks: sorted, complete: complete && isRead, troubles: [...new Set(troubles)] };
+  }
+
+  /**
+   * Returns the errors in the dead letters of these tasks, by id, as far as they are found in time. `position` is that of
+   * the record that has failed last, if it is known: for a moment, the list can still have an earlier failure.
+   */
+  async findErrors(
+    topic: string,
+    tasks: readonly { readonly id: string; readonly position: string | null }[],
+    withinMs: number,
+  ): Promise<ReadonlyMap<string, string>> {
+    const errors = new Map<string, string>();
+    const read = async (): Promise<void> => {
+      const lazyIndex = this.indexOf(topic);
+      await lazyIndex.updateFailures();
+      const { index } = lazyIndex.failures;
+      const asked = index.byStoredId(tasks.map(({ id }) => id));
+      const positions = new Map(tasks.map(({ id, position }) => [id, position]));
+      const entries = [...new Set(tasks.flatMap(({ id }) => index.find(id)))].sort((a, b) => a - b);
+      for await (const loaded of index.load(entries)) {
+        const { kind, reason, origin, taskId } = loaded.unresolved;
+        const id = asked.get(index.storedId(taskId));
+        if (id === undefined || kind === "later" || reason === "conflict") continue;
+        if ((positions.get(id) ?? origin) === origin) errors.set(id, toFailedTask(loaded, topic).error);
+      }
+    };
+    await endsWithin(read(), withinMs);
+    return errors;
+  }
+
+  /** Whether this node has a handler for the topic. */
+  handles(topic: string): boolean {
+    return this.#options.tasks.some((task) => task.topic === topic);
+  }
+
+  /** @throws VouchError "usage" if the cell has no such topic */
+  indexOf(topic: string): LazyFailureIndex {
+    const { names, tasks, hashesIds, idleMs = IDLE_MS } = this.#options;
+    if (this.#isClosed) throw new VouchError("closed", "this node stops");
+    const number = names.topics.indexOf(topic);
+    if (number < 0) {
+      const known = names.topics.join(", ");
+      throw new VouchError("usage", `expected a topic of this cell (${known}), got ${JSON.stringify(topic)}`);
+    }
+    const lazyIndex =
+      this.#indexes.get(topic) ??
+      new LazyFailureIndex({
+        ...this.#options,
+        topic,
+        laterTopic: names.toTopicPartition(toPartitionId(number, LATER_FROM)).topic,
+        task: tasks.find((task) => task.topic === topic),
+        storedId: hashesIds ? hashedTaskId : (id) => id,
+        partitionsOf: (name) => this.partitionsOf(name),
+      });
+    this.#indexes.set(topic, lazyIndex);
+    this.#sweep ??= setInterval(() => void this.#drop(performance.now() - idleMs), idleMs / 10).unref();
+    lazyIndex.usedAtMs = performance.now();
+    return lazyIndex;
+  }
+
+  /** 0 if there is no such topic. */
+  async partitionsOf(name: string): Promise<number> {
+    return (await this.#openAdmin().describeTopic(name))?.partitions ?? 0;
+  }
+
+  /** The end of each partition; none if there is no such topic. */
+  async logEndsOf(name: string): Promise<readonly number[]> {
+    return (await this.partitionsOf(name)) === 0 ? [] : this.#openAdmin().logEnds(name);
+  }
+
+  /** The start, the end and the cell's commit of each partition of a task topic. */
+  async offsetsOf(topic: string): Promise<readonly GroupOffset[]> {
+    return this.#openAdmin().groupOffsets(this.#options.group, topic);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#drop(Infinity);
+  }
+
+  #openAdmin(): TaskAdmin {
+    if (this.#isClosed) throw new VouchError("closed", "this node stops");
+    return (this.#admin ??= this.#options.taskLog.admin());
+  }
+
+  /** Updates the failures of one topic, or of all topics, and waits at most `withinMs` for that. */
+  async #update(
+    topic: string | undefined,
+    withinMs: number,
+    listing?: Listing,
+  ): Promise<{ indexes: (readonly [string, LazyFailureIndex])[]; complete: boolean; troubles: string[] }> {
+    const askedAtMs = performance.now();
+    const topics = topic === undefined ? this.#options.names.topics : [topic];
+    const all = topics.map((name) => [name, this.indexOf(name)] as const);
+    const retired = new Set<string>();
+    const updates = all.map(async ([name, lazyIndex]) => {
+      if (await this.#isRetired(name, topic !== undefined)) return void retired.add(name);
+      const listedTo = listing === undefined ? null : await resultOr(null, listing.listedTo(name));
+      await lazyIndex.updateFailures();
+      lazyIndex.listedTo = listedTo ?? lazyIndex.listedTo;
+    });
+    await endsWithin(Promise.all(updates), withinMs);
+    const indexes = all.filter(([name]) => !retired.has(name));
+    const complete = indexes.every(([, { failures }]) => failures.updatedAtMs >= askedAtMs - FRESH_MS);
+    const troubles = indexes.flatMap(([, { failures }]) => failures.index.troubles);
+    return { indexes, complete, troubles: [...new Set(troubles)] };
+  }
+
+  /** Returns an index that has the task's entries, for one topic or for each, and waits at most `withinMs` for them. */
+  async #updateTask(
+    id: string,
+    topic: string | undefined,
+    withinMs: number,
+  ): Promise<{ indexes: (readonly [string, FailureIndex])[]; complete: boolean }> {
+    const askedAtMs = performance.now();
+    const topics = topic === undefined ? this.#options.names.topics : [topic];
+    // Until a topic has answered, its whole index stands in, which a recent request may have updated.
+    const found = new Map<string, Pick<UpdatedIndex, "index" | "updatedAtMs">>(
+      topics.map((name) => [name, this.indexOf(name)]),
+    );
+    const over = new AbortController();
+    const updates = topics.map(async (name) => {
+      if (await this.#isRetired(name, topic !== undefined)) found.delete(name);
+      else found.set(name, await this.indexOf(name).updateTask(id, over.signal));
+    });
+    await endsWithin(Promise.all(updates), withinMs);
+    over.abort();
+    const complete = found.values().every(({ updatedAtMs }) => updatedAtMs >= askedAtMs - FRESH_MS);
+    return { indexes: [...found].map(([name, { index }]) => [name, index]), complete };
+  }
+
+  /**
+   * A topic without a handler is left out once it is deleted. But if the request names it, its dead letters are still
+   * shown as long as `<topic>.later` exists.
+   */
+  async #isRetired(topic: string, isNamed: boolean): Promise<boolean> {
+    if (this.handles(topic)) return false;
+    const names = [this.indexOf(topic).later.name, ...(isNamed ? [] : [topic])];
+    return (await resultOr([], Promise.all(names.map((name) => this.partitionsOf(name))))).includes(0);
+  }
+
+  /** Closes the indexes that are not busy and were last used before this time. After `close`, it closes all. */
+  async #drop(usedBeforeMs: number): Promise<void> {
+    const closing: Promise<unknown>[] = [];
+    for (const [topic, lazyIndex] of this.#indexes) {
+      if (!this.#isClosed && (lazyIndex.isBusy || lazyIndex.usedAtMs >= usedBeforeMs)) continue;
+      this.#indexes.delete(topic);
+      closing.push(lazyIndex.close());
+    }
+    if (this.#indexes.size === 0) {
+      clearInterval(this.#sweep);
+      if (this.#admin !== null) closing.push(this.#admin.close());
+      this.#sweep = undefined;
+      this.#admin = null;
+    }
+    await Promise.allSettled(closing);
+  }
+}
+
+/** Returns `otherwise` after an error or a timeout, so that an unreachable server does not fail the whole response. */
+function resultOr<Answer>(otherwise: Answer, asked: Promise<Answer>): Promise<Answer> {
+  return answerWithin(asked, READ_WITHIN_MS).catch(() => otherwise);
+}

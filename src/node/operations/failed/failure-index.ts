@@ -1,0 +1,495 @@
+/**
+ * An in-memory index of one topic's unresolved tasks (dead, parked or delayed), which any node can build. `vouch
+ * failed`, reruns and cancels use it, through `LazyFailureIndex`.
+ *
+ * It joins two sources. Partition 0 of `<topic>.later` has one "entry" for each unresolved task, and a tombstone once
+ * the task is resolved. An entry is identified by its offset. For a delayed task, the entry is the requeued record
+ * itself. For a dead or parked task, the payload and the error are in a dead letter in `.dead` or `.parked`. Those
+ * topics also have the dead letters of resolved tasks and of other consumers.
+ *
+ * Example: the entry at offset 40 says that payment-7 died at payments:2:913. An update reads it, and then looks in
+ * `payments.dead` for a dead letter with the same id, origin and dedup epoch. It finds one at partition 1,
+ * offset 88, and remembers that position and the group of its error. A tombstone for entry 40 removes all this.
+ *
+ * The index keeps only numbers for each task, and neither ids nor payloads, so that a million failures fit into memory.
+ * `find` therefore returns candidates by hash, and `load` reads the records again.
+ *
+ * The invariant: offsets of entries are valid only within one `version`. If `<topic>.later` is replaced or loses
+ * records at its end, the index starts over, and a caller that holds offsets must fail (`requireVersion`).
+ *
+ * The index follows Kafka only when `update` is called.
+ */
+import type { FailureGroup } from "../../../admin/api/failures.ts";
+import { describeError, VouchError } from "../../../util/errors.ts";
+import { ScatteredReader } from "../../../backends/task-log/scattered-reader.ts";
+import { PartitionFollower } from "../../../backends/task-log/partition-follower.ts";
+import { backgroundReader, type NamedLog, type PartitionReader } from "../../../backends/task-log/partition-reader.ts";
+import { readHeaderText } from "../../../tasks/records/headers.ts";
+import { WAITING_PARTITION } from "../../../tasks/records/later.ts";
+import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
+import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
+import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
+import {
+  readCancelled,
+  readFailureOffset,
+  readEntries,
+  parseEntry,
+  type UnresolvedEntry,
+  readLetterBatch,
+  readSinceMs,
+} from "../../unresolved/entry-records.ts";
+import type { EntryLocations } from "../../unresolved/unresolved-task-index.ts";
+import { EntryTable, hashEntryKey } from "../../unresolved/entry-table.ts";
+import { DelayedKeys } from "./delayed-keys.ts";
+import { toErrorPattern } from "./error-pattern.ts";
+import { FailureGroups, type GroupIdentity, kindOf } from "./failure-groups.ts";
+import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-letter-keys.ts";
+import { type FirstPark, FirstParks } from "./first-parks.ts";
+import { LetterPositions } from "./letter-positions.ts";
+import { countGroups, createFailureTable, visitFailures } from "./failure-table.ts";
+import { LetterSearch, listWantedLetters } from "./letter-search.ts";
+import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
+
+type Kind = "dead" | "parked";
+
+export interface FailureIndexOptions extends KeyRules {
+  readonly dedupEpoch: number;
+  readonly hasCheck: boolean;
+  readonly later: NamedLog;
+  /** The topics that can have the dead letters of this kind, the likeliest first. */
+  readonly deadLetterTopics: (kind: Kind) => readonly NamedLog[];
+  /** 0 if there is no such topic. */
+  readonly partitionsOf: (name: string) => Promise<number>;
+  readonly failuresMax?: number;
+  /** Makes a partial index: of the records that the partition's owner had read when it answered, it has only these. */
+  readonly locations?: EntryLocations | undefined;
+}
+
+/** An entry, together with the record that has the task's payload. */
+export interface LoadedEntry {
+  readonly unresolved: UnresolvedEntry;
+  /** The dead letter, or the entry itself for a delayed task. null if it is gone, or was not looked for. */
+  readonly deadLetter: TaskRecord | null;
+  /** The headers with the task's error, if those are not the ones of `deadLetter`. */
+  readonly errorHeaders?: TaskRecord["headers"] | undefined;
+  /** null for a delayed task. */
+  readonly group: GroupIdentity | null;
+}
+
+// The key of a group of failures is a hash of its text, and users pass keys to commands. So this text must not change.
+export const DEAD_LETTER_UNREAD = "(the letter cannot be read)";
+const FAILURES_MAX = 1_000_000;
+const NO_BATCH = [0, 0, 0] as const;
+
+export class FailureIndex {
+  readonly #options: FailureIndexOptions;
+  readonly #failuresMax: number;
+  readonly #reader: PartitionReader;
+  /** All entries, with the hashes of their task ids. */
+  #entries = new EntryTable();
+  /** The details of the dead and parked ones. */
+  #failures = createFailureTable();
+  #delayedKeys = new DelayedKeys();
+  #groups: FailureGroups;
+  #follower: PartitionFollower;
+  /** See `LetterSearchOptions`. */
+  #trustsExpiry: boolean;
+  /** Until they have been read. An index that starts over later reads the whole partition. */
+  #locations: EntryLocations | undefined;
+  /** Which `<topic>.later` the index was built from. null makes the next read start over. */
+  #log: { readonly topicId: string | undefined } | null = null;
+  /** For the entries below these offsets, the dead letters have been looked for. */
+  #searchedBelow = { dead: 0, parked: 0 };
+  /** The names of the topics that were searched. If they change, missing dead letters are looked for again. */
+  readonly #searchedIn = { dead: "", parked: "" };
+  readonly #positions = new LetterPositions();
+  readonly #firstParks: FirstParks;
+  /** The offset up to which the last completed update has read; Infinity before the first. */
+  #updatedBelow = Infinity;
+  /** `#failures` was full when this entry came, and lacks the failures from here on. Infinity if it lacks none. */
+  #leftOutFrom = Infinity;
+  /** The last update could not read partition 0. */
+  #lacksEntries = false;
+  /** What went wrong in the last update. */
+  troubles: readonly string[] = [];
+  /** Rises when the index starts over. Then an offset can mean another entry than before. */
+  version = 0;
+
+  constructor({ locations, ...options }: FailureIndexOptions) {
+    this.#options = options;
+    this.#locations = locations;
+    this.#trustsExpiry = locations !== undefined;
+    this.#firstParks = new FirstParks(options);
+    this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
+    this.#reader = backgroundReader(options.later, WAITING_PARTITION);
+    this.#follower = new PartitionFollower(options.later.topic, 0);
+    this.#groups = new FailureGroups(options.topic, options.hasCheck);
+  }
+
+  get bytes(): number {
+    return this.#entries.bytes + this.#failures.bytes + this.#delayedKeys.bytes;
+  }
+
+  /** Lists and groups include only the entries below this offset, so that they do not show half of an update. */
+  get end(): number {
+    return Math.min(this.#follower.position, this.#updatedBelow);
+  }
+
+  /** Reads the new entries, and finds their dead letters. Errors are stored, not thrown. Two calls must not overlap. */
+  async update(): Promise<void> {
+    const troubles: string[] = [];
+    const note = (error: unknown): void => void troubles.push(describeError(error));
+    await this.#readEntries().catch(note);
+    this.#lacksEntries = troubles.length > 0;
+    for (const kind of ["dead", "parked"] as const) await this.#findDeadLetters(kind).catch(note);
+    await this.#dropExpiredDeadLetters();
+    if (this.#leftOutFrom < Infinity)
+      troubles.push(
+        `${this.#options.topic} has more than ${this.#failuresMax} unresolved failures: the newest are left out`,
+      );
+    this.#updatedBelow = this.#follower.position;
+    this.troubles = [...new Set(troubles)];
+  }
+
+  /** A rerun must not be refused because of a hint. So the next update searches the letters that seemed to have expired. */
+  distrustExpiry(): void {
+    if (this.#trustsExpiry) this.#searchedIn.dead = this.#searchedIn.parked = "";
+    this.#trustsExpiry = false;
+  }
+
+  /** @throws VouchError if the last update could not read the entries */
+  requireEntries(): void {
+    if (this.#lacksEntries) throw new VouchError("unavailable", this.troubles.join("; "));
+  }
+
+  /** @throws VouchError if the index has started over since it had this version */
+  requireVersion(version: number): void {
+    if (version !== this.version)
+      throw new VouchError("unavailable", `${this.#options.later.name} has a new leader, or was replaced`);
+  }
+
+  has(entry: number): boolean {
+    return this.#entries.at(entry) !== null;
+  }
+
+  /** Removes an entry. An action may call this for a resolved task before the entry's tombstone is written. */
+  forget(entry: number): void {
+    this.#entries.remove(entry);
+    this.#delayedKeys.delete(entry);
+    this.#firstParks.byEntry.delete(entry);
+    const index = this.#failures.rowOf(entry);
+    if (index < 0) return;
+    this.#groups.leave(this.#failures.columns.group[index]!);
+    this.#failures.remove(index);
+  }
+
+  /** Returns the entries whose hash matches this task id. Confirm each with `isTask`, after loading it. */
+  find(id: string): number[] {
+    return this.storedIdsOf(id)
+      .flatMap((each) => this.#entries.find(...hashOf(each)))
+      .sort((a, b) => a - b);
+  }
+
+  /** The journal offset of the row for which this entry was written; -1 if the task is neither dead nor parked. */
+  journalOffsetOf(entry: number): number {
+    return this.#failures.columns.row[this.#failures.rowOf(entry)] ?? -1;
+  }
+
+  isTask({ taskId }: Pick<UnresolvedEntry, "taskId">, id: string): boolean {
+    return this.storedIdsOf(id).includes(this.storedId(taskId));
+  }
+
+  /** Returns the id as the journal stores it, which can be a hash. */
+  storedId(taskId: string): string {
+    return this.#options.storedId(taskId);
+  }
+
+  /** Returns the forms in which the journal can store an id that an operator gives. */
+  storedIdsOf(id: string): readonly string[] {
+    return [...new Set(candidateTaskIds(id).map(this.#options.storedId))];
+  }
+
+  /** Maps each of those stored forms back to the operator's id. */
+  byStoredId(ids: readonly string[]): Map<string, string> {
+    return new Map(ids.flatMap((id) => this.storedIdsOf(id).map((stored) => [stored, id])));
+  }
+
+  /**
+   * Returns the entries of up to `limit` dead or parked tasks, from the offset `from` on. `row` is the journal offset
+   * of the task's failure.
+   */
+  list(from: number, limit: number, isWanted: (group: GroupIdentity, row: number) => boolean): number[] {
+    const table = this.#failures;
+    const end = this.end;
+    const entries: number[] = [];
+    for (let i = table.from(from); i >= 0 && entries.length < limit; i = table.after(i)) {
+      const entry = table.offsetAt(i);
+      const group = table.columns.group[i]!;
+      if (entry >= end) break;
+      if (group >= 0 && isWanted(this.#groups.at(group).name, table.columns.row[i]!)) entries.push(entry);
+    }
+    return entries;
+  }
+
+  /** The entries of all delayed tasks, or at least of those with these keys. */
+  delayed(keys?: readonly string[]): number[] {
+    return keys ? this.#delayedKeys.find(keys) : this.#entries.list("later", 0, Infinity);
+  }
+
+  /** Counts the dead and parked tasks by group, and reads an example id for each group that lacks one. */
+  async groups(): Promise<FailureGroup[]> {
+    const counts = countGroups(this.#failures, this.end);
+    const found = counts.flatMap((each, number) => ({ ...each, group: this.#groups.at(number) }));
+    const lacking = found.filter(({ group }) => group.example === null || !this.has(group.example.entry));
+    const byEntry = new Map(lacking.map(({ firstEntry, group }) => [firstEntry, group]));
+    if (!this.#lacksEntries)
+      for (const { taskId: id, record } of await Array.fromAsync(this.entries([...byEntry.keys()])))
+        byEntry.get(record.offset)!.example = { entry: record.offset, id };
+    return found.map(({ group, count, cancelledCount, oldestMs, newestMs, asOf }) => {
+      const oldestAt = new Date(oldestMs).toISOString();
+      const newestAt = new Date(newestMs).toISOString();
+      const counts = { count, ...(cancelledCount > 0 && { cancelledCount }) };
+      return { ...group.name, ...counts, asOf, exampleId: group.example?.id ?? "", oldestAt, newestAt };
+    });
+  }
+
+  /** Reads these entries from Kafka, the oldest first. Leaves out those that compaction has deleted. */
+  entries(offsets: readonly number[]): AsyncGenerator<UnresolvedEntry> {
+    const rising = offsets.toSorted((a, b) => a - b);
+    return readEntries(this.#reader, rising, this.#options);
+  }
+
+  /** Reads these entries and their dead letters, and yields them in any order. Leaves out resolved tasks. */
+  async *load(offsets: readonly number[], { withDeadLetters = true } = {}): AsyncGenerator<LoadedEntry> {
+    const located: (LoadedEntry & { readonly group: GroupIdentity; readonly packedPosition: number })[] = [];
+    for await (const unresolved of this.entries(offsets)) {
+      if (!this.has(unresolved.record.offset)) continue;
+      if (unresolved.kind === "later") {
+        yield { unresolved, deadLetter: unresolved.record, group: null };
+        continue;
+      }
+      const index = this.#failures.rowOf(unresolved.record.offset);
+      const number = index < 0 ? -1 : this.#failures.columns.group[index]!;
+      const packedPosition = index < 0 ? -1 : this.#failures.columns.deadLetter[index]!;
+      const group = number < 0 ? this.#groups.identify(entryOutcome(unresolved), "") : this.#groups.at(number).name;
+      if (packedPosition < 0 || !withDeadLetters) yield { unresolved, deadLetter: null, group };
+      else located.push({ unresolved, deadLetter: null, group, packedPosition });
+    }
+    const errors = await this.#firstParks.readHeaders(withDeadLetters ? offsets : [], this.#positions);
+    for await (const [each, deadLetter] of this.#positions.read(located))
+      yield { ...this.#withDeadLetter(each, deadLetter), errorHeaders: errors.get(each.unresolved.record.offset) };
+  }
+
+  /**
+   * Checks that the record at the remembered position is still the task's dead letter. The retention may have deleted
+   * it, and a topic that was created again can have another record there. Then the next update searches again.
+   */
+  #withDeadLetter(
+    { unresolved, group }: LoadedEntry & { readonly group: GroupIdentity },
+    deadLetter: TaskRecord | null,
+  ): LoadedEntry {
+    const own = entryKeys(unresolved, this.#options);
+    const found = deadLetter && deadLetterKeys(deadLetter, this.#options);
+    if (found?.key === own.key || (own.idKey !== 0 && found?.idKey() === own.idKey))
+      return { unresolved, deadLetter, group };
+    const { offset } = unresolved.record;
+    this.#assign(offset, -1, DEAD_LETTER_GONE);
+    this.#searchedBelow[group.kind] = Math.min(this.#searchedBelow[group.kind], offset);
+    return { unresolved, deadLetter: null, group };
+  }
+
+  async #readEntries(): Promise<void> {
+    const { logStart, logEnd, topicId } = await this.#options.later.topic.ends();
+    if (this.#log === null || this.#log.topicId !== topicId || logEnd < this.#follower.position) {
+      this.#startOver(topicId);
+      await this.#readLocated(logEnd).catch((error: unknown) => {
+        this.#log = null;
+        throw error;
+      });
+    }
+    while (this.#entries.firstOffset < logStart) this.forget(this.#entries.firstOffset);
+    const from = Math.max(this.#follower.position, logStart);
+    for await (const part of this.#reader.readRange(from, logEnd)) {
+      if (await this.#follower.advance(part, (record) => this.#take(record))) continue;
+      // The log has diverged from what was read before, so start over.
+      this.#log = null;
+      return this.#readEntries();
+    }
+    if (this.#leftOutFrom < Infinity && this.#failures.size < this.#failuresMax / 2) await this.#addLeftOut();
+  }
+
+  /** Reads the entries that the owner has named, and skips to where it was. */
+  async #readLocated(logEnd: number): Promise<void> {
+    const { offsets = [], lastRead = null } = this.#locations ?? {};
+    if (lastRead !== null && lastRead.offset < logEnd) {
+      const wanted = [...new Set(offsets)].filter((offset) => offset <= lastRead.offset).sort((a, b) => a - b);
+      for await (const record of new ScatteredReader(this.#reader).readAll(wanted)) this.#take(record);
+      this.#follower.skipPast(lastRead);
+    }
+    this.#locations = undefined;
+  }
+
+  /** Adds the failures that were left out while the table was full. */
+  async #addLeftOut(): Promise<void> {
+    const { dead, parked } = this.#searchedBelow;
+    this.#searchedBelow = { dead: Math.min(dead, this.#leftOutFrom), parked: Math.min(parked, this.#leftOutFrom) };
+    for await (const { records } of this.#reader.readRange(this.#leftOutFrom, this.#follower.position))
+      for (const record of records) {
+        if (this.#failures.size >= this.#failuresMax) return;
+        if ((this.#entries.at(record.offset)?.kind ?? "later") !== "later")
+          this.#add(parseEntry(record, this.#options)!);
+        this.#leftOutFrom = record.offset + 1;
+      }
+    this.#leftOutFrom = Infinity;
+  }
+
+  #startOver(topicId: string | undefined): void {
+    this.#entries = new EntryTable();
+    this.#delayedKeys = new DelayedKeys();
+    this.#failures = createFailureTable();
+    this.#groups = new FailureGroups(this.#options.topic, this.#options.hasCheck);
+    this.#firstParks.byEntry.clear();
+    this.version++;
+    this.#log = { topicId };
+    this.#follower = new PartitionFollower(this.#options.later.topic, 0);
+    this.#searchedBelow = { dead: 0, parked: 0 };
+    this.#updatedBelow = Infinity;
+    this.#leftOutFrom = Infinity;
+  }
+
+  /** Applies one record of partition 0: a new entry, or a tombstone. */
+  #take(record: TaskRecord): void {
+    const { offset } = record;
+    const unresolved = parseEntry(record, this.#options);
+    if (unresolved === null) return this.forget(this.#entries.deletedBy(record));
+    const [hi, lo] = hashOf(this.storedId(unresolved.taskId));
+    const keyHash = hashEntryKey(record);
+    const replaced = this.#entries.add({ offset, kind: unresolved.kind, flags: 0, hi, lo, keyHash });
+    // A record with the Kafka key of an older entry replaces that entry. -1 if there is none.
+    if (replaced >= 0) this.forget(replaced);
+    if (unresolved.kind === "later") return this.#delayedKeys.add(record);
+    if (this.#failures.size >= this.#failuresMax) this.#leftOutFrom = Math.min(this.#leftOutFrom, offset);
+    if (this.#leftOutFrom === Infinity) this.#add(unresolved);
+  }
+
+  #add(unresolved: UnresolvedEntry): void {
+    const index = this.#failures.add(unresolved.record.offset);
+    this.#firstParks.add(unresolved);
+    const { columns } = this.#failures;
+    const { key, idKey } = entryKeys(unresolved, this.#options);
+    columns.row[index] = readFailureOffset(unresolved) ?? -1;
+    columns.atMs[index] = readSinceMs(unresolved);
+    columns.key[index] = key;
+    columns.idKey[index] = idKey;
+    columns.end[index] = entryOutcome(unresolved);
+    columns.isCancelled[index] = readCancelled(unresolved) === undefined ? 0 : 1;
+    columns.group[index] = columns.deadLetter[index] = -1;
+    [columns.batchPartition[index], columns.batchOffset[index], columns.batchCount[index]] =
+      readLetterBatch(unresolved) ?? NO_BATCH;
+  }
+
+  /**
+   * Searches the dead letters of the new entries of one kind, and puts each task into the group of its error. A dead
+   * letter is written before its row, and the entry after the row. So one that is not found now is gone for good.
+   */
+  async #findDeadLetters(kind: Kind): Promise<void> {
+    const logs = this.#options.deadLetterTopics(kind);
+    const names = logs.map(({ name }) => name).join();
+    const table = this.#failures;
+    const from = names === this.#searchedIn[kind] ? this.#searchedBelow[kind] : 0;
+    this.#searchedBelow[kind] = this.#follower.position;
+    this.#searchedIn[kind] = names;
+    // The entries that still lack a dead letter, by `key` and by `idKey`.
+    const byKey = new Map<number, number>();
+    const byId = new Map<number, number>();
+    const firstParks = new Map<number, FirstPark>();
+    const eachLacking = (visit: (index: number) => void): Promise<void> =>
+      visitFailures(table, from, (i) => {
+        if (table.columns.deadLetter[i]! < 0 && kindOf(table.columns.end[i]!) === kind) visit(i);
+      });
+    await eachLacking((i) => {
+      byKey.set(table.columns.key[i]!, table.offsetAt(i));
+      if (table.columns.idKey[i]! !== 0) byId.set(table.columns.idKey[i]!, table.offsetAt(i));
+      const first = this.#firstParks.byEntry.get(table.offsetAt(i));
+      if (first !== undefined) firstParks.set(first.key, first);
+    });
+    const repeats = [...firstParks.values()];
+    if (byKey.size === 0) return;
+    const take = (packedPosition: number, deadLetter: TaskRecord): void => {
+      const keys = deadLetterKeys(deadLetter, this.#options);
+      if (keys === null) return;
+      const first = firstParks.get(keys.key);
+      if (first !== undefined) Object.assign(first, { packedPosition, pattern: patternOf(deadLetter, keys.taskId) });
+      firstParks.delete(keys.key);
+      const exact = byKey.get(keys.key);
+      const entry = exact ?? (byId.size > 0 ? byId.get(keys.idKey()) : undefined);
+      byKey.delete(keys.key);
+      const index = entry === undefined ? -1 : table.rowOf(entry);
+      if (index < 0) return;
+      if (exact !== undefined) byId.delete(table.columns.idKey[index]!);
+      // An inexact match must not replace a newer dead letter.
+      else if (table.columns.deadLetter[index]! > packedPosition) return;
+      this.#assign(entry!, packedPosition, patternOf(deadLetter, keys.taskId), keys.taskId);
+    };
+    const isDone = (): boolean => byKey.size + firstParks.size === 0;
+    const search = new LetterSearch({
+      ...this.#options,
+      table,
+      lacking: byKey,
+      positions: this.#positions,
+      trustsExpiry: this.#trustsExpiry,
+      take,
+      isDone,
+      listWanted: () => listWantedLetters(byKey, firstParks, (offsets) => this.entries(offsets)),
+    });
+    const errors = await search.run(logs);
+    for (const { entry, pattern, packedPosition } of repeats) if (packedPosition >= 0) this.#regroup(entry, pattern);
+    const isUnread = errors.length > 0 && !isDone();
+    await eachLacking((i) => this.#assign(table.offsetAt(i), -1, isUnread ? DEAD_LETTER_UNREAD : DEAD_LETTER_GONE));
+    if (!isUnread) return;
+    this.#searchedBelow[kind] = Math.min(from, this.#searchedBelow[kind]);
+    throw errors[0];
+  }
+
+  /** Without this, an index that stays in use would show the errors of dead letters that are deleted. */
+  async #dropExpiredDeadLetters(): Promise<void> {
+    const table = this.#failures;
+    if (table.size === 0 || !this.#positions.isExpiryCheckDue) return;
+    const isExpired = await this.#positions.fetchExpiry();
+    for (const { entry, packedPosition } of this.#firstParks.byEntry.values())
+      if (isExpired(packedPosition)) this.#regroup(entry, "");
+    await visitFailures(table, 0, (i) => {
+      if (isExpired(table.columns.deadLetter[i]!)) this.#assign(table.offsetAt(i), -1, DEAD_LETTER_GONE);
+    });
+  }
+
+  #regroup(entry: number, pattern: string): void {
+    const packedPosition = this.#failures.columns.deadLetter[this.#failures.rowOf(entry)] ?? -1;
+    if (packedPosition >= 0) this.#assign(entry, packedPosition, pattern, this.#firstParks.byEntry.get(entry)!.taskId);
+  }
+
+  /**
+   * Records the packed position of an entry's dead letter (-1 for none), and moves the task to the group of `pattern`.
+   */
+  #assign(entry: number, packedPosition: number, pattern: string, id: string = ""): void {
+    const table = this.#failures;
+    const index = this.#failures.rowOf(entry);
+    if (index < 0) return;
+    const before = table.columns.group[index]!;
+    const number = this.#groups.join(table.columns.end[index]!, pattern, packedPosition >= 0 && id === "");
+    if (before >= 0 && this.#groups.at(before).example?.entry === entry) this.#groups.at(before).example = null;
+    this.#groups.leave(before);
+    if (id !== "") this.#groups.at(number).example ??= { entry, id };
+    table.columns.group[index] = number;
+    table.columns.deadLetter[index] = packedPosition;
+  }
+}
+
+function patternOf({ headers }: TaskRecord, taskId: string): string {
+  const { cause, error } = DeadLetterHeader;
+  return toErrorPattern(readHeaderText(headers, cause) || readHeaderText(headers, error), taskId);
+}
+
+function hashOf(id: string): readonly [number, number] {
+  return [Bun.hash.crc32(id), Bun.hash.xxHash32(id)];
+}

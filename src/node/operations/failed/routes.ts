@@ -1,0 +1,42 @@
+/**
+ * The routes `GET /failed` (groups of dead and parked tasks) and `GET /failed/tasks` (the tasks of a group, in pages).
+ */
+import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
+import { asksForPreviews, choiceParameter, HttpError, json, numberParameter, type Route } from "../http/route.ts";
+import { olderNodesText } from "../../peers/wire/revision.ts";
+import { PAGE_TASKS_MAX, type FailedTasks } from "./failed-tasks.ts";
+
+interface RouteContext {
+  readonly failed: Pick<FailedTasks, "report" | "page">;
+  readonly monitor: { members(): readonly MemberInfo[] };
+}
+
+export const failedRoute: Route<RouteContext> = {
+  path: "/failed",
+  usage: "/failed",
+  access: "read",
+  async respond({ query }, { failed, monitor }) {
+    const report = await failed.report(query.get("topic") || undefined);
+    // While a node of an older release owns partition 0 of `<topic>.later`, no new failures are listed.
+    const older = olderNodesText(monitor.members());
+    if (older === "") return json(report);
+    const trouble = `tasks may be missing until all nodes have this version of Vouch: upgrade ${older}`;
+    return json({ ...report, troubles: [...report.troubles, trouble] });
+  },
+};
+
+export const failedTasksRoute: Route<RouteContext> = {
+  path: "/failed/tasks",
+  usage: "/failed/tasks?topic=…",
+  access: "read",
+  async respond({ query, seesPayloads }, { failed }) {
+    const topic = query.get("topic") ?? "";
+    const group = query.get("group") || undefined;
+    if (topic === "") throw new HttpError(400, "which topic? expected /failed/tasks?topic=<name>");
+    const from = numberParameter(query, "from", [0, Number.MAX_SAFE_INTEGER]);
+    const limit = numberParameter(query, "limit", [1, PAGE_TASKS_MAX]);
+    const kind = choiceParameter(query, "kind", ["dead", "parked"]);
+    const withPreviews = asksForPreviews(query);
+    return json(await failed.page({ topic, group, kind, from, limit, withKeys: seesPayloads, withPreviews }));
+  },
+};

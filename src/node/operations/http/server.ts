@@ -1,0 +1,139 @@
+/**
+ * The node's HTTP server. For each request it finds the route, authorises the caller, applies the rate limit, and turns
+ * errors into responses.
+ */
+import { isUtf8 } from "node:buffer";
+import { maySeePayloads } from "../../../admin/api/access.ts";
+import { describeError, VouchError } from "../../../util/errors.ts";
+import type { TlsFiles } from "../../../util/files/tls-files.ts";
+import type { RuntimeLog } from "../../../util/log.ts";
+import { AccessLog } from "./access-log.ts";
+import { readBody } from "./body.ts";
+import { admit, callerName, CLIENT, type Gate, TokenRefused, type Tokens } from "./gate.ts";
+import { Limits } from "./limits.ts";
+import { HttpListener, type Server } from "./listener.ts";
+import { nodeRoutes, type NodeState } from "./node-routes.ts";
+import { HttpError, json, NotServing, type Route } from "./route.ts";
+import { streamed } from "./stream.ts";
+import type { Address } from "../../../util/address.ts";
+
+export interface HttpOptions extends NodeState, Tokens {
+  readonly listen: Address;
+  /** With a certificate, the port speaks only TLS. */
+  readonly tls?: TlsFiles | undefined;
+  /** The routes besides the probes, the metrics and the status, which are always served. */
+  readonly routes?: readonly Route[];
+  readonly log?: RuntimeLog;
+}
+
+export interface HttpServer extends AsyncDisposable {
+  readonly port: number;
+}
+
+interface Port {
+  readonly routes: readonly Route[];
+  readonly gate: Gate;
+  readonly limits: Limits;
+  readonly accessLog: AccessLog;
+  readonly server: Server;
+}
+
+/** Ends a stream whose reader has stopped reading. */
+const STREAM_IDLE_SECONDS = 60;
+
+const SECURITY_HEADERS = Object.entries({
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "referrer-policy": "no-referrer",
+  "x-content-type-options": "nosniff",
+  "x-frame-options": "DENY",
+});
+
+/** @throws VouchError "configuration" when the address cannot be opened. */
+export function openHttp(options: HttpOptions): HttpServer {
+  const routes = [...nodeRoutes(options), ...(options.routes ?? [])];
+  const tls = options.tls?.certificate ? options.tls : undefined;
+  const gate: Gate = { ...options, listenHost: options.listen.host, scheme: tls === undefined ? "http" : "https" };
+  const limits = new Limits(() => performance.now());
+  const accessLog = new AccessLog(options.log);
+  const respond = async (request: Request, server: Server): Promise<Response> =>
+    withHeaders(await handleRequest(request, { routes, gate, limits, accessLog, server }).catch(errorResponse));
+  return new HttpListener(options.listen, respond, tls);
+}
+
+async function handleRequest(request: Request, port: Port): Promise<Response> {
+  const { routes, accessLog, server } = port;
+  // `request.url` contains the `Host` header, which need not be a valid host.
+  const [, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)$/s.exec(request.url) ?? [];
+  const route = routes.find((each) => each.path === path);
+  if (route === undefined) return json({ error: "not found", paths: routes.flatMap(({ usage }) => usage ?? []) }, 404);
+  const methods = route.access === "act" ? ["POST"] : ["GET", "HEAD"];
+  if (!methods.includes(request.method)) throw new HttpError(405, `only ${methods[0]}`, { allow: methods.join(", ") });
+  const address = server.requestIP(request)?.address ?? "";
+  try {
+    return await callRoute(route, { request, search, address }, port);
+  } catch (error) {
+    if (error instanceof TokenRefused) accessLog.refused({ caller: error.caller, path: route.path, address });
+    if (!(error instanceof NotServing) || route.access !== "act") throw error;
+    // Discard the body first: the response closes the connection, so a caller that still writes would get EPIPE.
+    await readBody(request, 0).catch(() => undefined);
+    return json({ error: error.message, mayBeStored: false }, error.status);
+  }
+}
+
+function callRoute(
+  route: Route,
+  { request, search, address }: { readonly request: Request; readonly search: string; readonly address: string },
+  { gate, limits, accessLog, server }: Port,
+): Response | Promise<Response> {
+  const { signal, headers } = request;
+  const access = admit(gate, route, headers);
+  const isClient = access === CLIENT;
+  const caller = { address, isClient, mayAct: access.mayAct, acts: route.access === "act" };
+  if (route.access !== "open" && route.unlimited !== true) limits.countRequest(caller);
+  if (route.logsAs !== undefined)
+    accessLog.admitted(route.logsAs, { caller: callerName(access), path: route.path, address });
+  return route.respond({
+    request,
+    query: parseQuery(search),
+    signal,
+    access,
+    isClient,
+    seesPayloads: maySeePayloads(access) && !isClient,
+    async stream(contentType, chunks) {
+      if (request.method === "HEAD") return new Response(null, { headers: { "content-type": contentType } });
+      const onEnd = limits.openStream(caller);
+      server.timeout(request, STREAM_IDLE_SECONDS);
+      // A stream does not outlive the token that opened it.
+      return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });
+    },
+  });
+}
+
+/**
+ * Refuses bytes that are not UTF-8. `URLSearchParams` would replace them, and the response would be about another task.
+ */
+function parseQuery(search: string): URLSearchParams {
+  const runs = search.match(/(%[\da-f]{2})+/gi) ?? [];
+  if (runs.every((run) => isUtf8(Buffer.from(run.replaceAll("%", ""), "hex")))) return new URLSearchParams(search);
+  throw new HttpError(400, "the query: expected UTF-8, got other bytes");
+}
+
+const STATUS_OF_CODE: Readonly<Record<string, number>> = { usage: 400, unavailable: 503, closed: 503 };
+
+function errorResponse(error: unknown): Response {
+  const body = { error: describeError(error) };
+  if (error instanceof VouchError) return json(body, STATUS_OF_CODE[error.code] ?? 500);
+  return error instanceof HttpError ? json(body, error.status, error.headers) : json(body, 500);
+}
+
+function withHeaders(response: Response): Response {
+  for (const [name, value] of SECURITY_HEADERS) response.headers.set(name, value);
+  if (!response.headers.has("cache-control")) response.headers.set("cache-control", "no-store");
+  // A Kubernetes Service chooses a node for each connection. On this one, every retry would reach this node again.
+  if (response.status >= 500) response.headers.set("connection", "close");
+  return response;
+}

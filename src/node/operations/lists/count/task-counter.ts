@@ -1,0 +1,47 @@
+/**
+ * Serves `GET /list/count`, and limits how many counts a node runs, and for how long. Unlike a list, a count has no
+ * pages: to count each id once, it must remember all of them. So it is one response, with heartbeats before its JSON.
+ */
+import { COUNT_HEARTBEAT_MS, type CountRequest } from "../../../../admin/api/task-count.ts";
+import { escapedJson } from "../../../../util/escape.ts";
+import { endsWithin } from "../../../../util/waiting.ts";
+import { HttpError } from "../../http/route.ts";
+import { CellCount, type CountSources } from "./cell-count.ts";
+
+const COUNTS_MAX = 2;
+const COUNT_MINUTES_MAX = 5;
+
+export class TaskCounter {
+  readonly #sources: Omit<CountSources, "signal">;
+  #counts = 0;
+
+  constructor(sources: Omit<CountSources, "signal">) {
+    this.#sources = sources;
+  }
+
+  /** Yields the body of the response. `callerLeft` ends the count. @throws HttpError 429, before the first chunk */
+  async *respond(
+    request: CountRequest,
+    callerLeft: AbortSignal,
+    withProgress: boolean = false,
+  ): AsyncGenerator<string> {
+    if (this.#counts === COUNTS_MAX)
+      throw new HttpError(429, `expected at most ${COUNTS_MAX} counts at once, got more`, { "retry-after": "1" });
+    const stop = new AbortController();
+    const signal = AbortSignal.any([callerLeft, stop.signal]);
+    const count = new CellCount({ ...this.#sources, signal }, request);
+    const endsAt = performance.now() + COUNT_MINUTES_MAX * 60_000;
+    this.#counts++;
+    try {
+      const reading = count.read();
+      while (!signal.aborted && !(await endsWithin(reading, COUNT_HEARTBEAT_MS))) {
+        if (performance.now() < endsAt) yield withProgress ? `${escapedJson(count.progress)}\n` : "\n";
+        else stop.abort(new Error(`the count has stopped at its limit of ${COUNT_MINUTES_MAX} minutes`));
+      }
+      if (!callerLeft.aborted) yield `${escapedJson(await count.result())}\n`;
+    } finally {
+      stop.abort();
+      this.#counts--;
+    }
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Adds the Kafka keys, and if asked the payloads' previews, to a page of `GET /list`. The journal has none, and neither
+ * have the shares of other nodes. So the node that serves the page reads each task's record, and only for a caller
+ * who may see payloads.
+ */
+import { LATER_FROM, toPartitionId } from "../../../core/protocol/identity.ts";
+import { positionText, type NamedPosition } from "../../../admin/api/task-end.ts";
+import type { ListedTask, ListPage } from "../../../admin/api/task-list.ts";
+import { DueRecord } from "../../../tasks/records/later.ts";
+import { PartitionReader } from "../../../backends/task-log/partition-reader.ts";
+import { endsWithin } from "../../../util/waiting.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
+import { shownCall, shownKey, shownPreview } from "../failed/shown-tasks.ts";
+import { PAGE_MS } from "./paging.ts";
+
+/** A page whose tasks still have the positions of their records. */
+export interface PlacedPage extends Omit<ListPage, "tasks"> {
+  readonly rows: readonly { readonly task: ListedTask; readonly position: NamedPosition }[];
+}
+
+/** A task gets no `key` if its record is gone, or was not read in time. The list is complete without it. */
+export async function withKeys(
+  rows: PlacedPage["rows"],
+  viewOf: (topic: string) => LocalTopicView,
+  withPreviews: boolean,
+): Promise<ListedTask[]> {
+  const keys = new Map<string, Pick<ListedTask, "key" | "preview" | "failedTask">>();
+  const endsAt = performance.now() + PAGE_MS;
+  const read = async (some: PlacedPage["rows"]): Promise<void> => {
+    const { topic, partition } = some[0]!.position;
+    const { lazyIndex, cell, node, idOf } = viewOf(topic);
+    const stored = node.names.toTopicPartition(toPartitionId(node.names.topics.indexOf(topic), partition));
+    const reader = new PartitionReader(lazyIndex.open(stored.topic), stored.partition, {
+      inBackground: true,
+      mayEndEarly: true,
+    });
+    const ids = new Map(some.map(({ position, task }) => [position.offset, task.id]));
+    const hasHandler = node.options.tasks.some((type) => type.topic === topic);
+    for await (const found of reader.readOffsets([...ids.keys()].sort((a, b) => a - b))) {
+      for (const [offset, record] of found) {
+        const place = positionText({ topic, partition, offset });
+        const task = record !== null && partition >= LATER_FROM ? DueRecord.of(record, topic, cell.group) : record;
+        // The record of a cancel or a close has no task.
+        if (task === null || (task instanceof DueRecord && task.decision !== null && task.key === null)) continue;
+        // In a topic that was created again, another task can have the offset.
+        if (partition >= LATER_FROM || !hasHandler || [idOf(task, partition), place].includes(ids.get(offset)!))
+          keys.set(place, {
+            key: shownKey(task.key),
+            ...(withPreviews && shownPreview(task)),
+            ...shownCall(task, topic, node.options.tasks),
+          });
+      }
+      if (performance.now() >= endsAt) return;
+    }
+  };
+  const byPartition = Map.groupBy(rows, ({ position }) => `${position.topic} ${position.partition}`);
+  await endsWithin(Promise.allSettled([...byPartition.values()].map(read)), PAGE_MS);
+  return rows.map(({ task, position }) => ({ ...task, ...keys.get(positionText(position)) }));
+}

@@ -1,0 +1,118 @@
+/**
+ * Builds `NodeStatus.topicStatus`. It adds to the core's numbers what only the runtime has: the age of the oldest
+ * record, the histograms and the schedules. It reads a few numbers for each partition, and changes nothing in the core.
+ */
+import type { TaskType } from "../../../tasks/definition/task-type.ts";
+import { formatPartition, partitionOf, type PartitionId } from "../../../core/protocol/identity.ts";
+import type { Runner } from "../../handlers/runner.ts";
+import type { NodeStatus } from "../../../admin/api/node-status.ts";
+import type { TopicStatus } from "../../../admin/api/topic-status.ts";
+import type { CoreWaits } from "../../inspect/find-long-waits.ts";
+import type { CoreTopic } from "../../inspect/read-topics.ts";
+import type { RetryingTask } from "../../inspect/retrying-tasks.ts";
+import { readySinceMs } from "../../../tasks/records/later.ts";
+import type { Consumption } from "../../consumer/consumption.ts";
+import type { LaterTopics } from "../../delay/later-topics.ts";
+import type { ScheduleManager } from "../../schedules/schedule-manager.ts";
+import { LimitMonitor } from "./limit-monitor.ts";
+import { retryingInMemory } from "./retrying-shares.ts";
+
+export interface TopicSources {
+  readonly consumption: Pick<Consumption, "joined" | "record">;
+  readonly runner: Pick<Runner, "timesOf">;
+  readonly tasks?: readonly TaskType[];
+  readonly schedules?: Pick<ScheduleManager, "statusOf">;
+}
+
+type Waits = Pick<NodeStatus, "longWaits" | "waitingDuplicates" | "retrying">;
+type Backlog = Pick<TopicStatus, "backlog" | "runnable">;
+
+/** After this time outside of the group, other nodes probably report this node's former partitions. */
+const HOLD_MS = 60_000;
+/** A search for long waits visits every failed task, and each question about a task builds a status. */
+const WAITS_FRESH_MS = 1_000;
+
+export class TopicSampler {
+  readonly limits = new LimitMonitor();
+  readonly #cellMs: () => number;
+  /** By topic number: the last sample from inside the group. */
+  readonly #held = new Map<number, Backlog & { readonly at: number }>();
+  #waits: Waits = {};
+  #waitsAt = -Infinity;
+
+  constructor(cellMs: () => number) {
+    this.#cellMs = cellMs;
+  }
+
+  /** Leaves out the topics for which this node has no handler. */
+  sample(topics: readonly CoreTopic[], sources: TopicSources, now: number): TopicStatus[] {
+    const cellMs = this.#cellMs();
+    return topics.flatMap(({ firstUnfinished, ...topic }, number) => {
+      const times = sources.runner.timesOf(number);
+      if (times === undefined) return [];
+      const counts = { backlog: topic.backlog, runnable: this.limits.runnable(number, topic) };
+      const { backlog, runnable } = this.#backlogOf(number, counts, sources.consumption.joined, now);
+      const open = firstUnfinished.flatMap(
+        (position) => describeUnfinished(topic.topic, position, sources, cellMs) ?? [],
+      );
+      const [oldest = null] = open.sort((a, b) => b.ageMs - a.ageMs);
+      const waitTimes = times.waiting.snapshot();
+      const runTimes = times.running.snapshot();
+      const schedules = sources.schedules?.statusOf(topic.topic) ?? [];
+      const failuresOf = sources.tasks?.find((type) => type.topic === topic.topic)?.failuresOf;
+      const defined = { ...(schedules.length > 0 && { schedules }), ...(failuresOf && { failuresOf }) };
+      return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...defined };
+    });
+  }
+
+  /** The fields of `NodeStatus` about waits that the core and `<topic>.later` know. */
+  waits(
+    core: { longWaits(now: number): CoreWaits; retrying(now: number): Iterable<RetryingTask> },
+    {
+      later,
+      consumption,
+    }: Pick<TopicSources, "consumption"> & { readonly later: Pick<LaterTopics, "longWaits" | "retrying"> },
+    now: number,
+  ): Waits {
+    if (now < this.#waitsAt + WAITS_FRESH_MS) return this.#waits;
+    const { longWaits: inPlace, waitingDuplicates } = core.longWaits(now);
+    const longWaits = [...inPlace, ...later.longWaits];
+    const retrying = [...retryingInMemory(core.retrying(now), consumption, this.#cellMs()), ...later.retrying];
+    this.#waits = {
+      retrying,
+      ...(longWaits.length > 0 && { longWaits }),
+      ...(waitingDuplicates > 0 && { waitingDuplicates }),
+    };
+    this.#waitsAt = now;
+    return this.#waits;
+  }
+
+  /**
+   * Keeps reporting the last backlog during a rebalance, in which the node owns no partitions. A backlog of 0 would
+   * make an autoscaler remove the node that it has just added.
+   */
+  #backlogOf(number: number, { backlog, runnable }: Backlog, isInGroup: boolean, now: number): Backlog {
+    if (isInGroup) this.#held.set(number, { backlog, runnable, at: now });
+    const held = this.#held.get(number);
+    return held !== undefined && now - held.at < HOLD_MS ? held : { backlog, runnable };
+  }
+}
+
+function describeUnfinished(
+  topic: string,
+  [partitionId, offset]: readonly [PartitionId, number],
+  { consumption }: TopicSources,
+  cellMs: number,
+): TopicStatus["oldest"] {
+  const record = consumption.record(partitionId, offset);
+  if (record === null) return null;
+  const sinceMs = readySinceMs(record);
+  const position = record.origin ?? { partition: partitionOf(partitionId), offset };
+  return {
+    id:
+      typeof record.knownId === "string"
+        ? record.knownId
+        : `${formatPartition(topic, position.partition)}:${position.offset}`,
+    ageMs: sinceMs > 0 ? Math.max(0, cellMs - sinceMs) : 0,
+  };
+}

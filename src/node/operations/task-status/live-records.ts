@@ -1,0 +1,129 @@
+/** Asks all nodes which records of some tasks they have in memory. That takes one request to each other node. */
+import type { TaskType } from "../../../tasks/definition/task-type.ts";
+import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
+import { formatTaskPosition } from "../../handlers/attempt.ts";
+import { getFromMember } from "../../../admin/requests/node-request.ts";
+import type { PolledStatus } from "../../../admin/api/polled-status.ts";
+import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
+import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
+import type { SeenRecord } from "../../../admin/task-state/id-state.ts";
+import { stateOfEntry } from "../actions/lookup/stored-records.ts";
+import { isBareDecision } from "../../../tasks/records/bare-decision.ts";
+import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
+import { PeerReplies } from "../peer-replies.ts";
+
+export type RecordsNode = NodeWith<"options" | "core" | "names", "consumption" | "runner" | "self" | "unresolvedTasks">;
+
+/** Nodes send this to each other as JSON. */
+export interface LiveRecord extends Pick<PolledStatus, "progress"> {
+  /** As the request has it. */
+  readonly id: string;
+  /** "" for an entry in the index of unresolved tasks. */
+  readonly position: string;
+  readonly state: SeenRecord["state"];
+  /** See `node/inspect/unstarted-in-queue.ts`. Nodes before 0.7.0 do not report it. */
+  readonly isUnstartedInQueue?: true | undefined;
+}
+
+export interface RecordsQuestion {
+  readonly topic: string;
+  readonly ids: readonly string[];
+  /** This many of the first ids are also looked for among the unresolved tasks. Each hit costs a read from Kafka. */
+  readonly unresolved: number;
+}
+
+export interface FoundRecords {
+  readonly records: LiveRecord[];
+  readonly troubles: string[];
+}
+
+export const SHARE_PATH = "/tasks/status/share";
+const REQUEST_TIMEOUT_MS = 2_000;
+const UNRESOLVED_MS = 500;
+const NOT_FOUND = 404;
+
+export async function collectRecords(
+  node: RecordsNode,
+  members: readonly MemberInfo[],
+  question: RecordsQuestion,
+): Promise<FoundRecords> {
+  const replies = askForRecords(node, members, question);
+  await replies.wait();
+  return joinRecords(replies);
+}
+
+export function askForRecords(
+  node: RecordsNode,
+  members: readonly MemberInfo[],
+  question: RecordsQuestion,
+): PeerReplies<FoundRecords> {
+  const { unresolved, ...asked } = question;
+  const path = `${SHARE_PATH}?unresolved=${unresolved}`;
+  const body = JSON.stringify(asked);
+  return new PeerReplies(members, async (member, signal): Promise<FoundRecords> => {
+    if (member === node.parts.self) return { records: await findOwnRecords(node, question), troubles: [] };
+    const options = { ...peerRequestOptions(node.options, signal), body };
+    const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
+    if (reply.error === "") return { records: (reply.body as Partial<FoundRecords>).records ?? [], troubles: [] };
+    const why = reply.refusal === NOT_FOUND ? "it is of an older release" : reply.error;
+    return { records: [], troubles: [`node ${member.nodeId} may have the task, and gave no answer: ${why}`] };
+  });
+}
+
+export function joinRecords({ arrived }: PeerReplies<FoundRecords>): FoundRecords {
+  return { records: arrived.flatMap(({ records }) => records), troubles: arrived.flatMap(({ troubles }) => troubles) };
+}
+
+export async function findOwnRecords(node: RecordsNode, question: RecordsQuestion): Promise<LiveRecord[]> {
+  const { core, names, options, parts } = node;
+  const { topic, ids, unresolved } = question;
+  const topicNumber = names.topics.indexOf(topic);
+  const type = options.tasks.find((each) => each.topic === topic);
+  if (type === undefined) return [];
+  const forms = ids.flatMap((id) => candidateTaskIds(id).map((stored) => ({ id, stored })));
+  const askedAs = Map.groupBy(forms, ({ stored }) => stored);
+  const progresses = parts.runner.progressIn(topicNumber);
+  const found = core.tasksById(topicNumber, new Set(askedAs.keys())).flatMap((task): LiveRecord[] => {
+    const { partitionId, offset, isUnstartedInQueue } = task;
+    if (isBareDecision(parts.consumption.record(partitionId, offset))) return [];
+    const position = formatTaskPosition(topic, partitionId, offset);
+    const state = stateInMemory(task, type);
+    const progress = (state === "running" && progresses.get(partitionId, offset)) || null;
+    return askedAs.get(task.id)!.map(({ id }) => ({ id, position, state, progress, isUnstartedInQueue }));
+  });
+  return [...found, ...(await findUnresolved(node, topic, ids.slice(0, unresolved)))];
+}
+
+function stateInMemory({ list, wasTried }: TaskInMemory, { check, onUnknown }: TaskType): LiveRecord["state"] {
+  if (list === null) return "ending";
+  if (list === "running" || list === "delayed") return list;
+  const mayRunAgain = list !== "in-doubt" || check !== null || onUnknown === "execute";
+  return wasTried && mayRunAgain ? "retrying" : "waiting";
+}
+
+/** One node has the topic's index. The tasks that it has no time to read count as ending, and are read next time. */
+async function findUnresolved({ parts }: RecordsNode, topic: string, ids: readonly string[]): Promise<LiveRecord[]> {
+  const index = parts.unresolvedTasks.indexes.get(topic);
+  if (index === undefined) return [];
+  const endsAt = performance.now() + UNRESOLVED_MS;
+  const found: LiveRecord[] = [];
+  for (const id of ids) {
+    const add = (state: LiveRecord["state"]): void => void found.push({ id, position: "", state, progress: null });
+    if (performance.now() > endsAt) add("ending");
+    else for (const entry of await index.find(id)) if (entry.reason !== "conflict") add(stateOfEntry(entry));
+  }
+  return found;
+}
+
+/** A record can be seen both in Kafka and in its owner's memory. It is cancelled if either of them shows that. */
+export function withQueuedCancels<Seen extends SeenRecord>(
+  records: readonly Seen[],
+  live: readonly Pick<LiveRecord, "position" | "isUnstartedInQueue">[],
+): Seen[] {
+  const proofs = [
+    ...records.filter(({ state }) => state === "cancelled"),
+    ...live.filter((each) => each.isUnstartedInQueue),
+  ];
+  const cancelled = new Set(proofs.map(({ position }) => position));
+  return records.map((record) => (cancelled.has(record.position) ? { ...record, state: "cancelled" } : record));
+}

@@ -1,0 +1,101 @@
+/**
+ * Lets the requests to `POST /tasks/status` share their work, and bounds it. A search costs nearly the same for one id
+ * as for hundreds. So each topic has one search at a time, a "round", and the requests that come meanwhile share the
+ * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
+ * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
+ *
+ * A round that only waits for a silent node does no work, so it steps aside and lets the next one begin.
+ *
+ * `FailureLookUps` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
+ */
+import type { PolledStatus } from "../../../admin/api/polled-status.ts";
+import { HttpError } from "../http/route.ts";
+
+/** A search calls this with the answers that it has so far, before it waits for a silent node. */
+export type StepAside<Status> = (answers: ReadonlyMap<string, Status>) => void;
+
+type Search<Status> = (
+  topic: string,
+  ids: readonly string[],
+  stepAside: StepAside<Status>,
+) => Promise<ReadonlyMap<string, Status>>;
+
+interface Request<Status> extends PromiseWithResolvers<ReadonlyMap<string, Status>> {
+  readonly ids: readonly string[];
+  readonly weight: number;
+}
+
+/** The weight of a request is the number of its ids, or more if they are very few or very long. */
+const WEIGHT_MIN = 5;
+const BYTES_PER_WEIGHT = 256;
+const ROUND_WEIGHT_MAX = 1_000;
+const OPEN_WEIGHT_MAX = 10_000;
+const PAUSE_MS = 50;
+/** Each has a request open to the silent node. Beyond this number, a round holds up its topic's queue. */
+const ROUNDS_ASIDE_MAX = 64;
+
+export class StatusRounds<Status = PolledStatus> {
+  readonly #search: Search<Status>;
+  readonly #pauseMs: number;
+  readonly #queues = new Map<string, Request<Status>[]>();
+  readonly #aside = new Set<readonly Request<Status>[]>();
+  #openWeight = 0;
+
+  constructor(search: Search<Status>, pauseMs: number = PAUSE_MS) {
+    this.#pauseMs = pauseMs;
+    this.#search = search;
+  }
+
+  /** Call this before a request is read, so that a refusal is cheap. @throws HttpError 429 */
+  requireRoom(): void {
+    if (this.#openWeight < OPEN_WEIGHT_MAX) return;
+    const expected = `at most ${OPEN_WEIGHT_MAX / WEIGHT_MIN} requests or ${OPEN_WEIGHT_MAX} task ids at once`;
+    throw new HttpError(429, `expected ${expected}, got more`, { "retry-after": "1" });
+  }
+
+  /** `bytes`: the size of the request's body. */
+  ask(topic: string, ids: readonly string[], bytes: number): Promise<ReadonlyMap<string, Status>> {
+    const weight = Math.max(WEIGHT_MIN, ids.length, Math.ceil(bytes / BYTES_PER_WEIGHT));
+    const request = { ids, weight, ...Promise.withResolvers<ReadonlyMap<string, Status>>() };
+    this.#openWeight += weight;
+    const queue = this.#queues.get(topic);
+    if (queue === undefined) void this.#serve(topic, [request]);
+    else queue.push(request);
+    return request.promise;
+  }
+
+  async #serve(topic: string, queue: Request<Status>[]): Promise<void> {
+    this.#queues.set(topic, queue);
+    while (queue.length > 0) {
+      const round: Request<Status>[] = [];
+      let weight = 0;
+      while (queue.length > 0 && weight < ROUND_WEIGHT_MAX) {
+        weight += queue[0]!.weight;
+        round.push(queue.shift()!);
+      }
+      await new Promise<void>((letNextBegin) => void this.#run(topic, round, letNextBegin));
+      await Bun.sleep(this.#pauseMs);
+    }
+    this.#queues.delete(topic);
+  }
+
+  /** Never rejects. */
+  async #run(topic: string, round: readonly Request<Status>[], letNextBegin: () => void): Promise<void> {
+    const open = new Set(round);
+    const respond = (request: Request<Status>, answers: Parameters<typeof request.resolve>[0]): void => {
+      open.delete(request);
+      this.#openWeight -= request.weight;
+      request.resolve(answers);
+    };
+    const found = this.#search(topic, [...new Set(round.flatMap(({ ids }) => ids))], (answers) => {
+      for (const request of open) if (request.ids.every((id) => answers.has(id))) respond(request, answers);
+      if (this.#aside.size >= ROUNDS_ASIDE_MAX) return;
+      this.#aside.add(round);
+      letNextBegin();
+    });
+    await Promise.allSettled([found]);
+    for (const request of open) respond(request, found);
+    this.#aside.delete(round);
+    letNextBegin();
+  }
+}

@@ -1,0 +1,55 @@
+/** The route that `client.status` polls, and the one by which its node asks the others. */
+import { type PolledStatus, STATUS_REQUEST_LIMITS } from "../../../admin/api/polled-status.ts";
+import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
+import { readBody } from "../http/body.ts";
+import { HttpError, json, numberParameter, requireTopic, type Route } from "../http/route.ts";
+import { addError, type LastErrors } from "./last-errors.ts";
+import { findOwnRecords, type RecordsNode, SHARE_PATH } from "./live-records.ts";
+import type { StatusRounds } from "./rounds.ts";
+
+interface RouteContext {
+  readonly node: RecordsNode;
+  readonly statuses: StatusRounds;
+  readonly lastErrors: LastErrors;
+}
+
+export const taskStatusRoute: Route<RouteContext> = {
+  path: "/tasks/status",
+  usage: "/tasks/status",
+  access: "act",
+  forClients: true,
+  forReaders: true,
+  // `StatusRounds` has its own limit. Polls must not use up the one that a client's cancels need.
+  unlimited: true,
+  async respond({ request, seesPayloads }, { node, statuses, lastErrors }) {
+    const { countMax, bytesMax } = STATUS_REQUEST_LIMITS;
+    statuses.requireRoom();
+    const body = await readBody(request, bytesMax);
+    statuses.requireRoom(); // other requests may have come meanwhile
+    const { topic, ids, withError } = readResultsRequest(body);
+    if (ids.length > countMax) throw new HttpError(400, `ids: expected at most ${countMax}, got ${ids.length}`);
+    requireTopic(topic, node.names.topics);
+    const found = await statuses.ask(topic, ids, body.length);
+    const shown = ids.map((id) => (seesPayloads ? found.get(id)! : withoutText(found.get(id)!)));
+    if (!withError) return json({ statuses: shown });
+    const states = shown.map(({ state }) => state);
+    const errors = await lastErrors.find(topic, ids, states);
+    return json({ statuses: shown.map((status, at) => addError(status, errors[at])) });
+  },
+};
+
+/** Only other nodes call this. Whoever may act may also see the text of a progress. */
+export const statusShareRoute: Route<RouteContext> = {
+  path: SHARE_PATH,
+  access: "act",
+  unlimited: true,
+  async respond({ request, query }, { node }) {
+    const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
+    const unresolved = numberParameter(query, "unresolved", [0, ids.length]) ?? 0;
+    return json({ records: await findOwnRecords(node, { topic, ids, unresolved }) });
+  },
+};
+
+function withoutText(status: PolledStatus): PolledStatus {
+  return status.progress === null ? status : { ...status, progress: { fraction: status.progress.fraction, text: "" } };
+}

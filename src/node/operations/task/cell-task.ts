@@ -1,0 +1,136 @@
+/** Lets a node ask all nodes of its cell about tasks. For itself, it needs no HTTP request. */
+import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
+import { getFromMember, memberUrl, type NodeReply } from "../../../admin/requests/node-request.ts";
+import type { TaskQuestion, TaskReport } from "../../../admin/api/task-answer.ts";
+import { collectTask, parseTaskReply, taskPath } from "../../../admin/task-state/collect-task.ts";
+import { mergeTask } from "../../../admin/task-state/task-merge.ts";
+import { endsWithin } from "../../../util/waiting.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
+import { PeerReplies } from "../peer-replies.ts";
+import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
+import { withStop } from "./stopped-report.ts";
+import type { LocatedQuestion } from "./task-query.ts";
+
+export type AskingNode = NodeWith<"options" | "task", "coordination" | "self">;
+
+interface LookUpSources {
+  readonly node: AskingNode;
+  readonly decisions: Pick<Decisions, "findStored" | "findStop">;
+}
+
+/** Longer than a node waits for its journal, so that a slow journal does not make the node look silent. */
+const REQUEST_TIMEOUT_MS = 3_000;
+/** How long the other nodes get to complete a report whose state is known. A page warns if one is missing. */
+const GRACE_MS = 200;
+const LATE = "no answer yet, and the task's state does not depend on it";
+
+export function askCell(
+  node: AskingNode,
+  members: readonly MemberInfo[],
+  question: TaskQuestion,
+  signal: AbortSignal,
+): Promise<TaskReport> {
+  return collectTask(question, {
+    members,
+    leader: node.parts.coordination.lastView.leader,
+    ask: (member) => askMember(node, member, question, signal),
+  });
+}
+
+/** Like `askCell`, but leaves out the late nodes on which the task's state does not depend. */
+export async function askCellPromptly(
+  node: AskingNode,
+  members: readonly MemberInfo[],
+  located: LocatedQuestion,
+  signal: AbortSignal,
+): Promise<TaskReport> {
+  const question = { id: located.id, topic: located.topic };
+  using replies = new PeerReplies(members, async (member, unneeded) =>
+    parseTaskReply(await askMember(node, member, located, AbortSignal.any([signal, unneeded]))),
+  );
+  const merge = (): TaskReport => {
+    const late = replies.missing.map((member) => ({
+      nodeId: member.nodeId,
+      url: memberUrl(member),
+      error: LATE,
+      answer: null,
+    }));
+    return mergeTask(question, [...replies.arrived, ...late], node.parts.coordination.lastView.leader);
+  };
+  const isEnough = (): boolean => replies.arrived.length > 0 && isStateKnown(merge());
+  await replies.wait(isEnough);
+  await endsWithin(replies.wait(), GRACE_MS);
+  await replies.wait(isEnough); // a newer reply may have named a late node
+  return merge();
+}
+
+/** Whether the task runs, has succeeded, or waits while the leader and all nodes that have its records have answered. */
+function isStateKnown({ records, nodes }: TaskReport): boolean {
+  const [first] = records;
+  if (first === undefined) return false;
+  if (first.runsOn !== "" || first.state === "executed") return true;
+  const waits = first.live !== null || first.state === "later";
+  const silent = new Set(nodes.filter(({ answer }) => answer === null).map(({ nodeId }) => nodeId));
+  const needsSilent = records.some(({ live }) => live !== null && (silent.has(live.owner) || silent.has(live.holder)));
+  return waits && !needsSilent && nodes.some(({ answer }) => answer?.leads);
+}
+
+async function askMember(
+  node: AskingNode,
+  member: MemberInfo,
+  question: LocatedQuestion,
+  signal: AbortSignal,
+): Promise<NodeReply> {
+  const { rowsAt, ...asked } = question;
+  const path = taskPath(asked) + (rowsAt === undefined ? "" : `&rowsAt=${rowsAt.join(".")}`);
+  return member === node.parts.self
+    ? { nodeId: member.nodeId, url: memberUrl(member), error: "", body: await node.task(question) }
+    : getFromMember(member, path, REQUEST_TIMEOUT_MS, peerRequestOptions(node.options, signal));
+}
+
+/** Looks up many tasks for one response. A node that has failed to respond once is not waited for again. */
+export class TaskLookUp {
+  readonly #node: AskingNode;
+  readonly #decisions: LookUpSources["decisions"];
+  readonly #members: readonly MemberInfo[];
+  readonly #signal: AbortSignal;
+  /** Why a node is left out, by its id. */
+  readonly #silent = new Map<string, string>();
+
+  constructor({ node, decisions }: LookUpSources, members: readonly MemberInfo[], signal: AbortSignal) {
+    this.#node = node;
+    this.#decisions = decisions;
+    this.#members = members;
+    this.#signal = signal;
+  }
+
+  get troubles(): string[] {
+    return [...this.#silent].map(
+      ([nodeId, error]) => `a state may be out of date: node ${nodeId} gave no answer: ${error}`,
+    );
+  }
+
+  async report(question: TaskQuestion): Promise<TaskReport> {
+    return withStop(await this.#collect(question), this.#decisions);
+  }
+
+  async #collect(question: TaskQuestion): Promise<TaskReport> {
+    const { self } = this.#node.parts;
+    const members = this.#members.filter(({ nodeId }) => !this.#silent.has(nodeId));
+    // Most tasks have succeeded. That is final, and every node has the row, so the others need not be asked.
+    const own = await askCell(this.#node, [self], question, this.#signal);
+    const isEnough = members.length === 1 || own.records[0]?.end?.end === "executed";
+    const report = isEnough ? own : this.note(await askCell(this.#node, members, question, this.#signal));
+    if (!mayHaveOtherState(report) || !report.records.some(({ state }) => state === "later")) return report;
+    const { later } = await this.#decisions.findStored(question.topic, { inBacklog: [], inLater: [question.id] });
+    return withStoredRecords(report, later ?? []);
+  }
+
+  /** Takes note of the nodes that have failed to contribute to a report. One that was only late is asked again. */
+  note(report: TaskReport): TaskReport {
+    for (const { nodeId, answer, error } of report.nodes)
+      if (answer === null && error !== LATE) this.#silent.set(nodeId, error);
+    return report;
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * The route `GET /task/story`. It asks all nodes about one task, and adds the task's timeline, its runs, its original
+ * records, its unresolved records (dead, parked or delayed), its wait, its progress and log, and what became of its
+ * follow-ups, its replays and its calls of `onFailed`.
+ */
+import type { TaskReport } from "../../../admin/api/task-answer.ts";
+import type { TaskStory } from "../../../admin/api/task-story.ts";
+import { collectDetails, buildTimeline } from "../../../admin/task-state/timeline.ts";
+import { firstWaits } from "../../../admin/task-state/first-waits.ts";
+import { type FollowUpFacts, followUpStates, foreignFollowUp } from "../../../admin/task-state/follow-up-states.ts";
+import { deriveIdState } from "../../../admin/task-state/id-state.ts";
+import { currentRecord, rowsOfNodes } from "../../../admin/task-state/task-merge.ts";
+import { statusOfRecord, unreadStatus } from "../../../admin/task-state/task-status.ts";
+import type { RelatedTask, TaskDetails } from "../../../admin/api/task-runs.ts";
+import type { FailedTasks, OpenTasks } from "../failed/failed-tasks.ts";
+import { json, type Route } from "../http/route.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import type { CellMonitor } from "../overview/cell-monitor.ts";
+import type { NodeWith } from "../node-handle.ts";
+import { type IndexingNode, lookUpInIndex } from "../task-status/indexed-rows.ts";
+import { type ActivityNode, collectActivity } from "./activity.ts";
+import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
+import { parseTaskQuestion } from "./routes.ts";
+import { type CallSource, findFailureCalls } from "./failure-calls.ts";
+import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.ts";
+import { readSentRecords, type SentSource } from "./sent-records.ts";
+import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
+import { withStop } from "./stopped-report.ts";
+import { locateRows } from "./task-query.ts";
+
+interface RouteContext {
+  readonly node: AskingNode & ActivityNode & IndexingNode & NodeWith<"names", "waitingTopics">;
+  readonly monitor: Pick<CellMonitor, "members">;
+  readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles" | "partitionsOf">;
+  readonly decisions: Pick<Decisions, "findStored" | "findStop" | "viewOf">;
+}
+
+type FindOpen = (task: RelatedTask) => Promise<OpenTasks>;
+
+const STILL_READS = "this node still reads the dead, parked and delayed tasks: ask again";
+/** The parent's note does not say how a follow-up was sent, and a node may have no access to the outbox. */
+const NOT_IN_CELL = "it is still in an outbox, or was removed from it, or the cell no longer remembers its id";
+
+export const taskStoryRoute: Route<RouteContext> = {
+  path: "/task/story",
+  usage: "/task/story?id=…",
+  access: "read",
+  forClients: true,
+  async respond({ query, signal, seesPayloads }, context) {
+    const { node, monitor, failed } = context;
+    const question = parseTaskQuestion(query);
+    const findOpen: FindOpen = ({ id, topic }) =>
+      failed.open({ id, topic: topic || undefined, withRecord: seesPayloads });
+    const [report, openById] = await Promise.all([
+      locateRows(question, { journal: node.parts.journal, names: node.names, decisions: context.decisions }).then(
+        (located) => askCellPromptly(node, monitor.members(), located, signal),
+      ),
+      findOpen(question),
+    ]);
+    const [records, unresolved, related, running, replays] = await Promise.all([
+      readRecords(report, openById, context, seesPayloads),
+      completeUnresolved(report, openById, findOpen),
+      lookUpRelated(report, openById, context, signal),
+      seesPayloads ? collectActivity(node, monitor.members(), report, signal) : null,
+      findReplays(report, {
+        topics: node.names.topics,
+        viewOf: (topic) => context.decisions.viewOf(topic),
+        ask: (replay) => askCellPromptly(node, monitor.members(), replay, signal),
+        nowMs: node.options.self.wallMs(),
+      }),
+    ]);
+    const nowMs = node.options.self.wallMs();
+    const story: TaskStory = {
+      ...records,
+      ...related,
+      ...(records.state === "unknown" && replays.events.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
+      ...(replays.failed.length > 0 && { failedReplays: replays.failed }),
+      timeline: withReplays(
+        buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
+        replays,
+      ),
+      open: unresolved.open,
+      ...(running && { activity: running.activity }),
+      troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),
+    };
+    return json({ ...story, waits: firstWaits(story, rowsOfNodes(report.nodes), nowMs) } satisfies TaskStory);
+  },
+};
+
+function logsOf({ node, failed }: RouteContext): Omit<SentSource & CallSource, "withRecord" | "lookUp"> {
+  return {
+    logOf: (name) => failed.indexOf(name).open(name),
+    partitionsOf: (name) => failed.partitionsOf(name),
+    group: node.options.consumer.groupId,
+    topics: node.names.topics,
+    tasks: node.options.tasks,
+  };
+}
+
+/** Completes the nodes' report with what only Kafka has. */
+async function readRecords(
+  report: TaskReport,
+  { tasks }: OpenTasks,
+  context: RouteContext,
+  withRecord: boolean,
+): Promise<TaskReport & Pick<TaskStory, "sent" | "troubles">> {
+  const stored = await searchStoredRecords(report, tasks, context);
+  const { sent, troubles } = await readSentRecords([...stored.unread, ...report.records], {
+    ...logsOf(context),
+    withRecord,
+  });
+  return { ...(await withStop(stored.report, context.decisions)), sent, troubles: [...troubles, ...stored.troubles] };
+}
+
+/** The request can give the position of a record, but unresolved tasks are found by id. Then this looks again. */
+async function completeUnresolved(
+  report: TaskReport,
+  found: OpenTasks,
+  findOpen: FindOpen,
+): Promise<Pick<TaskStory, "open" | "troubles">> {
+  // `asked` marks the record that the request has named.
+  const { taskId: id = null, topic = "" } = report.records.find(({ asked }) => asked) ?? {};
+  const isPosition = found.tasks.length === 0 && id !== null && id !== "" && id !== report.id;
+  const { tasks, complete, troubles } = isPosition ? await findOpen({ id, topic }) : found;
+  return { open: tasks, troubles: complete || troubles.length > 0 ? troubles : [STILL_READS] };
+}
+
+async function lookUpRelated(
+  report: TaskReport,
+  { tasks }: OpenTasks,
+  context: RouteContext,
+  signal: AbortSignal,
+): Promise<TaskDetails & Pick<TaskStory, "followUpStates" | "onFailed" | "troubles">> {
+  const cell = new TaskLookUp(context, context.monitor.members(), signal);
+  cell.note(report);
+  const lookUp = (task: RelatedTask): Promise<FollowUpFacts> => lookUpFollowUp(task, cell, context);
+  // If the cell has forgotten the id, only the task's entry knows where its row is.
+  const batchOf: CallSource["batchOf"] = (failure) => {
+    const { offsets } = lookUpInIndex(context.node, failure.topic, failure.taskId ?? "");
+    const rows = [...offsets, ...tasks.map(({ asOf }) => asOf)].sort((a, b) => a - b);
+    return context.node.parts.journal.search.findLetterBatch(rows, failure);
+  };
+  const details = collectDetails(report);
+  const root = { topic: report.records[0]?.topic ?? "", id: report.records[0]?.taskId ?? "", ...details };
+  const [states, { calls, troubles }] = await Promise.all([
+    followUpStates(root, lookUp),
+    findFailureCalls(rowsOfNodes(report.nodes), { ...logsOf(context), lookUp, batchOf }),
+  ]);
+  return { ...details, followUpStates: states, ...(calls.length > 0 && { onFailed: calls }), troubles };
+}
+
+async function lookUpFollowUp(
+  task: RelatedTask,
+  lookUp: TaskLookUp,
+  { node, decisions }: RouteContext,
+): Promise<FollowUpFacts> {
+  if (!node.names.topics.includes(task.topic)) return foreignFollowUp(task.topic);
+  let report = await lookUp.report(task);
+  if (report.records.length === 0) {
+    const { backlog } = await decisions.findStored(task.topic, { inBacklog: [task.id], inLater: [] });
+    // A node may have read the record meanwhile.
+    report = await lookUp.report(task);
+    if (report.records.length === 0) {
+      const { state, record } = deriveIdState([], backlog ?? []);
+      if (record !== null) return { status: unreadStatus(state === "cancelled" ? record.markedBy! : null) };
+      const text = backlog === null ? MAY_WAIT : NOT_IN_CELL;
+      return { status: { state: "unknown", text: `unknown: ${text}` } };
+    }
+  }
+  // A call of `onFailed` is asked for by its first position, and can have gone on in other records.
+  const record = report.records.every(({ asked }) => asked)
+    ? report.records[0]
+    : currentRecord(report.records, rowsOfNodes(report.nodes));
+  return { ...collectDetails(report), status: statusOfRecord(record!), row: record!.end };
+}

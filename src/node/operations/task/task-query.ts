@@ -1,0 +1,282 @@
+/**
+ * Builds this node's response to `GET /task`, from its core's memory and from the journal. `RunningNode.task` calls
+ * this too. `task-merge.ts` merges the responses of all nodes.
+ */
+import { parseRunAt } from "../../../tasks/records/later.ts";
+import { readFailureOffset, readMoveOffset } from "../../unresolved/entry-records.ts";
+import {
+  LATER_FROM,
+  type PartitionId,
+  partitionOf,
+  toPartitionId,
+  topicIndexOf,
+} from "../../../core/protocol/identity.ts";
+import { describeError } from "../../../util/errors.ts";
+import type { Runner } from "../../handlers/runner.ts";
+import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
+import type { NodeStatus } from "../../../admin/api/node-status.ts";
+import {
+  type NodeKnowledge,
+  nodeTaskAnswer,
+  type NodeTaskAnswer,
+  type TaskQuestion,
+} from "../../../admin/api/task-answer.ts";
+import type { NamedPosition, TaskEnd } from "../../../admin/api/task-end.ts";
+import type { IdInTopic, TaskQuery, TaskView } from "../../../admin/api/task-view.ts";
+import { deriveIdState } from "../../../admin/task-state/id-state.ts";
+import { answerWithin } from "../../../util/waiting.ts";
+import type { BatchHasher } from "../../hashing/batch-hasher.ts";
+import type { SideTopicMonitor } from "../alarms/side-topic-monitor.ts";
+import type { Journal } from "../../journal/journal.ts";
+import type { PositionQuestion } from "../../journal/position-search.ts";
+import type { CellTopics } from "../../topics/cell-topics.ts";
+import type { PartitionNames } from "../../topics/partition-names.ts";
+import { noteToDetails, mergeDetails, type TaskDetails } from "../../../admin/api/task-runs.ts";
+import type { TaskNotes } from "../../handlers/task-notes.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import { markOpenRows } from "./open-rows.ts";
+import { findRowHints } from "./row-hints.ts";
+
+/** Matches `topic:partition:offset`, and the default task id `topic@identity:partition:offset`. */
+const POSITION = /^(?<topic>[^:@]+)(@[^:]+)?:(?<partition>\d{1,5}):(?<offset>\d{1,16})$/;
+const PARTITION_MAX = 65_535;
+const JOURNAL_MS = 2_500;
+const LOCATE_MS = 1_000;
+export const ROWS_AT_MAX = 16;
+/** Each unresolved record costs a search of the journal, and one task id can have very many. */
+const UNRESOLVED_MAX = 4;
+const UNFINISHED: readonly string[] = ["held", "asked", "granted", "executing", "adopted", "doubtful", "writing"];
+
+/** A story searches the journal for a position once, and tells all nodes where the rows are. */
+export interface LocatedQuestion extends TaskQuestion {
+  readonly rowsAt?: readonly number[] | undefined;
+}
+
+interface Sources extends Pick<LocatedQuestion, "rowsAt"> {
+  /** Undefined while the node starts. */
+  readonly decisions: Pick<Decisions, "findStored" | "viewOf"> | undefined;
+  readonly topics: Pick<CellTopics, "find">;
+  readonly names: PartitionNames;
+  readonly hasher: BatchHasher;
+  readonly journal: Journal;
+  readonly notes: Pick<TaskNotes, "of">;
+  readonly sideTopics: Pick<SideTopicMonitor, "isGone" | "entriesOf">;
+  readonly query: (query: TaskQuery) => TaskView;
+  readonly status: () => NodeStatus;
+}
+
+/** A promise of the whole response. It also has the response's fields itself, as far as they need no journal. */
+export type InstantAnswer = NodeTaskAnswer & Promise<NodeTaskAnswer>;
+
+export async function answerTask({ rowsAt, ...question }: LocatedQuestion, given: Sources): Promise<NodeTaskAnswer> {
+  const sources = { ...given, rowsAt };
+  await sources.journal.pace.catchUp();
+  const details: TaskDetails[] = [];
+  const found = await findTask(question, sources, details);
+  const answer = nodeTaskAnswer(question, sources.status(), found, new Date());
+  // Add the notes that this node holds in memory. A former owner of the partition keeps them even after the task has
+  // ended, because another node writes the row.
+  for (const { topic, partition, offset } of [...answer.records, ...answer.journal.ends]) {
+    const note = sources.notes.of(toPartitionId(sources.names.topics.indexOf(topic), partition), offset);
+    if (note !== undefined) details.push(noteToDetails(note, topic, answer.nodeId));
+  }
+  return details.length === 0 ? answer : { ...answer, details: mergeDetails(details) };
+}
+
+/** For `RunningNode.task`, whose result can be read at once or awaited. */
+export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
+  const question = { id, topic: "" };
+  const view = sources.query(taskQuery(question, sources));
+  const journal = { ends: [], trouble: "the journal is read only when the answer is awaited" };
+  const answer = nodeTaskAnswer(question, sources.status(), { view, journal }, new Date());
+  return Object.assign(answerTask(question, sources), answer);
+}
+
+async function findTask(question: TaskQuestion, sources: Sources, details: TaskDetails[]): Promise<NodeKnowledge> {
+  const query = taskQuery(question, sources);
+  const view = sources.query(query);
+  try {
+    return await answerWithin(readJournal(query, view, sources, details), JOURNAL_MS);
+  } catch (error) {
+    return { view, journal: { ends: [], trouble: `the journal cannot be read: ${describeError(error)}` } };
+  }
+}
+
+/** A text can be a task id and the position of a record at the same time. So both are looked up. */
+function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Pick<Sources, "hasher" | "names">): TaskQuery {
+  const isAsked = (name: string): boolean => topic === "" || topic === name;
+  const ids = names.topics.flatMap((name, index) =>
+    isAsked(name) ? candidateTaskIds(text).map((id) => idIn(hasher, index, id, true)) : [],
+  );
+  const record = parsePosition(text, names);
+  return { ids, record: record !== null && isAsked(names.topicOf(record.partitionId)) ? record : null };
+}
+
+/** `asked` is false for an id that the request did not name, but that was found through the position of a record. */
+function idIn(hasher: BatchHasher, topic: number, id: string, asked: boolean): IdInTopic {
+  const [hashHi, hashLo] = hasher.taskIdPair(topic, id);
+  return { topic, id, hashHi, hashLo, asked };
+}
+
+function parsePosition(text: string, names: PartitionNames): TaskQuery["record"] {
+  const groups = POSITION.exec(text)?.groups;
+  if (groups === undefined) return null;
+  const partition = Number(groups["partition"]);
+  const offset = Number(groups["offset"]);
+  if (partition > PARTITION_MAX || !Number.isSafeInteger(offset)) return null;
+  const name = groups["topic"] ?? "";
+  const partitionId = names.idOf(name, partition) ?? laterIdOf(name, partition, names);
+  return partitionId === null ? null : { partitionId, offset };
+}
+
+/** Logs and responses always write `<topic>.later`, even if the definition gives that topic another name. */
+function laterIdOf(name: string, partition: number, { topics }: PartitionNames): PartitionId | null {
+  const index = topics.findIndex((topic) => name === `${topic}.later`);
+  return index < 0 || partition >= LATER_FROM ? null : toPartitionId(index, LATER_FROM + partition);
+}
+
+async function readJournal(
+  query: TaskQuery,
+  view: TaskView,
+  sources: Sources,
+  details: TaskDetails[],
+): Promise<NodeKnowledge> {
+  const { hasher, journal, names, decisions } = sources;
+  const { search, unread } = journal;
+  const { record } = query;
+  const hasEnded = record !== null && mayHaveEnded(record, view, sources);
+  const shortcuts = record && { findHints: hintsOf(toPosition(record, names), sources), rowsAt: sources.rowsAt };
+  const here =
+    shortcuts === null ? [] : await search.findByPosition(toPosition(record!, names), hasEnded, details, shortcuts);
+  // Also look for other records with the same task id, such as a duplicate or a redriven dead letter.
+  const named = new Set(here.map(({ taskId }) => taskId));
+  if (record !== null) named.add(view.records.find(({ asked }) => asked)?.taskId ?? null);
+  const others = [...named].filter((id) => id !== null && id !== "" && !query.ids.some((known) => known.id === id));
+  const ids = [...query.ids, ...others.map((id) => idIn(hasher, topicIndexOf(record!.partitionId), id!, false))];
+  const all = others.length === 0 ? view : sources.query({ ids, record });
+  const wanted = ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id }));
+  // `all.journal` has the offsets of the journal records that the dedup window has for these ids.
+  const remembered = await search.findByIds(
+    all.journal.toSorted((a, b) => a - b),
+    wanted,
+    details,
+  );
+  const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
+  const found = [
+    ...(await markOpenRows(remembered, { decisions, readRowsAt: (at) => findAt(at, sources) })),
+    ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources, details)))).flat(),
+  ];
+  const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
+  const ends = [
+    ...here.map((end) => ({ ...end, asked: true })),
+    ...found.map((end) => ({ ...end, asked: isAsked(end) })),
+  ];
+  const trouble = unread === 0 ? "" : `has still to read ${unread} records of the journal, and may know more then`;
+  return {
+    view: all,
+    journal: { ends: await Promise.all(ends.map((end) => markIfLost(end, ends, sources))), trouble },
+  };
+}
+
+function findAt(position: NamedPosition, sources: Sources, details?: TaskDetails[]): Promise<readonly TaskEnd[]> {
+  return sources.journal.search.findByPosition(position, true, details, { findHints: hintsOf(position, sources) });
+}
+
+function hintsOf(position: NamedPosition, { decisions }: Pick<Sources, "decisions">): PositionQuestion["findHints"] {
+  return decisions && (() => findRowHints(decisions.viewOf(position.topic), position));
+}
+
+/** Adds `rowsAt` if the question can be about a position, and this node has read the journal. */
+export async function locateRows(
+  question: TaskQuestion,
+  sources: Pick<Sources, "journal" | "names" | "decisions">,
+): Promise<LocatedQuestion> {
+  const { journal, names } = sources;
+  const record = parsePosition(question.id, names);
+  if (record === null) return question;
+  const position = toPosition(record, names);
+  const locate = async (): Promise<number[] | undefined> => {
+    await journal.pace.catchUp();
+    return journal.unread > 0 ? undefined : journal.search.locatePosition(position, hintsOf(position, sources));
+  };
+  const rowsAt = await answerWithin(locate(), LOCATE_MS).catch(() => undefined);
+  return rowsAt === undefined || rowsAt.length > ROWS_AT_MAX ? question : { ...question, rowsAt };
+}
+
+/** False if this node sees no end of the record's task, and would see one. */
+function mayHaveEnded(
+  { partitionId, offset }: NonNullable<TaskQuery["record"]>,
+  view: TaskView,
+  { topics, names }: Pick<Sources, "topics" | "names">,
+): boolean {
+  const { place, own, entry } =
+    view.records.find((each) => each.partitionId === partitionId && each.offset === offset) ?? {};
+  // `place` describes the record's partition. Its tasks below `watermark` are committed, and `from` is -1 if the node
+  // knows nothing about it.
+  if (place === undefined || place.from < 0) {
+    const partition = partitionOf(partitionId);
+    return partition >= LATER_FROM || partition < (topics.find(names.topicOf(partitionId))?.partitions ?? Infinity);
+  }
+  if (offset < place.watermark) return true;
+  if (own) return !UNFINISHED.includes(own.state);
+  return entry ? !UNFINISHED.includes(entry.phase) : false;
+}
+
+/**
+ * Finds the rows of an unresolved task whose id the dedup window has forgotten. A task can be delayed, dead or parked
+ * for longer than that. The entry in `<topic>.later` says where to look, unless the journal no longer has the row:
+ *
+ * - A failure's row is at the entry's `vouch-checked`.
+ * - For a delayed task, that offset is the journal's end at its delivery. A task that waits for its `run-at` moves at once,
+ *   but a snooze or a retry only after its run. Its entry then has the journal's end at the move too, unless an older
+ *   release wrote it.
+ * - An entry of another dedup epoch has only the record's position.
+ */
+async function findRowsOfUnresolved(
+  { topic, id }: { readonly topic: string; readonly id: string },
+  sources: Sources,
+  details: TaskDetails[],
+): Promise<readonly TaskEnd[]> {
+  const { sideTopics, journal, names } = sources;
+  const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
+  const searches = entries.map(async (entry) => {
+    const rowOffset = readFailureOffset(entry);
+    if (rowOffset !== null) {
+      const movedAt = readMoveOffset(entry) ?? rowOffset;
+      const near = await journal.search.findSoonAfter(movedAt, { topic, id }, details);
+      const mayBeFar = entry.kind === "later" && entry.dueAtMs !== parseRunAt(entry.record);
+      return near.length === 0 && mayBeFar ? journal.search.findMoveAfter(rowOffset, { topic, id }, details) : near;
+    }
+    const record = parsePosition(entry.origin, names);
+    return record === null ? [] : findAt(toPosition(record, names), sources, details);
+  });
+  const ends = await Promise.all(searches);
+  return ends.flat().filter(({ taskId }) => taskId === id);
+}
+
+/** Sets `isGone` if the task's current row says that it waits in `<topic>.later`, and that topic has lost its record. */
+async function markIfLost<End extends TaskEnd>(
+  end: End,
+  all: readonly End[],
+  { sideTopics }: Pick<Sources, "sideTopics">,
+): Promise<End> {
+  const { topic, taskId, outcome, at } = end;
+  if (outcome !== "later" || taskId === null) return end;
+  const { row } = deriveIdState(all.filter((other) => other.topic === topic && other.taskId === taskId));
+  if (row !== end) return end;
+  return (await sideTopics.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
+}
+
+function toPosition({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): NamedPosition {
+  return { topic: names.topicOf(partitionId), partition: partitionOf(partitionId), offset };
+}
+
+/** Adds what only the runner knows about a handler that runs, such as for how long. */
+export function withRunning(view: TaskView, runner: Pick<Runner, "findRun">): TaskView {
+  const records = view.records.map((record) => {
+    const { own, partitionId, offset } = record;
+    const runs = own?.state === "executing" ? runner.findRun(partitionId, offset) : null;
+    return own === null || runs === null ? record : { ...record, own: { ...own, ...runs } };
+  });
+  return { ...view, records };
+}

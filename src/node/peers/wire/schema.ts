@@ -1,0 +1,411 @@
+/**
+ * The wire format of every peer message of `core/protocol/messages.ts`, for `codec.ts`. A message type with a missing
+ * or an additional field does not compile.
+ *
+ * Fields are sent by position, without their names. So the order of the keys here is the format: never reorder them,
+ * and add a field only at the end, as `field.addition`. Batches are columns with one entry per task (two words for a
+ * hash or a position). The check of each record verifies that the lengths of its columns agree.
+ */
+import { EPOCH_MAX } from "../../../core/protocol/identity.ts";
+import {
+  DELAYED_FLAG,
+  givesTask,
+  OTHER_CELLS,
+  GrantPhase,
+  ClaimVerdict,
+  type AnswerItem,
+  type Attestation,
+  type ClaimBatch,
+  type CommitReport,
+  type Delta,
+  type RequeuedColumns,
+  type DoubtPage,
+  type EntryBatch,
+  type OutcomeBatch,
+  type PartitionInfo,
+  type PartitionReport,
+  type PeerMessage,
+  type ProgressRow,
+  type QuestionItem,
+  type RetryAfter,
+  type FilterHit,
+  type TableRows,
+  type VerdictBatch,
+  type WatermarkRow,
+} from "../../../core/protocol/messages.ts";
+import { ASKED_ACTIONS } from "../../../core/protocol/decisions.ts";
+import { FIRST_RUN_WORDS, type RowsEnd } from "../../../core/protocol/rows.ts";
+import { RESERVED_RANGES_MAX } from "../../../core/member/partition/metadata.ts";
+import { share, usage } from "./share-fields.ts";
+import * as field from "./fields.ts";
+import type { Fields } from "./fields.ts";
+import { BULK_BYTES_MAX, CONTROL_BYTES_MAX, LEASE_MS_MAX, OFFSET_MAX } from "./limits.ts";
+import {
+  byte,
+  counter,
+  counts,
+  earlierDeadLetters,
+  firstRecords,
+  emptyOr,
+  epoch,
+  flags,
+  generation,
+  hashes,
+  incarnation,
+  logEpoch,
+  offset,
+  offsetOrNone,
+  offsets,
+  openRuns,
+  partitionId,
+  phases,
+  taskId,
+  tasksMax,
+  u32,
+  VERDICT_MAX,
+  shortText,
+} from "./values.ts";
+
+function requeuedColumnsFit({ origins, actions, answers }: RequeuedColumns, count: number): boolean {
+  return emptyOr(origins.length, 2 * count) && emptyOr(actions.length, count) && emptyOr(answers.length, 2 * count);
+}
+
+function checkQuestion(value: Pick<ClaimBatch, "offsets" | "hashes" | "idIsKey">): string | null {
+  const { count } = value.offsets;
+  if (value.hashes.length !== 2 * count) return `${value.hashes.length} hash words for ${count} tasks`;
+  return emptyOr(value.idIsKey.length, count) ? null : `${value.idIsKey.length} id flags for ${count} tasks`;
+}
+
+const claimFields: Fields<ClaimBatch> = {
+  number: counter,
+  partitionId,
+  ownership: counter,
+  generation,
+  offsets,
+  logEpoch,
+  hashes,
+  idIsKey: flags,
+};
+const claim = field.record<ClaimBatch>(claimFields, checkQuestion);
+
+const positions = field.integers64(2 * tasksMax);
+const actions = field.bytes(tasksMax, (each) => each < ASKED_ACTIONS.length, "an action");
+
+const doubts = field.record<DoubtPage>(
+  {
+    ...claimFields,
+    ids: field.list(taskId),
+    payloads: hashes,
+    openRuns,
+    originals: positions,
+    earlier: earlierDeadLetters,
+    decided: positions,
+    checkedTo: field.addition(field.integers64(tasksMax)),
+    requeued: field.addition(field.record<RequeuedColumns>({ origins: positions, actions, answers: positions })),
+    unknownRuns: field.addition(counts),
+    firstRecords: field.addition(firstRecords),
+  },
+  (value) => {
+    const { count } = value.offsets;
+    if (value.ids.length !== count) return `${value.ids.length} task ids for ${count} doubts`;
+    if (!emptyOr(value.payloads.length, 2 * count)) return `${value.payloads.length} payload words for ${count} doubts`;
+    if (!emptyOr(value.originals.length, 2 * count))
+      return `${value.originals.length / 2} originals for ${count} doubts`;
+    if (!emptyOr(value.earlier.length, count))
+      return `${value.earlier.length} earlier dead letters for ${count} doubts`;
+    if (!emptyOr(value.decided.length, 2 * count)) return `${value.decided.length / 2} decisions for ${count} doubts`;
+    if ((value.checkedTo?.length ?? count) !== count)
+      return `${value.checkedTo?.length} checked offsets for ${count} doubts`;
+    if (value.requeued !== undefined && !requeuedColumnsFit(value.requeued, count))
+      return `requeued records that do not fit ${count} doubts`;
+    if (!emptyOr(value.openRuns.length, count)) return `${value.openRuns.length} open runs for ${count} doubts`;
+    if ((value.unknownRuns?.length ?? count) !== count)
+      return `${value.unknownRuns?.length} run counts for ${count} doubts`;
+    if ((value.firstRecords?.length ?? count) !== count)
+      return `${value.firstRecords?.length} first records for ${count} doubts`;
+    return checkQuestion(value);
+  },
+);
+
+// On the wire, a delayed task has the phase `dead` with a flag.
+const DELAYED = GrantPhase.dead | DELAYED_FLAG;
+
+const packedOutcomes = field.record<Omit<OutcomeBatch, "phase" | "delayed"> & { readonly phase: number }>(
+  { partitionId, phase: field.code<number>({ ...GrantPhase, DELAYED }), offsets, hashes },
+  (value) =>
+    emptyOr(value.hashes.length, 2 * value.offsets.count)
+      ? null
+      : `${value.hashes.length} hash words for ${value.offsets.count} outcomes`,
+);
+
+const outcomes: field.Field<OutcomeBatch> = {
+  pack: (writer, value) => packedOutcomes.pack(writer, value.delayed === true ? { ...value, phase: DELAYED } : value),
+  unpack(reader, name) {
+    const value = packedOutcomes.unpack(reader, name);
+    return value.phase === DELAYED ? { ...value, phase: GrantPhase.dead, delayed: true } : (value as OutcomeBatch);
+  },
+};
+
+const rowsEnd = field.record<RowsEnd>({ end: offset, atMs: counter });
+
+const commit = field.record<CommitReport>({
+  partitionId,
+  ownership: counter,
+  generation,
+  position: offset,
+  logEpoch,
+  journal: rowsEnd,
+});
+
+const partitionReport = field.record<PartitionReport>({
+  partitionId,
+  ownership: counter,
+  generation,
+  position: offset,
+  ours: field.flag,
+  hadCommit: field.flag,
+  from: field.integer(OTHER_CELLS, OFFSET_MAX),
+  mayRun: field.integers64(2 * RESERVED_RANGES_MAX),
+  finals: field.bytes(tasksMax),
+  logStart: offsetOrNone,
+  logEnd: offsetOrNone,
+  logEpoch,
+  journal: rowsEnd,
+});
+
+const progress = field.record<ProgressRow>({
+  partitionId,
+  generation,
+  delivered: offsetOrNone,
+  claimed: offsetOrNone,
+  executed: offsetOrNone,
+  committed: offsetOrNone,
+});
+
+const seen = field.record<FilterHit>({ seq: counter, batch: u32, index: u32 });
+
+const retryAfter = field.record<RetryAfter>({ partitionId, hi: u32, lo: u32, ms: u32 });
+
+const verdictBatch = field.record<VerdictBatch>(
+  {
+    number: counter,
+    partitionId,
+    ownership: counter,
+    results: field.bytes(tasksMax, (each) => each >= 1 && each <= VERDICT_MAX, "a verdict"),
+    grantNumbers: field.integers64(tasksMax),
+    attempts: counts,
+    firsts: field.integers64(FIRST_RUN_WORDS * tasksMax),
+    retryAfterMs: field.addition(field.words32(tasksMax)),
+  },
+  (value) => {
+    let given = 0;
+    let firsts = 0;
+    for (let at = 0; at < value.results.length; at++) {
+      const result = value.results[at]!;
+      if (givesTask(result)) given++;
+      else if (result === ClaimVerdict.conflict || result === ClaimVerdict.duplicate) firsts++;
+    }
+    if (value.grantNumbers.length !== given)
+      return `${value.grantNumbers.length} grantNumbers for ${given} given tasks`;
+    if (value.firsts.length !== FIRST_RUN_WORDS * firsts)
+      return `${value.firsts.length} words for ${firsts} duplicates and conflicts`;
+    if (value.retryAfterMs !== undefined && value.retryAfterMs.length !== value.results.length)
+      return `${value.retryAfterMs.length} waits for ${value.results.length} verdicts`;
+    return emptyOr(value.attempts.length, given) ? null : `${value.attempts.length} attempts for ${given} given tasks`;
+  },
+);
+
+const entries = field.record<EntryBatch>(
+  {
+    partitionId,
+    offsets,
+    holder: incarnation,
+    firstGrantNumber: counter,
+    phases,
+    unknownRuns: counts,
+    attempts: counts,
+    hashes,
+  },
+  (value) => {
+    const { count } = value.offsets;
+    if (value.phases.length !== count) return `${value.phases.length} phases for ${count} entries`;
+    if (!emptyOr(value.unknownRuns.length, count)) return `${value.unknownRuns.length} run counts for ${count} entries`;
+    if (!emptyOr(value.attempts.length, count)) return `${value.attempts.length} attempts for ${count} entries`;
+    return emptyOr(value.hashes.length, 2 * count) ? null : `${value.hashes.length} hash words for ${count} entries`;
+  },
+);
+
+const watermark = field.record<WatermarkRow>({
+  partitionId,
+  from: offsetOrNone,
+  watermark: offset,
+  readTo: offset,
+  logEpoch,
+  lostEnd: offset,
+});
+
+const delta = field.record<Delta>({
+  epoch,
+  seq: counter,
+  entries: field.list(entries),
+  watermarks: field.list(watermark),
+});
+
+const partitionInfo = field.record<PartitionInfo>({
+  partitionId,
+  ownership: counter,
+  from: offsetOrNone,
+  watermark: offset,
+  stop: shortText,
+  grantedEnd: field.addition(offset),
+});
+
+const question = field.record<QuestionItem>({ partitionId, offset, grantNumber: counter, revoke: field.flag });
+
+const attestation = field.oneOf<Attestation>({
+  pending: 0,
+  running: 1,
+  executed: 2,
+  alreadyDone: 3,
+  dead: 4,
+  parked: 5,
+  unknown: 6,
+  refused: 7,
+  absent: 8,
+  threw: 9,
+  unclear: 10,
+  recorded: 11,
+  delayed: 12,
+  aborted: 13,
+});
+
+const answer = field.record<AnswerItem>({
+  partitionId,
+  offset,
+  grantNumber: counter,
+  status: attestation,
+  attempts: byte,
+  taskId,
+  idKnown: field.flag,
+  payloadHi: u32,
+  payloadLo: u32,
+});
+
+const rows = field.record<TableRows>(
+  {
+    partitionId,
+    offsets: field.integers64(tasksMax),
+    holders: field.list(incarnation),
+    holderIndex: field.words16(tasksMax),
+    epochs: field.integers64(tasksMax),
+    grantNumbers: field.integers64(tasksMax),
+    phases,
+    unknownRuns: counts,
+    attempts: counts,
+    hashes,
+  },
+  (value) => {
+    const count = value.offsets.length;
+    const columns = [
+      value.holderIndex,
+      value.epochs,
+      value.grantNumbers,
+      value.phases,
+      value.unknownRuns,
+      value.attempts,
+    ];
+    for (const column of columns) if (column.length !== count) return `a column of ${column.length} for ${count} rows`;
+    if (value.hashes.length !== 2 * count) return `${value.hashes.length} hash words for ${count} rows`;
+    for (const index of value.holderIndex) if (index >= value.holders.length) return `holder ${index} is not listed`;
+    for (const each of value.epochs) if (each > EPOCH_MAX) return `epoch ${each} is too large`;
+    return null;
+  },
+);
+
+export type Kind = PeerMessage["kind"];
+export type MessageOf<K extends Kind> = Extract<PeerMessage, { readonly kind: K }>;
+
+export interface MessageSchema<K extends Kind> {
+  readonly number: number; // never reuse the number of a removed kind
+  readonly bytesMax: number;
+  readonly fields: Fields<Omit<MessageOf<K>, "kind">>;
+}
+
+/** Kind numbers begin at 16, because the frames of the handshake have the lower ones. */
+export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
+  report: {
+    number: 16,
+    bytesMax: BULK_BYTES_MAX,
+    fields: {
+      epoch,
+      number: counter,
+      appliedEpoch: epoch,
+      appliedSeq: counter,
+      generation,
+      taken: counter,
+      seen: field.list(seen),
+      claims: field.list(claim),
+      doubts: field.list(doubts),
+      finished: field.list(outcomes),
+      commits: field.list(commit),
+      partitions: field.list(partitionReport),
+      progress: field.list(progress),
+      rewritten: field.list(partitionId),
+      outcomesComplete: field.flag,
+      draining: field.flag,
+      runsNothing: field.flag,
+      usages: field.addition(field.list(usage)),
+      limitNumber: field.addition(counter),
+      retryAfters: field.addition(field.list(retryAfter)),
+      hasReadJournal: field.addition(field.flag),
+    },
+  },
+  ack: {
+    number: 17,
+    bytesMax: CONTROL_BYTES_MAX,
+    fields: { epoch, number: counter, leaseMs: field.duration(LEASE_MS_MAX) },
+  },
+  verdicts: { number: 18, bytesMax: BULK_BYTES_MAX, fields: { epoch, batches: field.list(verdictBatch) } },
+  delta: { number: 19, bytesMax: BULK_BYTES_MAX, fields: { epoch, delta } },
+  watermarks: { number: 20, bytesMax: BULK_BYTES_MAX, fields: { epoch, rows: field.list(watermark) } },
+  partitions: { number: 21, bytesMax: BULK_BYTES_MAX, fields: { epoch, partitions: field.list(partitionInfo) } },
+  question: { number: 22, bytesMax: BULK_BYTES_MAX, fields: { epoch, number: counter, items: field.list(question) } },
+  answer: { number: 23, bytesMax: BULK_BYTES_MAX, fields: { epoch, number: counter, items: field.list(answer) } },
+  nudge: { number: 24, bytesMax: BULK_BYTES_MAX, fields: { epoch, partitionIds: field.list(partitionId) } },
+  attach: {
+    number: 25,
+    bytesMax: CONTROL_BYTES_MAX,
+    fields: { epoch, appliedEpoch: epoch, appliedSeq: counter, draining: field.flag },
+  },
+  welcome: {
+    number: 26,
+    bytesMax: CONTROL_BYTES_MAX,
+    fields: { epoch, active: field.flag, resumeSeq: offsetOrNone, member: field.flag },
+  },
+  "state-request": { number: 27, bytesMax: CONTROL_BYTES_MAX, fields: { epoch, taken: counter } },
+  "state-chunk": {
+    number: 28,
+    bytesMax: BULK_BYTES_MAX,
+    fields: {
+      epoch,
+      purpose: field.oneOf({ merge: 0, sync: 1 }),
+      replace: field.flag,
+      first: field.flag,
+      last: field.flag,
+      seq: counter,
+      watermarks: field.list(watermark),
+      rows: field.list(rows),
+    },
+  },
+  admitted: { number: 29, bytesMax: CONTROL_BYTES_MAX, fields: { epoch } },
+  refused: {
+    number: 30,
+    bytesMax: CONTROL_BYTES_MAX,
+    fields: {
+      epoch,
+      reason: field.oneOf({ "stale-epoch": 0, "wrong-incarnation": 1, "not-leader": 2, evicted: 3, drained: 4 }),
+    },
+  },
+  shares: { number: 31, bytesMax: BULK_BYTES_MAX, fields: { epoch, shares: field.list(share) } },
+  regroup: { number: 32, bytesMax: CONTROL_BYTES_MAX, fields: { epoch } },
+};

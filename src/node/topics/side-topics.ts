@@ -1,0 +1,277 @@
+/**
+ * Creates the side topics (`.dead`, `.parked` and `.later`), and checks their settings and those of the journal. An
+ * operator can need a dead letter long after its task. So a side topic must be as durable as the topics that its
+ * records come from, and must not delete by age, unless `.dead` or `.parked` itself was given a `retention.ms`.
+ * A starting node and `vouch doctor` use this.
+ */
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
+import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../backends/task-log/task-log.ts";
+import { durationText } from "../../admin/text/words.ts";
+import { retry, type RetryOptions } from "../../util/retry.ts";
+import { laterPartitionsFor } from "./later-size.ts";
+import type { OpenedTopic } from "./opened-topic.ts";
+
+/** The journal's replication factor. While the journal has no living replica, no task of any topic can be committed. */
+export const REPLICAS_MIN = 3;
+/** In `<topic>.later`: one partition in which tasks wait, and one for those that are due. */
+export const LATER_PARTITIONS_MIN = 2;
+
+export interface SideTopic {
+  readonly name: string;
+  /** The setting that chooses this name, for messages. */
+  readonly namedBy: string;
+  readonly isCompacted?: boolean;
+  /** The topics whose records it takes. */
+  readonly sources: readonly string[];
+  readonly partitions: number;
+  /** Only if a node creates one of the sources, whose replicas a broker may not know yet. */
+  readonly replicasMin?: number;
+}
+
+/** The journal must be as durable as a side topic. But beyond `bytesMin`, it may delete its oldest rows. */
+export interface JournalNeeds {
+  readonly name: string;
+  readonly sources: readonly string[];
+  readonly bytesMin: number;
+  /** True for the cell's topic, whose `retention.ms` the coordinator judges. */
+  readonly holdsCell?: boolean;
+}
+
+/** The journal writes records of up to 700 kB. The rest is room for what Kafka adds. */
+const JOURNAL_RECORD_BYTES = 800_000;
+
+/** `partitions` is 0 for a topic that is missing. */
+export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly SideTopic[] {
+  const opened = found.map(({ task, partitions }) => ({
+    task,
+    partitions: partitions || (task.initialPartitions ?? 0),
+  }));
+  const names = new Set(opened.flatMap(({ task }) => [task.deadTopic, task.parkedTopic]));
+  const later = opened.map(({ task, partitions }) => ({
+    name: task.laterTopic,
+    namedBy: describeNaming("laterTopic", task),
+    sources: sourcesOf(task),
+    partitions: laterPartitionsFor(task, partitions),
+    isCompacted: true,
+    ...replicasMinOf([task]),
+  }));
+  const others = [...names].map((name) => {
+    const sources = opened.filter(({ task }) => sideTopicNames(task).includes(name));
+    const { task: first } = sources[0]!;
+    return {
+      name,
+      namedBy: describeNaming(first.deadTopic === name ? "deadTopic" : "parkedTopic", first),
+      sources: sources.flatMap(({ task }) => sourcesOf(task)),
+      partitions: Math.max(1, ...sources.map(({ task, partitions }) => (isUserDefined(task) ? partitions : 1))),
+      ...replicasMinOf(sources.map(({ task }) => task)),
+    };
+  });
+  return [...later, ...others];
+}
+
+function replicasMinOf(tasks: readonly TaskType[]): Pick<SideTopic, "replicasMin"> {
+  return tasks.some(({ initialPartitions }) => initialPartitions !== undefined) ? { replicasMin: REPLICAS_MIN } : {};
+}
+
+function describeNaming(key: string, { topic, failuresOf }: TaskType): string {
+  if (failuresOf === undefined) return `${key} in the definition of ${topic}`;
+  return `deadTopic and parkedTopic in the definition of ${failuresOf.join(", ")}`;
+}
+
+/** The calls of `onFailed` carry the records of the failed tasks. Their own topic may not exist yet. */
+function sourcesOf({ topic, failuresOf }: TaskType): readonly string[] {
+  return failuresOf ?? [topic];
+}
+
+export function sideTopicNames({ deadTopic, parkedTopic, laterTopic }: TaskType): readonly string[] {
+  return [deadTopic, parkedTopic, laterTopic];
+}
+
+/** The role of each topic that the consumer reads for these tasks. */
+export function topicRolesOf(tasks: readonly TaskType[]): TopicRoles {
+  return new Map(
+    tasks.flatMap((task) => [
+      [task.topic, isUserDefined(task) ? "tasks" : "failures"],
+      [task.laterTopic, isUserDefined(task) ? "later" : "failures"],
+    ]),
+  );
+}
+
+export function sideTopicDurability({
+  sources,
+  namedBy,
+  isCompacted = false,
+  replicasMin = 1,
+}: SideTopic): DurableTopic {
+  return { like: sources, namedBy, isCompacted, replicasMin, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
+}
+
+/** Creates the topic if it is missing. Keeps trying while Kafka does not answer. */
+export async function openSideTopic(
+  topic: SideTopic,
+  options: RetryOptions & { readonly admin: TaskAdmin },
+): Promise<{ readonly partitions: number; readonly isNew: boolean }> {
+  const { name } = topic;
+  const { admin } = options;
+  let isNew = false; // outlives a failed attempt, which may still have created the topic
+  const partitions = await retry(options, `topic ${name}`, async () => {
+    const found = await admin.describeTopic(name);
+    if (found !== null) return found.partitions;
+    isNew = true;
+    await admin.createTopic(name, topic.partitions, sideTopicDurability(topic));
+    // A policy may have allowed fewer partitions, or somebody else may have created the topic a moment earlier.
+    return ((await admin.describeTopic(name)) ?? topic).partitions;
+  });
+  return { partitions, isNew };
+}
+
+/** Kafka's value for an unlimited retention. */
+const NO_LIMIT = -1;
+const DAY_MS = 86_400_000;
+
+export interface DurabilityReport {
+  readonly name: string;
+  readonly settings: TopicDurability;
+  /** "" if the topic's settings are good. */
+  readonly warning: string;
+  /** What follows from a `retention.ms` that is accepted; "" if there is none. */
+  readonly notice: string;
+  /** True if its `retention.ms` is limited or unknown. */
+  readonly hasTimeRetention: boolean;
+}
+
+/** Checks the settings. The result has these topics in their order, and then their sources. */
+export async function checkDurability(
+  topics: readonly (JournalNeeds | SideTopic)[],
+  admin: Pick<TaskAdmin, "describeDurability">,
+): Promise<readonly DurabilityReport[]> {
+  const names = new Set(topics.flatMap(({ name, sources }) => [name, ...sources]));
+  const known = await admin.describeDurability([...names]);
+  const ofOwn = topics.map((topic) => {
+    const { name, sources } = topic;
+    const own = known.get(name)!;
+    const like = sources.map((source) => known.get(source)!);
+    const weakness = describeWeakness(name, own, like, durabilityNeeds(topic, own));
+    const warning = weakness === "" ? "" : `topic ${name} can lose or refuse records: ${weakness}`;
+    const notice = "bytesMin" in topic ? "" : retentionNotice(topic, own);
+    return { name, settings: own, warning, notice, hasTimeRetention: own.retentionMs !== NO_LIMIT };
+  });
+  const ofSources = [...names.difference(new Set(topics.map(({ name }) => name)))].map((name) => ({
+    name,
+    settings: known.get(name)!,
+    warning: compactionWarning(name, known.get(name)!),
+    notice: "",
+    hasTimeRetention: false,
+  }));
+  return [...ofOwn, ...ofSources];
+}
+
+function retentionNotice({ name, isCompacted = false }: SideTopic, own: TopicDurability): string {
+  if (own.hasOwnTimeLimit !== true) return "";
+  if (own.cleanupPolicy === "compact") return `topic ${name} is compacted, so its retention.ms deletes nothing`;
+  if (isCompacted) return "";
+  return (
+    `topic ${name} deletes its records after ${durationText(own.retentionMs!)} (retention.ms). ` +
+    "A task whose payload has expired can be closed, but not run again"
+  );
+}
+
+/** Returns "" unless this topic of tasks is known to be compacted. */
+export function compactionWarning(name: string, { cleanupPolicy }: TopicDurability): string {
+  if (!cleanupPolicy?.includes("compact")) return "";
+  return (
+    `topic ${name} is compacted (cleanup.policy is ${cleanupPolicy}), so a task can vanish before it has run if a ` +
+    `later record has its key; to do: if every record must run, ${alterCommand(name, "cleanup.policy=delete")}`
+  );
+}
+
+function alterCommand(name: string, changes: string): string {
+  return `kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name ${name} --add-config ${changes}`;
+}
+
+interface WeakSetting {
+  readonly setting: string;
+  readonly is: number | string;
+  readonly wanted: number | string;
+}
+
+/** `bytes`: the least `retention.bytes`. Only the journal may have a limit there. */
+interface Needs {
+  readonly replicasMin: number;
+  readonly bytes: number;
+  readonly cleanup: "compact" | "delete";
+  readonly acceptsTimeLimit: boolean;
+}
+
+function durabilityNeeds(topic: JournalNeeds | SideTopic, own: TopicDurability): Needs {
+  if ("bytesMin" in topic) {
+    const { bytesMin, holdsCell = false } = topic;
+    return { replicasMin: REPLICAS_MIN, bytes: bytesMin, cleanup: "delete", acceptsTimeLimit: holdsCell };
+  }
+  // Kafka ignores the retention of a topic that is only compacted.
+  if (topic.isCompacted === true)
+    return { replicasMin: 1, bytes: NO_LIMIT, cleanup: "compact", acceptsTimeLimit: own.cleanupPolicy === "compact" };
+  // A broker's default is nobody's decision to let dead letters expire.
+  return { replicasMin: 1, bytes: NO_LIMIT, cleanup: "delete", acceptsTimeLimit: own.hasOwnTimeLimit === true };
+}
+
+/** Returns what is weak in the topic's settings and how to mend it, or "". A setting that is null is not known. */
+function describeWeakness(
+  name: string,
+  own: TopicDurability,
+  sources: readonly TopicDurability[],
+  needs: Needs,
+): string {
+  const most = (of: (source: TopicDurability) => number | null): number =>
+    Math.max(0, ...sources.map((source) => of(source) ?? 0));
+  const replicas = most((source) => source.replicas);
+  // A topic with fewer replicas than wanted must still take writes while one broker is away.
+  const isShort = own.replicas !== null && own.replicas < Math.max(replicas, needs.replicasMin);
+  const minInSyncMax = Math.max(1, (own.replicas ?? replicas) - (isShort ? 1 : 0));
+  const minInSyncOfSources = most((source) => source.minInSyncReplicas);
+  const recordBytes = needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES;
+  const weak = weakSettings(own, { ...needs, minInSync: Math.min(minInSyncOfSources, minInSyncMax), recordBytes });
+  const texts = weak.map(({ setting, is, wanted }) => `${setting} is ${is}, should be ${wanted}`);
+  if (needs.bytes !== NO_LIMIT && weak.some(({ setting }) => setting === "retention.ms"))
+    texts.push(safeStopText(own.retentionMs!));
+  if (weak.length > 0) {
+    const changes = weak.map(({ setting, wanted }) => `${setting}=${wanted}`).join(",");
+    texts.push(`to do: ${alterCommand(name, changes)}`);
+  }
+  if (own.replicas !== null && own.replicas < replicas) {
+    const reassign = "to do: a reassignment (kafka-reassign-partitions.sh)";
+    texts.push(`the replication factor is ${own.replicas}, should be ${replicas}; ${reassign}`);
+    if (Number(own.minInSyncReplicas) > minInSyncMax)
+      texts.push(
+        `until then it refuses writes while one broker is away (min.insync.replicas is ${own.minInSyncReplicas})`,
+      );
+  }
+  return texts.join("; ");
+}
+
+/** Only a running node saves the journal's rows in a snapshot, when they have used half of the retention (J12). */
+function safeStopText(retentionMs: number): string {
+  const halfMs = retentionMs / 2;
+  const stopMs = halfMs < 2 * DAY_MS ? halfMs : halfMs - (halfMs % DAY_MS);
+  return `the longest safe stop of all nodes is ${durationText(stopMs)}, then task ids can expire`;
+}
+
+function weakSettings(
+  own: TopicDurability,
+  least: Needs & { readonly minInSync: number; readonly recordBytes: number },
+): readonly WeakSetting[] {
+  const weak: WeakSetting[] = [];
+  const expect = (setting: string, is: number | string | null, wanted: number | string, isEnough: boolean): void => {
+    if (is !== null && !isEnough) weak.push({ setting, is, wanted });
+  };
+  const { retentionMs, retentionBytes, cleanupPolicy, minInSyncReplicas, recordBytesMax, allowsUncleanElection } = own;
+  expect("retention.ms", retentionMs, NO_LIMIT, retentionMs === NO_LIMIT || least.acceptsTimeLimit);
+  const keepsEnough = least.bytes !== NO_LIMIT && Number(retentionBytes) >= least.bytes;
+  expect("retention.bytes", retentionBytes, least.bytes, retentionBytes === NO_LIMIT || keepsEnough);
+  expect("cleanup.policy", cleanupPolicy, least.cleanup, cleanupPolicy === least.cleanup);
+  expect("min.insync.replicas", minInSyncReplicas, least.minInSync, Number(minInSyncReplicas) >= least.minInSync);
+  expect("max.message.bytes", recordBytesMax, least.recordBytes, Number(recordBytesMax) >= least.recordBytes);
+  // A replica that is not in sync lacks acknowledged records. If it becomes the leader, they are gone.
+  expect("unclean.leader.election.enable", "true", "false", allowsUncleanElection !== true);
+  return weak;
+}

@@ -1,0 +1,265 @@
+/**
+ * `createClient`, with which applications send tasks and ask about them. Tasks go through a `SendQueue` to Kafka or to
+ * a node. Look-ups, cancels, reschedules and waits always go to a node's HTTP port.
+ */
+import type {
+  AnyDefinition,
+  AnyTasks,
+  PayloadOf,
+  SendOptions,
+  Sent,
+  TextOrInteger,
+  TopicOf,
+} from "../../tasks/definition/send.ts";
+import type { PolledStatus } from "../../admin/api/polled-status.ts";
+import type { TaskResult } from "../../admin/api/task-answer.ts";
+import type { TaskStory } from "../../admin/api/task-story.ts";
+import { VouchError } from "../../util/errors.ts";
+import { RUN_AT } from "../../tasks/records/headers.ts";
+import { throughKafka, throughNodes } from "./destinations.ts";
+import { Nodes } from "./nodes.ts";
+import { type ClientOptions, type ClientSettings, clientSettings } from "./options.ts";
+import { SendQueue } from "../../tasks/sending/send-queue.ts";
+import {
+  checkedId,
+  checkedTopic,
+  type OutgoingTask,
+  outgoingTask,
+  SEND_OPTIONS,
+} from "../../tasks/sending/outgoing-task.ts";
+import {
+  fetchStory,
+  type Cancellation,
+  type CancelOptions,
+  readCancelOptions,
+  type Change,
+  Changes,
+  type Rescheduling,
+} from "./task-actions.ts";
+import { checkAll, knownFields } from "../../tasks/sending/send-error.ts";
+import { StatusCalls } from "./status-calls.ts";
+import { parseRunAtOption } from "../../tasks/sending/task-fields.ts";
+import { withTrace } from "../../tasks/sending/trace-headers.ts";
+import { checkedWaitTimeout, Waits } from "./waits.ts";
+import { checkedWithError, readStatusOptions } from "./with-error.ts";
+import type { TaskName } from "../../tasks/records/task-id.ts";
+
+export interface NewTask<Payload = unknown> extends SendOptions {
+  readonly payload: Payload;
+}
+
+/**
+ * Lets a bound `cancel` or `status` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
+ * object of optional members only if both have a member in common. A union with `number` could not be spread.
+ */
+type OrIndex = Partial<Pick<number, "toFixed">>;
+
+interface ErrorOption {
+  /** Adds a dead or parked task's `error` to the answer. An error can quote a secret, so show it to no stranger. */
+  readonly withError?: boolean | undefined;
+}
+
+/** The functions do not use `this`, so they can be destructured. */
+export interface Client<Tasks extends AnyTasks = AnyDefinition> {
+  /**
+   * Resolves when the task is stored. The payload is sent as JSON, unless it is bytes.
+   * @throws SendError
+   */
+  readonly send: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    payload: PayloadOf<Tasks, Topic>,
+    options?: SendOptions,
+  ) => Promise<Sent>;
+  /**
+   * Resolves when all tasks are stored. It times out only after `timeoutMs` without progress. It is no transaction: an
+   * error's `unconfirmed` has the indexes of the tasks that may be missing.
+   * @throws SendError
+   */
+  readonly sendMany: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    tasks: readonly NewTask<PayloadOf<Tasks, Topic>>[],
+  ) => Promise<Sent[]>;
+  /** What the cell knows of a task. Needs `node`. */
+  readonly task: (id: TextOrInteger, options?: { readonly topic?: TopicOf<Tasks> }) => Promise<TaskStory>;
+  /**
+   * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
+   * so that a test's own client need not have it.
+   */
+  readonly status?: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    options?: ErrorOption & OrIndex,
+  ) => Promise<PolledStatus>;
+  /** Gives a delayed task another time, in one step. Needs `node`. */
+  readonly reschedule: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    runAt: NonNullable<SendOptions["runAt"]>,
+  ) => Promise<Rescheduling>;
+  /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
+  readonly cancel: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    options?: CancelOptions & OrIndex,
+  ) => Promise<Cancellation>;
+  /**
+   * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
+   * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
+   * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
+   */
+  readonly wait: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    options?: ErrorOption & { readonly timeoutMs?: number | undefined },
+  ) => Promise<TaskResult>;
+  /** Rejects each open `wait`, waits for the other calls that have begun, and disconnects. */
+  readonly close: () => Promise<void>;
+}
+
+const DELAYED_REMEMBERED_MAX = 10_000;
+const NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
+
+/**
+ * Makes a client, which connects when it is first used. `Tasks` is the type of a task module's default export.
+ * @throws ConfigurationError
+ * @example
+ * ```ts
+ * import { createClient } from "vouch/client";
+ * import type payments from "./payments.ts";
+ *
+ * const client = createClient<typeof payments>({ node: "http://127.0.0.1:7480" });
+ * await client.send("payments", { cents: 500 }, { id: "order-1" });
+ * console.log(await client.wait("payments", "order-1"));
+ * await client.close();
+ * ```
+ */
+export function createClient<Tasks extends AnyTasks = AnyDefinition>(
+  options: ClientOptions,
+): Client<Tasks> & Required<Pick<Client<Tasks>, "status">> {
+  const sender = new ClientState(clientSettings(options));
+  return {
+    send: async (topic, payload, more) =>
+      (await sender.send(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0]!,
+    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
+    task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
+    status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
+    reschedule: async (topic, id, runAt) =>
+      sender.change({
+        action: "reschedule",
+        ...checkedTaskName(topic, id),
+        runAt: parseRunAtOption(runAt, "runAt"),
+      }) as Promise<Rescheduling>,
+    cancel: async (topic, id, more) =>
+      sender.change({
+        action: "cancel",
+        ...checkedTaskName(topic, id),
+        ...readCancelOptions(more),
+      }) as Promise<Cancellation>,
+    wait: async (topic, id, more = {}) =>
+      sender.wait(topic, id, knownFields("options", more, ["timeoutMs", "withError"])),
+    close: () => sender.close(),
+  };
+}
+
+function checkedTaskName(topic: unknown, id: unknown): TaskName {
+  return { topic: checkedTopic(topic), id: checkedId(id, "id") };
+}
+
+function outgoingTasks(topic: unknown, given: unknown): readonly OutgoingTask[] {
+  return checkAll(given, (tasks) => {
+    const name = checkedTopic(topic);
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
+      return outgoingTask(payload, options, `tasks[${index}].`, name);
+    });
+  });
+}
+
+/** The state behind a `Client`. What asks a node is null if the client was given only Kafka brokers. */
+class ClientState {
+  readonly #timeoutMs: number;
+  readonly #nodes: Nodes | null;
+  readonly #waits: Waits | null;
+  readonly #statuses: StatusCalls | null;
+  readonly #sendQueue: SendQueue<OutgoingTask>;
+  /** The calls to nodes that are under way. `close` waits for them. */
+  readonly #nodeCalls = new Set<Promise<unknown>>();
+  /**
+   * The last delayed tasks that this client has stored, as `topic/id`. A node may not have read such a task yet. If it
+   * answers "not-found" to a cancel or a reschedule, the client asks again until its deadline.
+   */
+  readonly #delayed = new Set<string>();
+  #changes: Changes | null = null;
+  #isClosed = false;
+
+  constructor(settings: ClientSettings) {
+    this.#timeoutMs = settings.timeoutMs;
+    this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
+    this.#waits = this.#nodes && new Waits(new Nodes(settings));
+    this.#statuses = this.#nodes && new StatusCalls(settings);
+    let warning = { text: "", atMs: 0 };
+    const destination =
+      settings.kafkaBrokers.length === 0
+        ? throughNodes(new Nodes(settings))
+        : throughKafka(settings, (text) => (warning = { text, atMs: performance.now() }));
+    // The Kafka client's last warning, if it is recent, explains why a send has timed out.
+    const describeProblem = (): string => (performance.now() - warning.atMs < 2 * this.#timeoutMs ? warning.text : "");
+    this.#sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax, describeProblem });
+  }
+
+  async send(topic: string, tasks: readonly OutgoingTask[], method: "send" | "sendBulk"): Promise<Sent[]> {
+    const traced = tasks.map((task) => withTrace(task));
+    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#timeoutMs);
+    return ids.map((id, index) => {
+      if (tasks[index]!.headers.some(([name]) => name === RUN_AT)) this.#remember(`${topic}/${id}`);
+      return { id };
+    });
+  }
+
+  task(id: unknown, topic: unknown): Promise<TaskStory> {
+    const name = { id: checkedId(id, "id"), topic: topic === undefined ? "" : checkedTopic(topic) };
+    return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
+  }
+
+  status(name: TaskName, withError: boolean): Promise<PolledStatus> {
+    return this.#ask("status", () => this.#statuses!.ask(name, withError));
+  }
+
+  change(change: Change): Promise<Cancellation | Rescheduling> {
+    const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
+    return this.#ask(change.action, (nodes, deadlineMs) =>
+      (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs),
+    );
+  }
+
+  wait(topic: unknown, id: unknown, options: Readonly<Record<string, unknown>>): Promise<TaskResult> {
+    const { timeoutMs: given = this.#timeoutMs } = options;
+    const timeoutMs = checkedWaitTimeout(given);
+    const withError = checkedWithError(options["withError"]);
+    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs, withError));
+  }
+
+  async close(): Promise<void> {
+    this.#waits?.close();
+    this.#isClosed = true;
+    await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
+    this.#statuses?.abort();
+  }
+
+  async #ask<Answer>(what: string, ask: (nodes: Nodes, deadlineMs: number) => Promise<Answer>): Promise<Answer> {
+    if (this.#isClosed) throw new VouchError("closed", "the client is closed");
+    if (this.#nodes === null) {
+      const advice = 'give createClient the option node too, such as "http://127.0.0.1:7480"';
+      throw new VouchError("configuration", `${what}() asks a node, because Kafka does not know the answer: ${advice}`);
+    }
+    const question = ask(this.#nodes, performance.now() + this.#timeoutMs);
+    this.#nodeCalls.add(question);
+    return question.finally(() => this.#nodeCalls.delete(question));
+  }
+
+  #remember(name: string): void {
+    if (name.length > 1_000) return;
+    if (this.#delayed.size >= DELAYED_REMEMBERED_MAX) this.#delayed.delete(this.#delayed.values().next().value!);
+    this.#delayed.add(name);
+  }
+}

@@ -1,0 +1,214 @@
+/**
+ * The client's HTTP requests to the nodes of a cell. They stay with one node, and go to the next one after a failure.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { fetchFromNode, splitLogin } from "../../admin/requests/node-request.ts";
+import { NO_HANDSHAKE, NodeTrust } from "../../admin/requests/node-trust.ts";
+import { describeError, type ErrorCode, VouchError } from "../../util/errors.ts";
+import { TlsFiles } from "../../util/files/tls-files.ts";
+import { parseObjectOrEmpty } from "../../util/values.ts";
+import { endsWithin } from "../../util/waiting.ts";
+import { type ClientSettings, parseToken } from "./options.ts";
+import { SendError } from "../../tasks/sending/send-error.ts";
+
+/**
+ * A request fails if the node sends nothing for this long. That is longer than a node takes to report that it could not
+ * store tasks. An action can take any time, because the node streams its progress.
+ */
+const SILENCE_MS = 10_000;
+const HEDGE_AFTER_MS = 250;
+const PAUSE_MIN_MS = 50;
+const PAUSE_MAX_MS = 1_000;
+const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  400: "usage",
+  401: "refused",
+  403: "refused",
+  404: "task-log",
+  408: "unavailable",
+  413: "usage",
+  422: "usage",
+  429: "unavailable",
+};
+
+/** The node is of a release that does not have the route yet. */
+export class UnknownRouteError extends SendError {}
+
+export interface NodeRequest<Answer> {
+  /** Without the first slash. */
+  readonly path: string;
+  readonly body?: unknown;
+  /** Gets the last line of the response, parsed as JSON. Returns undefined if it is not what a node would send. */
+  readonly read: (answer: Readonly<Record<string, unknown>>) => Answer | undefined;
+  /** The limit for the whole request. By default it is `SILENCE_MS`, which suits a response in one piece. */
+  readonly timeoutMs?: number;
+  readonly takesAnyStatus?: boolean;
+}
+
+type NodeSettings = Pick<ClientSettings, "node" | "adminToken"> &
+  Partial<Pick<ClientSettings, "clientToken" | "httpCaFile" | "httpServerName">>;
+
+export class Nodes {
+  readonly #settings: NodeSettings;
+  readonly #trust: NodeTrust;
+  readonly #inFlight = new Set<AbortController>();
+  #current: number;
+  /** True if the last request got no response at all. */
+  #hasLostContact = false;
+
+  /** @throws ConfigurationError */
+  constructor(settings: NodeSettings) {
+    const { httpCaFile: caFile = "", httpServerName: serverName = "" } = settings;
+    this.#trust = new NodeTrust({
+      files: new TlsFiles({ prefix: "http", caFile, certFile: "", keyFile: "" }),
+      serverName,
+    });
+    this.#settings = settings;
+    this.#current = Math.floor(Math.random() * settings.node.length);
+  }
+
+  /** Repeats the request while that may help, until `deadlineMs`. @throws VouchError */
+  async request<Answer>(request: Omit<NodeRequest<Answer>, "timeoutMs">, deadlineMs: number): Promise<Answer> {
+    for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(PAUSE_MAX_MS, 2 * pauseMs)) {
+      const timeoutMs = Math.ceil(deadlineMs - performance.now());
+      try {
+        return await this.requestOnce({ ...request, timeoutMs: Math.max(timeoutMs, PAUSE_MIN_MS) });
+      } catch (thrown) {
+        const { code, message, retriable } = thrown as SendError;
+        if (!retriable || performance.now() + pauseMs >= deadlineMs) throw new VouchError(code, message);
+      }
+      await sleep(pauseMs);
+    }
+  }
+
+  /**
+   * If the last request got no response, tests the connection with a request that has no effect. Call this before
+   * sending tasks. `fetch` does not report whether a request has left, so tasks that only waited in it for a connection
+   * would have to count as "may be stored".
+   * @throws SendError
+   */
+  async reconnect(): Promise<void> {
+    if (this.#hasLostContact) await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
+  }
+
+  /** @throws SendError, whose `mayBeStored` says whether the request may have had an effect */
+  requestOnce<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
+    return this.#send(asked, this.#current, new AbortController());
+  }
+
+  /**
+   * A hedged request, which must have no effect: if the node is late, the next one is asked too. If that answers first,
+   * the client stays with it. So a frozen node costs a moment, and not `SILENCE_MS`.
+   * @throws SendError
+   */
+  async requestHedged<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
+    const index = this.#current;
+    const next = (index + 1) % this.#settings.node.length;
+    const [ofFirst, ofSecond] = [new AbortController(), new AbortController()];
+    const first = this.#send(asked, index, ofFirst);
+    if (next === index || (await endsWithin(first, HEDGE_AFTER_MS))) return first;
+    const second = this.#send(asked, next, ofSecond);
+    try {
+      return await Promise.any([first, second]).catch(() => first);
+    } finally {
+      // Like any failure, an abort of the first request moves the client on to the next node.
+      ofSecond.abort();
+      await Promise.allSettled([second]);
+      ofFirst.abort();
+      await Promise.allSettled([first]);
+    }
+  }
+
+  async #send<Answer>(asked: NodeRequest<Answer>, index: number, controller: AbortController): Promise<Answer> {
+    const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
+    const { node } = this.#settings;
+    const url = node[index]!;
+    const { url: base, login } = splitLogin(url.href);
+    const request = { token: this.#token(), endsAt: 0, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
+    const abortAfter = (ms: number): NodeJS.Timeout =>
+      setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+    const timer = abortAfter(timeoutMs);
+    const silence = abortAfter(SILENCE_MS);
+    this.#inFlight.add(controller);
+    try {
+      const response = await fetchFromNode(new URL(path, base), {
+        ...request,
+        login,
+        trust: this.#trust,
+        signal: controller.signal,
+      });
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh()));
+      this.#hasLostContact = false;
+      const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
+      if (answer === undefined) throw errorForResponse(url, response.status, fields, node.length > 1);
+      return answer;
+    } catch (thrown) {
+      const why = controller.signal.aborted ? (controller.signal.reason as Error).message : describeError(thrown);
+      const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
+      this.#hasLostContact = error !== thrown;
+      if (error.retriable && this.#current === index) this.#current = (index + 1) % node.length;
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      clearTimeout(silence);
+      this.#inFlight.delete(controller);
+    }
+  }
+
+  abort(): void {
+    for (const controller of this.#inFlight) controller.abort(new Error("the client was closed"));
+  }
+
+  #token(): string {
+    const { adminToken, clientToken = "" } = this.#settings;
+    const [name, given] = clientToken === "" ? ["adminToken", adminToken] : ["clientToken", clientToken];
+    let token: string | undefined;
+    try {
+      token = typeof given === "string" ? given : parseToken(given());
+    } catch (thrown) {
+      throw new SendError("configuration", `${name} threw: ${describeError(thrown)}`);
+    }
+    if (token !== undefined) return token;
+    throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
+  }
+}
+
+async function readLastLine({ body }: Response, onChunk: () => void): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of body ?? []) {
+    onChunk();
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString().trimEnd().split("\n").at(-1)!;
+}
+
+/** Returns the error for a response that is not a success. A node lists its `paths` if it does not know a route. */
+function errorForResponse(
+  url: URL,
+  status: number,
+  fields: Readonly<Record<string, unknown>>,
+  hasOthers: boolean,
+): SendError {
+  const { error, mayBeStored, paths } = fields;
+  if (paths !== undefined)
+    return new UnknownRouteError(
+      hasOthers ? "unavailable" : "protocol",
+      `${url.host} lacks this route: is it an older Vouch?`,
+    );
+  const code = status >= 500 ? "unavailable" : (CODES[status] ?? "protocol");
+  const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
+  const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";
+  // Without the node's own `mayBeStored`, a 5xx proves nothing: a gateway can send it after forwarding the request.
+  const mayHaveActed = status < 300 || status >= 500;
+  return new SendError(code, `${url.host} answered ${status}${why}${advice}`, {
+    mayBeStored: typeof mayBeStored === "boolean" ? mayBeStored : mayHaveActed,
+  });
+}
+
+/** Returns the error for a request without a response. Node.js has the code in the cause, and Bun in the error. */
+function errorForNoResponse(url: URL, why: string, thrown: unknown): SendError {
+  const { code, cause } = thrown as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } };
+  const found = [code, cause?.code].map(String).find((each) => NOT_CONNECTED.test(each));
+  const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
+  return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
+}

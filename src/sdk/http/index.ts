@@ -1,0 +1,318 @@
+/**
+ * The exports of "vouch/http": the service's side of `httpTasks`. A node POSTs each task to the user's service, and
+ * asks its check with a GET. `createHandler` serves both from ordinary task definitions, and turns the way in which a
+ * handler ends into an HTTP status. This code runs in the user's process, so it uses nothing that Node.js 18 lacks.
+ */
+import { createHash, randomUUID, timingSafeEqual } from "node:crypto";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type CloseApps, openApps } from "../../tasks/definition/apps.ts";
+import type {
+  BatchingContext,
+  GroupContext,
+  SendingContext,
+  TaskDefinition,
+  TaskLogger,
+  Tasks,
+} from "../../tasks/definition/define.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
+import {
+  type ServiceResponse,
+  errorToResponse,
+  SKIPPED_RESPONSE,
+  unknownOutcomeResponse,
+  withAttemptHeader,
+} from "../../tasks/http/responses.ts";
+import { CLOSING_HEADER, findNodeOnlyKeys } from "../../tasks/http/headers.ts";
+import { classOf, ConfigurationError, formatStack, summarizeError } from "../../util/errors.ts";
+import { yieldToEventLoop } from "../../util/waiting.ts";
+import { START_RELAY } from "../../tasks/definition/relay.ts";
+import { resolveTasks, SENDS_BEFORE_EFFECT } from "../../tasks/loading/resolve.ts";
+import { ApparentFailures } from "../../node/handlers/apparent-failures.ts";
+import { boundedLogger } from "../../node/handlers/log-line.ts";
+import { Pacer } from "../../node/handlers/pacer.ts";
+import { errorForReturnValue } from "../../node/handlers/return-value.ts";
+import { type Call, parseCall, buildTaskForCheck, buildTaskForHandler, readValue } from "./request.ts";
+import { idText } from "../../util/escape.ts";
+
+export interface HandlerOptions {
+  /** Callers must send `Authorization: Bearer <secret>`. Required: `undefined` is refused. */
+  readonly secret: string | undefined;
+  /** Gets the lines of `context.log`, and the errors that answer 500. Default: `console`. */
+  readonly logger?: TaskLogger | undefined;
+}
+
+export interface Handler {
+  /** Takes the request and the response of `node:http`, Express or Fastify. A POST runs a task, a GET its check. */
+  (request: object, response: object): Promise<void>;
+  /** Resolves when each `setup` has run, or rejects with its error. Requests wait for it. */
+  readonly ready: Promise<void>;
+  /**
+   * Refuses new requests, waits for those that have begun and for the nodes to stop sending, and calls each `close`.
+   */
+  readonly close: () => Promise<void>;
+}
+
+/** Fastify wraps the objects of Node.js. */
+interface Wrapper<Raw> {
+  readonly raw?: Raw;
+  hijack?(): void;
+}
+
+const STILL_RUNS: ServiceResponse = { status: 409, text: "this task still runs in this process" };
+const NOT_OPEN: ServiceResponse = {
+  status: 503,
+  text: "the handler is closed, or its setup has failed",
+  headers: { "retry-after": "1" },
+};
+/** The keys of a definition that a handler applies itself, and `onUnknown`, which no definition can leave out. */
+const OWN_KEYS: ReadonlySet<string> = new Set([
+  "topic",
+  "setup",
+  "close",
+  "decode",
+  "schema",
+  "execute",
+  "check",
+  "handlerTimeoutMs",
+  "checkTimeoutMs",
+  "onUnknown",
+]);
+/** After this time without a POST, none is on its way: each busy node has learnt that this server is closing. */
+const QUIET_MS = 500;
+/** Limits the wait for that silence, because a node before version 0.4.0 keeps sending. */
+const QUIET_WAIT_MAX_MS = 3_000;
+const NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference";
+
+/** The POSTs and checks that run in this process, under any handler, by their task's reference. */
+const running = new Map<string, Set<Call>>();
+/** The checks during which a POST of the same task has begun. What they have read is out of date: they answer 409. */
+const overtaken = new WeakSet<Call>();
+/** One for the process, like its event loop. */
+const pacer = new Pacer<string>();
+const apparentFailures = new ApparentFailures(() => performance.now());
+
+/**
+ * Serves task definitions to a node that has `httpTasks` or `--post`. One URL serves all topics and their checks.
+ * @throws ConfigurationError; VouchError "task-module" if a definition is not usable
+ */
+export function createHandler(tasks: Tasks, options: HandlerOptions): Handler {
+  const server = new TaskServer(tasks, options);
+  const handle = (request: object, response: object): Promise<void> => server.handle(request, response);
+  return Object.assign(handle, { ready: server.opened.then(() => undefined), close: () => server.close() });
+}
+
+class TaskServer {
+  readonly opened: Promise<CloseApps>;
+  readonly #definitions: readonly TaskDefinition[];
+  readonly #types: readonly TaskType[];
+  readonly #secretHash: Buffer;
+  readonly #log: TaskLogger;
+  readonly #contextLog: TaskLogger;
+  readonly #underWay = new Set<Promise<void>>();
+  readonly #id = randomUUID();
+  #isClosed = false;
+  #lastPostAt = -Infinity;
+
+  constructor(tasks: Tasks, { secret, logger = console }: Partial<HandlerOptions> = {}) {
+    if (typeof secret !== "string" || !/^[!-~]+$/.test(secret.trim())) {
+      const got = secret === undefined || secret === "" ? "nothing" : "something else";
+      throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
+    }
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, impliesOnError: true }]).filter(
+      isUserDefined,
+    );
+    this.#definitions = [tasks].flat();
+    this.#secretHash = sha256(secret.trim());
+    this.#log = logger;
+    this.#contextLog = boundedLogger(logger);
+    for (const definition of this.#definitions) warnOfIgnoredKeys(definition, logger);
+    this.opened = openApps(this.#types, {
+      warn: (message) => logger.warn(message),
+      onCloseError: (error) => logger.error(error.message, bareError(error)),
+    });
+  }
+
+  handle(request: object, response: object): Promise<void> {
+    const handled = this.#handle(request, response).finally(() => this.#underWay.delete(handled));
+    this.#underWay.add(handled);
+    return handled;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#underWay);
+    await this.opened.then(
+      (closeApps) => closeApps(),
+      () => undefined,
+    );
+    await this.#waitForQuiet();
+  }
+
+  /** The process may end right after `close`, which would reset a POST that has just arrived. See `ClosingMonitor`. */
+  async #waitForQuiet(): Promise<void> {
+    for (let leftMs = QUIET_WAIT_MAX_MS; ;) {
+      const waitMs = Math.min(this.#lastPostAt + QUIET_MS - performance.now(), leftMs);
+      if (waitMs <= 0) return;
+      leftMs -= waitMs;
+      await sleep(waitMs);
+      await yieldToEventLoop(); // reads the requests that came while the process stood still
+    }
+  }
+
+  async #handle(given: Wrapper<IncomingMessage>, reply: Wrapper<ServerResponse>): Promise<void> {
+    const request = given.raw ?? (given as IncomingMessage);
+    const response = reply.raw ?? (reply as ServerResponse);
+    reply.hijack?.();
+    const controller = new AbortController();
+    const hangUp = (): void => controller.abort(new DOMException("the node has hung up", "AbortError"));
+    response.once("close", hangUp);
+    if (request.socket.destroyed) hangUp(); // while the request was in a middleware
+    const call = this.#checkAuthAndMethod(request) ?? parseCall(request, given);
+    const { status, text, headers } = "status" in call ? call : await this.#runCall(call, controller);
+    response.off("close", hangUp);
+    if (request.method === "POST") this.#lastPostAt = performance.now();
+    if (response.headersSent) return; // by the framework's own time-out
+    response.writeHead(status, {
+      "content-type": "text/plain; charset=utf-8",
+      "content-length": Buffer.byteLength(text),
+      "cache-control": "no-store",
+      ...(this.#isClosed && { [CLOSING_HEADER]: this.#id }),
+      ...headers,
+    });
+    response.end(text);
+  }
+
+  #checkAuthAndMethod({ method, headers }: IncomingMessage): ServiceResponse | null {
+    const given = /^bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
+    if (!timingSafeEqual(sha256(given), this.#secretHash)) {
+      const text = `expected the header "Authorization: Bearer SECRET", got ${given === "" ? "none" : "another secret"}`;
+      return { status: 401, text, headers: { "www-authenticate": "Bearer" } };
+    }
+    if (method === "POST" || method === "GET") return null;
+    return { status: 405, text: `expected POST or GET, got ${method}`, headers: { allow: "GET, POST" } };
+  }
+
+  async #runCall(call: Call, controller: AbortController): Promise<ServiceResponse> {
+    const definition = this.#definitions.find(({ topic }) => topic === call.topic);
+    const type = this.#types.find(({ topic }) => topic === call.topic);
+    // The node retries after a 421, because in a deploy the node and the service change at different times.
+    if (definition === undefined || type === undefined) {
+      const topics = this.#types.map(({ topic }) => topic).join(", ");
+      return { status: 421, text: `expected a task of ${topics}, got one of ${call.topic}` };
+    }
+    const lacking = findNodeOnlyKeys(definition).filter((key) => call.nodeKeys?.includes(key) === false);
+    if (lacking.length > 0)
+      return { status: 421, text: `only a node can apply ${lacking.join(", ")}: add that to the node's httpTasks` };
+    const isOpen = !this.#isClosed && (await Promise.allSettled([this.opened]))[0].status === "fulfilled";
+    const calls = running.get(call.reference) ?? new Set();
+    const others = [...calls].filter((other) => mayShareCell(call, other));
+    // While a POST of the task runs, a second POST could double its effect, and a check could miss that effect.
+    if (others.some(({ isCheck }) => !isCheck)) return STILL_RUNS;
+    if (!isOpen) return NOT_OPEN;
+    if (!call.isCheck) for (const other of others) overtaken.add(other);
+    running.set(call.reference, calls.add(call));
+
+    const { signal } = controller;
+    // The service needs a time limit of its own, because a frozen node never closes its connection.
+    const limitMs = call.isCheck ? definition.checkTimeoutMs : definition.handlerTimeoutMs;
+    const timeOut = (): void => controller.abort(new DOMException(`it ran longer than ${limitMs} ms`, "TimeoutError"));
+    const timer = limitMs === undefined ? undefined : setTimeout(timeOut, limitMs);
+    // The node's time limits are not known here. A check has the shorter one, and of two handlers the older.
+    const run = { signal, deadlineMs: call.isCheck ? 0 : performance.now() };
+    try {
+      const context = {
+        ...call.context,
+        signal,
+        app: type.app?.value,
+        log: this.#contextLog,
+        progress: ignoreProgress,
+        yieldTurn: () => pacer.wait(call.topic, run),
+        send: refuseToSend,
+        hasCheck: type.check !== null,
+      };
+      const response = await (call.isCheck ? check : execute)(type, call, context);
+      signal.throwIfAborted();
+      return response;
+    } catch (thrown) {
+      const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
+      if (response !== null) return withAttemptHeader(response, thrown);
+      const id = idText(call.reference.slice(call.topic.length + 1));
+      this.#log.error(
+        `a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`,
+        bareError(thrown),
+      );
+      return withAttemptHeader(unknownOutcomeResponse(thrown), thrown);
+    } finally {
+      clearTimeout(timer);
+      calls.delete(call);
+      if (calls.size === 0) running.delete(call.reference);
+    }
+  }
+}
+
+function warnOfIgnoredKeys(definition: TaskDefinition, log: TaskLogger): void {
+  if (START_RELAY in definition)
+    return log.warn("createHandler: outboxRelay has no effect here: put it into the node's module, beside httpTasks");
+  // A handler always treats errors as `onError: "unknown"` does. `postgresTasks` adds the other default itself.
+  const isDefault = (key: string, value: unknown): boolean =>
+    (key === "onError" && value === "unknown") ||
+    (key === "effectSettleMs" && value === 0 && SENDS_BEFORE_EFFECT in definition);
+  const keys = Object.entries(definition)
+    .filter(([key, value]) => value !== undefined && !OWN_KEYS.has(key) && !isDefault(key, value))
+    .map(([key]) => key);
+  if (keys.length === 0) return;
+  log.warn(
+    `createHandler: topic ${definition.topic}: ${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect here: ` +
+      "only the node's httpTasks and its flags count",
+  );
+}
+
+/** A cell is known by its consumer group. The group is null if an older node has not sent it. */
+function mayShareCell({ context: one }: Call, { context: other }: Call): boolean {
+  return one.group === other.group || one.group === null || other.group === null;
+}
+
+async function execute(type: TaskType, call: Call, context: SendingContext): Promise<ServiceResponse> {
+  const value = await readValue(call);
+  const task = await buildTaskForHandler(type, call, value);
+  context.signal.throwIfAborted();
+  let response: ServiceResponse = { status: 200, text: "" };
+  const own: GroupContext & BatchingContext = {
+    ...context,
+    givenExecute: type.givenExecute,
+    remakeTask: () => buildTaskForHandler(type, call, value),
+    noteSkipped: () => void (response = SKIPPED_RESPONSE),
+  };
+  const returned = await type.execute(task, own);
+  const failure = errorForReturnValue(returned, type.check !== null);
+  if (failure !== null) throw failure;
+  const warning = context.signal.aborted ? null : apparentFailures.warningFor(type.topic, returned);
+  if (warning !== null) context.log.warn(warning.message, { taskId: task.id, ...warning.fields });
+  return response;
+}
+
+async function check(type: TaskType, call: Call, context: SendingContext): Promise<ServiceResponse> {
+  const text = type.check === null ? "unknown" : await type.check(buildTaskForCheck(call), context);
+  if (overtaken.has(call)) return STILL_RUNS;
+  if (text === "executed" || text === "not-executed" || text === "unknown") return { status: 200, text };
+  throw new TypeError(`the check answered ${JSON.stringify(text)}, expected "executed", "not-executed" or "unknown"`);
+}
+
+/** A logger prints the fields of an error, and those of an HTTP client's error hold the request's credentials. */
+function bareError(thrown: unknown): Error {
+  const error = Object.defineProperty(new Error(summarizeError(thrown)), "name", { value: classOf(thrown) });
+  return Object.assign(error, { stack: formatStack(thrown) || String(error) });
+}
+
+/** The node hears nothing from a service before its response. */
+function ignoreProgress(): void {}
+
+/** Throws at once, because a handler need not await its sends. */
+function refuseToSend(): never {
+  throw new Error(NO_SEND);
+}
+
+function sha256(text: string): Buffer {
+  return createHash("sha256").update(text).digest();
+}

@@ -1,0 +1,262 @@
+/**
+ * `startTestCell`, with which users test their task modules. A real node runs in a child process (`cell-process.ts`),
+ * and calls the definition's functions back in the test's process (`handlers.ts`), where mocks and breakpoints work.
+ */
+import type { TaskLogger } from "../../tasks/definition/define.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
+import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } from "../../tasks/definition/send.ts";
+import type { Client } from "../client/client.ts";
+import { checkedId, outgoingTask, SEND_OPTIONS } from "../../tasks/sending/outgoing-task.ts";
+import { idByRule } from "../../tasks/sending/rule-id.ts";
+import { badInput, checkAll, knownFields } from "../../tasks/sending/send-error.ts";
+import { type Cancellation, readCancelOptions, type Rescheduling } from "../client/task-actions.ts";
+import { parseRunAtOption } from "../../tasks/sending/task-fields.ts";
+import { checkedWaitTimeout } from "../client/waits.ts";
+import { checkedWithError, readStatusOptions } from "../client/with-error.ts";
+import type { TaskName } from "../../tasks/records/task-id.ts";
+import { shown } from "../../util/values.ts";
+import { endsWithin } from "../../util/waiting.ts";
+import { type CloseApps, hasApp, openApps } from "../../tasks/definition/apps.ts";
+import { resolveTasks } from "../../tasks/loading/resolve.ts";
+import { CellProcess } from "./cell-process.ts";
+import { Handlers } from "./handlers.ts";
+import { type End, type NewTaskData, type NodeSettings, toRecordData } from "./messages.ts";
+import type { TaskOutcome } from "./outcome.ts";
+
+export interface TestCellOptions extends NodeSettings {
+  /**
+   * How long a call of the cell waits, in real time, before it fails. Default: 4000, which starts anew whenever a task has
+   * used an attempt, for a minute at most.
+   */
+  readonly timeoutMs?: number;
+  /** false: `run` and `settle` wait for delays, back-offs and `effectSettleMs` in real time. Default: true. */
+  readonly skipWaits?: boolean;
+  /**
+   * The cell's clock skips time, and the test's does not. So the cell adds the skipped time to each `runAt`, and
+   * `Date.now() + HOUR` stays an hour away. false: it takes each `runAt` as it is, as a fixed date needs. Default: true.
+   */
+  readonly shiftRunAt?: boolean;
+  /** Gets the lines of `context.log`, and the node's warnings and errors; for example `console`. Default: nobody. */
+  readonly logger?: TaskLogger;
+}
+
+export interface TestSendOptions extends SendOptions {
+  /**
+   * Makes one attempt end unknown, so that the check or `onUnknown` decides.
+   * - "answer": the handler runs until it returns or calls `context.send`, and the cell does not learn of its success.
+   * - "request": the handler is not called.
+   */
+  readonly lose?: "answer" | "request" | undefined;
+}
+
+/**
+ * The functions do not use `this`, so they can be destructured. The cell has all functions of a client, so it can stand
+ * in for one. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have them.
+ */
+export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
+  /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
+  readonly run: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    payload: PayloadOf<Tasks, Topic>,
+    options?: TestSendOptions,
+  ) => Promise<TaskOutcome<Topic>>;
+  readonly send: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    payload: PayloadOf<Tasks, Topic>,
+    options?: TestSendOptions,
+  ) => Promise<Sent>;
+  readonly sendMany: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    tasks: readonly (TestSendOptions & { readonly payload: PayloadOf<Tasks, Topic> })[],
+  ) => Promise<Sent[]>;
+  /** Cancels a task that has had no effect. Its outcome has the result "cancelled". */
+  readonly cancel?: Client<Tasks>["cancel"];
+  /** Gives a delayed task or a retry another time. */
+  readonly reschedule?: Client<Tasks>["reschedule"];
+  /** The task's state and progress now. It lets no time pass: call `skip` first. */
+  readonly status?: NonNullable<Client<Tasks>["status"]>;
+  /** What the cell knows of a task now. */
+  readonly task?: Client<Tasks>["task"];
+  /**
+   * Waits for the end of an id, and skips time as `run` does. Its `timeoutMs` counts the skipped time too. Without that
+   * option, any time may be skipped.
+   */
+  readonly wait?: Client<Tasks>["wait"];
+  /**
+   * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
+   * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
+   * extra tick with the present time.
+   */
+  readonly trigger?: <Topic extends TopicOf<Tasks>>(
+    topic: Topic,
+    schedule: string,
+    at?: Date | number | string,
+  ) => Promise<TaskOutcome<Topic>>;
+  /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
+  readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
+  /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */
+  readonly skip: (ms: number) => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
+  /** Aborts the handlers that still run, ends the node, removes its files, and calls `close` of the definitions. */
+  readonly close: () => Promise<void>;
+}
+
+const OPTIONS = [
+  "timeoutMs",
+  "skipWaits",
+  "shiftRunAt",
+  "logger",
+  "checkAttemptsMax",
+  "checkBackoffMs",
+  "checkRetryMs",
+  "unknownMax",
+];
+const TASK_OPTIONS = [...SEND_OPTIONS, "lose"];
+/** Just below the 5 s after which test runners give up, so that the error can say what the task waited for. */
+const TIMEOUT_MS = 4_000;
+/** The default grows up to this while tasks use attempts. An endless chain of failing follow-ups must still end. */
+const TIMEOUT_MS_MAX = 60_000;
+const SILENT: TaskLogger = { info: () => undefined, warn: () => undefined, error: () => undefined };
+
+/**
+ * Starts a cell of one node on an embedded log of its own. `tasks` is a task module's default export; its functions
+ * run in this process.
+ * @example
+ * ```ts
+ * import { expect, test } from "bun:test";
+ * import { startTestCell } from "vouch/test";
+ * import payments from "./payments.ts";
+ *
+ * test("a payment is made", async () => {
+ *   await using cell = await startTestCell(payments);
+ *   const outcome = await cell.run("payments", { cents: 500 }, { id: "order-1" });
+ *   expect(outcome.result).toBe("executed");
+ * });
+ * ```
+ */
+export async function startTestCell<const Tasks extends AnyTasks>(
+  tasks: Tasks,
+  options: TestCellOptions = {},
+): Promise<Required<TestCell<Tasks>>> {
+  knownFields("options", options, OPTIONS);
+  const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
+  checkDuration("timeoutMs", timeoutMs);
+  if (typeof skipWaits !== "boolean") throw badInput("skipWaits", "true or false", shown(skipWaits));
+  if (typeof shiftRunAt !== "boolean") throw badInput("shiftRunAt", "true or false", shown(shiftRunAt));
+  if ((["info", "warn", "error"] as const).some((level) => typeof logger?.[level] !== "function"))
+    throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
+  const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
+  if (types.some(({ relays }) => relays !== undefined))
+    logger.warn("startTestCell: outboxRelay does not run in a test cell, so enqueued tasks stay in their table");
+  const handlers = new Handlers(types, logger, { call: (name, ...given) => cell.call(name, ...given) });
+  const cell: CellProcess = new CellProcess(handlers);
+  const closeErrors: Error[] = [];
+  let closeApps: CloseApps | undefined;
+  const close = async (): Promise<void> => {
+    const closed = cell.close();
+    const aborted = handlers.abortAll();
+    await closed;
+    if (types.some(hasApp)) await endsWithin(aborted, Math.max(...types.map((type) => type.abortGraceMs)));
+    await closeApps?.();
+    if (closeErrors.length > 0) throw closeErrors.splice(0)[0];
+  };
+  try {
+    closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
+    const { typeData, isDebugged } = handlers;
+    const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
+    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs, timeoutMsMax });
+  } catch (error) {
+    await close().catch(() => undefined); // the first error says more
+    throw error;
+  }
+
+  const outcomeOf = <Topic extends string>(end: End) => handlers.outcomeOf(end) as TaskOutcome<Topic>;
+  const store = async (topic: string, tasks: readonly NewTaskData[]): Promise<Sent[]> => {
+    await cell.call("send", topic, tasks);
+    return tasks.map(({ id }) => ({ id }));
+  };
+  const nameOf = (topic: string, id: unknown): TaskName => ({
+    topic: typeOf(types, topic).topic,
+    id: checkedId(id, "id"),
+  });
+  return {
+    async run(topic, payload, more) {
+      const offset = await cell.call("send", topic, [newTask(typeOf(types, topic), payload, more)]);
+      return outcomeOf(await cell.call("endOf", topic, offset));
+    },
+    send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0]!,
+    sendMany: async (topic, list) =>
+      store(
+        topic,
+        checkAll(list, (tasks) => newTasks(typeOf(types, topic), tasks)),
+      ),
+    cancel: async (topic, id, more) =>
+      (await cell.call("change", {
+        action: "cancel",
+        ...nameOf(topic, id),
+        ...readCancelOptions(more),
+      })) as Cancellation,
+    async reschedule(topic, id, time) {
+      const runAt = parseRunAtOption(time, "runAt");
+      return (await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt })) as Rescheduling;
+    },
+    async status(topic, id, more) {
+      const name = nameOf(topic, id);
+      const status = await cell.call("status", name, readStatusOptions(more));
+      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    },
+    async task(id, more = {}) {
+      const { topic } = knownFields("options", more, ["topic"]);
+      return cell.call(
+        "task",
+        topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic as string, id),
+      );
+    },
+    async wait(topic, id, more = {}) {
+      const { timeoutMs: given, withError } = knownFields("options", more, ["timeoutMs", "withError"]);
+      const waitMs = given === undefined ? null : checkedWaitTimeout(given);
+      return cell.call("wait", nameOf(topic, id), waitMs, checkedWithError(withError));
+    },
+    async trigger(topic, schedule, at) {
+      checkSchedule(typeOf(types, topic), schedule);
+      const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
+      return outcomeOf(await cell.call("trigger", { topic, schedule, ...time }));
+    },
+    settle: async () => (await cell.call("settle")).map((end) => outcomeOf(end)),
+    skip: async (ms) => (await cell.call("skip", checkDuration("the time to skip", ms))).map((end) => outcomeOf(end)),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+function checkDuration(what: string, ms: number): number {
+  if (Number.isFinite(ms) && ms >= 0) return ms;
+  throw badInput(what, "a number of milliseconds", shown(ms));
+}
+
+function typeOf(all: readonly TaskType[], topic: string): TaskType {
+  const types = all.filter(isUserDefined);
+  const type = types.find((each) => each.topic === topic);
+  if (type !== undefined) return type;
+  throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));
+}
+
+function checkSchedule({ topic, schedules = [] }: TaskType, given: string): void {
+  const names = schedules.map(({ name }) => name);
+  if (!names.includes(given))
+    throw badInput("schedule", `one of ${topic} (${names.join(", ") || "it has none"})`, shown(given));
+}
+
+function newTasks(type: TaskType, tasks: readonly unknown[]): readonly NewTaskData[] {
+  return Array.from(tasks, (task, index) => {
+    const { payload, ...options } = knownFields(`tasks[${index}]`, task, ["payload", ...TASK_OPTIONS]);
+    return newTask(type, payload, options, `tasks[${index}].`);
+  });
+}
+
+function newTask(type: TaskType, payload: unknown, given: unknown = {}, at = ""): NewTaskData {
+  const { lose, ...options } = knownFields("options", given, TASK_OPTIONS);
+  if (lose !== undefined && lose !== "answer" && lose !== "request")
+    throw badInput(`${at}lose`, '"answer" or "request"', shown(lose));
+  const task = outgoingTask(payload, options, at, type.topic);
+  return { id: idByRule(task, type), record: toRecordData(task, task.headers), lose };
+}

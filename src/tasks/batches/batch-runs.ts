@@ -1,0 +1,99 @@
+/** The attempts that `batched.ts` gathers into batches, and how each of them ends. */
+import { copyData } from "../../util/copy-data.ts";
+import { isError, shownField } from "../../util/values.ts";
+import { watchChanges } from "../../util/watch-changes.ts";
+import type { BatchingContext, Task, YieldingContext } from "../definition/define.ts";
+import { FailingKeys } from "./failing-keys.ts";
+import {
+  freeRepeat,
+  interpretReturnedError,
+  NothingHappened,
+  OutcomeUnknown,
+  sharedFailure,
+} from "../errors/outcome-errors.ts";
+
+interface PayloadCopy<T> {
+  readonly payload: T;
+  /** Only if the copy shares functions or instances of classes with the original. */
+  readonly mayHaveChanged: (() => boolean) | null;
+}
+
+export function copyPayload<T>(task: Task<T>): PayloadCopy<T> {
+  const shared: object[] = [];
+  const payload = copyData(task.payload, shared);
+  // Not by id: a wrapper may pass one payload on under two ids.
+  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
+  return { payload, mayHaveChanged };
+}
+
+/** One attempt of one task, as the node has started it. The attempt ends with `resolve` or `reject`. */
+export interface Run<T> {
+  task: Task<T>;
+  /** The payload as `batched` has received it. See `#callAgainAlone`. */
+  readonly payloadCopy: PayloadCopy<T> | null;
+  readonly context: YieldingContext & BatchingContext;
+  readonly signal: AbortSignal;
+  /** The node judges `returned` like any handler's return value. */
+  readonly resolve: (returned?: unknown) => void;
+  readonly reject: (error: unknown) => void;
+  /** The controller of the last call of the user's function that included this task. */
+  controller?: AbortController;
+}
+
+/** The task that has filled a queue, or started its timer, may be in another call. It must not get this one's errors. */
+export function inContextOf<T, Result>({ context }: Run<T>, work: () => Result): Result {
+  return context.runInContext === undefined ? work() : context.runInContext(work);
+}
+
+/** Only the first task's failure counts as a failed call in the topic's health. */
+export function rejectAll<T>(runs: readonly Run<T>[], newError: () => Error): void {
+  const shared = sharedFailure(newError());
+  for (const run of runs) run.reject(run === runs[0] ? newError() : shared);
+}
+
+/** Ends a run that was aborted before the user's function received it. */
+export function rejectAsAborted<T>({ reject, signal }: Run<T>): void {
+  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
+}
+
+/** Ends each run by what the user's function has returned. A task without a recognisable outcome ends unknown. */
+export function settle<T>(runs: readonly Run<T>[], returned: unknown, failingKeys: FailingKeys): void {
+  const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
+  if (!Array.isArray(outcomes) || outcomes.length > runs.length)
+    throw new OutcomeUnknown(
+      `batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`,
+    );
+  // The function has left out some tasks, or has grouped them, so no result can be matched with its task.
+  if (outcomes.length < runs.length && outcomes.some(isSettledResult))
+    throw new OutcomeUnknown(
+      `batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`,
+    );
+  for (const [index, { task, context, resolve, reject }] of runs.entries()) {
+    const outcome: unknown = outcomes[index];
+    const failure = findFailure(outcome);
+    if (failure === undefined) failingKeys.succeeded(task);
+    else failingKeys.failed(task, failure);
+    if (outcome === "executed") resolve();
+    else if (isError(outcome)) reject(outcome);
+    else if (!isSettledResult(outcome))
+      reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
+    else if (outcome.status === "rejected") reject(outcome.reason);
+    else if (isError(outcome.value)) reject(interpretReturnedError(outcome.value, context.hasCheck === true));
+    else resolve(outcome.value);
+  }
+}
+
+/** The error in a task's outcome, or its response that is not 2xx. */
+function findFailure(outcome: unknown): unknown {
+  if (!isSettledResult(outcome)) return isError(outcome) ? outcome : undefined;
+  if (outcome.status === "rejected") return outcome.reason;
+  const { value } = outcome;
+  return isError(value) || (value instanceof Response && !value.ok) ? value : undefined;
+}
+
+/** Strict, because the rows of a query or the items of an API can have a `status` "fulfilled" or "rejected" too. */
+function isSettledResult(outcome: unknown): outcome is PromiseSettledResult<unknown> {
+  if (typeof outcome !== "object" || outcome === null || !("status" in outcome)) return false;
+  if (Object.keys(outcome).length !== 2) return false;
+  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && "reason" in outcome;
+}

@@ -1,0 +1,81 @@
+/** Validates the key `retry` of a task definition, and turns it into the settings of a `TaskType` (R23i). */
+import type { RetryPolicy, TaskDefinition } from "../definition/define.ts";
+import type { TaskDefaults, TaskType } from "../definition/task-type.ts";
+import { integerViolations } from "../definition/violations.ts";
+import { retryDelayMs } from "../../core/protocol/back-off.ts";
+import { isObject, shownField } from "../../util/values.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Messages have one byte for the number of attempts. */
+export const ATTEMPTS_MAX = 255;
+const DAY_MS = 86_400_000;
+const DELAY_MAX_MS = 30 * DAY_MS;
+const REPLACED_KEYS = ["attemptsMax", "retryBackoffMs", "retryBackoffMaxMs", "outageMaxMs"] as const;
+
+/** Only an own property counts, because a class can have a method named `retry` that has another purpose. */
+function readRetry<Retry>(definition: { readonly retry?: Retry }): Retry | undefined {
+  return Object.hasOwn(definition, "retry") ? definition.retry : undefined;
+}
+
+function countAttempts({ attempts, delaysMs }: RetryPolicy): number {
+  return attempts ?? delaysMs.length + 1;
+}
+
+/** `impliesOnError`: the caller never guesses what an error means, so the definition need not say it. */
+export function retryViolations(definition: Fields, impliesOnError: boolean): string[] {
+  const retry = readRetry(definition);
+  if (retry === undefined) return [];
+  const found = shapeViolations(retry);
+  if (found.length === 0 && definition["order"] !== undefined) found.push(...orderViolations(retry as RetryPolicy));
+  for (const key of REPLACED_KEYS)
+    if (definition[key] !== undefined)
+      found.push(`${key}: expected none beside retry, which replaces it, got ${shownField(definition[key])}`);
+  if (definition["check"] === undefined && definition["onError"] === undefined && !impliesOnError)
+    found.push(
+      'retry: expected a check or onError beside it, got neither; onError: "retry" can repeat the effect in each ' +
+        'attempt, and onError: "unknown" leaves each error but NothingHappened to onUnknown',
+    );
+  return found;
+}
+
+function shapeViolations(retry: unknown): string[] {
+  if (!isObject(retry)) return [`retry: expected an object like { delaysMs: [1000, 60000] }, got ${shownField(retry)}`];
+  const { attempts, delaysMs, ...others } = retry as Fields;
+  const found = Object.keys(others).map((key) => `retry: unknown key "${key}"; known are delaysMs, attempts`);
+  found.push(...integerViolations("retry.attempts", attempts, 1, ATTEMPTS_MAX));
+  if (!Array.isArray(delaysMs))
+    return [...found, `retry.delaysMs: expected a list of milliseconds, got ${shownField(delaysMs)}`];
+  const lengthMin = attempts === undefined || attempts === 1 ? 0 : 1;
+  if (delaysMs.length < lengthMin || delaysMs.length >= ATTEMPTS_MAX)
+    return [...found, `retry.delaysMs: expected ${lengthMin} to ${ATTEMPTS_MAX - 1} delays, got ${delaysMs.length}`];
+  for (const [i, ms] of delaysMs.entries())
+    found.push(...integerViolations(`retry.delaysMs[${i}]`, ms ?? null, 0, DELAY_MAX_MS));
+  return found;
+}
+
+function orderViolations(retry: RetryPolicy): string[] {
+  let totalMs = 0;
+  for (let failures = 1; failures < countAttempts(retry); failures++) totalMs += retryDelayMs(retry.delaysMs, failures);
+  if (totalMs <= DAY_MS) return [];
+  return [
+    `retry: expected waits of at most ${DAY_MS} ms (a day) in all beside order, got ${totalMs}; ` +
+      "a task that waits holds up its key, and in the end its partition",
+  ];
+}
+
+/**
+ * Returns the settings that replace the node's, or none without `retry`. An `outageMaxMs` of 0 turns the automatic rules
+ * off. The back-off of `builtIn` remains for what Vouch repeats by itself.
+ */
+export function resolveRetry(definition: TaskDefinition, builtIn: TaskDefaults): Partial<TaskType> {
+  const retry = readRetry(definition);
+  if (retry === undefined) return {};
+  return {
+    retryDelaysMs: [...retry.delaysMs],
+    attemptsMax: countAttempts(retry),
+    retryBackoffMs: builtIn.retryBackoffMs,
+    retryBackoffMaxMs: builtIn.retryBackoffMaxMs,
+    outageMaxMs: 0,
+  };
+}

@@ -1,0 +1,503 @@
+/**
+ * The format of the records in `<topic>.later`, the compacted topic in which delayed tasks wait.
+ *
+ * A task that must wait long, for its `run-at` or for a retry, would block the commits of its partition. So its record
+ * is requeued in `<topic>.later`, and the original is committed. For the record `payments:3:17`, due at 09:00:
+ *
+ * 1. `toWaitingRecord` builds the *waiting record*, for partition 0. Say that it gets offset 500. It has the headers
+ *    `vouch-origin: payments:3:17` and `vouch-due: …09:00`, and a key of its own.
+ * 2. At 09:00, `toDueRecord` copies it to one of the *due partitions* (1 and higher), with `vouch-ends: 500`. Then
+ *    `buildTombstone` deletes the waiting record: a record with the same key and no value.
+ * 3. Nodes consume the due partitions like the topic itself. `DueRecord` wraps each record, so that user code sees
+ *    the key, value, headers and position of `payments:3:17`. If the task must wait again, it returns to step 1.
+ *
+ * Invariants:
+ * - The original can be restored exactly. Its key travels in `vouch-key`. A missing value becomes "" plus
+ *   `vouch-no-value`, because a record without a value would be a tombstone. Headers whose names Vouch needs here get
+ *   the prefix `vouch-kept-`.
+ * - Several cells can share the topic. Each reads only the records whose `vouch-group` is its own consumer group.
+ *
+ * `src/node/handlers` writes waiting records, and `src/node/delay` moves them when they are due. Rule J13 says why a
+ * task runs only once although it has several records.
+ */
+import { type Decision, carriesTask } from "../../core/protocol/decisions.ts";
+import { packRuns, type Runs, unpackRuns } from "../../core/protocol/runs.ts";
+import type { UncountedRetryCount, PositionInTopic } from "../../core/protocol/events.ts";
+import { formatPartition, coPartitionNumber, type PartitionId, partitionOf } from "../../core/protocol/identity.ts";
+import { parseZonedTime } from "../../util/iso-time.ts";
+import { toReadableText, withoutByteOrderMark } from "../../util/utf8.ts";
+import { NewerFormatError } from "../../util/errors.ts";
+import {
+  toHeaderList,
+  type OutgoingHeader,
+  type OutgoingRecord,
+  type RecordHeader,
+  type TaskRecord,
+} from "../../backends/task-log/task-log.ts";
+import { DUE_PARTITIONS_MIN, spreadOf } from "../../backends/task-log/later-layout.ts";
+import { parseDecisionKey } from "./decision-key.ts";
+import { RUN_AT, findHeader, isPlainRecord, memoizeByHeaderNames, peekHeaderText, readHeaderText } from "./headers.ts";
+import {
+  listHeaders,
+  isBookkeepingHeader,
+  DeadLetterHeader,
+  parseTaskError,
+  MOVED_HEADER,
+  RENEWAL_HEADER,
+  RETRYING_SINCE_HEADER,
+  STACK_HEADER,
+  type TaskError,
+} from "./dead-letter.ts";
+import { parseAnyPosition, parsePosition } from "./redrive.ts";
+
+/** The partition of `<topic>.later` in which records wait. All other partitions hold records that are due. */
+export const WAITING_PARTITION = 0;
+const LATER_VERSION = 1;
+/** A header of the original record gets this prefix in `<topic>.later` if Vouch needs its name there. */
+export const KEPT_PREFIX = "vouch-kept-";
+
+const MILLISECONDS = /^\d{12,14}$/;
+
+/** Returns milliseconds since 1970, or NaN. */
+export function parseTime(text: string): number {
+  if (MILLISECONDS.test(text)) return Number(text);
+  return /^\s*[+-]/.test(text) ? Number.NaN : parseZonedTime(text); // only years of four digits
+}
+
+/** Returns when the record's producer wants the task to run: 0 if at once, NaN if the header is wrong. */
+export function parseRunAt(record: TaskRecord): number {
+  const bytes = isPlainRecord(record) ? undefined : findHeader(record.headers, RUN_AT);
+  return bytes === undefined ? 0 : parseTime(withoutByteOrderMark(toReadableText(bytes)));
+}
+
+/**
+ * Returns since when the task has been ready to run: the record's timestamp or its due time, whichever is later.
+ * Returns 0 or less if the record has neither.
+ */
+export function readySinceMs(record: TaskRecord): number {
+  if (isPlainRecord(record)) return record.timestampMs;
+  return Math.max(record.timestampMs, record instanceof DueRecord ? record.dueAtMs : parseRunAt(record) || 0);
+}
+
+/** What a waiting record stores about the wait and about the task's earlier runs. */
+export interface WaitingState {
+  readonly dueAtMs: number;
+  /**
+   * The task waits in the backlog of its key, and not for a time: the key is at its limits (`limits.perKey`), and the
+   * task returns when the key has room again (R28).
+   */
+  readonly isBacklog?: boolean;
+  /** How often the handler was called so far, and what the check has answered. */
+  readonly runs?: Runs;
+  /** The task's uncounted retries: failures in an outage, which use no attempt. `sinceMs` is the time of the first. */
+  readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number };
+  /** For a task that visits all nodes. It grows with each requeue, and chooses the due partition in a round-robin. */
+  readonly turn?: number;
+  /** See `DueRecord.renewal`. */
+  readonly renewal?: number | undefined;
+  /** Only for a retrying task: the time of its first failure. */
+  readonly retryingSinceMs?: number | undefined;
+  /** The journal's end at the move, whose row follows soon. It is only a hint for `vouch task`. */
+  readonly journalEnd?: number | undefined;
+}
+
+/** With Vouch's headers, hardly any waiting record is smaller. */
+export const RECORD_BYTES_MIN = 256;
+
+const MOVE_INTERVAL_MS = 100;
+const MOVE_TIMES_PER_BATCH_MAX = 8;
+
+/** Returns when a record with this due time is moved. Records with the same move time share their reads from Kafka. */
+export function roundUpToMoveTime(dueAtMs: number): number {
+  return Math.ceil(dueAtMs / MOVE_INTERVAL_MS) * MOVE_INTERVAL_MS;
+}
+
+/**
+ * Splits records for a side topic into the batches in which they are written. Kafka returns only whole batches, so a
+ * batch is read again at each move time at which one of its records is due. Grouping by due time bounds these reads.
+ * Records that do not wait (dead and parked ones) stay in one batch.
+ */
+export function batchesByDueTime<Write extends { readonly waiting: WaitingState | null }>(
+  writes: readonly Write[],
+): Write[][] {
+  const byMoveTime = Map.groupBy(writes, ({ waiting }) => roundUpToMoveTime(waiting?.dueAtMs ?? 0));
+  const moveTimes = [...byMoveTime.keys()].sort((a, b) => a - b);
+  const batches: Write[][] = [];
+  for (let i = 0; i < moveTimes.length; i += MOVE_TIMES_PER_BATCH_MAX)
+    batches.push(moveTimes.slice(i, i + MOVE_TIMES_PER_BATCH_MAX).flatMap((moveTime) => byMoveTime.get(moveTime)!));
+  return batches;
+}
+
+/**
+ * Turns the core's request to delay a task into wall-clock times. The core gives durations, because its own clock means
+ * nothing to other nodes. `nowMs` is the cell's time.
+ */
+export function computeWaitingState(
+  record: TaskRecord,
+  {
+    waitMs = 0,
+    uncountedRetries,
+    runs,
+    isBacklog,
+    visitsNodes = false,
+    partitionId = 0,
+  }: Pick<WaitingState, "runs" | "isBacklog"> & {
+    readonly partitionId?: PartitionId;
+    readonly waitMs?: number;
+    /** Each requeue brings the task to another node, even without uncounted retries. */
+    readonly visitsNodes?: boolean;
+    readonly uncountedRetries?: UncountedRetryCount;
+  },
+  nowMs: number,
+  nextTurn: (partitionId: PartitionId, last: number) => number = (_, last) => last + 1,
+): WaitingState {
+  const runAtMs = parseRunAt(record) || 0;
+  const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
+  const waiting = {
+    // A reschedule keeps its `run-at` even if that time has passed, because `DueRecord.isRescheduled` compares the two.
+    // Other records are never due before their `run-at`, even if the cell's time has gone back since their delivery.
+    dueAtMs: isReschedule && runAtMs > 0 ? runAtMs : Math.max(nowMs + waitMs, runAtMs),
+    ...(runs && { runs }),
+    ...(isBacklog && { isBacklog }),
+  };
+  if (uncountedRetries === undefined && !visitsNodes) return waiting;
+  const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
+  // Tasks that fail together often have the same offset in different partitions.
+  const turn = last === null ? record.offset + partitionOf(partitionId) : nextTurn(partitionId, last);
+  if (uncountedRetries === undefined) return { ...waiting, turn };
+  const { agoMs, ...retries } = uncountedRetries;
+  return { ...waiting, turn, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs } };
+}
+
+/**
+ * The header `vouch-runs`: the numbers of `packRuns`, then `Runs.aborted`, `isKeyDown` and `Runs.afterUnknown`, as far as
+ * needed. These have no headers of their own, because older releases ignore further numbers, but take an unknown header
+ * for the user's.
+ */
+function formatRuns(runs: Runs, isKeyDown: boolean): string {
+  const { aborted = 0, afterUnknown = 0 } = runs;
+  const more = [aborted, Number(isKeyDown), ...(afterUnknown > 0 ? [afterUnknown] : [])];
+  return [...packRuns(runs), ...(more.some((number) => number > 0) ? more : [])].join();
+}
+
+function parseRuns(headers: TaskRecord["headers"]): { readonly runs: Runs; readonly isKeyDown: boolean } | null {
+  const text = readHeaderText(headers, DeadLetterHeader.runs);
+  if (!/^\d{1,9}(,\d{1,9})+$/.test(text)) return null;
+  const numbers = text.split(",").map(Number);
+  const [, , , aborted = 0, isKeyDown, afterUnknown = 0] = numbers;
+  const runs = { ...unpackRuns(numbers), ...(aborted > 0 && { aborted }), ...(afterUnknown > 0 && { afterUnknown }) };
+  return { runs, isKeyDown: isKeyDown === 1 };
+}
+
+/**
+ * Builds the waiting record for `record`. The second argument is what `buildDeadLetter` has made of the same record.
+ */
+export function toWaitingRecord(
+  record: TaskRecord,
+  deadLetter: OutgoingRecord,
+  { dueAtMs, uncountedRetries, runs, isBacklog, turn, renewal, retryingSinceMs, journalEnd }: WaitingState,
+): OutgoingRecord {
+  const { key = null, value } = deadLetter;
+  const vouchHeaders = toHeaderList(deadLetter.headers).filter(
+    ([name]) =>
+      isBookkeepingHeader(name) && name !== DeadLetterHeader.laterPosition && name !== DeadLetterHeader.overruled,
+  );
+  const vouchHeader = (wanted: string): string => String(vouchHeaders.find(([name]) => name === wanted)?.[1]);
+  const userHeaders = listHeaders(record).map(([name, bytes]): OutgoingHeader => {
+    return [isBookkeepingHeader(name) || name.startsWith(KEPT_PREFIX) ? KEPT_PREFIX + name : name, bytes];
+  });
+  const laterHeaderList: OutgoingHeader[] = [
+    [DeadLetterHeader.format, String(LATER_VERSION)],
+    [DeadLetterHeader.due, new Date(dueAtMs).toISOString()],
+    ...(key === null ? [] : [[DeadLetterHeader.key, key] as const]),
+    ...(value === null ? [[DeadLetterHeader.noValue, "true"] as const] : []),
+  ];
+  if (isBacklog) laterHeaderList.push([DeadLetterHeader.backlog, new Date(dueAtMs).toISOString()]);
+  if (runs !== undefined)
+    laterHeaderList.push([DeadLetterHeader.runs, formatRuns(runs, uncountedRetries?.isKeyDown === true)]);
+  if (uncountedRetries !== undefined) {
+    laterHeaderList.push(
+      [DeadLetterHeader.uncountedRetries, String(uncountedRetries.count)],
+      [DeadLetterHeader.uncountedSince, new Date(uncountedRetries.sinceMs).toISOString()],
+    );
+  }
+  if (turn !== undefined) laterHeaderList.push([DeadLetterHeader.turn, String(turn)]);
+  if (renewal !== undefined) laterHeaderList.push([RENEWAL_HEADER, String(renewal)]);
+  if (retryingSinceMs !== undefined) laterHeaderList.push([RETRYING_SINCE_HEADER, String(Math.floor(retryingSinceMs))]);
+  // A task that waits for its `run-at` moves at once, so its `vouch-checked` is near enough.
+  if (journalEnd !== undefined && dueAtMs !== parseRunAt(record))
+    laterHeaderList.push([MOVED_HEADER, String(journalEnd)]);
+  const trigger = record.laterHeaders && findHeader(record.laterHeaders, DeadLetterHeader.trigger);
+  if (trigger !== undefined) laterHeaderList.push([DeadLetterHeader.trigger, trigger]);
+  // A task can leave a backlog before its due time, so its next waiting record can have the same due time. The prefix
+  // keeps the two keys apart.
+  const until = isBacklog ? `backlog-${dueAtMs}` : dueAtMs;
+  const epoch = vouchHeader(DeadLetterHeader.dedupEpoch) + (renewal === undefined ? "" : `.${renewal}`);
+  return {
+    ...deadLetter,
+    partition: WAITING_PARTITION,
+    // Each waiting record needs its own key. Otherwise a late tombstone for an earlier one would delete this one too.
+    // The key has the group, because all cells of a topic share its `<topic>.later`.
+    // It has the dedup epoch and the renewal, because after the loss of a log another task can have the same origin and
+    // due time.
+    key: `${vouchHeader(DeadLetterHeader.group)} ${record.rescheduledAt ?? vouchHeader(DeadLetterHeader.origin)} ${until} ${epoch}`,
+    value: value ?? "",
+    headers: [...userHeaders, ...vouchHeaders, ...laterHeaderList],
+  };
+}
+
+/**
+ * Returns when the record is due, or null if it is not a waiting record of this cell.
+ * @throws NewerFormatError
+ */
+export function parseDueTime(record: TaskRecord, group: string): number | null {
+  if (peekHeaderText(record, DeadLetterHeader.group) !== group || record.value === null) return null;
+  const version = Number(peekHeaderText(record, DeadLetterHeader.format));
+  if (version > LATER_VERSION) throw new NewerFormatError("the record of a delayed task", version, LATER_VERSION);
+  const at = parseTime(peekHeaderText(record, DeadLetterHeader.due));
+  return Number.isNaN(at) ? null : at;
+}
+
+/**
+ * True if the record waits in the backlog of its key, and not for a time (R28). That holds only while `vouch-backlog`
+ * equals `vouch-due`, so giving the record another due time takes it out of the backlog.
+ */
+export function isInBacklog(headers: TaskRecord["headers"]): boolean {
+  const text = readHeaderText(headers, DeadLetterHeader.backlog);
+  return text !== "" && text === readHeaderText(headers, DeadLetterHeader.due);
+}
+
+/**
+ * Chooses the due partition of a waiting record.
+ *
+ * - The tasks of a key share one, as in the user's topic. On several nodes, each would look like a lone task while its
+ *   receiver is down, and use up its attempts (R23d).
+ * - Tasks without a key, and the portions of a key's backlog, are spread by their offsets.
+ * - A task with uncounted retries, or with `retry`, visits all in a round-robin, because perhaps only some nodes cannot
+ *   reach its service.
+ */
+export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
+  const turn = parseCountHeader(headers, DeadLetterHeader.turn);
+  const spread = spreadOf(duePartitions);
+  if (turn !== null) return partitionForTurn(turn, spread);
+  const key = findHeader(headers, DeadLetterHeader.key);
+  const followsKey = key !== undefined && key.length > 0 && !isInBacklog(headers);
+  return WAITING_PARTITION + 1 + (followsKey ? Bun.hash.xxHash32(key) % spread : scatter(offset, spread));
+}
+
+function partitionForTurn(turn: number, spread: number): number {
+  return WAITING_PARTITION + 1 + (((turn % spread) * coprimeStride(spread)) % spread);
+}
+
+/**
+ * Returns the first turn after `last` whose due partition another node owns, if there is one. A node that owns several
+ * in a row, and cannot reach the service, would otherwise use up a task's attempts.
+ */
+export function nextTurnElsewhere(last: number, duePartitions: number, owns: (partition: number) => boolean): number {
+  const spread = spreadOf(duePartitions);
+  for (let turn = last + 1; turn <= last + spread; turn++) if (!owns(partitionForTurn(turn, spread))) return turn;
+  return last + 1;
+}
+
+/** 2^32 divided by the golden ratio. */
+const FIBONACCI_FACTOR = 0x9e3779b9;
+
+/**
+ * Spreads offsets evenly, by Fibonacci hashing. With steady traffic, waiting records alternate with tombstones, so
+ * `offset % 12` would reach only six partitions. Up to three get the remainder, because 0.6.0 looks there for a move
+ * that a crash has interrupted.
+ */
+function scatter(offset: number, partitions: number): number {
+  if (partitions <= DUE_PARTITIONS_MIN) return offset % partitions;
+  return Math.floor(((Math.imul(offset, FIBONACCI_FACTOR) >>> 0) / 2 ** 32) * partitions);
+}
+
+/**
+ * Returns the co-partition of the partition that the task came from: the due partition that the same node owns. Topics
+ * with an order (`order: "key"`) or limits per key use it, so that all tasks of a key meet on one node (R28). A hash of
+ * the key would not do, because each producer can have its own partitioner. Returns null if `origin` is not a position
+ * in `topic`.
+ */
+export function coPartitionForOrigin(origin: string, topic: string, duePartitions: number): number | null {
+  const position = parsePosition(origin, topic);
+  return position === null ? null : coPartitionNumber(position[0], duePartitions);
+}
+
+/**
+ * Returns the step of the round-robin. It is long, because neighbouring partitions often have the same owner. It has no
+ * common divisor with the number of partitions, so it reaches all of them.
+ */
+function coprimeStride(partitions: number): number {
+  const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b));
+  let stride = Math.ceil(partitions / 3);
+  while (gcd(partitions, stride) > 1) stride++;
+  return stride;
+}
+
+function parseCountHeader(headers: TaskRecord["headers"], name: string): number | null {
+  const text = readHeaderText(headers, name);
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
+}
+
+/**
+ * Copies a waiting record that has become due for the due partition `partition`. The new record gets the present time,
+ * because a broker can refuse an old timestamp. The original timestamp travels in a header.
+ */
+export function toDueRecord(record: TaskRecord, partition: number): OutgoingRecord {
+  const hasTime = findHeader(record.headers, DeadLetterHeader.timestamp) !== undefined;
+  const time: OutgoingHeader[] = hasTime ? [] : [[DeadLetterHeader.timestamp, String(record.timestampMs)]];
+  const headers: OutgoingHeader[] = [...listHeaders(record), ...time, [DeadLetterHeader.ends, String(record.offset)]];
+  return { partition, key: record.key, value: record.value, headers };
+}
+
+/** For a record in a due partition: returns the offset of its waiting record, or -1 if this cell has not moved it. */
+export function movedFromOffset({ headers, value }: TaskRecord, group: string): number {
+  if (value === null || readHeaderText(headers, DeadLetterHeader.group) !== group) return -1;
+  return parseCountHeader(headers, DeadLetterHeader.ends) ?? -1;
+}
+
+/** Returns the record that deletes `key` from the compacted topic. `ends`: the offset of the deleted record. */
+export function buildTombstone(key: Uint8Array, partition: number, ends: number): OutgoingRecord {
+  return { partition, key, value: null, headers: [[DeadLetterHeader.ends, String(ends)]] };
+}
+
+/** For a tombstone: returns the offset of the record that it deletes. Returns -1 for any other record. */
+export function deletedOffset(record: TaskRecord): number {
+  return record.value === null ? Number(peekHeaderText(record, DeadLetterHeader.ends) || -1) : -1;
+}
+
+/**
+ * A record from a due partition, presented with the key, value, headers and timestamp that it had in the user's topic.
+ * `offset` is its offset in `<topic>.later`, `origin` is the position of the original record, and `laterHeaders` are
+ * the headers as they are stored.
+ */
+export class DueRecord implements TaskRecord {
+  readonly offset: number;
+  readonly headers: TaskRecord["headers"];
+  readonly laterHeaders: TaskRecord["headers"];
+  readonly timestampMs: number;
+  readonly dueAtMs: number;
+  readonly origin: { readonly partition: number; readonly offset: number };
+  /** Null unless an operator's decision, such as a rerun, has created this record (J14). */
+  readonly decision: Decision | null;
+  /** The position of the task's last reschedule, as `topic:partition:offset`, if it was ever rescheduled. */
+  rescheduledAt: string | undefined;
+  readonly #record: TaskRecord;
+
+  private constructor(
+    record: TaskRecord,
+    [partition, offset]: PositionInTopic,
+    dueAtMs: number,
+    decision: Decision | null,
+  ) {
+    this.decision = decision;
+    this.dueAtMs = dueAtMs;
+    this.#record = record;
+    this.offset = record.offset;
+    this.headers = hasUserHeaders(record) ? Object.fromEntries(restoreUserHeaders(Object.entries(record.headers))) : {};
+    this.laterHeaders = record.headers;
+    this.timestampMs = Number(readHeaderText(record.headers, DeadLetterHeader.timestamp) || record.timestampMs);
+    this.origin = { partition, offset };
+  }
+
+  /**
+   * Returns null if the record is not from this cell. `partition` is the core's number for the record's partition:
+   * `LATER_FROM` + n for partition n of `<topic>.later`.
+   */
+  static of(record: TaskRecord, topic: string, group: string, partition: number = 0): DueRecord | null {
+    const decision = record.value === null ? null : parseDecisionKey(record.key, group);
+    // A close or a plain cancel has no task. Its origin is the record that the decision is about (`answers`).
+    const isCheckable = decision?.isCheckable === true;
+    if (decision !== null && !carriesTask(decision.action) && !isCheckable)
+      return new DueRecord(record, decision.answers, 0, decision);
+    const dueAtMs = isCheckable ? 0 : parseDueTime(record, group);
+    if (dueAtMs === null) return null;
+    const origin = parsePosition(readHeaderText(record.headers, DeadLetterHeader.origin), topic);
+    if (origin === null) return null;
+    const due = new DueRecord(record, origin, dueAtMs, decision);
+    due.rescheduledAt =
+      decision?.action === "reschedule"
+        ? `${formatPartition(topic, partition)}:${record.offset}`
+        : readHeaderText(record.headers, DeadLetterHeader.rescheduled) || undefined;
+    return due;
+  }
+
+  /**
+   * Returns the position that a cancel or a reschedule must name to end this record: that of the task's last
+   * reschedule, or else that of the original record (J14).
+   */
+  originalPosition(topic: string): PositionInTopic {
+    const { partition, offset } = this.origin;
+    return (
+      parseAnyPosition(readHeaderText(this.laterHeaders, DeadLetterHeader.rescheduled), topic) ?? [partition, offset]
+    );
+  }
+
+  /**
+   * True if the task is due at the time that a reschedule has set. Any later requeue, as for a retry, gives it a due
+   * time after its `run-at`.
+   */
+  get isRescheduled(): boolean {
+    return this.rescheduledAt !== undefined && this.dueAtMs === parseRunAt(this);
+  }
+
+  get key(): Uint8Array | null {
+    return findHeader(this.laterHeaders, DeadLetterHeader.key) ?? null;
+  }
+
+  get value(): Uint8Array | null {
+    return findHeader(this.laterHeaders, DeadLetterHeader.noValue) === undefined ? this.#record.value : null;
+  }
+
+  /** The key of the record in `<topic>.later`. */
+  get laterKey(): Uint8Array {
+    return this.#record.key!;
+  }
+
+  /** The dedup epoch in which `origin` was this task's position. In a later epoch, another task can be there (J6). */
+  get dedupEpoch(): number {
+    return parseCountHeader(this.laterHeaders, DeadLetterHeader.dedupEpoch) ?? 0;
+  }
+
+  /** The topic's renewal by `vouch recover` in which `origin` was this task's position; undefined before the first. */
+  get renewal(): number | undefined {
+    return parseCountHeader(this.laterHeaders, RENEWAL_HEADER) ?? undefined;
+  }
+
+  get attempts(): number {
+    return Number(readHeaderText(this.laterHeaders, DeadLetterHeader.attempts)) || 0;
+  }
+
+  get runs(): Runs | null {
+    return parseRuns(this.laterHeaders)?.runs ?? null;
+  }
+
+  /** Returns the task's uncounted retries so far, or null if it has had none. */
+  uncountedRetriesAt(nowMs: number): UncountedRetryCount | null {
+    const count = parseCountHeader(this.laterHeaders, DeadLetterHeader.uncountedRetries);
+    if (count === null) return null;
+    const sinceMs = parseTime(readHeaderText(this.laterHeaders, DeadLetterHeader.uncountedSince));
+    if (Number.isNaN(sinceMs)) return null;
+    const isKeyDown = parseRuns(this.laterHeaders)?.isKeyDown === true;
+    return { count, agoMs: Math.max(0, nowMs - sinceMs), ...(isKeyDown && { isKeyDown }) };
+  }
+
+  /** The last error before the record moved. */
+  get error(): TaskError | null {
+    const text = (name: string): string => readHeaderText(this.laterHeaders, name);
+    return parseTaskError(text(DeadLetterHeader.error), text(DeadLetterHeader.cause), text(STACK_HEADER));
+  }
+
+  headerList(): readonly RecordHeader[] {
+    return restoreUserHeaders(listHeaders(this.#record));
+  }
+}
+
+const hasUserHeaders = memoizeByHeaderNames((names) => !names.every(isBookkeepingHeader));
+
+/** Undoes what `toWaitingRecord` did to the headers: drops Vouch's own, and removes one `vouch-kept-` prefix. */
+function restoreUserHeaders<Value>(headers: readonly (readonly [string, Value])[]): (readonly [string, Value])[] {
+  return headers
+    .filter(([name]) => !isBookkeepingHeader(name))
+    .map(([name, value]) => [name.startsWith(KEPT_PREFIX) ? name.slice(KEPT_PREFIX.length) : name, value]);
+}

@@ -1,0 +1,72 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import {
+  compactJson,
+  duration,
+  indentJson,
+  percent,
+  relativeTime,
+  roundUp,
+  typedId,
+  typedTime,
+} from "../../../src/admin/dashboard/format.ts";
+import { idText } from "../../../src/util/escape.ts";
+
+test("a duration has one unit", () => {
+  const given = [-5, 1_234, 9_990, 89_000, 240_000, 7_200_000, 172_800_000];
+  expect(given.map(duration)).toEqual(["0 s", "1.2 s", "10 s", "89 s", "4 min", "2 h", "2 days"]);
+});
+
+test("a share is never rounded to none or to all", () => {
+  expect([0, 0.000_01, 0.012, 0.61, 0.999, 1].map(percent)).toEqual([
+    "0 %",
+    "< 0.1 %",
+    "1.2 %",
+    "61 %",
+    "99 %",
+    "100 %",
+  ]);
+});
+
+test("a time is before or after the node's clock", () => {
+  const now = Date.parse("2030-01-01T12:00:00Z");
+  const given = ["11:56:00", "11:59:59", "14:00:00"].map((time) => relativeTime(`2030-01-01T${time}Z`, now));
+  expect(given).toEqual(["4 min ago", "just now", "in 2 h"]);
+});
+
+test("an axis ends at a round number above its values", () => {
+  expect([2, 3, 10, 81, 12_010].map(roundUp)).toEqual([2, 4, 10, 100, 20_000]);
+});
+
+test("JSON is indented as JSON.stringify does it", () => {
+  fc.assert(
+    fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
+      expect(indentJson(JSON.stringify(value, null, "\t"))).toBe(JSON.stringify(value, null, 2));
+    }),
+  );
+});
+
+test("indenting keeps large numbers, repeated keys and other text, and deep JSON stays small", () => {
+  expect(indentJson('{"a":12345678901234567890,"a":1.0}')).toBe('{\n  "a": 12345678901234567890,\n  "a": 1.0\n}');
+  expect(indentJson('{"cut": [1, 2')).toBe('{"cut": [1, 2');
+  expect(indentJson("[".repeat(1_000) + "]".repeat(1_000)).length).toBeLessThan(100_000);
+});
+
+test("an id that is copied from the page finds its task", () => {
+  const ids = fc.string({ unit: fc.constantFrom('"', " ", "\\", "\n", "\u00a0", "\u202e", "a") });
+  fc.assert(fc.property(ids, (id) => typedId(` ${idText(id)} `) === id));
+});
+
+test("a typed payload loses its white space, and nothing else", () => {
+  expect(compactJson('{ "a": [12345678901234567891, 1.0],\n "b \\" c": " $1 " }')).toBe(
+    '{"a":[12345678901234567891,1.0],"b \\" c":" $1 "}',
+  );
+  expect(() => compactJson("1 2")).toThrow(SyntaxError);
+});
+
+test("a typed time without a zone is in the local one, and any other text is left to the node", () => {
+  const local = (hour: number): string => new Date(2027, 0, 31, hour).toISOString();
+  expect(["2027-01-31 03:00", "2027-01-31t03:00:00,0", "2027-01-31"].map(typedTime)).toEqual([3, 3, 0].map(local));
+  const others = ["2027-01-31T03:00:00+01:00", "2027-01-31 03:00Z", "2027-02-30 03:00", "2027-01-31 25:00", "03:00"];
+  expect(others.map(typedTime)).toEqual(others);
+});

@@ -1,0 +1,168 @@
+/** A bad deploy is rolled back, and the operator finds its period in the chart. The tests build on each other. */
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Throughput } from "../../../src/admin/api/throughput.ts";
+import type { LiveCell } from "../../system/e2e/harness/cell.ts";
+import { gateFile } from "../../system/e2e/harness/tasks.ts";
+import { vouch } from "../../support/vouch-command.ts";
+import { openBrowser, Tab, WIDE } from "./browser.ts";
+import { openShop, send, tasksOf } from "./shop.ts";
+
+const opened = new AsyncDisposableStack();
+let cell: LiveCell;
+let tab: Tab;
+let payments = "";
+let mails = "";
+
+const tasks = (name: string, count: number) => tasksOf(count, (index) => ({ id: `${name}-${index}` }));
+const plot = () => tab.page.getByRole("slider");
+const command = () => tab.page.locator(".replay-offer code");
+const run = (line: string) => vouch(line.split(" ").slice(1));
+
+async function deploy(): Promise<void> {
+  await cell.drainCleanly();
+  await cell.restartAll();
+  await cell.ready();
+}
+
+async function pay(name: string, count: number): Promise<void> {
+  await send(cell, payments, tasks(name, count));
+  await cell.settled();
+}
+
+beforeAll(async () => {
+  const modules = [join(import.meta.dir, "deploy-module.ts")];
+  const options = { singleNode: true, effectSettleMs: 0 };
+  const shop = openShop({ embedded: true, nodes: 1, topics: ["payments", "mails"], modules, options });
+  const [browser] = await Promise.all([
+    openBrowser().then((chromium) => opened.use(chromium)),
+    shop.then((started) => (cell = opened.use(started))),
+  ]);
+  [payments = "", mails = ""] = cell.topics;
+  await pay("before", 20);
+  writeFileSync(gateFile(cell.folder, "bad-release"), "");
+  await deploy();
+  await pay("unpaid", 12);
+  rmSync(gateFile(cell.folder, "bad-release"));
+  await deploy();
+  const { url } = cell.nodes[0]!;
+  const day = async (): Promise<Throughput> => (await fetch(`${url}/throughput`)).json() as Promise<Throughput>;
+  await cell.waitFor("three starts", async () => (await day()).starts.length === 3);
+  const permissions = ["clipboard-read"];
+  const context = await browser.newContext({
+    viewport: WIDE,
+    hasTouch: true,
+    timezoneId: "Asia/Kathmandu",
+    permissions,
+  });
+  tab = await Tab.open(context, url);
+});
+afterEach(() => expect([...tab.faults.splice(0), ...tab.failedLoads.splice(0)]).toEqual([]));
+afterAll(() => opened.disposeAsync());
+
+test("after the rollback, the chart has the tasks before it, the starts, and the browser's clock times", async () => {
+  await tab.shows("32 tasks ended", tab.page.locator(".legend"));
+  await tab.shows(/3 node starts \d\d:\d\d/, plot());
+  expect(await plot().locator(".start").count()).toBe(3);
+  expect(await plot().locator(".unknown").count()).toBe(1); // before the cell's first start
+  const times = await tab.page.locator(".axis-x span").allInnerTexts();
+  expect(times.length).toBeGreaterThanOrEqual(5);
+  expect(times.filter((time) => !/^\d\d:\d0$/.test(time))).toEqual([]);
+});
+
+test("the keyboard selects the time between two starts, and the copied command pays just its tasks", async () => {
+  await plot().focus();
+  const startsOf = async (): Promise<number> => Number(await plot().getAttribute("aria-valuenow"));
+  const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
+  await tab.page.keyboard.press("End");
+  while ((await startsOf()) > starts[1]!.atMs) await tab.page.keyboard.press("PageUp");
+  // If a bar ends between the two starts, the selection must be extended over it.
+  if (Math.floor(starts[1]!.atMs / 300_000) !== Math.floor(starts[2]!.atMs / 300_000))
+    await tab.page.keyboard.press("Shift+PageDown");
+  await tab.page.getByLabel("Topic to replay").selectOption(payments);
+  await tab.shows(`vouch replay ${payments} --since`, command());
+  expect(await tab.problems()).toEqual([]);
+
+  await tab.press("Copy");
+  const copied = await tab.page.evaluate<string>("navigator.clipboard.readText()");
+  expect(copied).toBe(await command().innerText());
+  expect(copied).toEndWith(" --dry-run");
+  expect(await run(copied)).toMatchObject({ code: 0, out: expect.stringMatching(/\b12 would/) });
+  expect((await run(copied)).out).toMatch(/only\s+if\s+the\s+topic's\s+check\s+finds\s+no\s+effect/);
+  expect(cell.effects().length).toBe(20);
+
+  expect(await run(copied.replace(" --dry-run", ""))).toMatchObject({ code: 0 });
+  await cell.waitFor("the payments", () => cell.effects().length >= 32);
+  const paid = cell.effects().map(({ taskId }) => taskId);
+  expect(paid.sort()).toEqual([...tasks("before", 20), ...tasks("unpaid", 12)].map(({ id }) => id).sort());
+  await plot().press("Escape");
+  await command().waitFor({ state: "detached" });
+});
+
+test("a click lists the starts, and two choices select from the deploy to its rollback", async () => {
+  const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
+  const [deployMs, rollbackMs] = [starts[1]!.atMs, starts[2]!.atMs];
+  await plot().click();
+  await tab.page.getByLabel(/^From/).selectOption(String(deployMs));
+  await tab.page.getByLabel(/^Until/).selectOption(String(rollbackMs));
+  await tab.page.getByLabel("Topic to replay").selectOption(payments);
+  await tab.shows("This topic has a check: code that looks up");
+  const times = (await command().innerText()).match(/\S+Z/g)!;
+  expect(times.map((time) => Date.parse(time))).toEqual([deployMs, rollbackMs]);
+  await tab.press("Clear");
+});
+
+test("the dialog of a replay says that the topic has a check", async () => {
+  await tab.go("task", { id: "before-1" });
+  await tab.press("Replay");
+  await tab.shows("This topic has a check", tab.dialog);
+  expect(await tab.dialog.locator(":checked").count()).toBe(0);
+  await tab.press("Back");
+  await tab.go("");
+});
+
+test("a mouse selects from before the journal to beyond the present, and the command still runs", async () => {
+  const { x, y, width } = (await plot().boundingBox())!;
+  await tab.page.mouse.move(x + width / 10, y + 20);
+  await tab.shows("? tasks ended", tab.page.locator(".legend"));
+  await tab.page.mouse.down();
+  await tab.page.mouse.move(x + width + 10, y + 20, { steps: 3 });
+  await tab.page.mouse.up();
+  await tab.page.getByLabel("Topic to replay").selectOption(payments);
+  await tab.shows("begins only at");
+  expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
+});
+
+test("a finger selects on a topic's page, and without a check there is no command until the operator chooses", async () => {
+  await tab.go("topic", { name: mails });
+  await tab.shows(mails, tab.page.locator("h1"));
+  await tab.shows(/^0 tasks ended/, tab.page.locator(".legend"));
+  const { x, y, width } = (await plot().boundingBox())!;
+  const screen = await tab.page.context().newCDPSession(tab.page);
+  const touch = (type: "touchStart" | "touchMove" | "touchEnd", ...shares: number[]): Promise<unknown> =>
+    screen.send("Input.dispatchTouchEvent", {
+      type,
+      touchPoints: shares.map((at) => ({ x: x + at * width, y: y + 20 })),
+    });
+  await touch("touchStart", 0.5);
+  for (const share of [0.6, 0.8, 1.005]) await touch("touchMove", share);
+  await touch("touchEnd");
+  await tab.shows("has no check");
+  expect([await command().count(), await tab.page.locator("input:checked").count()]).toEqual([0, 0]);
+  await tab.page.getByLabel("None of them had its effect").check();
+  expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
+  expect(await tab.problems()).toEqual([]);
+});
+
+test("after a kill, the sum of the whole chart does not look exact", async () => {
+  await tab.go("");
+  await tab.shows(/^\d+ tasks ended/, tab.page.locator(".legend"));
+  await tab.page.goto("about:blank");
+  await pay("uncounted", 6);
+  await cell.nodes[0]!.kill();
+  await cell.restartAll();
+  await cell.ready();
+  await tab.page.goto(cell.nodes[0]!.url);
+  await tab.shows(/^≥ \d+ tasks ended/, tab.page.locator(".legend"));
+});

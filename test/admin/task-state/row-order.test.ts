@@ -1,0 +1,53 @@
+/** Rows whose times run backwards, and of which some are late or missing. */
+import { expect, test } from "bun:test";
+import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
+import type { AskedEnd } from "../../../src/admin/api/task-answer.ts";
+import { toDisplayOutcome } from "../../../src/admin/api/task-end.ts";
+import { deriveIdState } from "../../../src/admin/task-state/id-state.ts";
+import { mergeRows } from "../../../src/admin/task-state/row-order.ts";
+
+/** "sent" is the move of an original record, and "moved" that of a requeued one. */
+function toRow(word: string, offset: number): AskedEnd {
+  const end = (word === "sent" || word === "moved" ? "postponed" : word) as AskedEnd["end"];
+  const record = { topic: "pay", partition: word === "sent" ? 0 : LATER_FROM + 1, offset, taskId: "pay-7" };
+  const details = { node: "a", asked: true, attempts: 1, tookMs: null, first: null, letterTopic: "" };
+  const at = new Date(100_000 - 1_000 * offset).toISOString();
+  return {
+    ...record,
+    ...details,
+    end,
+    outcome: toDisplayOutcome(end),
+    at,
+    ...(end === "decided" && { action: "rerun" }),
+  };
+}
+
+test.each([
+  ["sent moved dead", "dead"],
+  ["sent dead moved", "dead"],
+  ["dead moved sent", "dead"],
+  ["sent moved moved dead moved", "dead"],
+  ["sent rescheduled cancelled moved", "cancelled"],
+  ["sent parked decided dead moved", "dead"],
+  ["sent dead sent", "retrying"],
+  ["sent sent dead moved", "retrying"],
+  ["sent sent cancelled cancelled sent", "retrying"],
+  ["sent dead decided moved", "retrying"],
+  ["sent moved moved dead sent", "retrying"],
+  ["sent moved dead moved moved", "retrying"], // the index has dropped the announcement of a rerun
+])("an id with the rows %p is %s", (words, state) => {
+  expect<string>(deriveIdState(words.split(" ").map(toRow)).state).toBe(state);
+});
+
+test.each([
+  ["the second is ahead", "1 2 6 7, 1 2 7 8", "1 2 6 7 8"],
+  ["the first is ahead", "1 2 7 8, 1 2 6 7", "1 2 6 7 8"],
+  ["the second says that it is behind", "1 2 7 8, 1 2 3 4 behind", "1 2 3 4 7 8"],
+  ["both begin with the row that was asked for", "7 1 2 7 8, 7 1 2 7 8", "1 2 7 8"],
+])("the rows of two nodes merge in the journal's order: %s", (_, lists, merged) => {
+  const journals = lists.split(",").map((list) => ({
+    ends: list.match(/\d/g)!.map((offset) => toRow("moved", Number(offset))),
+    trouble: list.endsWith("behind") ? "has still to read" : "",
+  }));
+  expect(mergeRows(journals).map(({ offset }) => offset)).toEqual(merged.split(" ").map(Number));
+});

@@ -1,0 +1,51 @@
+import { expect, test } from "bun:test";
+import { KillTimer } from "../../../src/node/handlers/watchdog/kill-timer.ts";
+import { LINUX, needs, PID_NAMESPACE, program, UNSHARE } from "../../support/needs.ts";
+import { startProcess } from "../../support/servers/processes.ts";
+
+async function run(mode: string, wrapper: readonly string[] = []): Promise<{ code: number; output: string }> {
+  await using child = startProcess(mode, [
+    ...wrapper,
+    process.execPath,
+    `${import.meta.dir}/kill-timer-child.ts`,
+    mode,
+  ]);
+  return { code: await child.exited, output: child.output() };
+}
+
+needs(LINUX).describe("R12: the kernel", () => {
+  test.each(["freezes", "freezes after another node has stopped", "starts a handler long after its deadline"])(
+    "kills a process that %s",
+    async (mode) => expect(await run(mode)).toEqual({ code: -1, output: "" }),
+  );
+
+  test("gets no timer from a Worker, which could be terminated while it is armed", async () => {
+    const output = "it runs in a Worker: start the node in the main thread\nalive\n";
+    expect(await run("uses a Worker")).toEqual({ code: 0, output });
+  });
+
+  test("leaves an idle process alone after its deadline", async () => {
+    expect(await run("is idle")).toEqual({ code: 0, output: "alive\n" });
+  });
+});
+
+needs(PID_NAMESPACE).test("process 1 gets no timer, and the remedy is an init process", async () => {
+  const { output } = await run("is idle", [...UNSHARE, "--pid", "--fork", "--kill-child", "--mount-proc"]);
+  expect(output).toStartWith("process 1 ignores its signal: start the node under an init process");
+});
+
+needs(program("prlimit")).test("a process that may have no pending signal gets no timer, and no error", async () => {
+  const ended = await run("is idle", ["prlimit", "--sigpending=0"]);
+  expect(ended).toEqual({ code: 0, output: expect.stringContaining("the kernel refused timer_create") });
+});
+
+test.each([0, 1, 2])("a freeze of 9 s before reading %d of the clocks does not move the kill", (frozenAt) => {
+  const kernelAheadMs = 500_000;
+  const kills: number[] = [];
+  let readings = 0;
+  const now = (): number => (readings++ < frozenAt ? 0 : 9_000);
+  const timer = new KillTimer({ nowMs: () => now() + kernelAheadMs, killAt: (atMs) => kills.push(atMs), close() {} });
+  timer.setDeadline(16_000, now);
+  timer.setArmed(true);
+  expect(kills).toEqual([kernelAheadMs + 16_000]);
+});

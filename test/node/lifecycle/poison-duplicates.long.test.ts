@@ -1,0 +1,42 @@
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { NothingHappened } from "../../../src/tasks/errors/outcome-errors.ts";
+import { createClient } from "../../../src/sdk/client/index.ts";
+import { runHere } from "../../cli/run-here.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
+import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+
+test.each(["rerun", "close"])(
+  "the duplicate of a poison task is parked without a run; after %s, its id gets all attempts",
+  async (action) => {
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("orders", []);
+    let runs = 0;
+    const tasks = tasksOf({
+      handlerTimeoutMs: 500,
+      effectSettleMs: 10,
+      outageMaxMs: 0,
+      attemptsMax: 12,
+      retryBackoffMaxMs: 200,
+      check: () => "not-executed",
+      async execute(_, { signal }) {
+        if (++runs <= 3) await once(signal, "abort");
+        else if (runs < 14) throw new NothingHappened("not yet");
+      },
+    });
+    const running = await cell.start(tasks, { httpListen: LOCAL, retryInPlaceMs: 1 });
+    const node = `http://${running.httpAddress}`;
+    const send = () => createClient({ node }).send("orders", 1, { id: "huge" });
+    const counters = () => running.status()!.core.counters;
+    for (const parked of [1, 2]) {
+      await send();
+      await waitUntil("its letter", () => counters().parked === parked, 30_000);
+    }
+    expect(runs).toBe(3);
+    await Bun.sleep(5_000); // until the second parked record is listed
+    await runHere([action, "orders", "huge", "--node", node, ...(action === "close" ? ["--did-not-happen"] : [])]);
+    if (action === "close") await send();
+    await waitUntil("the success", () => counters().executed === 1, 60_000);
+    expect([runs, counters().parked]).toEqual([14, 2]);
+  },
+);

@@ -1,0 +1,53 @@
+/** People copy the manual's task modules, so each meets a second send, a rerun and a crash. See `trial.ts`. */
+import { expect, test } from "bun:test";
+import { symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort, startProcess, temporaryFolder } from "../../../support/servers/processes.ts";
+import type { Fault } from "./faults.ts";
+import { codeOf, type Module, modulesIn, WITHOUT_SERVERS, ROOT, timesIn, WITH_NEST, WITH_POSTGRES } from "./modules.ts";
+import { expectEachEffectOnce } from "./trial.ts";
+
+const FILES = ["README.md", "docs/**/*.md", "examples/*/tasks.ts", "examples/*/src/tasks.ts"];
+/** Their handlers only leave a mark, such as a log line, to show another feature. */
+const WITHOUT_EFFECT = [
+  "docs/operate/environments.md",
+  "docs/operate/monitoring.md",
+  "docs/tasks/outbox.md",
+  "docs/tasks/schedules.md",
+];
+const SAMPLES = ["readme", "row", "several-steps", "refund", "bulk-insert", "emails-example", "webhooks-example"];
+
+async function run(modules: Record<string, Module>): Promise<void> {
+  await using folder = await temporaryFolder("vouch-effects");
+  await symlink(join(ROOT, "node_modules"), join(folder.path, "node_modules"));
+  await expectEachEffectOnce(folder.path, modules);
+}
+
+test("each module that has an effect is in a trial", () => {
+  const tried = [WITHOUT_SERVERS, WITH_POSTGRES, WITH_NEST].flatMap((group) => Object.values(group).map(codeOf));
+  const files = FILES.flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(ROOT)]);
+  const untried = files.filter((file) => modulesIn(file).some((code) => !tried.includes(code)));
+  expect(untried.filter((file) => !WITHOUT_EFFECT.includes(file))).toEqual([]);
+});
+
+test("a module of each kind has each effect once", () =>
+  run(Object.fromEntries(SAMPLES.map((name) => [name, WITHOUT_SERVERS[name]!]))));
+
+test("[long] all modules have each effect once", () => run(WITHOUT_SERVERS));
+
+test("[long] the service in Python has each effect once", async () => {
+  const service = `http://127.0.0.1:${await freePort()}`;
+  await using python = startProcess("python", ["python3", join(ROOT, "examples/python/service.py")], {
+    env: { SERVICE_URL: service },
+  });
+  await python.waitForOutput(/listens/, 60_000);
+  const count = async (fault: Fault) =>
+    timesIn(/cents +(\d+)/.exec(await (await fetch(`${service}/report`)).text())![1], fault);
+  await run({ python: { ...WITHOUT_SERVERS["http-handler"]!, service, count } });
+});
+
+test("[long] the trial finds the repeats at a service that ignores its idempotency key", async () => {
+  const { idempotentBy: _, ...careless } = WITHOUT_SERVERS["idempotency-key"]!;
+  const error = await run({ careless }).catch(String);
+  for (const fault of ["bad-gateway", "killed-after", "killed-during"]) expect(error).toContain(`${fault}: 2`);
+});

@@ -1,0 +1,49 @@
+/** Each measured figure of the README is the manual's, so that neither can be changed alone. */
+import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { section, tables } from "./markdown.ts";
+
+const read = (path: string): Promise<string> => Bun.file(join(import.meta.dir, "../../..", path)).text();
+const readme = await read("README.md");
+const manual = await read("docs/operate/performance.md");
+
+/** The cell in the section's table whose row has `row` as its first cell. */
+function cellOf(heading: string, row: string, column: string): string | undefined {
+  const [columns, ...rows] = tables(section(manual, heading))[0]!;
+  return rows.find(([first]) => first === row)?.[columns!.indexOf(column)];
+}
+
+function numbersIn(text: string = ""): string[] {
+  return (text.match(/(?<![\w-])\d+([,.]\d+)*(?!\w)/g) ?? []).map((number) => number.replaceAll(",", ""));
+}
+
+function numbersOfBullet(name: string): string[] {
+  return numbersIn(new RegExp(`^- \\*\\*${name}\\.\\*\\*.*(\\n .*)*`, "m").exec(readme)![0].replace(/\[.*?\)/gs, ""));
+}
+
+test.each([
+  ["contestant", "The same faults for other consumers"],
+  ["figure", "Throughput and latency"],
+])("each cell of the README's table by %s is in its row and column of '%s'", (corner, heading) => {
+  const [columns, ...rows] = tables(readme).find((table) => table[0]![0] === corner)!;
+  for (const row of rows) {
+    const expected = columns!.map((column) => numbersIn(cellOf(heading, row[0]!, column)));
+    expect(row.map(numbersIn), row[0]).toEqual(expected);
+  }
+});
+
+test("the README's times of failover are the worst of the manual", () => {
+  const worst = ["a member", "the leader"].flatMap((node) =>
+    numbersIn(cellOf("Failover", `every new task starts, after kill -9 of ${node}`, "worst")),
+  );
+  expect(numbersOfBullet("Failover")).toEqual(worst);
+});
+
+test.each([
+  ["Memory", "Memory and disk", "peak of the whole run", "measured"],
+  ["Faults", "Under faults", "acknowledged tasks", "value"],
+])("the README's line on %s has the result of '%s', and no other figures than that", (name, heading, row, column) => {
+  const quoted = numbersOfBullet(name);
+  expect(quoted).toContain(numbersIn(cellOf(heading, row, column))[0]!);
+  expect(quoted.filter((number) => !numbersIn(section(manual, heading)).includes(number))).toEqual([]);
+});

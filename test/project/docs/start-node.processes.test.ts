@@ -1,0 +1,51 @@
+/** The manual's program with `startNode`, as it is printed. */
+import { expect } from "bun:test";
+import { closeSync, openSync } from "node:fs";
+import { join } from "node:path";
+import { Project, WAIT_MS } from "../../cli/dev/project.ts";
+import { LINUX, needs } from "../../support/needs.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
+import { blocks } from "./markdown.ts";
+
+const ROOT = join(import.meta.dir, "../../..");
+const TASKS = 500;
+
+// A node's default logger ignores the errors of standard error by itself.
+for (const [stream, options] of Object.entries({ stdout: "", stderr: "logger: console," })) {
+  needs(LINUX).test(`the example of startNode parks no task when ${stream} is on a full disk`, async () => {
+    await using project = new Project();
+    const page = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
+    const example = blocks(page, "ts").find((text) => text.includes("await startNode("))!;
+    const program = example.replace('"vouch"', JSON.stringify(join(ROOT, "src/index.ts")));
+    project.write("main.ts", program.replace("startNode({", `$& ${options}`));
+    project.write(
+      "payments.ts",
+      `import { appendFileSync } from "node:fs";
+      appendFileSync("pids", process.pid + "\\n");
+      export default {
+        topic: "payments", onUnknown: "park", startAt: "earliest",
+        async execute({ id }, { signal }) {
+          process.${stream}.write("paying " + id + "\\n");
+          await Bun.sleep(5);
+          appendFileSync("ends", (signal.aborted ? "aborted" : "paid") + "\\n");
+        },
+      };`,
+    );
+    await project.vouch(["produce", "payments", "--count", String(TASKS), "--data-dir", "data"]);
+    const env = {
+      ...project.environment,
+      VOUCH_DATA_DIR: "data",
+      VOUCH_SINGLE_NODE: "true",
+      VOUCH_PEER_LISTEN: "127.0.0.1:0",
+    };
+    const full = openSync("/dev/full", "w");
+    const node = Bun.spawn([process.execPath, "main.ts"], { cwd: project.folder, env, stdio: ["ignore", full, full] });
+    closeSync(full);
+    const hasEnded = (): boolean => project.lines("ends").length === TASKS || node.exitCode !== null;
+    await waitUntil("the end of all tasks", hasEnded, WAIT_MS);
+    expect(project.lines("ends").filter((end) => end === "paid").length).toBe(TASKS);
+    expect((await project.vouch(["list", "--state", "parked"])).out).toBe("");
+    node.kill();
+    expect(await node.exited).toBe(0);
+  });
+}

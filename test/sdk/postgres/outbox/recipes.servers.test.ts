@@ -1,0 +1,215 @@
+/** Runs the manual's code for PostgreSQL as it is printed, in a project that has the package. */
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import type { Fault } from "../../../project/docs/effects/faults.ts";
+import { type Module, timesIn, WITH_POSTGRES } from "../../../project/docs/effects/modules.ts";
+import { expectEachEffectOnce } from "../../../project/docs/effects/trial.ts";
+import { blocks } from "../../../project/docs/markdown.ts";
+import { ROOT } from "../../../support/cluster-node.ts";
+import { VOUCH } from "../../../support/program.ts";
+import { startRestartablePostgres } from "../../../support/servers/postgres.ts";
+import { freePort, startProcess, temporaryFolder } from "../../../support/servers/processes.ts";
+import { LIMIT_MS, newDatabase, until } from "./support.ts";
+
+setDefaultTimeout(600_000);
+
+const stack = new AsyncDisposableStack();
+afterAll(() => stack.disposeAsync());
+const { url: serverUrl, restart } = await startRestartablePostgres(stack);
+const pageOf = (name: string): Promise<string> => Bun.file(join(ROOT, "docs/tasks", name)).text();
+const sections = (await pageOf("orms.md")).split(/^## /m);
+const recipesOf = (orm: string): string[] =>
+  blocks(
+    sections.find((section) => section.startsWith(orm))!,
+    "js",
+  );
+const exampleOf = async (page: string, part: string, language = "js"): Promise<string> =>
+  blocks(await pageOf(page), language).find((block) => block.includes(part))!;
+
+const PRISMA = ["prisma@7.10.1", "@prisma/client@7.10.1", "@prisma/adapter-pg@7.10.1"];
+const KYSELY = ["kysely@0.28.21"];
+const FILES = {
+  "package.json": '{ "type": "module" }',
+  "schema.js": `import { integer, pgTable, text } from "drizzle-orm/pg-core";
+    export const orders = pgTable("orders", { id: integer(), email: text() });
+    export const accounts = pgTable("accounts", { id: integer(), cents: integer() });`,
+  "schema.prisma": `generator client {\n provider = "prisma-client-js"\n}\ndatasource db {\n provider = "postgresql"\n}
+    model orders {\n id Int @id\n email String\n}\nmodel accounts {\n id Int @id\n cents Int\n}\n`,
+  // The second order has the id of the first, so its transaction fails. With `CHECK_AT_COMMIT`, it has enqueued by then.
+  "order.js": `import { placeOrder } from "./app.js";
+    await placeOrder(1, "ada@example.com");
+    await placeOrder(1, "bob@example.com").then(() => process.exit(1), () => process.exit(0));`,
+  "deposit.js": `import tasks from "./tasks.js";
+    const task = { reference: "deposits/d1", payload: { account: 1, cents: 5 } };
+    const run = () => tasks.execute(task, { signal: new AbortController().signal, log: console });
+    await run().then(() => process.exit(1), () => undefined);
+    await run();
+    await run();
+    process.exit(0);`,
+  "requests.js": `import { placeOrder } from "./app.js";
+    let next = 0;
+    await Promise.all(Array.from({ length: 8 }, async () => { while (next < 320) await placeOrder(next++, "ada"); }));
+    process.exit(0);`,
+  "bank.js": "export const bank = { pay() {} };",
+  // Calls the example until a call has failed and a later one has succeeded.
+  "outlive.js": `const { placeOrder, default: tasks } = await import(process.argv[2]);
+    const context = { app: await tasks?.setup?.(), token: 1, log: console };
+    const payload = { account: 1, cents: 5, sensor: "s", degrees: 1 };
+    const execute = (id) =>
+      tasks.execute({ reference: process.argv[2] + id, payload }, { ...context, signal: new AbortController().signal });
+    for (let id = 0, hasFailed = false; ; id++) {
+      const isDone = await (placeOrder ?? execute)(id, "ada").then(() => true, console.log);
+      if (isDone && hasFailed) process.exit(0);
+      if (isDone) console.log("the example works");
+      hasFailed ||= !isDone;
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    }`,
+};
+const CHECK_AT_COMMIT = "ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD UNIQUE (id) INITIALLY DEFERRED";
+/** Each order changes the one account, and notes its turn. */
+const CHANGE_ACCOUNT = `ALTER TABLE orders ADD turn int; CREATE FUNCTION book() RETURNS trigger LANGUAGE plpgsql AS $$
+  BEGIN UPDATE accounts SET cents = cents + 1 RETURNING cents INTO NEW.turn; RETURN NEW; END $$;
+  CREATE TRIGGER book BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION book()`;
+const ORMS: [name: string, mark: string, packages: readonly string[]][] = [
+  ["drizzle", "", []],
+  ["Kysely", " [long]", KYSELY],
+  ["Prisma", " [long]", PRISMA],
+];
+/** The first COMMIT of a task's row fails, after its handler has ended. */
+const FAIL_ONCE = `CREATE SEQUENCE commits; CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$
+  BEGIN IF nextval('commits') = 1 THEN RAISE 'the first commit fails'; END IF; RETURN NULL; END $$;
+  CREATE CONSTRAINT TRIGGER fail_once AFTER INSERT ON vouch_tasks INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION fail_once()`;
+
+/** `packages` are installed. They are too heavy for the repository's own dependencies. */
+async function openProject([app, tasks]: readonly string[], packages: readonly string[] = []) {
+  const { path } = stack.use(await temporaryFolder("vouch-outbox"));
+  const database = await newDatabase(stack, serverUrl);
+  database.pool.on("error", () => undefined); // a later test restarts the server
+  for (const [name, text] of Object.entries({ ...FILES, "app.js": app!, "tasks.js": tasks! }))
+    await Bun.write(join(path, name), text);
+  // With the last two, Prisma neither downloads the engine for migrations, nor asks for a newer version.
+  const env = { DATABASE_URL: database.url, PRISMA_SCHEMA_ENGINE_BINARY: Bun.which("true")!, CHECKPOINT_DISABLE: "1" };
+  const start = (...argv: string[]) => stack.use(startProcess(argv[0]!, argv, { cwd: path, env }));
+  const run = async (...argv: string[]): Promise<void> => {
+    const child = start(...argv);
+    expect(await child.exited, child.output()).toBe(0);
+  };
+  const flags = ["--prefer-offline", "--no-audit", "--ignore-scripts"];
+  if (packages.length > 0) await run("npm", "install", ...flags, "pg@8.23.1", ...packages);
+  mkdirSync(join(path, "node_modules"), { recursive: true });
+  symlinkSync(ROOT, join(path, "node_modules/vouch"));
+  for (const name of packages.length > 0 ? [] : ["pg", "drizzle-orm"])
+    symlinkSync(join(ROOT, "node_modules", name), join(path, "node_modules", name));
+  if (packages === PRISMA) await run("node", "node_modules/prisma/build/index.js", "generate");
+  return { ...database, path, start, run };
+}
+
+test("the example sends from Node.js, and vouch dev relays and runs its task", async () => {
+  const { run, start } = await openProject(blocks(await pageOf("outbox.md"), "js"));
+  await run("node", "order.js");
+  const dev = start(...VOUCH, "dev", "tasks.js", "--http-listen", `127.0.0.1:${await freePort()}`);
+  await dev.waitForOutput(/a mail about order 1/, LIMIT_MS);
+  dev.kill("SIGTERM");
+  expect(await dev.exited, dev.output()).toBe(0);
+});
+
+test.each(ORMS)("with %s, a rollback sends nothing, and a deposit is booked once%s", async (name, _, packages) => {
+  const code = recipesOf(name);
+  const { pool, column, path, run } = await openProject(code, packages);
+  await pool.query(`${FAIL_ONCE}; ${CHECK_AT_COMMIT}`);
+  const reset =
+    "TRUNCATE vouch_outbox, vouch_tasks, orders; UPDATE accounts SET cents = 0; ALTER SEQUENCE commits RESTART";
+  for (const runtime of ["node", process.execPath]) {
+    await run(runtime, "order.js");
+    const rows = await column("SELECT convert_from(key || payload, 'UTF8') FROM vouch_outbox");
+    expect(rows).toEqual(['ada@example.com{"order":1}']);
+    await run(runtime, "deposit.js");
+    expect(await column("SELECT cents FROM accounts")).toEqual([5]);
+    await pool.query(reset);
+  }
+  if (packages !== PRISMA) return;
+  // What the page warns of.
+  await Bun.write(
+    join(path, "tasks.js"),
+    `${code[1]!.split("export default")[0]} import pg from "pg"; import { postgresTasks } from "vouch/postgres";
+    export default postgresTasks({ topic: "deposits", pool: new pg.Pool({ connectionString: process.env.DATABASE_URL }),
+      execute: () => prisma.accounts.update({ where: { id: 1 }, data: { cents: { increment: 5 } } }) });`,
+  );
+  await run("node", "deposit.js");
+  expect(await column("SELECT cents FROM accounts")).toEqual([10]);
+});
+
+test.each(ORMS)(
+  "with %s, eight requests that change one account enqueue in the order of their changes%s",
+  async (name, _, packages) => {
+    const { pool, column, run } = await openProject(recipesOf(name), packages);
+    await pool.query(CHANGE_ACCOUNT);
+    await run("node", "requests.js");
+    const enqueued = await column(
+      "SELECT convert_from(payload, 'UTF8')::json -> 'order' FROM vouch_outbox ORDER BY position",
+    );
+    const changed = await column("SELECT id FROM orders ORDER BY turn");
+    expect([enqueued.length, enqueued.filter((id, i) => id !== changed[i]).length]).toEqual([320, 0]);
+  },
+);
+
+test("[long] each handler has its effect once through a second send, a rerun and a crash", async () => {
+  const { fences, ...deposits } = WITH_POSTGRES;
+  const { path, pool, url, run } = await openProject(["", ""], [...KYSELY, ...PRISMA, "drizzle-orm@0.45.4"]);
+  await run("node", "node_modules/prisma/build/index.js", "generate");
+  await pool.query('CREATE TABLE task_fences (reference text PRIMARY KEY, token text COLLATE "C" NOT NULL)');
+  const modules: Record<string, Module> = { fences: { ...fences, database: url } };
+  for (const [name, module] of Object.entries(deposits)) {
+    const own = await newDatabase(stack, serverUrl);
+    own.pool.on("error", () => undefined); // a later test restarts the server
+    const count = async (fault: Fault) => timesIn((await own.column("SELECT cents FROM accounts"))[0], fault);
+    modules[name] = { ...module, database: own.url, count };
+  }
+  await expectEachEffectOnce(path, modules);
+});
+
+const PG_EXAMPLES = [
+  await exampleOf("outbox.md", "placeOrder"),
+  await exampleOf("postgres.md", "postgresTasks"),
+  await exampleOf("node-handlers.md", "task_fences"),
+];
+const BUN_EXAMPLES = [
+  await exampleOf("batches.md", "new SQL", "ts"),
+  (await exampleOf("recipes.md", "sql.begin", "ts")).replace(/.*SQLite only.*/, ""),
+];
+
+test.each<[string, string, readonly string[], readonly string[]]>([
+  ["pg", "", [], PG_EXAMPLES],
+  ["Bun's SQL", " [long]", [], BUN_EXAMPLES],
+  ...ORMS.map((orm): [...typeof orm, string[]] => [...orm, recipesOf(orm[0])]),
+])(
+  "the examples with %s outlive a restart of PostgreSQL in the middle of a transaction%s",
+  async (_, __, packages, examples) => {
+    const { pool, column, path, start } = await openProject(examples, packages);
+    await pool.query(`CREATE TABLE task_fences (reference text PRIMARY KEY, token text);
+    CREATE TABLE readings (reference text, sensor text, degrees int); CREATE TABLE done (task text)`);
+    const [runtime, suffix] = examples === BUN_EXAMPLES ? [process.execPath, "ts"] : ["node", "js"];
+    await Promise.all(examples.map((example, i) => Bun.write(join(path, `${i}.${suffix}`), example)));
+    const children = examples.map((_, i) => start(runtime, "outlive.js", `./${i}.${suffix}`));
+    await Promise.all(children.map((child) => child.waitForOutput(/the example works/, LIMIT_MS)));
+    const holder = (await pool.connect()).on("error", () => undefined);
+    await holder.query("BEGIN; LOCK orders, accounts, task_fences, readings, done");
+    await until(
+      "each example to wait",
+      async () => (await column("SELECT 1 FROM pg_locks WHERE NOT granted")).length >= examples.length,
+    );
+    await restart();
+    holder.release(true);
+    for (const child of children) expect(await child.exited, child.output()).toBe(0);
+  },
+);
+
+test("each pool of pg in the manual and the examples has connectionTimeoutMillis", async () => {
+  const files = ["docs/**/*.md", "examples/*/src/*.ts"].flatMap((glob) => [...new Bun.Glob(glob).scanSync(ROOT)]);
+  const texts = await Promise.all(files.map((file) => Bun.file(join(ROOT, file)).text()));
+  const pools = texts.join().match(/(new (pg\.)?Pool\(|new PrismaPg\(|drizzle\(process)[^)]*/g)!;
+  expect(pools.length).toBeGreaterThan(10);
+  expect(pools.filter((pool) => !pool.includes("connectionTimeoutMillis"))).toEqual([]);
+});

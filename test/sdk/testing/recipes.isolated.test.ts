@@ -1,0 +1,178 @@
+/** Runs recipes as docs/tasks/recipes.md prints them, mostly in a test cell. */
+import { afterAll, afterEach, describe, expect, setSystemTime, test } from "bun:test";
+import { join } from "node:path";
+import { startTestCell } from "../../../src/sdk/testing/index.ts";
+import { blocks } from "../../project/docs/markdown.ts";
+import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
+
+const ROOT = join(import.meta.dir, "../../..");
+const OPTIONS = { timeoutMs: 60_000 };
+const HOUR_MS = 3_600_000;
+const page = await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text();
+
+let respond: (request: Request) => Promise<Response>;
+const service = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request) });
+const folder = await temporaryFolder("vouch-task-recipes");
+
+afterEach(() => void setSystemTime());
+afterAll(async () => {
+  await service.stop(true);
+  await folder.remove();
+});
+
+function recipeOf(topic: string): string {
+  return blocks(page, "ts")
+    .find((recipe) => recipe.includes(`topic: "${topic}"`))!
+    .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`);
+}
+
+/** The variables are replaced in the text, because other test files share this process and its environment. */
+async function importRecipe(topic: string) {
+  const source = recipeOf(topic)
+    .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
+    .replace(/process\.env\.\w+_URL/, `"${service.url.origin}"`);
+  const path = join(folder.path, `${topic}.ts`);
+  await Bun.write(path, source);
+  return import(path);
+}
+
+const codes = await importRecipe("codes");
+const indexing = await importRecipe("indexing");
+const prompts = await importRecipe("prompts");
+
+// This recipe comes with its own test, which the import declares.
+await Bun.write(join(folder.path, "invoices.ts"), recipeOf("invoices"));
+await Bun.write(
+  join(folder.path, "invoices-test.js"),
+  blocks(page, "js")
+    .find((block) => block.includes("./invoices.ts"))!
+    .replace('from "vouch/test"', `from "${ROOT}/src/sdk/testing/index.ts"`)
+    .replace("{ shiftRunAt", `{ timeoutMs: ${OPTIONS.timeoutMs}, shiftRunAt`),
+);
+await import(join(folder.path, "invoices-test.js"));
+
+describe("a task that expires", () => {
+  /** Runs a task that has an hour left. The provider's response to a POST is 500, and comes after that hour. */
+  async function runWithLateFailure({ isSent }: { isSent: boolean }) {
+    const expiresAtMs = Date.now() + HOUR_MS;
+    let posts = 0;
+    respond = async ({ method }) => {
+      if (method === "GET") return new Response(null, { status: isSent ? 200 : 404 });
+      posts++;
+      setSystemTime(expiresAtMs + 1);
+      return new Response(null, { status: 500 });
+    };
+    await using cell = await startTestCell(codes.default, OPTIONS);
+    return { ...(await cell.run("codes", { to: "anna", code: "1", expiresAtMs })), posts };
+  }
+
+  test("is sent before its deadline, and is dead without a request after it", async () => {
+    const sent: unknown[] = [];
+    respond = async (request) => Response.json(sent.push(await request.json()));
+    await using cell = await startTestCell(codes.default, OPTIONS);
+    const run = (id: string, expiresAtMs: number) => cell.run("codes", { to: "anna", code: "1", expiresAtMs }, { id });
+    expect(await run("early", Date.now() + HOUR_MS)).toMatchObject({ result: "executed" });
+    expect(await run("late", Date.now() - 1)).toMatchObject({ result: "dead", error: { message: "expired" } });
+    expect(sent).toEqual([{ reference: "codes/early", to: "anna", code: "1" }]);
+  });
+
+  test("is dead if its retry comes after the deadline", async () => {
+    expect(await runWithLateFailure({ isSent: false })).toMatchObject({
+      result: "dead",
+      error: { message: "expired" },
+      checks: ["not-executed"],
+      posts: 1,
+    });
+  });
+
+  test("counts as executed if its check finds the effect after the deadline", async () => {
+    expect(await runWithLateFailure({ isSent: true })).toMatchObject({ result: "checked", posts: 1 });
+  });
+});
+
+describe("a debounce", () => {
+  /** Returns the texts that the search service has stored, in order. `before` runs while a request is in flight. */
+  function serveIndex(before: (body: string) => Promise<unknown> = async () => undefined): string[] {
+    const stored: string[] = [];
+    respond = async (request) => {
+      const { body } = (await request.json()) as { body: string };
+      await before(body);
+      return Response.json(stored.push(body));
+    };
+    return stored;
+  }
+
+  /** The recipe reads the test's clock, which a test cell does not skip. */
+  const letTimePass = (ms: number): void => void setSystemTime(Date.now() + ms);
+
+  test("indexes the last save of each burst once, when the document has been quiet", async () => {
+    const stored = serveIndex();
+    await using cell = await startTestCell(indexing.default, OPTIONS);
+    for (const body of ["a", "ab", "abc"]) await indexing.save(cell, "bursts", body);
+    expect(await cell.skip(35_000)).toEqual([]);
+    letTimePass(30_000);
+    expect((await cell.settle()).filter(({ coalesced }) => coalesced)).toHaveLength(2);
+    expect(stored).toEqual(["abc"]);
+
+    await indexing.save(cell, "bursts", "abcd");
+    letTimePass(30_000);
+    await cell.settle();
+    expect(stored).toEqual(["abc", "abcd"]);
+  });
+
+  test("indexes a save that comes during a run, after that run", async () => {
+    await using cell = await startTestCell(indexing.default, OPTIONS);
+    const stored = serveIndex(async (body) => {
+      if (body !== "old") return;
+      await indexing.save(cell, "race", "new");
+      letTimePass(30_000);
+    });
+    await indexing.save(cell, "race", "old");
+    letTimePass(30_000);
+    await cell.settle();
+    expect(stored).toEqual(["old", "new"]);
+  });
+});
+
+describe("a long, paid call", () => {
+  const rowOf = async (id: string) => (await prompts.sql`select state, body from answers where id = ${id}`)[0];
+
+  test.each([
+    ["is repeated after a 429", [429, 200], "executed", "done"],
+    ["is dead after a 400", [400], "dead", "dead"],
+    ["is parked after a 503", [503], "parked", "parked"],
+  ])("%s, and the table says so", async (id, statuses, result, state) => {
+    let calls = 0;
+    respond = async () => new Response("an answer", { status: statuses[calls++] });
+    await using cell = await startTestCell(prompts.default, OPTIONS);
+    expect(await cell.run("prompts", { prompt: "" }, { id })).toMatchObject({ result });
+    await cell.settle();
+    expect([calls, (await rowOf(id)).state]).toEqual([statuses.length, state]);
+  });
+
+  test("keeps an answer that was stored before a crash, and does not pay for it again", async () => {
+    let calls = 0;
+    respond = async () => new Response(`answer ${++calls}`);
+    for (const [options, result] of [
+      [{ lose: "answer" }, "parked"],
+      [{}, "executed"],
+    ] as const) {
+      await using cell = await startTestCell(prompts.default, OPTIONS);
+      expect(await cell.run("prompts", { prompt: "" }, { id: "crash", ...options })).toMatchObject({ result });
+      await cell.settle();
+      expect([calls, await rowOf("crash")]).toEqual([1, { state: "done", body: "answer 1" }]);
+    }
+  });
+
+  test("is parked with its progress when its answer stalls", async () => {
+    let calls = 0;
+    respond = async () => (calls++, new Response(new ReadableStream({ start: (it) => it.enqueue("x".repeat(2_000)) })));
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("prompts", [{ value: "{}", headers: { "task-id": "stalls" } }]);
+    await cell.start(tasksOf({ ...prompts.default, handlerTimeoutMs: 2_000, effectSettleMs: 0 }));
+    await waitUntil("the failure", async () => (await rowOf("stalls")) !== undefined, 60_000);
+    const body = "the handler ran longer than 2000 ms (handlerTimeoutMs) (at 25 % progress)";
+    expect([calls, await rowOf("stalls")]).toEqual([1, { state: "parked", body }]);
+  });
+});

@@ -1,0 +1,187 @@
+/** The handlers' service is overloaded, down or silent. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { ROOT } from "../../../support/cluster-node.ts";
+import { defineCase } from "../harness/case.ts";
+import type { World } from "../harness/world.ts";
+import { Endpoint } from "../outside/endpoint.ts";
+import {
+  expectAllRunOnce,
+  expectNoStall,
+  expectReason,
+  inTurn,
+  secondsToRun,
+  SERVICE_IS_DOWN,
+  settled,
+  startCell,
+} from "./observe.ts";
+
+const THROWS_RESPONSE = 'throw new NothingHappened("too many mails", { cause: response })';
+const THROWS_NOTHING_HAPPENED =
+  'throw new NothingHappened("too many", { retryAfterMs: 1_000 * Number(response.headers.get("retry-after")) })';
+
+/** The e-mail module of the docs, with another topic, another `throw`, and automatic retries. */
+function mailModule(topic: string, throws: string): string {
+  const blocks = readFileSync(join(ROOT, "docs/tasks/recipes.md"), "utf8").split(/^```.*$/m);
+  const source = blocks.find((block) => block.includes('topic: "mails"') && block.includes(THROWS_RESPONSE));
+  if (source === undefined) throw new Error(`expected a module for "mails" with ${THROWS_RESPONSE} in the docs`);
+  return source
+    .replace('"mails"', `"${topic}"`)
+    .replace(THROWS_RESPONSE, throws)
+    .replace(/^ *retry: .*\n/m, "");
+}
+
+/** Takes a number of mails in each period. Answers the others with 429 and the seconds until the next period. */
+class Provider {
+  readonly sent: string[] = [];
+  /** Requests for a mail that came before the time that its last response had named. */
+  impatient = 0;
+  readonly #notBefore = new Map<string, number>();
+  #periodEnd = 0;
+  #left = 0;
+
+  answer(mail: string, { perPeriod, periodMs }: MailSize): Response {
+    const now = performance.now();
+    if (now < (this.#notBefore.get(mail) ?? 0)) this.impatient++;
+    if (now >= this.#periodEnd) [this.#periodEnd, this.#left] = [now + periodMs, perPeriod];
+    if (this.#left-- > 0) return new Response(`mail ${this.sent.push(mail)}`);
+    const seconds = Math.ceil((this.#periodEnd - now) / 1_000);
+    this.#notBefore.set(mail, now + seconds * 1_000 - CLOCKS_DIFFER_MS);
+    return new Response("too many", { status: 429, headers: { "retry-after": String(seconds) } });
+  }
+}
+
+/** Timers and the times in records are whole milliseconds. */
+const CLOCKS_DIFFER_MS = 10;
+const MAIL_SIZE = { mails: 60, perPeriod: 10, periodMs: 5_000 };
+type MailSize = typeof MAIL_SIZE;
+
+async function sendMails(world: World, size: MailSize, throws: string): Promise<void> {
+  const { mails, perPeriod, periodMs } = size;
+  const provider = new Provider();
+  await using endpoint = await Endpoint.reserve();
+  endpoint.serve(async (request) => provider.answer(((await request.json()) as { name: string }).name, size));
+  const module = join(world.folder, "mails.ts");
+  const cell = await world.cell({ modules: [module], environment: { MAILER_URL: endpoint.url } });
+  writeFileSync(module, mailModule(cell.topic, throws));
+  await inTurn(() => cell.start(3).then(() => settled(cell)));
+  await cell.load(mails, () => ({ to: "anna@example.org" }));
+  const paceMs = (mails / perPeriod) * periodMs;
+  const seconds = cell.secondsUntil(() => provider.sent.length >= mails, 3 * paceMs);
+  await cell.waitFor("the first mails", () => provider.sent.length >= perPeriod, paceMs);
+  const names = Array.from({ length: mails }, (_, index) => `task-${index}`);
+  const waiting = (): string => names.findLast((name) => !provider.sent.includes(name)) ?? names[0]!;
+  await expectReason(world, cell, { task: waiting, reason: SERVICE_IS_DOWN });
+  world.did(`3 nodes, ${mails} mails; the provider takes ${perPeriod} per ${periodMs} ms, and else answers 429`);
+  world.speed.expectAtMost("seconds until all have left", await seconds, (paceMs + 2 * periodMs) / 1_000);
+  world.expectEqual(
+    "mails, different ones",
+    `${provider.sent.length}, ${new Set(provider.sent).size}`,
+    `${mails}, ${mails}`,
+  );
+  world.expectEqual("requests before their Retry-After", provider.impatient, 0);
+  world.expectEqual("letters", (await cell.count()).reasons, "");
+  expectNoStall(world, cell);
+}
+
+defineCase({
+  name: "rate-limit",
+  title: "the e-mail module of the docs sends all mails at the pace of a provider that answers 429",
+  full: MAIL_SIZE,
+  run: (world, size) => sendMails(world, size, THROWS_RESPONSE),
+});
+
+defineCase({
+  name: "rate-limit-thrown",
+  title: "a handler that throws `NothingHappened` with `retryAfterMs` sends all mails at the provider's pace",
+  full: MAIL_SIZE,
+  run: (world, size) => sendMails(world, size, THROWS_NOTHING_HAPPENED),
+});
+
+defineCase({
+  name: "quiet-outage",
+  title: "the tasks of a quiet topic all run when their service is back after two minutes",
+  // With three nodes, none sees enough failures to take the topic for failing.
+  full: { downMs: 120_000, everyMs: 3_000 },
+  async run(world, { downMs, everyMs }) {
+    await using service = await Endpoint.reserve();
+    const cell = await startCell(world, 3, { tasks: { service: service.url } });
+    cell.feed(1_000 / everyMs, () => ({}));
+    await Bun.sleep(downMs);
+    await cell.stopFeeding();
+    await expectReason(world, cell, { task: "task-0", reason: SERVICE_IS_DOWN });
+    service.serve();
+    const backAt = performance.now();
+    world.did(`3 nodes; a task comes every ${everyMs} ms; the service refuses connections for ${downMs / 1_000} s`);
+    // docs/reference/automatic-retries.md: without a check, the oldest task's next retry can be the one at 8 minutes.
+    await expectAllRunOnce(world, cell, 8 * 60_000 - downMs);
+    world.note("seconds from its return until all have run", (performance.now() - backAt) / 1_000);
+  },
+});
+
+defineCase({
+  name: "silent-service",
+  title: "tasks whose service never answers are not parked as poison, and run when it answers again",
+  // With three nodes, none sees enough failures to take the topic for failing.
+  full: { tasks: 25, handlerTimeoutMs: 300, silentMs: 40_000 },
+  async run(world, { tasks, handlerTimeoutMs, silentMs }) {
+    await using service = await Endpoint.reserve();
+    const back = Promise.withResolvers<void>();
+    service.serve(() => back.promise.then(() => new Response("done")));
+    const cell = await startCell(world, 3, {
+      options: { handlerTimeoutMs },
+      tasks: { service: service.url, check: "truth" },
+    });
+    await cell.load(tasks);
+    await Bun.sleep(silentMs);
+    back.resolve();
+    world.did(`3 nodes, ${tasks} tasks with a check; each attempt ends at its limit for ${silentMs / 1_000} s`);
+    world.expectAtLeast("time-outs of each task", Math.min(...cell.record.starts.values()), 4);
+    await expectAllRunOnce(world, cell);
+  },
+});
+
+/** The default of the node option `checkConcurrency`. */
+const CHECK_SLOTS = 10;
+
+defineCase({
+  name: "refused-checks",
+  title: "checks slow down like attempts while their service refuses connections",
+  full: { nodes: 3, tasks: 3_000, downMs: 120_000 },
+  async run(world, { nodes, tasks, downMs }) {
+    await using service = await Endpoint.reserve();
+    const cell = await startCell(world, nodes, { tasks: { service: service.url, check: "service" } });
+    await cell.load(tasks);
+    const began = performance.now();
+    await Bun.sleep(downMs);
+    await expectReason(world, cell, { task: "task-0", reason: /checks per second|its service is down or busy/ });
+    world.did(`${nodes} nodes, ${tasks} tasks; their service refuses handlers and checks for ${downMs / 1_000} s`);
+    const seconds = Math.ceil((performance.now() - began) / 1_000);
+    world.expectAtMost("checks", cell.checks().length, nodes * CHECK_SLOTS * (seconds + 1));
+    world.note("attempts", cell.record.allStarts);
+    service.serve();
+    const backAt = performance.now();
+    await expectAllRunOnce(world, cell);
+    world.note("seconds from its return until all have run", (performance.now() - backAt) / 1_000);
+  },
+});
+
+defineCase({
+  name: "cut-off-from-service",
+  title: "the tasks of a node that cannot reach the service run on the other nodes within a minute",
+  full: { tasks: 300 },
+  async run(world, { tasks }) {
+    await using service = await Endpoint.reserve();
+    await using unreachable = await Endpoint.reserve();
+    service.serve();
+    const cell = await world.cell({ tasks: { service: service.url } });
+    await cell.start(2);
+    await cell.start(1, { tasks: { service: unreachable.url } });
+    await settled(cell);
+    world.did(`3 nodes, ${tasks} tasks; the service refuses the connections of one node`);
+    world.speed.expectAtMost("seconds until all have run", await secondsToRun(cell, { count: tasks }), 60);
+    const refused = [...cell.record.starts.values()].filter((starts) => starts > 1);
+    world.expectAtLeast("tasks that met that node", refused.length, tasks / cell.partitions);
+    await expectAllRunOnce(world, cell);
+  },
+});

@@ -1,0 +1,257 @@
+/** V6, V7 and V11: no healthy task waits for the trouble of another task, and no wake-up is missed. */
+import { MISSED_WAKE_UP } from "../../../../src/core/member/sweep.ts";
+import { quarantineMs } from "../../../../src/core/protocol/settings.ts";
+import type { HistoryEvent, HistoryEventOf } from "../history.ts";
+import type { Observer, Run, SimulationSettings, World } from "../observer.ts";
+import { FIRST_TOPIC, partitionOf, topicOf } from "../partition-numbers.ts";
+import { FAILING_PACE_MS } from "../troubles.ts";
+import { keyOf, recordsOf, violated } from "./checker.ts";
+import { operatorLimitsOf } from "./operator-limits.ts";
+import { keyWaitsOf } from "./order.ts";
+import { pacedChecksOf } from "./paced-checks.ts";
+import { busyKeysOf } from "./per-key.ts";
+import { refusedCallsOf } from "./refused-calls.ts";
+import { stoppedPartitions } from "./stopped.ts";
+import { REQUEST_MS } from "./working.ts";
+
+/** The time allowed for delivery, claim and commit, and for slow start. */
+const START_MS = 2_500;
+/** The time allowed for the trip through `<topic>.later`. */
+const LATER_MS = 2_000;
+/** Nodes read the pauses every second. */
+const RESUME_MS = 1_100;
+/** docs/internals/rules/timings.md: after refusals, a batch may take this long to fill. */
+const REGROUP_MS_MAX = 2_000;
+
+interface Waiting {
+  readonly record: HistoryEventOf<"produced">;
+  /** From this time on, nothing but other work explains the wait. */
+  since: number;
+}
+
+/** How long the cell may need until it works again after a fault. */
+function recoveryMs({ timing, effectSettleMs }: SimulationSettings): number {
+  const { sessionMs, uncleanStartAfterMs, kafkaSessionMs, kafkaRebalanceMs, handlerTimeoutMs } = timing;
+  const takeoverMs = Math.max(kafkaSessionMs + kafkaRebalanceMs, REQUEST_MS) + quarantineMs(timing) + effectSettleMs;
+  return sessionMs + uncleanStartAfterMs + takeoverMs + handlerTimeoutMs;
+}
+
+/** A node whose handlers hang drains without any fault, and its partitions move before its process ends. */
+function disturbs(event: HistoryEvent): boolean {
+  if (event.type === "role") return event.role === "draining";
+  return event.type === "fault" || event.type === "heal" || (event.type === "process" && event.at > 0);
+}
+
+/** The slots that a topic's untried tasks get for certain: its share, without the tenths for retries and checks. */
+function slotsOf({ concurrency, topicConcurrency, newPartitions }: SimulationSettings): number {
+  const share = Math.min(topicConcurrency, Math.floor(concurrency / (newPartitions > 0 ? 2 : 1)));
+  return share - 2 * Math.ceil(share / 10);
+}
+
+/**
+ * V6: a healthy task starts as soon as the slots have done the healthy work before it, and one first attempt of each
+ * task before it in its own topic. Handlers are not preempted, so it may also wait for the longest one that runs.
+ * It is not judged while the cell recovers or lacks nodes, in a stopped partition, or while a limit holds it.
+ */
+export function healthyTasksStart(world: World): Observer {
+  const stopped = stoppedPartitions(world);
+  const records = recordsOf(world);
+  const keys = keyWaitsOf(world);
+  const busyKeys = busyKeysOf(world);
+  const pacedChecks = pacedChecksOf(world);
+  const refusedCalls = refusedCallsOf(world);
+  const limits = operatorLimitsOf(world);
+  const waiting = new Map<string, Waiting>();
+  /** By the topic's index. A pause explains no wait in the other topic. */
+  const pausedUntil = [0, 0];
+  /** A rerun begins as an untried task. */
+  const rerun = new Set<string>();
+  /** The tasks that have a requeued record in `<topic>.later`. */
+  const moved = new Set<string>();
+  /** By partition: the position of the last commit of another client. The cell skips the records below it (R7). */
+  const skippedBelow: number[] = [];
+  /** A task has its slot while its batch fills. By task id until its run begins, and then by the run's number. */
+  const joinedAt = new Map<string | number, number>();
+  const slotTakenAt = ({ number, startedAt }: Run): number =>
+    Math.max(joinedAt.get(number) ?? startedAt, startedAt - REGROUP_MS_MAX);
+  let calmFrom = world.settings.timing.sessionMs;
+
+  /** Returns for how long the run explains the wait, as the time of one slot. */
+  const workOf = (run: Run, { record, since }: Waiting, overheadMs: number): number => {
+    const isOwnTopic = topicOf(run.partition, world.settings) === topicOf(record.partition, world.settings);
+    const ms = Math.min(run.endedAt, world.now) - Math.max(slotTakenAt(run), since) + overheadMs;
+    const isTroubled = run.trouble !== null;
+    // With so few slots that retries and checks cannot have their own, all work takes turns.
+    const takesTurns = slotsOf(world.settings) < 1 && (isOwnTopic || world.settings.concurrency < 2);
+    if (!isOwnTopic) return isTroubled && !takesTurns ? 0 : ms;
+    const isFirst =
+      world.runsByTask.get(run.taskId)![0] === run || records.of(run.taskId).length > 1 || rerun.has(run.taskId);
+    if (isTroubled && !isFirst && !takesTurns) return 0;
+    return run.outcome === "success" && !isTroubled ? ms : Math.max(ms, FAILING_PACE_MS + overheadMs);
+  };
+
+  /** R27: all nodes share the limits of a topic, so each of its runs may come first, and a check before each. */
+  const turnsMs = ({ record, since }: Waiting, overheadMs: number): number => {
+    const topic = topicOf(record.partition, world.settings);
+    const { concurrency, perSecond } = limits.strictest(topic, since);
+    if (concurrency === undefined && perSecond === undefined) return 0;
+    const startMs = 2_000 / (perSecond ?? Infinity) + overheadMs;
+    let ms = startMs;
+    for (const run of world.runs) {
+      if (topicOf(run.partition, world.settings) !== topic || run.endedAt < since || run.startedAt === Infinity)
+        continue;
+      ms +=
+        startMs +
+        (concurrency === undefined ? 0 : Math.min(run.endedAt, world.now) - Math.max(slotTakenAt(run), since));
+    }
+    return ms;
+  };
+
+  /** R21, R23d: with so few slots that checks cannot have their own, they take every second start of a failing topic. */
+  const checksMs = ({ record, since }: Waiting): number => {
+    if (slotsOf(world.settings) >= 1) return 0;
+    const isCompeting = ({ node, partition }: { readonly node: string; readonly partition: number }): boolean =>
+      topicOf(partition, world.settings) === topicOf(record.partition, world.settings) &&
+      (record.runAt > 0 || node === world.owner[record.partition]);
+    const checks = [...pacedChecks.withoutHandler].filter((check) => check.at >= since && isCompeting(check));
+    const runs = world.runs.filter((run) => run.startedAt >= since && run.startedAt < Infinity && isCompeting(run));
+    return Math.min(checks.length, runs.length + 1) * FAILING_PACE_MS;
+  };
+
+  const boundOf = (task: Waiting): number => {
+    const { timing, latencyMs } = world.settings;
+    const { partition, runAt } = task.record;
+    const overheadMs = timing.commitIntervalMs + 8 * latencyMs[1];
+    let workMs = 0;
+    let longestMs = 0;
+    for (const run of world.runs) {
+      // Any node may get a delayed task.
+      if (runAt === 0 && run.node !== world.owner[partition]) continue;
+      if (run.endedAt + FAILING_PACE_MS < task.since || run.startedAt === Infinity) continue;
+      workMs += Math.max(0, workOf(run, task, overheadMs));
+      longestMs = Math.max(longestMs, Math.min(run.endedAt, world.now) - run.startedAt);
+    }
+    return (
+      START_MS +
+      (runAt > 0 ? LATER_MS : 0) +
+      turnsMs(task, overheadMs) +
+      checksMs(task) +
+      longestMs +
+      workMs / Math.max(1, slotsOf(world.settings))
+    );
+  };
+
+  /**
+   * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28), a refused batch
+   * (R23d), or the circuit breaker (R23e).
+   */
+  const isLimited = ({ record: { partition, offset, runAt, taskId } }: Waiting): boolean => {
+    const { spanMax, trouble, hasCheck, onUnknown } = world.settings;
+    if (world.now < pausedUntil[topicOf(partition, world.settings)]!) return true;
+    if (stopped.has(partition) || offset >= (world.committed[partition] ?? 0) + spanMax) return true;
+    if (runAt === 0 && offset < Math.max(world.committed[partition] ?? 0, world.logStart[partition] ?? 0)) return true;
+    if (!moved.has(taskId) && offset < Math.min(skippedBelow[partition] ?? 0, world.committed[partition] ?? 0))
+      return true;
+    if (keys.isBehind(partition, offset) || busyKeys.isLimited(partition, offset)) return true;
+    const node = runAt > 0 || moved.has(taskId) ? undefined : world.owner[partition];
+    if (refusedCalls.holdsBack(topicOf(partition, world.settings), node)) return true;
+    const hasBreaker = trouble?.kind === "timeout" && !hasCheck && onUnknown !== "execute";
+    return hasBreaker && (trouble.scope === "node" || topicOf(partition, world.settings) === 0);
+  };
+
+  const lacksHandler = ({ record }: Waiting): boolean =>
+    topicOf(record.partition, world.settings) > 0 && !world.nodes.values().some(({ knowsNew }) => knowsNew);
+
+  /** A fault can keep nodes down for longer than the cell needs to recover. Without `minInSync` nodes no task starts. */
+  const lacksNodes = (): boolean =>
+    [...world.nodes.values()].filter(({ process }) => process.state !== "dead").length < world.settings.minInSync;
+
+  /** Once a reschedule is requested, the later of the two times may apply. */
+  const postpone = (ids: readonly string[], runAt: number): void => {
+    for (const id of ids) {
+      const task = waiting.get(id);
+      if (task !== undefined) waiting.set(id, { ...task, since: Math.max(task.since, runAt) });
+    }
+  };
+
+  const recordEvent = (event: HistoryEvent): void => {
+    if (event.type === "batch-join") joinedAt.set(event.taskId, event.at);
+    else if (event.type === "handler-start") joinedAt.set(event.run, joinedAt.get(event.taskId) ?? event.at);
+    if (event.type === "produced") {
+      // Records with the same task id wait for each other (J5).
+      if (event.isTroubled || records.of(event.taskId).length > 1) waiting.delete(event.taskId);
+      else waiting.set(event.taskId, { record: event, since: Math.max(event.at, event.runAt) });
+    } else if (event.type === "handler-start" || event.type === "check-start" || event.type === "dropped")
+      waiting.delete(event.taskId);
+    else if (event.type === "set-aside" && event.kind !== "later") waiting.delete(event.taskId);
+    else if (event.type === "set-aside") moved.add(event.taskId);
+    else if (event.type === "committed" && event.node === "") skippedBelow[event.partition] = event.position;
+    else if (event.type === "pause")
+      pausedUntil[event.topic === FIRST_TOPIC ? 0 : 1] = event.action === "pause" ? Infinity : event.at + RESUME_MS;
+    else if (event.type === "decision" && event.action === "cancel") waiting.delete(event.taskId);
+    else if (event.type === "row" && event.end === "cancelled") waiting.delete(event.taskId);
+    else if (event.type === "action" && event.runAt !== undefined) postpone(event.ids!, event.runAt);
+    else if (event.type === "decision") rerun.add(event.taskId);
+    else if (disturbs(event)) {
+      calmFrom = event.at + recoveryMs(world.settings);
+      // The record may be gone, or a node's clock may say that its time has not come.
+      if (event.type === "fault" && (event.kind === "truncation" || event.kind === "clock-jump")) calmFrom = Infinity;
+    }
+  };
+
+  return {
+    onHistory(event) {
+      if (calmFrom < Infinity) recordEvent(event);
+    },
+    everyMs: 500,
+    afterEvent() {
+      // A node whose memory is full reads on only when tasks end (R21).
+      if (world.now < calmFrom || world.lastingFaults.length > 0 || world.settings.recordBytes > 0) return;
+      if (lacksNodes()) return;
+      const held = stopped.dueTaskIds();
+      for (const [taskId, task] of waiting) {
+        const mustWait = isLimited(task) || lacksHandler(task) || (moved.has(taskId) && held.has(taskId));
+        task.since = Math.max(task.since, mustWait ? world.now : calmFrom);
+        const waitedMs = world.now - task.since;
+        if (waitedMs <= START_MS) continue;
+        const boundMs = boundOf(task);
+        if (waitedMs <= boundMs) continue;
+        const name = `${keyOf(task.record.partition, task.record.offset)} (${taskId})`;
+        violated("V6", `${name} waits since ${task.since}, now ${world.now}; other work explains ${boundMs} ms`);
+      }
+    },
+  };
+}
+
+/**
+ * V7: no node raises the alarm `stalled`, which means that it has work and free slots, and starts nothing without a
+ * reason.
+ */
+export function neverStalled(world: World): Observer {
+  return {
+    quietSteps: [],
+    onStep(node, _event, effects) {
+      for (const effect of effects)
+        if (effect.type === "stalled" && !effect.isOver)
+          violated(
+            "V7",
+            `${node.name} says at ${world.now} that partition ${partitionOf(effect.partitionId)} has stalled`,
+          );
+    },
+  };
+}
+
+/**
+ * V11: the sweep of all partitions with unfinished tasks hides a missed wake-up from the other checkers. So it must
+ * find no work.
+ */
+export function noWakeUpIsMissed(world: World): Observer {
+  return {
+    quietSteps: [],
+    onStep(node, _event, effects) {
+      for (const effect of effects)
+        if (effect.type === "log" && effect.message.startsWith(MISSED_WAKE_UP))
+          violated("V11", `${node.name} at ${world.now}: ${effect.message}`);
+    },
+  };
+}

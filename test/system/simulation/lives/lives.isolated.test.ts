@@ -1,0 +1,48 @@
+/** The property test of one id's life. `oracle.ts` has the properties. */
+import { beforeAll, expect, test } from "bun:test";
+import fc from "fast-check";
+import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { live } from "./live.ts";
+import { judge } from "./oracle.ts";
+import { anyLife, drawCell, drawCellWithWrongClocks, type Life, LIVES_PER_CELL, type Setting } from "./plans.ts";
+
+beforeAll(loadKeyHash);
+
+/** A cell with a check and outages, and a calm one in which the remedies find more to act on. */
+const QUICK_SEEDS = [29, 11];
+const FIRST_SEED = Number(process.env["TEST_FIRST_SEED"] ?? 1);
+const LONG_SEEDS = Array.from({ length: 2_000 / LIVES_PER_CELL }, (_, index) => FIRST_SEED + index);
+const SHRINKS_MS = 60_000;
+
+test.each(QUICK_SEEDS)("the lives of seed %d keep every promise", checkSeed);
+test.each(LONG_SEEDS)("[long] the lives of seed %d keep every promise", checkSeed);
+test.each(LONG_SEEDS.slice(0, 500 / LIVES_PER_CELL))("[long] so do those of seed %d with wrong clocks", (seed) =>
+  checkCell(drawCellWithWrongClocks(seed)),
+);
+
+function checkSeed(seed: number): void {
+  checkCell(drawCell(seed));
+}
+
+function checkCell({ setting, lives }: ReturnType<typeof drawCell>): void {
+  const failures = findFailures(setting, lives);
+  if (failures[0] !== undefined) shrink(setting, failures[0].life);
+  expect(failures).toEqual([]);
+}
+
+function findFailures(setting: Setting, lives: readonly Life[]) {
+  return live(setting, lives)
+    .map(({ facts, log }, index) => ({ faults: judge(facts), setting, life: lives[index]!, log }))
+    .filter(({ faults }) => faults.length > 0);
+}
+
+/** Throws with the shortest form of the life that still fails in a cell of its own. Returns if it needs neighbours. */
+function shrink(setting: Setting, life: Life): void {
+  const property = fc.property(anyLife, (shorter) => expect(findFailures(setting, [shorter])).toEqual([]));
+  fc.assert(property, {
+    examples: [[life]],
+    numRuns: 1,
+    skipAllAfterTimeLimit: SHRINKS_MS,
+    includeErrorInReport: true,
+  });
+}

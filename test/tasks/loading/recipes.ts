@@ -1,0 +1,27 @@
+/** Makes task modules of the code in docs/tasks/payloads.md. */
+import { symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { blocks } from "../../project/docs/markdown.ts";
+
+export const ROOT = join(import.meta.dir, "../../..");
+
+const PAGE = await Bun.file(join(ROOT, "docs/tasks/payloads.md")).text();
+export const RECIPES = blocks(PAGE, "ts");
+export const SWITCH_OF_IDS = blocks(PAGE, "js").find((code) => code.includes("source.lsn")) ?? "";
+
+/** Returns the paths of the modules, and of their `shop.ts`. */
+export async function writeRecipes(folder: string, registryUrl: string): Promise<{ modules: string[]; shop: string }> {
+  const shop = join(folder, "shop.ts");
+  await Bun.write(
+    shop,
+    `export const registryUrl = "${registryUrl}";
+     export const handled: [string, unknown][] = [];
+     export const handle = async (reference: string, what: unknown) => void handled.push([reference, what]);`,
+  );
+  await Bun.write(join(folder, "package.json"), '{ "type": "module" }');
+  await symlink(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  const modules = RECIPES.map((_, i) => join(folder, `recipe-${i}.ts`));
+  for (const [i, code] of RECIPES.entries())
+    await Bun.write(modules[i]!, code.replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`));
+  return { modules, shop };
+}
