@@ -32,7 +32,8 @@ import { bitsEnd, reduceToDoubts, RESERVED_RANGES_MAX, parseMetadata } from "./p
 import { applyCancelMarkers } from "./marker-scan.ts";
 import { compareOriginalRecords } from "./original-records.ts";
 import { queueByKey } from "./partition/order.ts";
-import { pausePartition, stopPartition, stopReplaced, stopIfLogDiverged } from "./pauses.ts";
+import { pausePartition } from "./back-pressure.ts";
+import { stopPartition, stopReplaced, stopIfLogDiverged } from "./stopped-partitions.ts";
 import type { MemberState } from "./state/state.ts";
 import { Flag, isFinal, isUnstarted, LocalTaskState, type RevokedTask } from "./partition/task-life.ts";
 import { PartitionState } from "./partition/partition-state.ts";
@@ -98,7 +99,7 @@ function createPartitionState(state: MemberState, assigned: AssignedEvent): Part
     position: committed ?? (atEnd ? latest : logStart),
     logStart,
     logEnd,
-    paused: state.paused || (state.draining && !group.readsToCommit),
+    paused: state.isSuspended || (state.draining && !group.readsToCommit),
     hadCommit: committed !== null,
     commit: !ours ? null : isCurrent ? commit : reduceToDoubts(commit, logEnd),
     otherCluster: isOtherCluster ? commit.clusterUuid : "",

@@ -34,7 +34,8 @@ import { applyVerdicts } from "./verdicts.ts";
 import { Commits } from "./commits/commits.ts";
 import { HandOver } from "./commits/hand-over.ts";
 import { assign, deliver, takePartitionInfo } from "./intake.ts";
-import { isFullOfDoubts, mayFetch, takePartitionProblem, resumePartition, setSuspended } from "./pauses.ts";
+import { isFullOfDoubts, mayFetch, resumePartition, setSuspended } from "./back-pressure.ts";
+import { stopIfFinished, takePartitionProblem } from "./stopped-partitions.ts";
 import { takeCheckResult } from "./check-results.ts";
 import { cancelMarkedTasks } from "./decisions.ts";
 import { MarkerScan } from "./marker-scan.ts";
@@ -347,9 +348,8 @@ export class Member {
     const { state } = this;
     this.#isLeaderCutOff = isLeaderCutOff;
     // A shortcut for the frequent case that this node only acknowledges the grant of another node's task.
-    if (isRoutine && !state.scheduler.hasWoken && !state.paused && state.doubtCount === 0)
+    if (isRoutine && !state.scheduler.hasWoken && !state.isSuspended && state.doubtCount === 0)
       return this.reports.advance();
-    // `state.paused` is set here: the node fetches nothing while it has no leader.
     setSuspended(state, !state.lease.valid(now) || !state.admitted);
     // A node that was cut off from its leader has left the group. If it has stayed admitted, `admit` does not join
     // again.
@@ -394,6 +394,7 @@ export class Member {
     const { changed } = state.active;
     for (const partition of changed) {
       if (state.partitions.get(partition.partitionId) !== partition) continue;
+      stopIfFinished(state, partition);
       resumePartition(state, partition);
       beginDueWrites(state, partition);
       endWithoutStart(state, partition);

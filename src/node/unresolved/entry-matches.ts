@@ -1,6 +1,14 @@
 /**
- * Collects the rows of the journal that may change entries of `UnresolvedTaskIndex`. The index knows only the hashes of
- * its task ids. So `add` matches by hash, and `findChange` compares the full ids once the entries have been read.
+ * Finds the new rows of the journal that change an entry of `UnresolvedTaskIndex`. An entry is the record of a delayed,
+ * dead or parked task in `<topic>.later`. A row changes it if, for example, it says that the task was executed or closed.
+ *
+ * This takes two steps, because the index keeps only a hash of each entry's task id in memory. `add` notes each row whose
+ * id has such a hash as a *match*. The index then reads the matched entries from Kafka, and `findChange` compares the
+ * full ids.
+ *
+ * Example: the entry at offset 7 is the dead task "pay-1", and a new row says that "pay-1" was executed. `add` notes the
+ * match, the index reads offset 7, and `findChange` returns the update "executed". Had the row been about another id with
+ * the same hash, `findChange` would return null.
  */
 import type { UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
 import { type Decision, findDecidedRecord } from "../../core/protocol/decisions.ts";

@@ -1,4 +1,10 @@
-/** The attempts that `batched.ts` gathers into batches, and how each of them ends. */
+/**
+ * The node starts each task of a batch separately, and waits for a promise. A `Run` holds that task and the functions
+ * that resolve or reject its promise, while `batched.ts` collects the batch. This file ends the runs of a batch.
+ *
+ * Example: the user's function gets three tasks, and returns `["executed", error, "executed"]`. `settle` then resolves
+ * the first and the third run, and rejects the second with that error.
+ */
 import { copyData } from "../../util/copy-data.ts";
 import { isError, shownField } from "../../util/values.ts";
 import { watchChanges } from "../../util/watch-changes.ts";

@@ -35,7 +35,7 @@ import { countAbortedRuns } from "./aborted-runs.ts";
 import { limitOverReservation } from "./over-reservation.ts";
 import { buildCommitContent } from "./commit-content.ts";
 import { releaseCommittedKeys, findKeyEndsForCommit } from "../partition/order.ts";
-import { stopPartition } from "../pauses.ts";
+import { stopPartition } from "../stopped-partitions.ts";
 import { formatMetadata, parseMetadata } from "../partition/metadata.ts";
 import { type NextTasks, NOTHING_NEXT } from "../partition/reserved-offsets.ts";
 import type { MemberState } from "../state/state.ts";

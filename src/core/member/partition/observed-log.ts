@@ -1,7 +1,7 @@
 /**
  * What this node has seen of a partition's log: its bounds, and where its log epoch (Kafka's leader epoch) rises.
  * Epochs never fall along a log, so they show when a broker has lost records and other ones took their offsets
- * (`pauses.ts`).
+ * (`../stopped-partitions.ts`).
  */
 
 export class ObservedLog {

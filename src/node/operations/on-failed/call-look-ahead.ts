@@ -1,13 +1,16 @@
 /**
- * Decides which calls of `onFailed` are looked up before they ask, for `FailureLookUps`. It knows only the offsets of
- * one topic's dead letters.
+ * Chooses the dead letters whose task ids `FailureLookUps` looks up in advance.
  *
- * Calls that wait for a search hold their slots, so the next search should begin while answers are left. But answers
- * that expire unused cost CPU, which makes the calls slower still. So a search looks ahead by twice the calls that have
- * come since the last one, and the next is due when half of that is used up.
+ * Before each call of `onFailed`, the node must know whether another record with that task id has succeeded. A search
+ * costs the same for one id as for a thousand, and a call that waits for a search occupies a slot. So each search also
+ * covers the next dead letters of the partition, and their calls find the answer ready. But an answer expires after a
+ * moment, so to look too far ahead only wastes CPU.
  *
- * Example: 100 calls have come, the last at offset 499. The search takes 500 to 699, and the call at 600 makes the next
- * one due. By then 101 further calls have come, so that search takes 700 to 802.
+ * The rule: a search looks ahead by twice the number of calls since the last search. The next search begins when half of
+ * those answers are used.
+ *
+ * Example: there were 100 calls, the last for offset 499. The search covers the 200 offsets from 500 to 699. The call for
+ * offset 600 begins the next search. There were 101 calls since the last one, so it looks 202 offsets ahead, up to 802.
  */
 import type { PartitionId, RecordPosition } from "../../../core/protocol/identity.ts";
 

@@ -1,66 +1,16 @@
 /**
- * Decides when the node fetches from a partition, and when it stops a partition for good.
+ * Stops a partition whose log the node cannot trust or read, for example because it has lost records. A stopped
+ * partition fetches nothing, starts no task, and waits for an operator. `partition.stopped` has the reason, or "".
  *
- * A **paused** partition fetches nothing, but its fetched tasks go on. That is back pressure, and ends by itself: the
- * partition has read too far ahead of its commits, has too many tasks in doubt, or the node has no leader. (An
- * operator's pause of a topic is something else: see `slots/paused-topics.ts`.) A **stopped** partition starts no task
- * either, and waits for an operator, for example because its log has lost records. `stopped` has the reason, or "".
- *
- * A task is *in doubt* if it may have run before. The *watermark* is the offset below which the leader knows all tasks
- * to be committed. A *log epoch* is Kafka's partition leader epoch, or -1 if that is unknown.
+ * The *watermark* is the offset below which the leader knows all tasks to be committed. A *log epoch* is Kafka's
+ * partition leader epoch, or -1 if that is unknown.
  */
 import type { EventOf } from "../protocol/events.ts";
+import { pausePartition } from "./back-pressure.ts";
 import type { MemberState } from "./state/state.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
 
 const READ_AGAIN_MS = 10_000;
-
-export function pausePartition(state: MemberState, partition: PartitionState): void {
-  if (partition.fetching.paused) return;
-  partition.fetching.setPaused(true);
-  partition.touch();
-  state.ctx.emit({ type: "pause", partitionId: partition.partitionId });
-}
-
-/**
- * `state.paused`: the node has no leader. `readsToCommit`: a draining node fetches the records that its last commit
- * needs. `barrier`: a rebalance is under way.
- */
-export function mayFetch(state: MemberState): boolean {
-  return !state.paused && (!state.draining || state.group.readsToCommit) && !state.group.barrier;
-}
-
-/** Whether so many tasks are in doubt that the partitions with most of them stay paused: over half of `doubtfulMax`. */
-export function isFullOfDoubts(state: MemberState): boolean {
-  const most = state.ctx.settings.doubtfulMax / 2;
-  return state.doubtCount > most && state.doubtCountToSettle() > most;
-}
-
-/** Fetches again if no reason for the pause is left. It is called at each visit of the partition. */
-export function resumePartition(state: MemberState, partition: PartitionState): void {
-  if (partition.fetching.deleted !== null)
-    return stopIfFinished(state, partition, partition.fetching.deleted.whyStopped);
-  if (!partition.fetching.paused || partition.stopped !== "" || !mayFetch(state)) return;
-  const { uncommittedSpanMax, limits } = state.ctx.settings;
-  if (partition.fetching.unreadable !== "" && state.ctx.now < partition.fetching.readAgainAt) return;
-  // The next record (`waitsFor`) has no room yet: the partition keeps at most `slotsMax` offsets from `base` on.
-  if (!partition.isEmpty && partition.fetching.waitsFor >= partition.base + limits.slotsMax) return;
-  // Resume as soon as there is any room: the leader may hold back the first tasks until this node has read a later
-  // record (R15e).
-  const isFar = partition.fetchPosition - partition.committed >= uncommittedSpanMax;
-  if (isFar || (state.hasManyDoubts(partition) && isFullOfDoubts(state))) return;
-  partition.fetching.setPaused(false);
-  state.ctx.emit({ type: "resume", partitionId: partition.partitionId });
-}
-
-/** Pauses all partitions while the node has no leader. */
-export function setSuspended(state: MemberState, hasNoLeader: boolean): void {
-  // A draining node starts nothing, and must read for its commit also without a leader (R22).
-  const suspended = hasNoLeader && !state.group.readsToCommit;
-  if (state.paused === suspended) return;
-  state.suspend(suspended);
-  if (suspended) for (const partition of state.partitions.values()) pausePartition(state, partition);
-}
 
 type StopCode = "truncated" | "out-of-range" | "position-below-from" | "takeover-refused" | "commit-fatal";
 
@@ -120,8 +70,11 @@ function finishWhatWasRead(state: MemberState, partition: PartitionState, why: s
   );
 }
 
-function stopIfFinished(state: MemberState, partition: PartitionState, why: string): void {
-  if (partition.committed === partition.fetchPosition) stopPartition(state, partition, "out-of-range", why);
+/** Stops a partition whose next records were deleted, once all that the node has read of it is committed. */
+export function stopIfFinished(state: MemberState, partition: PartitionState): void {
+  const { deleted } = partition.fetching;
+  if (deleted !== null && partition.committed === partition.fetchPosition)
+    stopPartition(state, partition, "out-of-range", deleted.whyStopped);
 }
 
 /**
