@@ -11,17 +11,17 @@ import { runOptions } from "../../../src/cli/task-source.ts";
 import type { ActionOutcome } from "../../../src/admin/api/actions.ts";
 import type { DisplayOutcome } from "../../../src/admin/api/task-end.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
-import { optionTable } from "./option-rows.ts";
+import { commandOptionTable } from "./option-rows.ts";
 
 const COMMANDS = await loadCommands();
 
 const EXIT_CODES: Readonly<Record<keyof typeof ExitCode, string>> = {
   done: "success; for `run`, the node has drained",
   proofFailed:
-    "`demo` could not show that every task was done once, `rehearse` has found a wrong check, or `doctor` a problem",
+    "`demo` could not show that every task was done once, `rehearse` has found a wrong check, or `doctor` has found a problem",
   usage: "the command line, the configuration, a task module or the data directory is wrong",
   gaveUp:
-    "any other failure: a node stopped without a drain, no node answered, an action was refused or broke off, a rehearsal has no verdict, or `health` got a 503",
+    "any other failure: a node stopped without a drain, no node answered, an action was refused or interrupted, a rehearsal has no verdict, or `health` got a 503",
   partly: "an action has ended, but not as asked for every task; or the answer of `failed` or `list` may lack tasks",
 };
 
@@ -38,7 +38,7 @@ const OUTCOMES: Readonly<Record<DisplayOutcome, string>> = {
   later: "it moved to `<topic>.later`",
   "passed-by":
     "the filter returned false, or its record is a dead letter of another consumer group or an operator's decision of an earlier dedup epoch",
-  decided: "an operator asked for a rerun, a close, a cancel or a reschedule, or did so in vain",
+  decided: "an operator asked for a rerun, a close, a cancel or a reschedule, with or without success",
 };
 
 const ACTION_OUTCOMES: Readonly<Record<ActionOutcome, string>> = {
@@ -46,7 +46,7 @@ const ACTION_OUTCOMES: Readonly<Record<ActionOutcome, string>> = {
   checked: "it did not run, because the check or the journal says that it was done",
   closed: "it is closed",
   cancelled: "it will not run unless it is sent again",
-  rescheduled: "only its new time holds",
+  rescheduled: "it will run at its new time",
   triggered: "the scheduled run is stored",
   aborted: "it is parked, and does not start again by itself",
   unconfirmed: "its signal is aborted, but it is not parked: it still runs, or may run again",
@@ -56,18 +56,15 @@ const ACTION_OUTCOMES: Readonly<Record<ActionOutcome, string>> = {
   "too-late": "it had begun or ended before it was cancelled or rescheduled, or it had ended before it was aborted",
   stale: "another decision came first, or the task has ended in another way since",
   "not-open": "no unresolved task has this id",
-  refused: "the action does not fit the task; the text says what does",
+  refused: "the action does not apply to this task; the text says which one does",
 };
 
 const WHOM = [
-  ["`--node`", "that node. For the text of `task`, it asks the others"],
-  [
-    "else `--coordinator kafka`, `--zookeeper` or `--data-dir`",
-    "the members that the coordinator lists. `list`, `failed` and the actions pick one, if possible with the topic's handler",
-  ],
+  ["`--node`", "that node"],
+  ["else `--coordinator kafka`, `--zookeeper` or `--data-dir`", "the nodes that the coordinator lists"],
   [
     "none of these, or `--http-listen` as a flag",
-    "the node on this machine, at `--http-listen`. It answers for the whole cell. An action prefers a coordinator's flag",
+    "the node on this machine, at `--http-listen`. It answers for the whole cell. If a flag also names a coordinator, actions use the coordinator",
   ],
 ];
 
@@ -76,11 +73,9 @@ const DEV_EVENTS = [
   ["a module does not load", "the error shows, and no node runs until the next save. Stored tasks wait"],
   [
     "a handler ends the process",
-    "the next save starts a node. Tasks wait until 18 s after the crash, and those that ran end unknown",
+    "the next save starts a node. Tasks wait until 18 s after the crash, and those that were running are in doubt",
   ],
-  ["you delete `.vouch`", "the node is killed, and a new one begins without tasks"],
-  ["you press Ctrl-C", "running handlers end first. A second Ctrl-C stops at once, and their tasks end unknown"],
-  ["`vouch dev` is killed", "the node lets its handlers end, and stops by itself"],
+  ["you press Ctrl-C", "running handlers end first. A second Ctrl-C stops at once, and leaves their tasks in doubt"],
 ];
 
 const RESULT_FIELDS: readonly (readonly [name: string, meaning: string])[] = [
@@ -122,19 +117,19 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/task/story?id=…", "what all nodes know of a task, its time line, and its unresolved records with their errors"],
   [
     "/failed",
-    "the groups of unresolved dead and parked tasks. Takes `topic`. While `complete` is false, ask again. `counting`: the newest failures are missing",
+    "the groups of unresolved dead and parked tasks. Takes `topic`. While `complete` is false, ask again. With `counting`, the newest failures are missing",
   ],
   [
     "/failed/tasks?topic=…",
-    "a page of these tasks. Takes `group`, `limit`, and as `from` the last page's `next`. A task with `deadLetterGone` can only be closed",
+    "a page of these tasks. Takes `group`, `limit` and `from`. A task with `deadLetterGone` can only be closed",
   ],
   [
     "/list?state=…",
-    "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, `without=retrying`, and as `from` the last page's `next`",
+    "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, `without=retrying` and `from`",
   ],
   [
     "/list/count?prefix=…",
-    "totals in `topics`, also of the `coalesced` if any, with `complete`, `searched` and `troubles`. Takes `topic`, `since`",
+    "the totals (including `coalesced`) in `topics`, with `complete`, `searched` and `troubles`. Takes `topic`, `since`",
   ],
   ["/cell", "the status of all nodes, `sentence`, `problems`, and `counting` while failures are being counted"],
   ["/overview", "what the dashboard shows: problems, topics and nodes"],
@@ -146,7 +141,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/tasks/search", "POST: [finds tasks by key](http-api.md#post-taskssearch)"],
   [
     "/tasks/results",
-    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the answers for a timeout come in that field instead, and `dueInMs` says for how long each will stand",
+    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the results that a wait returns at its timeout come in the field `knownEnds`, each valid for `dueInMs`",
   ],
   [
     "/tasks/status",
@@ -156,18 +151,18 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
 
 /** A command's section. Options that it shares with `run`, or with all commands that query a cell, are only linked. */
 function commandSection({ name, summary, positionals, options }: Command): string {
-  const usage = ["vouch", name, ...positionals, "[options]"].join(" ");
-  const head = `## \`${name}\`\n\n\`\`\`text\n${usage}\n\`\`\`\n\nIt ${summary}.`;
+  const takes = positionals.length === 0 ? "" : ` Arguments: \`${positionals.join(" ")}\`.`;
+  const head = `## \`${name}\`\n\n\`vouch ${name}\` ${summary}.${takes}`;
   if (options === runOptions) return `${head}\n\nIts options are in [configuration](configuration.md).`;
   if (Object.keys(runOptions).every((key) => key in options)) {
     const own = Object.fromEntries(Object.entries(options).filter(([key]) => !(key in runOptions)));
-    return `${head}\n\n${optionTable(own)}\n\nIt also takes all [options of \`run\`](configuration.md).`;
+    return `${head}\n\n${commandOptionTable(own)}\n\nIt also takes all [options of \`run\`](configuration.md).`;
   }
   if ((options as OptionTable)["node"] !== askOptions.node) return `${head}\n\n${tableAndFlags(options)}`;
   const own = Object.entries(options).filter(([key, entry]) => (askOptions as OptionTable)[key] !== entry);
   // An option of several commands is explained at the first of them.
   const homes = Map.groupBy(own, ([key, entry]) => COMMANDS.find((command) => command.options[key] === entry)!.name);
-  const table = homes.has(name) ? `${optionTable(Object.fromEntries(homes.get(name)!))}\n\n` : "";
+  const table = homes.has(name) ? `${commandOptionTable(Object.fromEntries(homes.get(name)!))}\n\n` : "";
   homes.delete(name);
   const borrowed = [...homes].map(([home, entries]) => `${flagList(entries)} of [\`${home}\`](#${home}), and `);
   return `${head}\n\n${table}Plus ${borrowed.join("")}[the shared options](#whom-a-command-asks).`;
@@ -182,7 +177,7 @@ function tableAndFlags(options: OptionTable): string {
   const shared = entries.filter(([key, entry]) => (runOptions as OptionTable)[key] === entry);
   const own = Object.fromEntries(entries.filter((entry) => !shared.includes(entry)));
   const flags = flagList(shared);
-  return `${optionTable(own)}${flags === "" ? "" : `\n\nOf a node's options it takes ${flags}.`}`;
+  return `${commandOptionTable(own)}${flags === "" ? "" : `\n\nIt also takes these options of a node: ${flags}.`}`;
 }
 
 const named = ([name, meaning]: readonly [string, string]): string[] => [codeCell(name), meaning];
@@ -194,39 +189,35 @@ export function cliText(): string {
   ]);
   return `# Command line
 
-_Written by \`npm run generate\` from the commands in \`src/cli\`; do not edit it here._
+_Generated by \`npm run generate\`; do not edit._
 
 \`vouch --version\` prints the version, and each command's \`--help\` has two examples.
 All commands read flags, variables, \`--env-file FILE\` and \`--config FILE\` [as a node does](configuration.md).
 
-An option without a variable is a flag only. Arguments that begin with a dash go last, after \`--\`.
+An option with a variable also has a key in the configuration file: \`idPrefix\` for \`--id-prefix\`. An option without a default is off. Arguments that begin with a dash go last, after \`--\`.
 
-Every command reads [a time](configuration.md#values) alike: \`now\`, a span such as \`15m\`, or a date, which is in UTC unless it
-has a zone. A period includes both of its ends, to the millisecond, as \`history\` and \`list\` print them.
+[A time](configuration.md#values) is \`now\`, a span such as \`15m\`, or a date. A period includes both of its ends.
 
-A task that has waited ends in \`<topic>.later\`, and the output calls it so even if \`laterTopic\` gives it another name. In JSON, \`topic\` stays
-your topic, and the \`partition\` 32768 + n is partition n of \`<topic>.later\`.
+The output says \`<topic>.later\` even if \`laterTopic\` renames that topic. In JSON, \`partition\` 32768 + n means its partition n.
 
 ${COMMANDS.map(commandSection).join("\n\n")}
 
 ## While you develop
 
-\`vouch dev\` writes a line for each step of a task to standard error. Beyond 10 lines of one kind in a second, it only counts them.
+\`vouch dev\` writes a line for each step of a task to standard error.
 
 ${markdownTable(["when", "what happens"], DEV_EVENTS)}
 
-It watches the modules and the files that they import by a literal name, except installed packages. After a change of \`.env\`, start it again.
+It watches your modules and their imports, except installed packages and computed paths. After you change \`.env\`, restart it.
 
-While it runs, \`produce\` and the commands that ask a cell mean this node if you call them in the same folder. They then ignore the variables that
-name a cell, such as \`KAFKA_BROKERS\`, and say so. A flag overrules that. While it does not run, \`produce\` writes to \`.vouch\` if nothing names another log.
+While it runs, \`produce\` and the commands that ask a cell use its node if you call them in the same folder. They ignore variables such as \`KAFKA_BROKERS\`. Use a flag to
+reach another cell. \`produce\` also writes to \`.vouch\` while no node runs, unless you name another log.
 
 ## While no node runs
 
-\`task\` and \`history\` read the folder of \`--data-dir\` if no node runs on it. Without a flag, they read \`.vouch\` if no node answers on this machine.
-They change nothing there: they work on a copy of its files, which must fit into the temporary folder. With \`--json\`, \`task\` then has the field \`folder\`.
-
-They do not load your modules. So a task that has not ended is found only by its header \`task-id\` or its offset, and an error only in a topic with the
-usual name.
+\`task\` and \`history\` can read a \`--data-dir\` (by default \`.vouch\`) on which no node runs. They work on a temporary copy, and
+\`task --json\` adds the field \`folder\`. They do not load your modules, so they find an unfinished task only by its header
+\`task-id\` or its offset, and find no errors in renamed side topics.
 
 ## Whom a command asks
 
@@ -234,18 +225,20 @@ ${markdownTable(["given", "the command asks"], WHOM)}
 
 ${tableAndFlags(askOptions)}
 
-A node has 4 s more than \`--timeout-ms\` for an answer that it must collect first. A node with [a token](../operate/tls-and-sasl.md#the-admin-token) needs
+A command waits 4 s longer if the node must first collect the answer. A node with [a token](../operate/tls-and-sasl.md#the-admin-token) needs
 \`--admin-token-file\` or \`--read-token-file\`.
 
 ## Actions
 
-The commands from \`rerun\` on print their progress on standard error, and their result on standard output.
+The commands from \`rerun\` to \`limit\` are actions. They print progress on standard error.
 [Security](../operate/security.md#who-may-act) says who may use them.
 
-Ctrl-C, SIGTERM and SIGHUP stop an action. The command says how far it got, and ends by that signal. Decisions that are stored still take effect, and the node completes a stored \`cancel --waiting\`.
-It is safe to repeat a command, but each \`trigger\` without \`--at\` makes a new run, each \`cancel --waiting\` takes what waits then, and a \`rerun\` runs what was taken back. A task that was decided the first time is then \`not-open\` or \`stale\`, unless it has failed again.
+Ctrl-C, SIGTERM and SIGHUP stop an action. Stored decisions still take effect, and so does a stored \`cancel --waiting\`.
 
-The exit code is 0 if every chosen task has an outcome that the action asks for (one of the first seven, or \`pending\` in a dry run), also if no task was chosen, and otherwise 4:
+It is safe to repeat an action: tasks that it has already handled are \`not-open\` or \`stale\`, unless they have failed again.
+But each \`trigger\` without \`--at\` makes a new run, each \`cancel --waiting\` also cancels newer tasks, and \`rerun\` also runs tasks whose rerun you have cancelled.
+
+The exit code is 4 if any chosen task lacks the outcome that the action asks for: one of the first seven, or \`pending\` in a dry run.
 
 ${markdownTable(["outcome", "meaning"], Object.entries(ACTION_OUTCOMES).map(named))}
 
@@ -270,7 +263,7 @@ A process that [the watchdog kills](../tasks/timeouts.md#hanging-handlers) ends 
 export function httpText(): string {
   return `# HTTP API
 
-_Generated with [the command line's page](cli.md); do not edit it here._
+_Generated by \`npm run generate\`; do not edit._
 
 ## Routes
 
@@ -281,30 +274,29 @@ Answers are JSON unless the table says otherwise, and an error is \`{ "error": t
 
 ${markdownTable(["route", "answer"], ROUTES.map(named))}
 
-If a page of \`/history\` is not the last, its \`next\` has the parameters \`from\` and \`skip\` for the next request.
-Its \`since\` and \`until\` also take HTTP dates. Its \`newest\`, like \`history --limit\`, goes by the order of the journal,
-whatever the nodes' clocks say.
+To get the next page, pass the last page's \`next\` as \`from\`. In \`/history\`, \`next\` contains both \`from\` and \`skip\`. A page can be
+empty and still have a \`next\`. \`searched\` says how far the search has come, and \`troubles\` says why tasks may be missing.
 
 \`/overview\` leaves out retired topics. Among the fields of \`/status\` are:
 
 - \`missingTopics\`: the task topics that do not exist. The node stays ready.
 - \`cellSlots\` of a topic: its limit on concurrency in the whole cell, if it has one.
-- \`core.suspicions\`: whom the node has suspected in the last ten minutes, and whether its last process is proven dead.
+- \`core.suspicions\`: which nodes this node has suspected in the last ten minutes, and whether its previous process is proven dead.
 - \`ceiling\` of a partition: the end of its reserved offsets, which can lie beyond the end of the log.
 
-A task in \`/list\` has \`topic\`, \`id\`, \`text\`, \`at\` and \`attempts\`, and can have \`outcome\`, \`key\` and \`canReschedule\`. A page can be empty and still have a \`next\`.
+A task in \`/list\` has \`topic\`, \`id\`, \`text\`, \`at\` and \`attempts\`, and can have \`outcome\`, \`key\` and \`canReschedule\`.
 
 ## A task's end
 
-An end in \`/history\` or in a task's details has these fields only where they apply:
+In \`/history\` and in a task's details, a finished task can have these fields:
 
 - \`dedupEpoch\` (above 0) and \`topicGeneration\` (above 1): offsets can repeat when either rises.
 - \`runs\`: \`count\`, \`checkedNotExecuted\` and \`checkedUnknown\`, since the last rerun. With the outcome \`checked\`, \`attempts\` also counts all known runs.
 - \`reranAfterUnknown\`: \`onUnknown: "execute"\` ran the task, although an earlier run may have had its effect.
 - \`by\` and \`why\`: an operator's name and reason for a decision. An abort has \`abortedBy\` and \`abortedWhy\`.
 - \`replay\`: \`of\`, the id of the replayed task, and \`effectId\`, the id in its reference.
-- \`takenBack\`: who has taken a rerun back, as \`{ by, why }\`.
-- \`stopped\`: who has cancelled a task that ended dead or parked all the same, as \`{ by, why }\`.
+- \`takenBack\`: who has cancelled a rerun, as \`{ by, why }\`.
+- \`stopped\`: who has cancelled a task that still ended dead or parked, as \`{ by, why }\`.
 - \`trigger\`: who has triggered a scheduled run, as \`{ by, why, at }\`. A task's details list these in \`triggers\`.
 
 ## GET /task/story
@@ -313,12 +305,12 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
 
 - \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`runAt\` if it has one, \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
-  A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's is its answer, \`none\` or \`invalid\`.
-- \`open[].attemptsMax\`: how many attempts the task gets in all. Only a definition with \`retry\` gives it.
+  A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's result is its answer, \`none\` or \`invalid\`.
+- \`open[].attemptsMax\`: how many attempts the task gets in all. Only with \`retry\`.
 - \`sent[].failedTask\`: for a call of \`onFailed\`, the topic and id of the task that has failed. Lists and searches have it too.
 - \`records[].end.moved\`: why a task has moved to \`<topic>.later\`, with [\`reason\`](journal-format.md#notes) and \`dueAt\`. A plain delay has none.
 - \`followUps\`: the \`topic\` and \`id\` of each. \`hasMoreFollowUps\` is true if the list is cut.
-- \`followUpStates\`: the follow-ups and theirs in turn, each directly before its own. Each has \`topic\`, \`id\`, \`depth\` (from 1), \`hasMoreFollowUps\`,
+- \`followUpStates\`: the tree of follow-ups, depth first. Each has \`topic\`, \`id\`, \`depth\` (from 1), \`hasMoreFollowUps\`,
   and \`state\`, \`outcome\` and \`text\` as in [a search](#post-taskssearch).
 - \`onFailed\`: the calls of \`onFailed\` for this task, and their follow-ups, in the same form.
 - \`sent[].parentFailedTask\`: if the parent is such a call, the task that has failed.
@@ -328,8 +320,8 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
   and the number of \`earlierLines\`. A running task in \`/list\` has the same \`progress\`.
 - \`waits\`: for each \`topic\`, the \`ms\` to the first start, \`since\` it was \`sent\` or \`due\`. While \`hasStarted\` is false, it is the wait so far.
 
-\`state\` is that of a record that has succeeded, else of one that waits or runs, else of the one that ended last. An end has \`isGone\` if \`<topic>.later\` has lost its record. Looking up
-follow-ups can add 2.5 s to a request.
+If a task has several records, \`state\` describes a successful one, else an unfinished one, else the one that ended last. An
+end has \`isGone\` if \`<topic>.later\` has lost the task's record.
 
 ## POST /tasks/search
 
@@ -338,11 +330,10 @@ curl http://localhost:7480/tasks/search -H 'Content-Type: application/json' -d '
 \`\`\`
 
 This [finds tasks by key](../operate/dashboard.md#finding-tasks-by-key), for a caller who may see payloads. The request may have \`topic\`, \`limit\` (at most 1000),
-and as \`from\` the last page's \`next\`, which any node accepts. The answer has \`tasks\`, \`next\`, \`searched\`, \`troubles\`, and the number of \`records\` that it has read.
-A page can be empty and still have a \`next\`.
+and \`from\`. The answer has \`tasks\`, \`next\`, \`searched\`, \`troubles\`, and the number of \`records\` read.
 
 A task has \`topic\`, \`id\`, \`place\` (topic:partition:offset), \`sentAt\`, \`text\` and \`state\`: that of [a list](../operate/dashboard.md#lists), or \`unknown\`.
-A finished task has its \`outcome\`. If its state is that of another record, as after a second send, \`statusFrom\` has that record's position. A task whose original record is gone can be on two pages, with the same \`place\`.
+A finished task has its \`outcome\`. If the state comes from another record with the same id, \`statusFrom\` has that record's position. A task whose original record is gone can be on two pages, with the same \`place\`.
 
 ## POST /tasks
 
@@ -354,15 +345,14 @@ curl http://localhost:7480/tasks -H 'Content-Type: application/json' \\
 A task has one of \`value\` (JSON), \`text\` and \`base64\`. It may have \`id\`, \`key\`, \`runAt\` and \`headers\`, as in [the client](../tasks/sending.md#the-client).
 A key or a header's value is a string, a whole number, \`null\` or \`{ "base64": text }\`. \`isIdGenerated: true\` lets the topic's own \`taskId\` overrule \`id\`.
 
-The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, or a 413 for [a body that is too large](limits.md#requests), none is.
+The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, or a 413 for [a body that is too large](limits.md#requests), no task is stored.
 
 - A 404 means that the topic is not the cell's, does not exist, or
   refuses the node's writes.
 - A 422 means that the log refused a task.
 - After a 503 or without an answer, send the request again. A task without \`id\` gets a new one
   each time, so it can then run twice.
-- If an error has \`"mayBeStored": false\`, as that of a starting node has, no task is stored.
-- A 5xx has \`Connection: close\`, so a retry through a load balancer can reach another node.
+- If an error has \`"mayBeStored": false\`, no task is stored.
 
 On the embedded log, a send creates a missing topic of the node, with 6 partitions.
 
@@ -377,16 +367,15 @@ Every request has \`action\`, \`topic\` and \`by\`, and may have \`dryRun\`. All
 
 ${markdownTable(["action", "needs", "may have"], ACTION_FIELDS)}
 
-To act only on the failures that you have seen, pass the \`asOf\` of their group in \`/failed\`. Tasks that failed later are then left out. For several groups of one topic, take the highest.
+To act only on the failures that you have seen, pass the \`asOf\` of their group in \`/failed\`. Tasks that failed later are then left out. For several groups of one topic, pass the highest \`asOf\`.
 
 The answer has one [object](cli.md#actions) per line, at
-least every 2 s. Only the last one has another \`state\` than \`running\`. If the caller disconnects, the action stops.
-Only a \`cancel-waiting\` that is already stored goes on.
+least every 2 s. Its \`state\` is \`running\` in every line but the last. If the caller disconnects, the action stops as after Ctrl-C.
 
 After a \`cancel\` or a \`reschedule\`, an item of \`tasks\` can have these fields:
 
 - \`mayStillRun\` is true if a record with its id may run, because the action did not reach it or was too late.
-- \`isRunning\` is true if an attempt still ran, or was within its \`effectSettleMs\`, when a \`cancel\` stopped [waiting for it](../tasks/delayed.md#a-task-that-runs). It waits for 5 s, or as long as \`/actions?waitMs=N\` says, at most 30000.
+- \`isRunning\` is true if an attempt still ran, or was within its \`effectSettleMs\`, when a \`cancel\` stopped [waiting for it](../tasks/delayed.md#a-task-that-runs). \`/actions?waitMs=N\` sets that wait: 5000 by default, at most 30000.
 - \`was\` says what the cell remembers of the id, if no record waits: \`cancelled\`, \`ended\` or \`unknown\`.
 `;
 }

@@ -2,7 +2,6 @@
 import { environmentNames, flagName, type Option, type OptionTable } from "../../../src/config/option.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
 
-const HEADINGS = ["flag", "environment", "key", "default", "range", "meaning"];
 /** This range is left out of the tables, because the configuration page states it once. */
 const USUAL_RANGE = "1 to 2147483647";
 
@@ -25,9 +24,28 @@ export function optionRow(key: string, entry: Option<unknown>): readonly string[
   ];
 }
 
-/** Leaves out the columns that are empty. */
+/** A node's options. Few of them have a range, so it follows the default instead of having a column. */
 export function optionTable(table: OptionTable): string {
-  const rows = Object.entries(table).map(([key, entry]) => optionRow(key, entry));
-  const filled = (cells: readonly string[]) => cells.filter((_, column) => rows.some((row) => row[column] !== ""));
-  return markdownTable(filled(HEADINGS), rows.map(filled));
+  const rows = Object.entries(table).map(([key, entry]) => {
+    const [flag = "", variables = "", keys = "", fallback = "", range = "", meaning = ""] = optionRow(key, entry);
+    return [flag, variables, keys, withRange(fallback, range), meaning];
+  });
+  return markdownTable(["flag", "environment", "key", "default", "meaning"], rows);
+}
+
+/** A command's options. Its page states once how a key follows from a flag, and that an option is off by default. */
+export function commandOptionTable(table: OptionTable): string {
+  const rows = Object.entries(table).map(([key, entry]) => {
+    const [flag = "", variables = "", , fallback = "", range = "", meaning = ""] = optionRow(key, entry);
+    const isOff = range === "" && (fallback === "none" || fallback === "`false`");
+    return [
+      variables === "" ? flag : `${flag}, ${variables}`,
+      isOff ? meaning : `${meaning}. Default: ${withRange(fallback, range)}`,
+    ];
+  });
+  return markdownTable(["option", "meaning"], rows);
+}
+
+function withRange(fallback: string, range: string): string {
+  return range === "" ? fallback : `${fallback} (${range})`;
 }
