@@ -76,7 +76,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: vouch }
       containers:
         - name: vouch
-          image: registry.example.com/payments:1 # CHANGE: Vouch's image, with your modules in /tasks
+          image: registry.example.com/payments:1 # CHANGE: your image, with your modules in /tasks
           args: [run, /tasks/payments.ts] # CHANGE
           # Variables, not flags: `kubectl exec vouch-0 -- vouch status` then needs no options.
           env:
@@ -96,12 +96,13 @@ spec:
             - { name: VOUCH_CELL_SECRET_FILE, value: /secrets/cell/cell-secret }
             - { name: VOUCH_ADMIN_TOKEN_FILE, value: /secrets/cell/admin-token }
             - { name: ZOOKEEPER_AUTH_FILE, value: /secrets/cell/zookeeper-auth }
-            # CHANGE, if your brokers want a password or a token instead of a client certificate.
+            # CHANGE: without a client certificate, delete the last two of these three. Without a private CA, also delete
+            # the first, and set KAFKA_TLS to "true" if the brokers use TLS.
             - { name: KAFKA_CA_FILE, value: /secrets/kafka/ca.crt }
             - { name: KAFKA_CERT_FILE, value: /secrets/kafka/tls.crt }
             - { name: KAFKA_KEY_FILE, value: /secrets/kafka/tls.key }
             # One certificate for all pods, with the name of the Service vouch-http. It needs no pod's address.
-            # For plain HTTP, drop these three, their volume, and the scheme of the probes. Rename the Services' `https` to `http`.
+            # For plain HTTP, delete these three and the scheme of the probes. Rename the Services' `https` to `http`.
             - { name: VOUCH_HTTP_CA_FILE, value: /secrets/http/ca.crt }
             - { name: VOUCH_HTTP_CERT_FILE, value: /secrets/http/tls.crt }
             - { name: VOUCH_HTTP_KEY_FILE, value: /secrets/http/tls.key }
@@ -139,11 +140,11 @@ spec:
             - { name: kafka, mountPath: /secrets/kafka, readOnly: true }
             - { name: http, mountPath: /secrets/http, readOnly: true }
             - { name: data, mountPath: /data }
-      # 288 is the mode 0440.
+      # 288 is the mode 0440. A pod starts without an optional Secret, but its node exits if a variable names a missing file.
       volumes:
         - { name: cell, secret: { secretName: vouch-cell, defaultMode: 288 } }
-        - { name: kafka, secret: { secretName: vouch-kafka, defaultMode: 288 } }
-        - { name: http, secret: { secretName: vouch-http, defaultMode: 288 } }
+        - { name: kafka, secret: { secretName: vouch-kafka, defaultMode: 288, optional: true } }
+        - { name: http, secret: { secretName: vouch-http, defaultMode: 288, optional: true } }
         # For one lock file. With it, a restarted container proves that the last one is dead, and saves the quarantine.
         - { name: data, emptyDir: {} }
 ---

@@ -41,7 +41,7 @@ test("each variable is an option, and each file is in a mounted Secret that the 
     );
     expect(podSpec["volumes"]).toContainEqual({
       name: mount.name,
-      secret: { secretName: expect.any(String), defaultMode: 0o440 },
+      secret: expect.objectContaining({ secretName: expect.any(String), defaultMode: 0o440 }),
     });
   }
   const { runAsUser, fsGroup } = podSpec["securityContext"];

@@ -15,6 +15,7 @@ export interface ImageConfig {
   readonly user: string;
   readonly environment: readonly string[]; // NAME=value
   readonly entrypoint: readonly string[];
+  readonly command: readonly string[];
   readonly workingDirectory: string;
   readonly volumes: readonly string[];
   readonly healthCheck: readonly string[]; // the command, without the leading CMD
@@ -67,11 +68,20 @@ export class ImageStore implements AsyncDisposable {
 
   async build(target: string, commit: string): Promise<void> {
     const bases = ["BASE=localhost/vouch-base", "BUILD_BASE=localhost/vouch-build-base", `COMMIT=${commit}`];
-    const argv = ["--format", "docker", "--isolation", "chroot", "--pull-never", "--target", target, "-t", target];
+    await this.#build(target, PROJECT, ["--target", target, ...bases.flatMap((base) => ["--build-arg", base])]);
+  }
+
+  /** Builds the Dockerfile in `folder`, with `vouch-build-base` in place of the Node.js image that it names. */
+  async buildOnNode(image: string, folder: string): Promise<void> {
+    await this.#build(image, folder, ["--from", "localhost/vouch-build-base"]);
+  }
+
+  async #build(image: string, folder: string, options: readonly string[]): Promise<void> {
+    const argv = ["--format", "docker", "--isolation", "chroot", "--pull-never", "-t", image];
     const npmCache = (await command(["npm", "config", "get", "cache"])).trim();
     mkdirSync(npmCache, { recursive: true });
     const cache = ["--volume", `${npmCache}:/root/.npm`];
-    await this.buildah("build", ...argv, ...bases.flatMap((base) => ["--build-arg", base]), ...cache, ".");
+    await this.buildah("build", ...argv, ...options, ...cache, folder);
   }
 
   async config(image: string): Promise<ImageConfig> {
@@ -83,6 +93,7 @@ export class ImageStore implements AsyncDisposable {
       user: String(Docker.config["User"]),
       environment: list(Docker.config["Env"]),
       entrypoint: list(Docker.config["Entrypoint"]),
+      command: list(Docker.config["Cmd"]),
       workingDirectory: String(Docker.config["WorkingDir"]),
       volumes: Object.keys((Docker.config["Volumes"] as object | undefined) ?? {}),
       healthCheck: list(Docker.config.Healthcheck?.Test).slice(1),
