@@ -56,7 +56,8 @@ export async function shortRun({ address, effects, project = ROOT }: ShortRun): 
   assert.match(await (await fetch(url)).text(), /page\.js/);
   const script = await (await fetch(`${url}/page.js`)).text();
   const stored = readFileSync(join(ROOT, "lib/dashboard/script.txt"), "utf8");
-  const compact = new Bun.Transpiler({ loader: "js", minifyWhitespace: true }).transformSync(stored);
+  const minifying = { loader: "js", minifyWhitespace: true, minify: true } as const;
+  const compact = new Bun.Transpiler(minifying).transformSync(stored);
   assert.ok(script === compact, "the page has another script");
   assert.match(await (await fetch(`${url}/preact.js`)).text(), / as render\b/);
   await $`${process.env["TEST_NODE"] ?? "node"} --input-type=module -e ${SEND} ${url}`.cwd(project);
