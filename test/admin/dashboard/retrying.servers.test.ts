@@ -122,3 +122,16 @@ test("a node is killed, and one card was declined: the node is the headline", as
   await tab.shows("died in the last minute", tab.page.locator(".health li"));
   expect(await vouch(first!.url, "status")).toStartWith(`${victim!.name} left without a clean stop`);
 });
+
+test("when many topics fail, the first problems are shown, and the others are folded", async () => {
+  const topics = Array.from({ length: 8 }, (_, i) => `queue-${i}`);
+  await using cell = await openShop({ embedded: true, topics });
+  for (const topic of cell.topics) await send(cell, topic, [{ id: "declined", error: "the card was declined" }]);
+  await using tab = await Tab.open(context, cell.nodes[0]!.url);
+  const deaths = tab.page.locator(".health :is(h1, li)").filter({ hasText: "died in the last minute" });
+  await deaths.nth(7).waitFor({ state: "attached" });
+  expect(await tab.page.locator(".health li:visible").count()).toBe(4);
+  await tab.page.getByText(/^\d+ more problems$/).press("Enter");
+  await deaths.nth(7).waitFor();
+  expect(await tab.problems()).toEqual([]);
+});

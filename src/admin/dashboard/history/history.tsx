@@ -53,7 +53,8 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
     if (!isUnknown) return count(value);
     return value === 0 ? "?" : `≥ ${count(value)}`;
   };
-  const when = part === null ? `in ${hours} h, by 5 min` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
+  const when =
+    part === null ? `in ${hours} h, updated each minute` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
   const starts = day.starts.filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs);
   const selection = selected === null ? "None" : `${secondText(selected.sinceMs)} to ${secondText(selected.untilMs)}`;
 

@@ -12,6 +12,9 @@ import { RunHintControl } from "./scheduled-runs.tsx";
 import { openFailuresText } from "../../text/words.ts";
 import { ALL_WELL, BACKLOG_OF } from "../../../util/released-texts.ts";
 
+/** An outage can give each of 40 topics a problem. The chart and the topics must still be on the first screen. */
+const UNFOLDED_MAX = 4;
+
 export function Health(): VNode {
   const { overview, isLive } = useCell();
   const { sentence, topics } = overview;
@@ -27,6 +30,20 @@ export function Health(): VNode {
   const others = [...problems, ...(retrying ? [retrying] : [])].filter((problem) => problem !== first);
   const toneOf = (problem: Problem): Tone =>
     problem === retrying ? "busy" : problem.level === "error" ? "error" : "warning";
+  const unfolded = others.length > UNFOLDED_MAX + 1 ? UNFOLDED_MAX : others.length;
+  const listOf = (some: readonly Problem[]): VNode => (
+    <ul class="signed">
+      {some.map((problem, index) => (
+        <li key={index}>
+          <Sign tone={toneOf(problem)} />
+          <div>
+            <Text of={problem.text} />
+            <Advice of={problem} />
+          </div>
+        </li>
+      ))}
+    </ul>
+  );
   return (
     <div class="health">
       <Sign tone={!isLive ? "plain" : first === undefined ? "good" : toneOf(first)} />
@@ -36,18 +53,12 @@ export function Health(): VNode {
           <Text of={first?.text ?? sentence} />
         </h1>
         {first !== undefined && <Advice of={first} isOpen={first.level === "error"} />}
-        {others.length > 0 && (
-          <ul class="signed">
-            {others.map((problem, index) => (
-              <li key={index}>
-                <Sign tone={toneOf(problem)} />
-                <div>
-                  <Text of={problem.text} />
-                  <Advice of={problem} />
-                </div>
-              </li>
-            ))}
-          </ul>
+        {others.length > 0 && listOf(others.slice(0, unfolded))}
+        {others.length > unfolded && (
+          <details class="more-problems">
+            <summary>{others.length - unfolded} more problems</summary>
+            {listOf(others.slice(unfolded))}
+          </details>
         )}
       </div>
     </div>
