@@ -5,6 +5,7 @@
  *   they are done.
  * - It writes the core's pulls of key backlogs (`backlogs.ts`).
  */
+import { isRerun } from "../../core/protocol/decisions.ts";
 import { LATER_FROM, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { DeliveredBatch, StartConditions } from "../../core/protocol/events.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
@@ -186,7 +187,11 @@ export class LaterTopics {
         waits ??= new Map();
         const { attempts, runs } = record;
         const uncountedRetries = record.uncountedRetriesAt(nowMs);
-        const ms = record.decision?.action === "reschedule" ? Math.max(0, parseRunAt(record) - nowMs) : 0;
+        // An operator's record goes straight to a due partition, so its `run-at` can still lie ahead. That holds for a
+        // rerun too: after a loss of offsets, a task can be parked up to a minute before its time (R23c).
+        const action = record.decision?.action;
+        const mayBeEarly = action === "reschedule" || (action !== undefined && isRerun(action) && !isOrdered);
+        const ms = mayBeEarly ? Math.max(0, (parseRunAt(record) || 0) - nowMs) : 0;
         const backlog = isInBacklog(record.laterHeaders) && { isBacklog: true };
         const tick = isTickOffset(record.origin.offset) && { isTick: true };
         waits.set(record.offset, {

@@ -1,6 +1,7 @@
 /** A task with uncounted retries, whose failures used no attempt, travels through `<topic>.later` (R23d). */
 import { expect, test } from "bun:test";
 import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.ts";
+import { rerunRecord } from "../../../src/tasks/records/decision.ts";
 import { chooseDuePartition, toDueRecord } from "../../../src/tasks/records/later.ts";
 import type { SideTopicEffect } from "../../../src/node/handlers/runner.ts";
 import { LaterTopics } from "../../../src/node/delay/later-topics.ts";
@@ -153,4 +154,17 @@ test.each([3, 5, 11, 31, 63])("with %d due partitions, no node gets a task five 
       expect(owners.join(""), `${topic} after groups of ${sizes.join()}`).not.toMatch(/(\d)\1{4}/);
     }
   }
+});
+
+test("the rerun of a task that was parked before its time waits for that time", async () => {
+  const rerunWaitMs = async (runAtMs: number): Promise<number> => {
+    const produced = stored({ value: "{}", headers: { "task-id": "a", "run-at": String(runAtMs) } }, 9);
+    const letter = await writeToSideTopic(produced, { kind: "parked", reason: "unknown" });
+    const target = { taskId: "a", reason: "unknown", origin: "payments:0:9", checkedTo: 0 };
+    const sender = { topic: "payments", partition: 1, group: "vouch", dedupEpoch: 0, by: "ann", didNotHappen: true };
+    const { record: rerun } = rerunRecord(target, letter, sender);
+    return waitOf(later.restoreRecords(toPartitionId(0, LATER_FROM + 1), [stored(rerun, 40)])[0]!)!.ms;
+  };
+  expect(await rerunWaitMs(Date.now() + 3_600_000)).toBeWithin(3_000_000, 3_600_001);
+  expect(await rerunWaitMs(Date.now() - 1_000)).toBe(0);
 });
