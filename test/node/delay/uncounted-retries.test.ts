@@ -163,7 +163,8 @@ test("the rerun of a task that was parked before its time waits for that time", 
     const target = { taskId: "a", reason: "unknown", origin: "payments:0:9", checkedTo: 0 };
     const sender = { topic: "payments", partition: 1, group: "vouch", dedupEpoch: 0, by: "ann", didNotHappen: true };
     const { record: rerun } = rerunRecord(target, letter, sender);
-    return waitOf(later.restoreRecords(toPartitionId(0, LATER_FROM + 1), [stored(rerun, 40)])[0]!)!.ms;
+    const fetched = { ...stored(rerun, 40), key: Buffer.from(rerun.key!) };
+    return waitOf(later.restoreRecords(toPartitionId(0, LATER_FROM + 1), [fetched])[0]!)!.ms;
   };
   expect(await rerunWaitMs(Date.now() + 3_600_000)).toBeWithin(3_000_000, 3_600_001);
   expect(await rerunWaitMs(Date.now() - 1_000)).toBe(0);
