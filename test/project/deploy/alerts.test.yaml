@@ -1,5 +1,5 @@
 # Unit tests of deploy/alerts.yaml: `promtool test rules alerts.test.yaml`. `AxN` is the value A for N more steps.
-rule_files: [../../deploy/alerts.yaml]
+rule_files: [../../../deploy/alerts.yaml]
 evaluation_interval: 1m
 tests:
   - name: an election does not fire; a cell whose nodes are all gone does, beside a cell that is well

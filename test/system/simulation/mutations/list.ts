@@ -353,7 +353,7 @@ export const seededBugs: readonly SeededBug[] = [
     find: "const isCut = logStart > shortcut.from;",
     replace: "const isCut = false;",
     // No seed's journal is long enough for a checkpoint.
-    coreTest: "../runtime/journal/journal-start",
+    coreTest: "../node/journal/journal-start",
   },
   {
     id: "j13-window-only",
