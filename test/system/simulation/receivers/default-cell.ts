@@ -29,6 +29,8 @@ export interface CellPlan {
   readonly laterSnapshots?: SimulationSettings["laterSnapshots"];
   /** Replaces settings of the simulated world. */
   readonly world?: Partial<Pick<SimulationSettings, "spanMax" | "oneHost">>;
+  /** Decides the moments of the world's events. */
+  readonly seed?: number | undefined;
   /** Called before the nodes start. */
   readonly prepare?: (cell: Simulation) => void;
 }
@@ -45,6 +47,7 @@ export function inDefaultCell<T>(
     coordinator = "zookeeper",
     laterSnapshots,
     world,
+    seed = 1,
     prepare,
   }: CellPlan,
   use: (cell: Simulation) => T,
@@ -59,7 +62,7 @@ export function inDefaultCell<T>(
   const operator = hasOperator ? (["limit"] as const) : [];
   const machines = { nodes, minInSync: Math.min(2, nodes) };
   const settings = withCoordinator(coordinator, { ...base, operator, ...topics, timing, ...machines, laterSnapshots });
-  const random = new Random(1);
+  const random = new Random(seed);
   const behaviour = createBehaviour(work, random);
   const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
   using _ = hasHttp ? simulateHttp(cell) : null;

@@ -72,9 +72,10 @@ test.each([1, 3])("the batches of %d tenants stay full beside small customers", 
 });
 
 test("slow commits split hardly more batches than they do without limits per key [long]", () => {
-  const countCalls = (limits: object): number =>
+  const countCalls = (limits: object, seed: number): number =>
     playTenants({
       ...FIVE,
+      seed,
       options: { limits: { concurrency: 50, ...limits } },
       tenants: 12,
       spread: 3,
@@ -83,8 +84,11 @@ test("slow commits split hardly more batches than they do without limits per key
       isBatched: true,
       prepare: (cell) => void Object.assign(cell.kafka.settings, { latencyMs: [10, 10] }),
     }).calls;
-  expect(countCalls({ perKey: { concurrency: 50 } })).toBeLessThan(1.1 * countCalls({}));
-});
+  // The ratio of a single seed lies between 1.0 and 1.25, and is about 1.45 if split batches never join again.
+  const sumCalls = (limits: object): number =>
+    Array.from({ length: 40 }, (_, seed) => countCalls(limits, seed)).reduce((sum, calls) => sum + calls);
+  expect(sumCalls({ perKey: { concurrency: 50 } })).toBeLessThan(1.1 * sumCalls({}));
+}, 300_000);
 
 test.each([1, 3])("%d tenants with quick handlers do not wait for commits that take 20 ms", (tenants) => {
   const { starts } = playTenants({

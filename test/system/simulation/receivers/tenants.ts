@@ -19,6 +19,7 @@ export interface Tenants {
   /** Handlers take between half and one and a half of `handlerMs`, so they do not end together. */
   readonly isUneven?: boolean;
   readonly isBatched?: boolean;
+  readonly seed?: number;
   readonly prepare?: (cell: Simulation) => void;
 }
 
@@ -31,7 +32,7 @@ export interface Turns {
 }
 
 export function playTenants(plan: Tenants): Turns {
-  const { options, tenants, backlog, handlerMs, nodes = 1, spread = 1 } = plan;
+  const { options, tenants, backlog, handlerMs, nodes = 1, spread = 1, seed } = plan;
   const started: { readonly customer: number; readonly at: number }[] = [];
   let simulation: Simulation;
   let calls = 0;
@@ -42,7 +43,7 @@ export function playTenants(plan: Tenants): Turns {
   };
   const execute = plan.isBatched ? batched<number>(run) : (task: { payload: number }): Promise<void> => run([task]);
   const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute, ...options }];
-  return inDefaultCell({ definitions, nodes, partitions: 6, hasOperator: true }, (cell) => {
+  return inDefaultCell({ definitions, nodes, partitions: 6, hasOperator: true, seed }, (cell) => {
     simulation = cell;
     plan.prepare?.(cell);
     const beganAt = cell.now;
