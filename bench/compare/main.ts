@@ -9,7 +9,7 @@
  *     --delays KIND=MS   for these three; default: kafka=10,redis=1,peers=1
  *     --only NAMES       plain, lock, bullmq, vouch-check, vouch (without a check), which run from their sources;
  *                        vouch-check@executable, which is compiled as for the default image; default: all
- *     --targets          of these, only plain kafkajs and the samples that a target needs
+ *     --targets          of these, only plain kafkajs, the latencies of all peers, and the samples that a target needs
  *     --against COMMIT   each chosen cell also runs with the sources of that commit; can be repeated
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number

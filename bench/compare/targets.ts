@@ -1,6 +1,7 @@
 /** The targets for Vouch. Each compares its median with that of a peer in the same run. */
 import { median } from "../harness/report.ts";
 import { type Figure, figuresOf, type WorkResult } from "./results.ts";
+import { WORKS } from "./works.ts";
 
 export interface Target {
   readonly work: string;
@@ -54,9 +55,13 @@ function holdsFor({ cell }: Target, contestant: string): boolean {
   return contestant.split("@")[0] === cell;
 }
 
-/** Whether `--targets` takes this sample. Plain kafkajs is the baseline of every work, with or without a target. */
+/**
+ * Whether `--targets` takes this sample. Plain kafkajs is the baseline of every work, with or without a target, and
+ * each latency stands beside that of all peers.
+ */
 export function isNeeded(work: string, contestant: string): boolean {
-  if (contestant === "plain") return true;
+  const isPaced = WORKS.some(({ name, pace }) => name === work && pace !== undefined);
+  if (contestant === "plain" || (isPaced && !contestant.startsWith("vouch"))) return true;
   return TARGETS.some((target) => target.work === work && (target.peer === contestant || holdsFor(target, contestant)));
 }
 

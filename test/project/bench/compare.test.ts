@@ -64,9 +64,9 @@ describe("the targets", () => {
     expect(verdictsOf(found)).toEqual([["plain", "vouch", 0.8, false]]);
   });
 
-  test("a steady rate needs only plain kafkajs and the cells with a check", () => {
-    const names = ["plain", "lock", "vouch", "vouch-check@old"];
-    expect(names.filter((name) => isNeeded("20/s", name))).toEqual(["plain", "vouch-check@old"]);
+  test("a steady rate takes all peers, and only the cells with a check", () => {
+    const names = ["plain", "lock", "bullmq", "vouch", "vouch-check@old"];
+    expect(names.filter((name) => isNeeded("20/s", name))).toEqual(["plain", "lock", "bullmq", "vouch-check@old"]);
   });
 
   test("at a steady rate, less CPU and a shorter time from send to start are better", () => {
