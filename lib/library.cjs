@@ -7492,6 +7492,7 @@ function unpackRuns([count = 0, checkedNotExecuted = 0, checkedUnknown = 0]) {
   return { count, checkedNotExecuted, checkedUnknown };
 }
 var init_runs = () => {};
+
 // src/tasks/records/decision-key.ts
 function parseDecisionKey(key, group) {
   if (key?.at(-1) !== CLOSING_BRACE)

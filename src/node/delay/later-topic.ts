@@ -25,13 +25,12 @@ import { ScatteredReader } from "../../backends/task-log/scattered-reader.ts";
 import {
   buildTombstone,
   parseDueTime,
-  chooseDuePartition,
   isInBacklog,
   RECORD_BYTES_MIN,
   toDueRecord,
-  coPartitionForOrigin,
   WAITING_PARTITION,
 } from "../../tasks/records/later.ts";
+import { chooseDuePartition, coPartitionForOrigin } from "../../tasks/records/due-partitions.ts";
 import { readHeaderText } from "../../tasks/records/headers.ts";
 import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
 import type {

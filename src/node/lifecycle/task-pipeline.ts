@@ -15,7 +15,8 @@ import {
 } from "../../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../../core/protocol/settings.ts";
 import type { OpenedTopic } from "../topics/opened-topic.ts";
-import { DueRecord, nextTurnElsewhere } from "../../tasks/records/later.ts";
+import { nextTurnElsewhere } from "../../tasks/records/due-partitions.ts";
+import { DueRecord } from "../../tasks/records/later.ts";
 import { idFromPosition } from "../../tasks/records/task-id.ts";
 import { Tracing } from "../handlers/tracing/tracing.ts";
 import type { KillTimer } from "../handlers/watchdog/kill-timer.ts";

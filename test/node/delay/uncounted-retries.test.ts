@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { rerunRecord } from "../../../src/tasks/records/decision.ts";
-import { chooseDuePartition, toDueRecord } from "../../../src/tasks/records/later.ts";
+import { chooseDuePartition } from "../../../src/tasks/records/due-partitions.ts";
+import { toDueRecord } from "../../../src/tasks/records/later.ts";
 import type { SideTopicEffect } from "../../../src/node/handlers/runner.ts";
 import { LaterTopics } from "../../../src/node/delay/later-topics.ts";
 import { PartitionNames } from "../../../src/node/topics/partition-names.ts";
