@@ -1,5 +1,5 @@
 /**
- * For `Runner.moveToSideTopic`: finds the failure that a rerun keeps if it is parked again without a run (J14).
+ * For `prepareSideTopicWrite`: finds the failure that a rerun keeps if it is parked again without a run (J14).
  *
  * Example: "pay-7" is parked with "no answer". It is rerun, and its check still cannot tell. Its new dead letter says
  * "no answer" too, even if the check has thrown another error meanwhile. So the same `--error` selects it again.

@@ -1,4 +1,4 @@
-/** For `Runner.moveToSideTopic`: finds the position of the parked record that a dead letter must refer to (J8). */
+/** For `prepareSideTopicWrite`: finds the position of the parked record that a dead letter must refer to (J8). */
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";

@@ -25,48 +25,36 @@ import type { Activity } from "./activity.ts";
 import { assert } from "../../core/assert.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
-import { partitionOf, type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
+import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
 import type { CoveringRun } from "../../core/protocol/runs.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts";
-import { checkedHeader } from "../../tasks/records/checked-header.ts";
 import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
-import type { TaskType } from "../../tasks/definition/task-type.ts";
-import { type ErrorExchange, FailureLog, type Refusals } from "./failure-log.ts";
+import { FailureLog, type Refusals } from "./failure-log.ts";
 import { FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";
-import { DueRecord, computeWaitingState } from "../../tasks/records/later.ts";
 import type { TaskError } from "../../tasks/records/dead-letter.ts";
 import type { AbortReply } from "./operator-aborts.ts";
 import type { FindFollowUp } from "./replayed-follow-ups.ts";
-import { findKeptFailure } from "./kept-failure.ts";
-import { findParkedReference } from "./parked-reference.ts";
 import { ResultBatcher } from "./result-batcher.ts";
-import { findOriginalEpoch } from "../../tasks/records/redrive.ts";
-import { conflictHeaders, describeDeadLetter, type SideTopicRequest, SideTopicWriter } from "./side-topic-writer.ts";
+import { prepareSideTopicWrite, type SideTopicOptions } from "./side-topic-request.ts";
+import { describeDeadLetter, type SideTopicRequest, SideTopicWriter } from "./side-topic-writer.ts";
 import { TaskMakers } from "../../tasks/decoding/task-maker.ts";
 import type { TaskTimes } from "./task-times.ts";
 import type { Tracing } from "./tracing/tracing.ts";
 import type { KillTimer } from "./watchdog/kill-timer.ts";
 import type { WorkGuard } from "./watchdog/watchdog.ts";
-import type { TaskNotes } from "./task-notes.ts";
-import { computeRetryingSince } from "../../tasks/records/retrying.ts";
-import { readStamp } from "../../tasks/records/rerun-stamp.ts";
 
 export type { CheckEffect };
 export type ExecuteEffect = EffectOf<"execute">;
 export type SideTopicEffect = EffectOf<"side-topic-write">;
 
-export interface RunnerOptions {
-  /** By topic number. */
-  readonly tasks: ReadonlyMap<number, TaskType>;
+export interface RunnerOptions extends SideTopicOptions {
   /** The monotonic clock that the core and the watchdog use too, in milliseconds. */
   readonly now: () => number;
-  /** The cell's wall clock, in milliseconds since 1970. Delayed tasks become due by this clock. */
-  readonly cellMs: () => number;
   /**
    * Returns true when another node may already run the tasks that run here (R12). Must be fast: every read of a signal
    * calls this function.
@@ -78,20 +66,12 @@ export interface RunnerOptions {
   readonly isPaused: (partitionId: PartitionId) => boolean;
   /** The same for one task that has a cancel marker (J16). */
   readonly isCancelled?: (partitionId: PartitionId, offset: number) => boolean;
-  /** Returns who has cancelled the task with `closeDead`, if anyone has. */
-  readonly findCloser?: (partitionId: PartitionId, offset: number) => Operator | undefined;
   /** When this node last read a new limit that an operator has set for the topic, by `now`. */
   readonly limitedAt: (partitionId: PartitionId) => number;
   /** Returns a fetched record, or null if the node no longer keeps it. */
   readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
   /** Called before each handler of a topic with `coalesce` (R30). */
   readonly beginCoveringRun?: (partitionId: PartitionId, record: TaskRecord, isRepeat: boolean) => CoveringRun | null;
-  /** Returns the journal's end offset at the time when this record was delivered, or -1 if that is not known (J13). */
-  readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
-  /** The journal's present end, as far as this node knows it. */
-  readonly journalEnd?: () => number;
-  /** Chooses the next `WaitingState.turn` for a task of this partition. */
-  readonly nextTurn?: (partitionId: PartitionId, last: number) => number;
   readonly producer: TaskProducer;
   /** The watchdog. Null only in tests and simulations: without it, nothing kills a process whose handlers hang. */
   readonly guard: WorkGuard | null;
@@ -99,22 +79,9 @@ export interface RunnerOptions {
   readonly killTimer?: Pick<KillTimer, "setArmed">;
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
   readonly identityOf: (topic: string) => string;
-  /** See `TopicRecord.renewal`. */
-  readonly renewalOf?: (topic: string) => number | undefined;
-  /** See `DeadLetterContent`. */
-  readonly hasFollowUpsByTask?: () => boolean;
   readonly findFollowUp?: FindFollowUp;
-  readonly dedupEpoch: number;
-  readonly group: string; // the consumer group of this cell
-  /**
-   * The dead-letter topics that delete old records. A dead letter in such a topic gets the present time, because with
-   * the timestamp of its original record it could be deleted at once.
-   */
-  readonly topicsWithTimeRetention: ReadonlySet<string>;
   readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
-  readonly notes: TaskNotes;
-  readonly errorExchange?: ErrorExchange;
   readonly log: RuntimeLog;
 }
 
@@ -249,7 +216,7 @@ export class Runner implements AsyncDisposable {
 
   /** Queues the write of a task's record to `.dead`, `.parked` or `.later`. */
   moveToSideTopic(effect: SideTopicEffect): void {
-    const { partitionId, offset, kind, reason, attempts, conflict } = effect;
+    const { partitionId, offset, kind } = effect;
     const record = this.#closed ? null : this.#options.record(partitionId, offset);
     if (record === null) {
       this.#options.log("warn", `a ${kind} record is not kept any more and cannot be written`, {
@@ -259,58 +226,8 @@ export class Runner implements AsyncDisposable {
       this.#batcher.addSideTopicResult(partitionId, offset, false);
       return;
     }
-    const maker = this.#makers.of(partitionId);
-    const { topic } = maker.type;
-    const target = maker.type[`${kind}Topic`];
-    const taskId = maker.idOf(record);
-    const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
-    const endNow = this.#options.journalEnd?.() ?? -1;
-    const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
-    // A call of `onFailed` snoozes on a node that lacks the handler.
-    const move = { ...effect, followsPolicy, visitsNodes: followsPolicy || maker.type.failuresOf !== undefined };
-    const renewal = record instanceof DueRecord ? record.renewal : this.#options.renewalOf?.(topic);
-    const waiting =
-      kind === "later"
-        ? {
-            ...computeWaitingState(record, move, this.#options.cellMs(), this.#options.nextTurn),
-            renewal,
-            journalEnd: endNow > journalEnd ? endNow : undefined,
-          }
-        : null;
-    const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
-    const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
-    const retryingSinceMs =
-      moveReason === "snooze" ? undefined : computeRetryingSince(record, effect, this.#options.cellMs());
-    const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);
-    const kept = findKeptFailure(effect, record, this.#options.errorExchange);
-    const former = effect.takenBack && record instanceof DueRecord ? readStamp(record) : kept;
-    if (effect.takenBack) this.#options.notes.recordCancel(effect, "takenBack", effect.takenBack);
-    if (effect.stopped) this.#options.notes.recordCancel(effect, "stopped", effect.stopped);
-    const closer = (effect.takenBack ?? effect.stopped) && this.#options.findCloser?.(partitionId, offset);
-    if (closer) this.#options.notes.recordCancel(effect, "cancelled", closer);
-    this.#write({
-      ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
-      kind,
-      target,
-      partitionId,
-      record,
-      topic,
-      partition: partitionOf(partitionId),
-      taskId: typeof taskId === "string" ? taskId : null,
-      reason,
-      attempts: attempts || (former?.attempts ?? 0),
-      // A snoozed task gets no error, because that of an earlier attempt would look like the reason why it waits.
-      error: moveReason === "snooze" ? null : (kept?.error ?? error ?? former?.error ?? null),
-      conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.partitionId).topic, conflict),
-      dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
-      firstEpoch: findOriginalEpoch(record, topic, this.#options),
-      group: this.#options.group,
-      onFailedAtMs: kind !== "later" && maker.type.onFailed ? Math.floor(this.#options.cellMs()) : undefined,
-      hasFollowUpsByTask: kind !== "later" && this.#options.hasFollowUpsByTask?.() === true,
-      parked: findParkedReference(effect, record, maker.type, this.#options),
-      keepsTime: !this.#options.topicsWithTimeRetention.has(target),
-      waiting: waiting && { ...waiting, retryingSinceMs },
-    });
+    const task = { record, maker: this.#makers.of(partitionId), error: this.#failures.errorOf(partitionId, offset) };
+    this.#write(prepareSideTopicWrite(effect, task, this.#options));
   }
 
   /** An attempt can end on the former owner after a rebalance. Its result then comes here faster than its error. */

@@ -17,7 +17,6 @@
  * Invariant: `onDone` is called exactly once for each request. A write that was not acknowledged may still have been
  * stored, so a side topic can have the same record twice, with the same `vouch-origin`.
  */
-import type { PayloadConflict } from "../../core/protocol/effects.ts";
 import type { SideTopicKind } from "../../core/protocol/outcomes.ts";
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, mayBeOneRecord } from "../../util/errors.ts";
@@ -30,31 +29,14 @@ import type {
 } from "../../backends/task-log/task-log.ts";
 import type { TaskNotes } from "./task-notes.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { formatTaskPosition } from "./attempt.ts";
 import { batchesByDueTime, RECORD_BYTES_MIN, toWaitingRecord, type WaitingState } from "../../tasks/records/later.ts";
-import {
-  type DeadLetterConflict,
-  type DeadLetterContent,
-  buildDeadLetter,
-  describeReason,
-} from "../../tasks/records/dead-letter.ts";
+import { type DeadLetterContent, buildDeadLetter, describeReason } from "../../tasks/records/dead-letter.ts";
 import { ABORTED_BY } from "../../util/released-texts.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;
 /** While the pacer pauses, `#pause` reorders the queue and gives up requests at this interval. */
 const PAUSE_STEP_MS = 250;
-
-/** Returns the header values for a task that is parked because its id was executed with another payload. */
-export function conflictHeaders(topic: string, conflict: PayloadConflict): DeadLetterConflict {
-  const { partitionId, offset, payloadHi, payloadLo, ownHi, ownLo } = conflict;
-  const hex = (...words: number[]): string => words.map((word) => word.toString(16).padStart(8, "0")).join("");
-  return {
-    origin: formatTaskPosition(topic, partitionId, offset),
-    payloadHash: hex(payloadHi, payloadLo),
-    ownPayloadHash: hex(ownHi, ownLo),
-  };
-}
 
 export function describeDeadLetter({ kind, target, reason, conflict, error }: SideTopicRequest): string {
   const isAborted = reason === "poison" && error?.name === "AbortError" && error.message.startsWith(ABORTED_BY);
