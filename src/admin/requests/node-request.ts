@@ -10,6 +10,10 @@ import { isLoopback } from "../../util/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import { ANSWERED, CONNECTION_CLOSED_TEXT, NO_ANSWER } from "../../util/released-texts.ts";
 
+/** Values of `NodeReply.refusal`. A node of an older release responds so to a parameter or a route that it lacks. */
+export const BAD_REQUEST = 400;
+export const NOT_FOUND = 404;
+
 export interface NodeReply {
   /** "" if the node was addressed by its URL alone. */
   readonly nodeId: string;

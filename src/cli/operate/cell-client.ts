@@ -27,6 +27,8 @@ import {
   getJson,
   type NodeReply,
   splitLogin,
+  BAD_REQUEST,
+  NOT_FOUND,
 } from "../../admin/requests/node-request.ts";
 import type { NodeStatus } from "../../admin/api/node-status.ts";
 import { readTokenFrom } from "../../node/operations/bearer-token.ts";
@@ -84,7 +86,6 @@ interface NodeRequirements {
 const SESSION_MS_MIN = 100;
 /** A node may wait this long for other nodes or for the task log before it responds. */
 const NODE_WAITS_MS = 4_000;
-const NOT_FOUND = 404;
 
 /** The coordinator has responded, but it lists no node, or none of its nodes responds. */
 export class NoNodeRespondsError extends VouchError {
@@ -200,7 +201,7 @@ export class CellClient {
 
   /** Turns a failed reply into the error with which the command ends, with a hint at the likely cause. */
   toError({ url, error, refusal }: Pick<NodeReply, "url" | "error" | "refusal">): VouchError {
-    if (refusal === 400) return new VouchError("usage", error.replace(`${ANSWERED}400: `, ""));
+    if (refusal === BAD_REQUEST) return new VouchError("usage", error.replace(`${ANSWERED}400: `, ""));
     let hint = refusal === NOT_FOUND ? ": is it a node of an older release?" : "";
     if (refusal === NOT_FOUND && new URL(url).pathname !== "/") hint = ": is the path in --node right?";
     if (refusal === undefined && this.via === "this machine")

@@ -151,7 +151,7 @@ export class FailureIndex {
     this.troubles = [...new Set(troubles)];
   }
 
-  /** A rerun must not be refused because of a hint. So the next update searches the letters that seemed to have expired. */
+  /** A rerun must not be refused because of a hint. So the next update also searches dead letters that look expired. */
   distrustExpiry(): void {
     if (this.#trustsExpiry) this.#searchedIn.dead = this.#searchedIn.parked = "";
     this.#trustsExpiry = false;

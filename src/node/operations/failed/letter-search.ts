@@ -3,7 +3,7 @@
  * tasks that were resolved long ago. So there are three steps, each for the dead letters that are still lacking:
  *
  * 1. The batches that the entries name. That usually finds all.
- * 2. For a few entries that name none, as those of older releases: the likely places (`seek-letter.ts`).
+ * 2. For a few entries that name no batch, as those of older releases: the likely places (`seek-letter.ts`).
  * 3. The whole topic, from its end.
  *
  * Invariant: only the last step gives a dead letter up, unless `trustsExpiry` is set.
@@ -158,7 +158,7 @@ export class LetterSearch {
   }
 }
 
-/** Both maps are by `key`, and lose a letter when it is found. */
+/** Both maps are by `key`, and lose an entry when its dead letter is found. */
 export async function listWantedLetters(
   lacking: ReadonlyMap<number, number>,
   firstParks: ReadonlyMap<number, FirstPark>,

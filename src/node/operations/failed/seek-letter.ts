@@ -1,13 +1,13 @@
 /**
  * Searches a dead letter whose batch is not known, as that of an older release, without reading the whole topic. The
- * letters of a partition lie in the order of their failures, but most have only the time of the task's original record.
- * So there are two rough orders: that of the positions of the failed records, and that of the times.
+ * dead letters of a partition lie in the order of their failures, but most have only the time of the task's original
+ * record. So there are two rough orders: that of the positions of the failed records, and that of the times.
  *
- * Example: a reminder that was sent in May has died in June, at orders.later:2:913. Its letter lies among those of June.
- * A sample with the letter of orders.later:2:700 lies before it, and one with orders.later:2:990 behind it. The search
- * closes in like this, and then reads widening ranges around the place where it ends.
+ * Example: a reminder that was sent in May has died in June, at orders.later:2:913. Its dead letter lies among those of
+ * June. A sample with the dead letter of orders.later:2:700 lies before it, and one with orders.later:2:990 behind it.
+ * The search closes in like this, and then reads widening ranges around the place where it ends.
  *
- * It can miss, so it never proves that a letter is gone.
+ * It can miss, so it never proves that a dead letter is gone.
  */
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { readFailedAtMs } from "../../../tasks/records/failure-call.ts";
@@ -34,7 +34,7 @@ export interface WantedLetter {
   readonly distanceMax: number;
 }
 
-/** How far the wanted letter is behind this one, in any unit; null if the two cannot be compared. */
+/** How far the wanted dead letter is behind this one, in any unit; null if the two cannot be compared. */
 type Order = (letter: TaskRecord) => number | null;
 
 /** The sizes of the reads that one sample may take. Kafka returns the first batch whole, however small the limit is. */
@@ -50,7 +50,7 @@ export async function seekLetter(letters: LetterLog, wanted: WantedLetter): Prom
     return other === prefix ? offset - at : null;
   };
   const byTime: Order = (letter) => wanted.atMs - readFailedAtMs(letter);
-  // A letter usually goes to the partition with the number of its task's.
+  // A dead letter usually goes to the partition with the number of its task's.
   const likeliest = Number(prefix.split(":")[1]);
   const partitions = [...letters.ends.keys()].sort((a, b) => Number(b === likeliest) - Number(a === likeliest));
   const places: (readonly [partition: number, offset: number])[] = [];
@@ -72,7 +72,7 @@ export async function seekLetter(letters: LetterLog, wanted: WantedLetter): Prom
     }
 }
 
-/** Returns the offset at which the letter should be, or null if the partition's letters cannot be compared with it. */
+/** Returns the offset at which the dead letter should be, or null if those of the partition cannot be compared with it. */
 function findPlace(letters: LetterLog, partition: number, order: Order, wanted: WantedLetter): Promise<number | null> {
   const { logStart, logEnd } = letters.ends[partition]!;
   let hasSample = false;

@@ -5,7 +5,7 @@
  */
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { LATER_FROM, partitionOf, toPartitionId } from "../../../core/protocol/identity.ts";
-import { getFromMember } from "../../../admin/requests/node-request.ts";
+import { getFromMember, BAD_REQUEST, NOT_FOUND } from "../../../admin/requests/node-request.ts";
 import { rangesText } from "../../../admin/text/layout.ts";
 import { listQuery, type ListRequest } from "../../../admin/api/task-list.ts";
 import { describeError } from "../../../util/errors.ts";
@@ -18,8 +18,6 @@ import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
 
 export const SHARE_PATH = "/list/share";
 const REQUEST_TIMEOUT_MS = 4_000;
-const BAD_REQUEST = 400;
-const NOT_FOUND = 404;
 
 interface Sources extends ShareSources {
   readonly members: readonly MemberInfo[];

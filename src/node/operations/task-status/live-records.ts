@@ -2,7 +2,7 @@
 import type { TaskType } from "../../../tasks/definition/task-type.ts";
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { formatTaskPosition } from "../../handlers/attempt.ts";
-import { getFromMember } from "../../../admin/requests/node-request.ts";
+import { getFromMember, NOT_FOUND } from "../../../admin/requests/node-request.ts";
 import type { PolledStatus } from "../../../admin/api/polled-status.ts";
 import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
@@ -40,7 +40,6 @@ export interface FoundRecords {
 export const SHARE_PATH = "/tasks/status/share";
 const REQUEST_TIMEOUT_MS = 2_000;
 const UNRESOLVED_MS = 500;
-const NOT_FOUND = 404;
 
 export async function collectRecords(
   node: RecordsNode,

@@ -6,7 +6,7 @@
  */
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { toPartitionId } from "../../../core/protocol/identity.ts";
-import { getFromMember } from "../../../admin/requests/node-request.ts";
+import { getFromMember, NOT_FOUND } from "../../../admin/requests/node-request.ts";
 import type { TaskActivity } from "../../../admin/api/task-activity.ts";
 import type { TaskReport } from "../../../admin/api/task-answer.ts";
 import { positionText, type NamedPosition } from "../../../admin/api/task-end.ts";
@@ -25,7 +25,6 @@ interface Found {
 const PATH = "/task/activity";
 /** The node has just responded about the task, and the story must come within a command's timeout. */
 const REQUEST_TIMEOUT_MS = 1_000;
-const NOT_FOUND = 404;
 
 /** Only other nodes call this. */
 export const activityRoute: Route<{ readonly node: ActivityNode }> = {

@@ -5,7 +5,7 @@
  * If a node is silent, it may be the owner. The partition's snapshot then gives the answer in its place.
  */
 import type { MemberInfo } from "../../../../backends/coordinator/coordinator.ts";
-import { getFromMember } from "../../../../admin/requests/node-request.ts";
+import { getFromMember, BAD_REQUEST } from "../../../../admin/requests/node-request.ts";
 import { loadSnapshotIndex, type SnapshotIndex } from "../../../delay/snapshot-index.ts";
 import { type EntryLocations, findEntries, type WantedEntries } from "../../../unresolved/unresolved-task-index.ts";
 import { VouchError } from "../../../../util/errors.ts";
@@ -34,7 +34,6 @@ const FEW_RECORDS = 5_000;
 const SILENT_MS = 600;
 /** Each look-up reads what was written since the snapshot was loaded. After this time, a new load is cheaper. */
 const SNAPSHOT_KEPT_MS = 60_000;
-const BAD_REQUEST = 400;
 
 /** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
 export const entryLocationsRoute: Route<{ readonly node: Node }> = {

@@ -105,7 +105,7 @@ function readEnds(view: LocalTopicView, id: string): Promise<readonly TaskEnd[]>
   return view.node.parts.journal.search.findByIds(rising, [{ topic: view.topic, id }]);
 }
 
-/** Returns a warning if a person has decided that the run shall not happen. */
+/** Returns a warning if an operator has cancelled or closed the run. */
 function warnOfOverruling(ends: readonly TaskEnd[]): string[] {
   for (const row of ends.toReversed()) {
     const isClosed = row.outcome === "closed";
