@@ -11,6 +11,7 @@ import type { NodeStatus } from "../../admin/api/node-status.ts";
 import { getStatus } from "../../admin/requests/cell-status.ts";
 import { ownCommand } from "../own-process.ts";
 import { NODE_ENVIRONMENT, RECORD_ENVIRONMENT } from "./tasks.ts";
+import { VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
 
 export interface CellFiles {
@@ -92,12 +93,15 @@ export class DemoCell implements AsyncDisposable {
   readonly #files: CellFiles;
   readonly nodes: DemoNode[] = [];
   readonly #samples = new Map<Incarnation, NodeStatus>();
+  #isDisposed = false;
 
   constructor(files: CellFiles) {
     this.#files = files;
   }
 
+  /** @throws VouchError after a signal, while the script may still run: a new node would outlive the demo */
   start(): DemoNode {
+    if (this.#isDisposed) throw new VouchError("closed", "the demo was interrupted");
     const name = `n${this.nodes.length + 1}`;
     const { flags, url } = freeListeners();
     const log = join(this.#files.dataDir, `${name}.log`);
@@ -145,6 +149,7 @@ export class DemoCell implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
     const left = this.alive();
     for (const node of left) node.process.kill("SIGKILL");
     await Promise.all(left.map((node) => node.process.exited));

@@ -45,6 +45,27 @@ test("the demo goes on while effects come, however slowly, and says so when it g
   expect(said).not.toContain("all settled");
 });
 
+test("after a signal has killed the nodes, the demo starts none in their place", async () => {
+  await using folder = await temporaryFolder("vouch-demo-signal");
+  const files = { dataDir: folder.path, config: "", record: join(folder.path, "effects.log") };
+  await using cell = new DemoCell(files);
+  cell.start();
+  await cell[Symbol.asyncDispose]();
+  using script = new Script({
+    cell,
+    files,
+    plan: planDemo({ nodes: 2, tasks: 7, partitions: 1, faults: false, seed: 1 }),
+    nodes: 0,
+    faults: false,
+    feed: async () => {},
+    progress: new Progress(() => {}, false, 7),
+    startedAt: performance.now(),
+    stallTimeoutMs: 60_000,
+  });
+  await expect(script.run()).rejects.toThrow("the demo was interrupted");
+  expect(cell.nodes).toHaveLength(1);
+});
+
 test("of 20,000 tasks, those that the log still holds are not done yet, and those that a commit has passed are lost", async () => {
   await using here = await EmbeddedCell.open();
   const files = { dataDir: here.path, config: "", record: join(here.path, "effects.log") };
