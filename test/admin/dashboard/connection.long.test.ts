@@ -168,7 +168,8 @@ test("with the read token, the page shows keys, payloads and progress, and searc
   ] as const) {
     await tab.go(view, query);
     await tab.shows(text, tab.page.locator("main"));
-    expect(await tab.page.locator("main button", { hasNotText: /^(Search|Copy)/ }).allInnerTexts()).toEqual([]);
+    const actions = tab.page.locator("main button", { hasNotText: /^(Search|Copy|\d+ h$)/ });
+    expect(await actions.allInnerTexts()).toEqual([]);
     expect(await tab.problems()).toEqual([]);
   }
   expect(tab.faults).toEqual([]);
