@@ -45,6 +45,15 @@ const behind =
     others(count, key)(cell);
     send(cell);
   };
+/** The node gets its part of a limit, but no task starts before a commit has reserved it. */
+const behindCommit =
+  (count: number) =>
+  (cell: Simulation): void => {
+    cell.kafka.setGroupAway(true);
+    behind(count)(cell);
+    cell.advance(700);
+    cell.kafka.setGroupAway(false);
+  };
 const delayed =
   (delayMs: number) =>
   (cell: Simulation): void =>
@@ -196,17 +205,12 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   },
   "side-write": { ...HOPELESS, isBrief: true, isAboutToEnd: true },
   "side-write-failed": { ...HOPELESS, begin: inTurn(failWrites, send), isAboutToEnd: true },
-  "turn-under-rate": {
-    begin: after(command("limit", "--per-second", "5"), (cell) => {
-      // The node gets its tokens, but no task starts before a commit has reserved it.
-      cell.kafka.setGroupAway(true);
-      behind(100)(cell);
-      cell.advance(700);
-      cell.kafka.setGroupAway(false);
-    }),
+  "turn-under-rate": { begin: after(command("limit", "--per-second", "5"), behindCommit(100)), isBrief: true },
+  "turn-under-slots": {
+    ...busy(),
+    begin: after(command("limit", "--concurrency", "1"), behindCommit(5)),
     isBrief: true,
   },
-  "turn-under-slots": { ...busy(), begin: after(command("limit", "--concurrency", "1"), behind(5)), isBrief: true },
   "cell-slots-withheld": {
     ...busy(),
     nodes: 3,
