@@ -51,7 +51,7 @@ test("beside 0.9.0 a forced cancel stops a waiting replay, and says what it cann
   await vouch(node!, "pause", name, "--why", "a test");
   await vouch(node!, "replay", name, "bad-0");
   expect((await vouch(node!, "cancel", name, "bad-0", "--force")).tasks![0]!.text).toMatch(
-    /taken back.*all nodes are upgraded/,
+    /all nodes are upgraded; its replay .* is taken back/,
   );
   await vouch(node!, "resume", name);
 
