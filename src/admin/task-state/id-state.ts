@@ -14,9 +14,11 @@
  * The rows must be in the journal's order. They can have gaps, because the dedup index keeps only an id's first rows and
  * its newest.
  */
+import { MOVE_ROWS_MAX } from "../../core/journal/id-segment.ts";
 import { isAnnouncement } from "../../core/protocol/decisions.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
+import { kindOfOutcome, RowKind } from "../../core/protocol/row-kinds.ts";
 import type { PolledStatus } from "../api/polled-status.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../api/task-end.ts";
 import { withLateMovesInPlace } from "./row-order.ts";
@@ -77,11 +79,10 @@ export function deriveIdState<Seen extends SeenRecord>(
     .filter((record) => isUnfinished(record.state) && !(isInDoubt && record.isEntry))
     .sort((a, b) => UNFINISHED.indexOf(a.state) - UNFINISHED.indexOf(b.state));
   if (unfinished !== undefined) return byRecord(unfinished);
-  // Rows about conflicts can push that of a death out of the index, and leave an older end of the id in view.
+  // See `mayHideDeath`.
   const death = recordIn("dead");
   const isDeathUnseen = death !== undefined && !endedPositions(rows).has(death.position);
-  if (isDeathUnseen && isEndWithoutSuccess(state) && (death.diedAtMs ?? 0) > Date.parse(row!.at))
-    return byRecord(death);
+  if (isDeathUnseen && row !== null && (death.diedAtMs ?? 0) > Date.parse(row.at)) return byRecord(death);
   if (isUnfinished(state) || isInDoubt) return { state, record: null, row };
 
   const parked = recordIn("parked");
@@ -93,6 +94,19 @@ export function deriveIdState<Seen extends SeenRecord>(
   // A task can be dead or parked for longer than the cell remembers its rows.
   const record = row === null ? (parked ?? recordIn("cancelled") ?? recordIn("dead")) : recordIn("cancelled");
   return record === undefined ? { state, record: null, row } : byRecord(record);
+}
+
+/**
+ * True if the index may have dropped the row of the id's death. Then only its records show whether it still waits.
+ *
+ * Example: "pay-7" is retried three times and dies. An operator closes a conflict of the same id. The two rows of that
+ * close take the two places for the newest rows, and say nothing about the id. So it seems to wait for its next attempt.
+ */
+export function mayHideDeath(rows: readonly TaskEnd[]): boolean {
+  if (rows.length < MOVE_ROWS_MAX) return false;
+  const failed = rows.filter(({ end }) => kindOfOutcome(JournalOutcome[end]) === RowKind.failed);
+  const history = toHistory(rows);
+  return failed.length >= MOVE_ROWS_MAX && !failed.slice(-2).some((row) => history.includes(row));
 }
 
 /** Leaves out the records that have got their row since they were seen. */

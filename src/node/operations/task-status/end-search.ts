@@ -7,7 +7,13 @@
  */
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import type { TaskEnd } from "../../../admin/api/task-end.ts";
-import { deriveIdState, type IdState, isUnfinished, withoutEnded } from "../../../admin/task-state/id-state.ts";
+import {
+  deriveIdState,
+  type IdState,
+  isUnfinished,
+  mayHideDeath,
+  withoutEnded,
+} from "../../../admin/task-state/id-state.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import { listRecords, type SearchLimits, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -75,8 +81,8 @@ function hasDeath(rows: readonly TaskEnd[]): boolean {
 
 /** No row says for when a task is planned, which matters after a death. */
 function needsRecords({ state, rows }: FoundEnd): boolean {
-  if (state === "delayed") return hasDeath(rows);
-  return state !== "executed" && !isUnfinished(state);
+  if (state === "executed") return false;
+  return !isUnfinished(state) || mayHideDeath(rows) || (state === "delayed" && hasDeath(rows));
 }
 
 /**

@@ -19,7 +19,7 @@ import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import type { PolledStatus } from "../../../admin/api/polled-status.ts";
 import type { TaskEnd } from "../../../admin/api/task-end.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
-import { deriveIdState, isUnfinished, type SeenRecord } from "../../../admin/task-state/id-state.ts";
+import { deriveIdState, isUnfinished, mayHideDeath, type SeenRecord } from "../../../admin/task-state/id-state.ts";
 import { answerWithin, endsWithin, yieldToEventLoop } from "../../../util/waiting.ts";
 import { listRecords, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -148,7 +148,7 @@ export class StatusSearch {
       const live = (recordsOf.get(id) ?? []).filter(({ position }) => position !== "" || byRows === "unknown");
       const seen = withQueuedCancels<SeenRecord>([...live, ...(stored?.get(id) ?? [])], live);
       const { state, record } = deriveIdState(rows, seen);
-      const isSure = record === null || !mayBeCancelled(round, rows);
+      const isSure = record === null ? !mayHideDeath(rows) : !mayBeCancelled(round, rows);
       if (record?.state === "ending" && last !== undefined && isUnfinished(last.state))
         answer(round, id, last.state, last.progress);
       else if (stored !== null && record?.position === "" && record.state !== "ending")
@@ -180,7 +180,8 @@ export class StatusSearch {
       const { state, record, row } = deriveIdState(rows, withQueuedCancels<SeenRecord>(live, live));
       // A task that has left `.later` may wait on a late node. The row of a plain delay has no due time.
       const hasLeft = Date.parse(row?.moved?.dueAt ?? "") <= options.self.wallMs() || (last?.state ?? state) !== state;
-      const isSure = record === null ? !hasLeft : record.state !== "ending" && !mayBeCancelled(round, rows);
+      const isSure =
+        record === null ? !hasLeft && !mayHideDeath(rows) : record.state !== "ending" && !mayBeCancelled(round, rows);
       if (isSure && isUnfinished(state)) answer(round, id, state);
     }
   }

@@ -1,17 +1,18 @@
 /** Completes the nodes' report about a task id with the records that only Kafka has. */
 import type { TaskReport } from "../../../admin/api/task-answer.ts";
 import { positionText } from "../../../admin/api/task-end.ts";
-import { deriveIdState, isEndWithoutSuccess } from "../../../admin/task-state/id-state.ts";
+import { deriveIdState, isEndWithoutSuccess, isUnfinished, mayHideDeath } from "../../../admin/task-state/id-state.ts";
 import { rowsOfNodes, toSeenRecords } from "../../../admin/task-state/task-merge.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
 import type { StoredRecord } from "../actions/lookup/stored-records.ts";
 import { withQueuedCancels } from "../task-status/live-records.ts";
 
-/** Whether the report is about an id one of whose records has ended, and another record could change its state. */
+/** Whether the report is about an id one of whose records may have ended, and another record could change its state. */
 export function mayHaveOtherState({ records: [first], records, nodes }: TaskReport): boolean {
   if (first === undefined || first.live?.runsOn || records.some(({ asked }) => !asked)) return false;
   const rows = rowsOfNodes(nodes).filter(({ topic }) => topic === first.topic);
-  return isEndWithoutSuccess(deriveIdState(rows).state);
+  const { state } = deriveIdState(rows);
+  return isEndWithoutSuccess(state) || (isUnfinished(state) && mayHideDeath(rows));
 }
 
 /** `stored` has the records of the id in the topic of the report's first record. */

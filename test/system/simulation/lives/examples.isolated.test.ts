@@ -102,3 +102,12 @@ test("rows of conflicts push the death of a rerun out of the index: the id is de
   };
   expectLife({}, life, '"status":"dead"');
 });
+
+test("a rerun snoozes and dies, and the close of a conflict evicts the row of that death: the id is still dead", () => {
+  const park = ["check cannot tell", "send", "wait", "wait", "wait"] as const;
+  const life: Life = {
+    steps: [...park, "send another payload", "wait", "check works", "rerun", ...Array(6).fill("wait"), "close"],
+    runs: ["loses the request", "snoozes", "snoozes", "fails for good"],
+  };
+  expectLife({}, life, '"status":"dead","wait":"dead","task":"dead"');
+});
