@@ -1,4 +1,5 @@
 /** Finds the replays of a task. The cell knows them as other tasks, under ids that follow from the task's. */
+import { DedupClass } from "../../../../core/protocol/outcomes.ts";
 import { nextReplayIds } from "../../../../tasks/records/replay-id.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import type { Warning } from "../progress/tally.ts";
@@ -72,17 +73,44 @@ export async function findOpenReplays(context: ActionContext, storedIds: Readonl
 
 /** Only a forced cancel of a task's id reaches its replay, although the operator may mean that by any action. */
 export async function warnOfReplays(
-  { view, tally, signal }: ActionContext,
+  context: ActionContext,
   action: keyof typeof WARNINGS,
   names: readonly string[] = [],
 ): Promise<void> {
+  const { view, tally, signal } = context;
   const { index } = view.lazyIndex;
+  const warnings = WARNINGS[action];
   const replays = [...new Set(names)].map((name) => [name, findReplayIds(view, index.storedIdsOf(name))] as const);
   // The action is done, so it must not fail for want of a warning.
   const rows = await new JournalRows(view, signal).remembered(replays.flatMap(([, ids]) => ids)).catch(() => null);
   if (rows === null) return;
+  const withUnread = warnings.unfinished && (await findWithUnreadReplay(context, names).catch(() => null));
   for (const [name, ids] of replays) {
-    const warning = ids.map((id) => WARNINGS[action][deriveReplayState(rows.get(id)!)]).find(Boolean);
+    const states = withUnread?.has(name) ? ["unfinished" as const] : ids.map((id) => deriveReplayState(rows.get(id)!));
+    const warning = states.map((state) => warnings[state]).find(Boolean);
     if (warning !== undefined) tally.warn(name, warning);
   }
+}
+
+/** Returns the tasks with a replay that is stored, but has no row yet, as in a pause. Only executed tasks cost a search. */
+async function findWithUnreadReplay(
+  { view, records, signal }: ActionContext,
+  names: readonly string[],
+): Promise<Set<string>> {
+  const { index } = view.lazyIndex;
+  const nameOf = new Map<string, string>();
+  for (const name of names)
+    for (const storedId of index.storedIdsOf(name))
+      if (view.locateRows(storedId).some(({ outcomeClass }) => outcomeClass === DedupClass.executed))
+        for (const id of listPossibleReplayIds(view, storedId))
+          if (view.locateRows(id).length === 0) nameOf.set(id, name);
+  const found = new Set<string>();
+  if (nameOf.size === 0) return found;
+  for await (const { unresolved, task } of records.inLaterTopic(
+    new Set(nameOf.keys()),
+    await records.commits(),
+    signal,
+  ))
+    if (task !== null) found.add(nameOf.get(index.storedId(unresolved.taskId))!);
+  return found;
 }
