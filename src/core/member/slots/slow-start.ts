@@ -146,7 +146,9 @@ export class SlowStart {
   /** Another topic explains the stall. That is a guess, so this one waits for its slots if a stall may have killed before. */
   stalledByOther(ms: number, used: number, now: number): void {
     this.#countStall(ms, used, now);
-    if (this.#afterCrash.recentCrashes(now) > 0) this.#lowerTo(this.limit, holdMsAfter(ms), now);
+    // The suspicion outlasts the damping. Otherwise the slots would then double twice a second, in a loop that stalls.
+    const mayHaveKilled = this.#afterCrash.recentCrashes(now) > 0 || this.#afterCrash.suspectsStalls;
+    if (mayHaveKilled) this.#lowerTo(this.limit, holdMsAfter(ms), now);
   }
 
   /**

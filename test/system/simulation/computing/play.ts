@@ -15,7 +15,7 @@ import { type CellPlan, inDefaultCell, PARTITIONS, readLetters } from "../receiv
 import type { Simulation } from "../simulation.ts";
 import { Processor } from "./processor.ts";
 
-export interface Play extends Scene, Pick<CellPlan, "nodes" | "coordinator" | "prepare"> {
+export interface Play extends Scene, Pick<CellPlan, "nodes" | "coordinator" | "seed" | "prepare"> {
   readonly seconds: number;
   readonly yields?: boolean;
   readonly hasCheck?: boolean;

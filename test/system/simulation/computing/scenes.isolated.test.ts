@@ -85,6 +85,10 @@ test.each<[number, string, Partial<Play>]>([
   expect(done).toBeGreaterThan(change.singleSlotMs === undefined ? 1_000 : 200);
 });
 
+test.each([8, 14])("a topic with one slot does not hide the stalls when the damping ends, seed %d [long]", (seed) => {
+  expectNoCrashLoop({ ...pdf, computeMs: 1_000, singleSlotMs: 5_000, nodes: 1, tasks: 5_000, seconds: 900, seed });
+});
+
 test.each([
   [5_000, ""],
   [200, " [long]"],
