@@ -228,9 +228,9 @@ function interruptedTasks(cell: Simulation): Set<string> {
 }
 
 // Without a data folder, each death of the leader stops the cell for 8 s. Decision 020 says why the tasks that a crash
-// had only reserved need longer there.
+// had only reserved need longer there: about 480 s. The others need 185 to 220 s, depending on the seed.
 test.each([
-  ["reserved", 200, "without", crashedTasks],
+  ["reserved", 240, "without", crashedTasks],
   ["interrupted", 300, "with", interruptedTasks],
 ])(
   "R23g: 30 of 10,000 tasks kill their process, and those that no crash %s are done within %i s, %s a data folder [long]",

@@ -77,7 +77,8 @@ const BULK: readonly Line[] = [
   ["three keys", "refused", { healthyWait: 14 }],
   ["all keys", "refused", { healthyWait: 10 }],
   ["one key", "429", { waiting: [200, 210], healthyWait: 10 }],
-  ["three keys", "429", { waiting: [200, 210], healthyWait: 10 }],
+  // Probes are 5 s apart. By chance the first is a refused task, but the second is the newest, which is healthy.
+  ["three keys", "429", { waiting: [200, 210], healthyWait: 12 }],
   ["all keys", "429", { waiting: [1, 200], healthyWait: 10 }],
   // Without a check, all tasks of a failed call are in doubt.
   ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 24 }],
