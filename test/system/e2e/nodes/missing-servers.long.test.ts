@@ -68,7 +68,7 @@ test("a node starts before its servers, names each that is missing, and works wh
 
   const flags = `--zookeeper ${zookeeper.address}`;
   const [text, json, nobody] = await Promise.all([
-    vouch(`status ${flags}`.split(" ")),
+    vouch(`status ${flags} --details`.split(" ")),
     vouch(`status ${flags} --json`.split(" ")),
     vouch(`status ${flags} --cell nobody`.split(" ")),
   ]);
