@@ -112,7 +112,7 @@ test("a rerun snoozes and dies, and the close of a conflict evicts the row of th
   expectLife({}, life, '"status":"dead","wait":"dead","task":"dead"');
 });
 
-test("a replay is stored in a pause, and has no row yet: a cancel says that it may run", () => {
+test("a replay is stored just after a crash, and has no row yet: a cancel says that it may run", () => {
   const life: Life = { steps: ["send", "wait", "wait", "wait", "send for later", "replay again", "cancel"], runs: [] };
   const setting = { hasCheck: false, keys: "ordered", incidents: ["pause", "kill", "pause"] } as const;
   expectLife(setting, life, "its replay may run");

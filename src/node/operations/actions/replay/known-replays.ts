@@ -92,25 +92,26 @@ export async function warnOfReplays(
   }
 }
 
-/** Returns the tasks with a replay that is stored, but has no row yet, as in a pause. Only executed tasks cost a search. */
+/**
+ * Returns the tasks with a replay that is stored, but has no row yet, as just after a crash. Only executed tasks cost a
+ * search.
+ */
 async function findWithUnreadReplay(
   { view, records, signal }: ActionContext,
   names: readonly string[],
 ): Promise<Set<string>> {
   const { index } = view.lazyIndex;
-  const nameOf = new Map<string, string>();
-  for (const name of names)
-    for (const storedId of index.storedIdsOf(name))
-      if (view.locateRows(storedId).some(({ outcomeClass }) => outcomeClass === DedupClass.executed))
-        for (const id of listPossibleReplayIds(view, storedId))
-          if (view.locateRows(id).length === 0) nameOf.set(id, name);
-  const found = new Set<string>();
-  if (nameOf.size === 0) return found;
-  for await (const { unresolved, task } of records.inLaterTopic(
-    new Set(nameOf.keys()),
-    await records.commits(),
-    signal,
-  ))
-    if (task !== null) found.add(nameOf.get(index.storedId(unresolved.taskId))!);
-  return found;
+  const listNextIds = (name: string): string[] =>
+    index
+      .storedIdsOf(name)
+      .filter((id) => view.locateRows(id).some(({ outcomeClass }) => outcomeClass === DedupClass.executed))
+      .flatMap((id) => listPossibleReplayIds(view, id))
+      .filter((id) => view.locateRows(id).length === 0);
+  const nextIds = names.map(listNextIds);
+  const wanted = new Set(nextIds.flat());
+  if (wanted.size === 0) return new Set();
+  const stored = new Set<string>();
+  for await (const { unresolved, task } of records.inLaterTopic(wanted, await records.commits(), signal))
+    if (task !== null) stored.add(index.storedId(unresolved.taskId));
+  return new Set(names.filter((_, i) => nextIds[i]!.some((id) => stored.has(id))));
 }
