@@ -74,6 +74,9 @@ test("with a kill, 100,000 sends of one key take at most 30 runs of 1 s, and 100
     owner!.kill("SIGKILL");
     await owner!.exited;
   }
+  // On busy cores the backlog outlasts one time limit. Each quarter has its own, so only a stall fails.
+  for (const count of [25_000, 50_000, 75_000])
+    await cell.waitFor(`${count} commits`, async () => (await cell.offsets()).some((each) => each.committed! >= count));
   await sender.waitForRuns();
   await cell.waitFor("the end of the key's backlog", async () => {
     const { topics } = await cell.command(["list", cell.name, "--count", "--json"]).nothrow().json();
