@@ -62,7 +62,7 @@ test("after a signal has killed the nodes, the demo starts none in their place",
     startedAt: performance.now(),
     stallTimeoutMs: 60_000,
   });
-  await expect(script.run()).rejects.toThrow("the demo was interrupted");
+  expect(await script.run().catch(String)).toContain("the demo was interrupted");
   expect(cell.nodes).toHaveLength(1);
 });
 
