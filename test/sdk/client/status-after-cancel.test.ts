@@ -21,7 +21,8 @@ const parking = (topic: string) => ({
 const tasks = tasksOf(
   {
     execute: () => Promise.reject(refusedInDoubt(new OutcomeUnknown(), HOUR_MS / 2)),
-    check: () => (checksToFail-- > 0 ? "unknown" : "not-executed"),
+    // Either cancel can ask first. The record that has run must stay: the other one would count as delayed.
+    check: ({ offset }) => (offset === 0 && checksToFail-- > 0 ? "unknown" : "not-executed"),
     effectSettleMs: 0,
   },
   parking("parked"),
