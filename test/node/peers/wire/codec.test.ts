@@ -251,6 +251,15 @@ describe("decoder", () => {
     );
   });
 
+  test.each([
+    ["32", [0x91, 0xca, 0x80, 0, 0, 0]],
+    ["64", [0x91, 0xcb, 0x80, 0, 0, 0, 0, 0, 0, 0]],
+  ])("the float -0 of %s bits is read as 0", (_, bytes) => {
+    const reader = new BodyReader(new Uint8Array(bytes));
+    reader.begin();
+    expect(reader.number("")).toBe(0);
+  });
+
   test("the reader returns numbers, booleans, texts, bytes and lists as msgpack writes them", () => {
     const plain = fc.letrec((tie) => ({
       value: fc.oneof(
@@ -276,7 +285,9 @@ describe("decoder", () => {
           const bytes = reader.copy(reader.byteLength(""));
           return typeof value === "string" ? Buffer.from(bytes).toString() : bytes;
         };
-        expect(readLike(values)).toEqual(decode(body));
+        const withoutNegativeZero = (value: unknown): unknown =>
+          Array.isArray(value) ? value.map(withoutNegativeZero) : value === 0 ? 0 : value;
+        expect(readLike(values)).toEqual(withoutNegativeZero(decode(body)));
         reader.end();
       }),
       { numRuns: 300 },

@@ -58,9 +58,10 @@ export class BodyReader {
     if (type >= INT_8 && type < INT_8 + 4) return this.#unsigned((1 << (type - INT_8)) - 1, (this.#byte() << 24) >> 24);
     if (type !== FLOAT_32 && type !== FLOAT_64) throw wrongType(name, "a number", type);
     float.setUint32(0, this.#unsigned(4));
-    if (type === FLOAT_32) return float.getFloat32(0);
-    float.setUint32(4, this.#unsigned(4));
-    return float.getFloat64(0);
+    if (type === FLOAT_64) float.setUint32(4, this.#unsigned(4));
+    const value = type === FLOAT_32 ? float.getFloat32(0) : float.getFloat64(0);
+    // The float -0 passes every check for an integer, and the writer sends it on as 0.
+    return value === 0 ? 0 : value;
   }
 
   boolean(name: string): boolean {
