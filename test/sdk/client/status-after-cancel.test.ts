@@ -10,7 +10,15 @@ import { waitUntil } from "../../support/servers/processes.ts";
 const HOUR_MS = 3_600_000;
 const adminToken = "the-admin-token-of-this-test";
 const sentAgain = new Set<string>();
-let checksToFail = 0;
+const checksToFail = new Set<string>();
+/** Of an id's two records in doubt, only the first has run. The one at `staysAt` outlives the first cancel. */
+const inDoubt = (topic: string, staysAt: number) => ({
+  topic,
+  execute: () => Promise.reject(refusedInDoubt(new OutcomeUnknown(), HOUR_MS / 2)),
+  check: ({ offset }: { offset: number }) =>
+    offset === staysAt && checksToFail.delete(topic) ? ("unknown" as const) : ("not-executed" as const),
+  effectSettleMs: 0,
+});
 /** The check cannot tell until the first record is parked. */
 const parking = (topic: string) => ({
   topic,
@@ -19,12 +27,8 @@ const parking = (topic: string) => ({
   effectSettleMs: 0,
 });
 const tasks = tasksOf(
-  {
-    execute: () => Promise.reject(refusedInDoubt(new OutcomeUnknown(), HOUR_MS / 2)),
-    // Either cancel can ask first. The record that has run must stay: the other one would count as delayed.
-    check: ({ offset }) => (offset === 0 && checksToFail-- > 0 ? "unknown" : "not-executed"),
-    effectSettleMs: 0,
-  },
+  inDoubt("first-stays", 0),
+  inDoubt("second-stays", 1),
   parking("parked"),
   { topic: "dead", execute: () => Promise.reject(new FailedForGood()) },
   { topic: "delayed" },
@@ -58,7 +62,7 @@ async function waitForOpen(topic: string, count: number): Promise<void> {
 }
 
 async function expectState(topic: string, state: PolledStatus["state"]): Promise<void> {
-  const waits = state === "delayed" || state === "retrying";
+  const waits = state === "delayed" || state === "retrying" || state === "waiting";
   expect((await client.status(topic, id)).state).toBe(state);
   expect<string>((await client.task(id, { topic })).state).toBe(waits ? "later" : state);
   const response = await fetch(`${node}/task?id=${id}&topic=${topic}`, { headers });
@@ -70,18 +74,21 @@ async function expectState(topic: string, state: PolledStatus["state"]): Promise
   else expect<string>((await client.wait(topic, id)).outcome).toBe(state);
 }
 
-test.concurrent("an id in doubt is cancelled only when both of its records are", async () => {
+test.concurrent.each([
+  ["first-stays", "retrying"],
+  ["second-stays", "waiting"],
+] as const)("%s: an id in doubt is cancelled only when both of its records are", async (topic, state) => {
   for (const count of [1, 2]) {
-    await client.send("orders", 1, { id, key: "k" });
-    await waitForOpen("orders", count);
+    await client.send(topic, 1, { id, key: "k" });
+    await waitForOpen(topic, count);
   }
-  checksToFail = 1;
-  await act({ action: "cancel", topic: "orders", ids: [id] });
-  await waitForOpen("orders", 1);
-  await expectState("orders", "retrying");
-  await client.cancel("orders", id);
-  await waitForOpen("orders", 0);
-  await expectState("orders", "cancelled");
+  checksToFail.add(topic);
+  await act({ action: "cancel", topic, ids: [id] });
+  await waitForOpen(topic, 1);
+  await expectState(topic, state);
+  await client.cancel(topic, id);
+  await waitForOpen(topic, 0);
+  await expectState(topic, "cancelled");
 });
 
 test.concurrent.each([
