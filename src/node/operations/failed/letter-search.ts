@@ -2,8 +2,8 @@
  * Chooses what `FailureIndex` reads to find dead letters. A dead-letter topic only grows, and most of its records are of
  * tasks that were resolved long ago. So there are three steps, each for the dead letters that are still lacking:
  *
- * 1. The batches that the entries name. That usually finds all.
- * 2. For a few entries that name no batch, as those of older releases: the likely places (`seek-letter.ts`).
+ * 1. The batches whose positions the entries have. That usually finds all.
+ * 2. For a few entries without that position, as those of older releases: the likely places (`seek-letter.ts`).
  * 3. The whole topic, from its end.
  *
  * Invariant: only the last step gives a dead letter up, unless `trustsExpiry` is set.
