@@ -37,6 +37,18 @@ export const coalescingScenes: Record<string, Scene> = {
     bench.finish(start(bench, a), "success");
     coalesceSecond(bench, a);
   },
+  "R30: a run covers a task that was sent after another record with its id had failed": (bench, isBad) => {
+    const a = bench.node("a");
+    send(bench);
+    const first = start(bench, a);
+    bench.finish(first, isBad ? "failure" : "success");
+    bench.committed[0] = 1;
+    send(bench);
+    send(bench, first.taskId);
+    bench.pass(10);
+    bench.finish(Object.assign(bench.run(a, 2, "k"), { payload: 1 }), "success");
+    coalesceSecond(bench, a);
+  },
   "R30: a retry covers a task that was sent after the first attempt": (bench, isBad) => {
     const a = bench.node("a");
     send(bench);

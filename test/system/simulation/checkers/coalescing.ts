@@ -7,6 +7,7 @@ import { isGenerated } from "../coalescing.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { describeRun, violated } from "./checker.ts";
+import { isCommitted } from "./order.ts";
 import { DRIFT } from "./run-at.ts";
 
 type Send = HistoryEventOf<"produced"> & { readonly key: string | null };
@@ -19,10 +20,20 @@ export function coveredTasksHaveARun(world: World): Observer {
   /** An operator has set the offsets back with a new dedup epoch, which makes every record a new task. */
   let rewoundAt = 0;
 
-  const firstAttemptOf = (run: Run): Run =>
-    world.runsByTask
-      .get(run.taskId)!
+  const firstAttemptOf = (run: Run): Run => {
+    const runs = world.runsByTask.get(run.taskId)!;
+    // If the dedup window has forgotten a committed success, another record with its id is a new task. I2 judges that.
+    const lastSuccess = runs.findLastIndex(
+      (each) =>
+        each.number < run.number &&
+        each.outcome === "success" &&
+        each.offset !== run.offset &&
+        isCommitted(world, each),
+    );
+    return runs
+      .slice(lastSuccess + 1)
       .find((each) => each === run || (each.snoozeMs === undefined && isSinceRewind(each)))!;
+  };
   const isSinceRewind = ({ startedAt }: Run): boolean => rewoundAt <= startedAt && startedAt < Infinity;
 
   const whyNot = (send: Send, last: Run | undefined): string | null => {

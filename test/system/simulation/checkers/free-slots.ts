@@ -158,14 +158,21 @@ class FreeSlots implements Observer {
 
   /** R15d: a task that was in doubt when all nodes stopped waits for the quarantine, even if they drained. */
   #isSuspect(task: UnfinishedTask): boolean {
-    const { isInDoubt, producedAt, touchedAt } = task;
+    const { isInDoubt, touchedAt } = task;
     const { allLostAt } = this.#working;
-    const hasLostItsCommit = producedAt <= this.#offsetsLostAt; // R15c
     return (
-      (isInDoubt || hasLostItsCommit) &&
+      (isInDoubt || this.#hasLostItsCommit(task)) &&
       (touchedAt <= allLostAt || this.#hasSuspectLeft(task)) &&
       this.#world.now < this.#working.quarantineEnd(allLostAt)
     );
+  }
+
+  /** R15c: lost offsets concern every record that is written before the partition has a commit again. */
+  #hasLostItsCommit({ producedAt, positions }: UnfinishedTask): boolean {
+    const lostAt = this.#offsetsLostAt;
+    if (lostAt === -Infinity) return false;
+    const restoredAts = positions.map(({ partition }) => this.#lackedCommitAt.get(partition) ?? lostAt);
+    return producedAt <= Math.max(lostAt, ...restoredAts);
   }
 
   /**

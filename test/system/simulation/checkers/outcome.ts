@@ -253,7 +253,7 @@ class UnfinishedRecords implements Observer {
     const world = this.#world;
     const ends = this.#ends;
     const open: [number, number][] = [];
-    const held = this.#stopped.dueTaskIds();
+    const held = this.#stopped.heldTaskIds();
     const waits = (partition: number, offset: number): boolean =>
       ends.isPostponed(partition, offset) && held.has(world.taskIdOf(partition, offset));
     world.log.forEach((records, partition) => {

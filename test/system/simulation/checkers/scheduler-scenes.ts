@@ -308,6 +308,23 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.pass(200_000);
     bench.afterEvent();
   },
+  "V6: a moved task waits for a stopped partition of <topic>.later that has no task of its key": (bench, isBad) => {
+    bench.configure({ perKey: { concurrency: 5 }, isOrdered: false });
+    const { name: node, process, core } = owner(bench);
+    const partition = new PartitionState(LATER_FROM + 1, 1, 1, { position: 0 });
+    partition.stopped = "the task log refuses commits";
+    bench.emit({ type: "fault", kind: "fatal-commit", node: "", detail: "" });
+    bench.emit({ type: "alarm", code: "commit-fatal", message: "", partition: LATER_FROM + 1, node, pid: process.pid });
+    core.member.state.partitions.set(partition.partitionId, partition);
+    bench.taskIdOf = (from, offset) => (from === 0 ? ["due", "behind"] : ["due"])[offset] ?? "";
+    for (const [offset, key] of ["shop", isBad ? "bank" : "shop"].entries()) {
+      bench.produceOne({ runAt: 20_000, key });
+      const task = { taskId: bench.taskIdOf(0, offset), partition: 0, offset, dueAt: 20_000 };
+      bench.emit({ type: "set-aside", kind: "later", reason: "later", node, pid: process.pid, ...task });
+    }
+    bench.pass(200_000);
+    bench.afterEvent();
+  },
   "V6: a task of a key with limits waits beyond the Retry-After of that key": (bench, isBad) => {
     bench.configure({ perKey: { perSecond: 10 }, isOrdered: false });
     const a = owner(bench);
@@ -382,6 +399,33 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.commit(a, 0);
     bench.pass(1);
     bench.produceOne({ taskId: "y", key: "shop" });
+    watch(bench);
+  },
+  "V10: after a stop of all nodes, a task waits that was sent when its partition had a commit again": (
+    bench,
+    isBad,
+  ) => {
+    bench.configure({ effectSettleMs: 60_000 });
+    const a = owner(bench);
+    const { inSync } = bench;
+    bench.afterEvent();
+    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.committed[0] = null;
+    bench.pass(100);
+    if (isBad) bench.commit(a, 0);
+    bench.pass(100);
+    bench.produceOne({ taskId: "x" });
+    bench.pass(100);
+    if (!isBad) bench.commit(a, 0);
+    bench.pass(60_000);
+    for (const node of bench.nodes.values()) {
+      const who = { node: node.name, pid: node.process.pid };
+      bench.emit({ type: "process", what: "started", ...who, detail: node.incarnation });
+      bench.process(node, "exited", "drained");
+    }
+    bench.set();
+    bench.afterEvent();
+    bench.inSync = inSync;
     watch(bench);
   },
   "V10: after a loss of all nodes, a task waits behind one that was committed before the kill": (bench, isBad) => {

@@ -77,8 +77,25 @@ class StoppedPartitions implements Observer {
     );
   }
 
-  /** The ids of the tasks that are due, and not committed in a stopped partition of `<topic>.later`. */
-  dueTaskIds(): Set<string> {
+  /**
+   * The ids of the tasks that cannot come back from `<topic>.later`: those that are not committed in a stopped partition
+   * of it. With limits per key, the other tasks of their keys return through the same partition (R28).
+   */
+  heldTaskIds(): Set<string> {
+    const world = this.#world;
+    const ids = this.#dueTaskIds();
+    if (ids.size === 0 || world.settings.perKey === null) return ids;
+    world.log.forEach((records, partition) => {
+      const tasks = records.flatMap(({ key }, offset) =>
+        key == null ? [] : { key: Buffer.from(key).toString(), id: world.taskIdOf(partition, offset) },
+      );
+      const keys = new Set(tasks.filter(({ id }) => ids.has(id)).map(({ key }) => key));
+      for (const { key, id } of tasks) if (keys.has(key)) ids.add(id);
+    });
+    return ids;
+  }
+
+  #dueTaskIds(): Set<string> {
     const ids = new Set<string>();
     for (const { partitionId, committed, log } of this.#partitionStates()) {
       if (!isLater(partitionId)) continue;

@@ -208,7 +208,7 @@ export function healthyTasksStart(world: World): Observer {
       // A node whose memory is full reads on only when tasks end (R21).
       if (world.now < calmFrom || world.lastingFaults.length > 0 || world.settings.recordBytes > 0) return;
       if (lacksNodes()) return;
-      const held = stopped.dueTaskIds();
+      const held = stopped.heldTaskIds();
       for (const [taskId, task] of waiting) {
         const mustWait = isLimited(task) || lacksHandler(task) || (moved.has(taskId) && held.has(taskId));
         task.since = Math.max(task.since, mustWait ? world.now : calmFrom);
