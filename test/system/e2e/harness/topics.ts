@@ -261,8 +261,11 @@ export class CellTopics {
     const found = new Map<string, string>();
     for (const topic of this.topics) {
       for (const { value, headers } of await this.readSideTopic(kind, topic)) {
+        const reason = headers[DeadLetterHeader.reason];
+        // `.later` also has snapshots and tombstones, which are no tasks.
+        if (kind === "later" && reason === undefined) continue;
         const { name } = JSON.parse(new TextDecoder().decode(value ?? undefined)) as TaskWork;
-        found.set(taskKey(topic, name!), headers[DeadLetterHeader.reason]!);
+        found.set(taskKey(topic, name!), reason!);
       }
     }
     return found;
