@@ -214,7 +214,7 @@ export const doublesOf = shared((world) => new Doubles(world));
  * J12: whether, between the two starts, a row of the task was followed by as many other ids as its topic must remember.
  * A later row brings the id back, but a duplicate may have its grant by then.
  */
-export function leftWindow(world: World, first: Run, second: Run): boolean {
+export function leftWindow(world: World, first: Pick<Run, "taskId" | "startedAt">, second: Run): boolean {
   const rows = world.rows.filter(({ at }) => at <= second.startedAt);
   const share = Math.floor(world.settings.remember / new Set(rows.map(({ topic }) => topic)).size);
   const newer = new Set<string>();

@@ -1,5 +1,6 @@
 /** Scenes for the invariants about an operator's actions. */
 import { LATER_FROM } from "../../../../src/core/protocol/identity.ts";
+import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { FIRST_TOPIC as topic } from "../partition-numbers.ts";
 import { type Bench, executeOf } from "./bench.ts";
 import type { Scene } from "./rule-scenes.ts";
@@ -71,6 +72,20 @@ export const operatorScenes: Record<string, Scene> = {
     bench.emit({ type: "alarm", code: "journal", message: "", partition: 0, ...who });
     bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
     bench.emit({ type: "state-lost", ...who });
+    bench.run(bench.node("a"), 0);
+  },
+  "I33: a cancelled task starts after the loss of its commit and all nodes, although its id is remembered": (
+    bench,
+    isBad,
+  ) => {
+    bench.configure({ remember: 2 });
+    bench.produce("t");
+    decided(bench, 0, "cancelled", "cancel");
+    bench.rows.push({ at: bench.now, topic, taskId: "t", end: JournalOutcome.cancelled });
+    for (const taskId of isBad ? ["u"] : ["u", "v"])
+      bench.rows.push({ at: bench.now, topic, taskId, end: JournalOutcome.executed });
+    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.emit({ type: "state-lost", node: "a", pid: 1 });
     bench.run(bench.node("a"), 0);
   },
   "I33: a cancelled task without an id starts, although the offsets were lost only after the table was built again": (

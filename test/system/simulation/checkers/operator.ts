@@ -4,6 +4,7 @@ import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { FIRST_TOPIC, NEW_TOPIC, partitionOf } from "../partition-numbers.ts";
 import { keyOf, describeRun, violated } from "./checker.ts";
+import { leftWindow } from "./doubles.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { zombiesOf } from "./zombies.ts";
 
@@ -107,8 +108,9 @@ export function cancelledNeverRuns(world: World): Observer {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
     if (at === undefined || zombies.has(run.number)) return;
     // Without a row under the record's own id, only a commit records that it has moved. So if the table and the commits
-    // are lost, the original record may run (docs/concepts/guarantees.md).
-    const hasNoRow = world.log[run.partition]?.[run.offset]?.taskId === "" || rowsLostAt > at;
+    // are lost, the original record may run (docs/reference/known-gaps.md).
+    const isForgotten = leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
+    const hasNoRow = world.log[run.partition]?.[run.offset]?.taskId === "" || rowsLostAt > at || isForgotten;
     if (run.hasWaited || !hasNoRow || !isTableLost)
       violated("I33", `${run.taskId} was cancelled at ${at}, and now, at ${world.now}: ${describeRun(run)}`);
   };
