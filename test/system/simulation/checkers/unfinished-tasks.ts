@@ -74,6 +74,8 @@ export class UnfinishedTasks {
   readonly #failures = new Map<string, number>();
   /** By topic and key, and by process: the failures since the last success, and until when they make the key wait. */
   readonly #keys = new Map<string, Map<number, { failures: number; until: number }>>();
+  /** By task id: when its last run joined a batch. Its time limit counts from then. */
+  readonly #joinedAt = new Map<string, number>();
   readonly #hadOutage = new Set<number>();
   readonly #draining = new Set<number>();
   #unknownRuns = 0;
@@ -85,6 +87,7 @@ export class UnfinishedTasks {
   note(event: HistoryEvent): void {
     if (event.type === "produced") this.#produced(event);
     else if (event.type === "handler-start" || event.type === "check-start") this.#began(event);
+    else if (event.type === "batch-join") this.#joinedAt.set(event.taskId, event.at);
     else if (event.type === "handler-end") this.#ended(this.#world.runs[event.run - 1]!);
     else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
     else if (event.type === "check-end") this.#checked(event);
@@ -212,7 +215,8 @@ export class UnfinishedTasks {
     const isLeftBehind = use.generation !== this.#world.groupGeneration && this.#doAllDrain;
     const isClear = run.outcome === "failure" && run.needsCheck !== true && !isLeftBehind;
     task.isInDoubt = !isClear || (task.isInDoubt && this.#world.owner[run.partition] !== run.node);
-    const hasHung = now >= run.startedAt + settings.timing.handlerTimeoutMs + settings.timing.abortGraceMs / 2;
+    const calledAt = Math.min(run.startedAt, this.#joinedAt.get(run.taskId) ?? Infinity);
+    const hasHung = now >= calledAt + settings.timing.handlerTimeoutMs + settings.timing.abortGraceMs / 2;
     const pauseMs = Math.max(
       run.retryAfterMs ?? run.snoozeMs ?? 0,
       this.backoffMs(task),
