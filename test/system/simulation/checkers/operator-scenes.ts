@@ -88,6 +88,18 @@ export const operatorScenes: Record<string, Scene> = {
     bench.emit({ type: "state-lost", node: "a", pid: 1 });
     bench.run(bench.node("a"), 0);
   },
+  "I33: a rerun goes on that was ordered before the cancel of its dead record": (bench, isBad) => {
+    const cancel = { ...ASKED, action: "cancel", ids: ["t"], state: "began" } as const;
+    bench.produce("t");
+    if (!isBad) bench.emit(cancel);
+    bench.pass(1);
+    decided(bench, 0, "decided", "rerun");
+    bench.pass(1);
+    if (isBad) bench.emit(cancel);
+    Object.assign(bench.run(bench.node("a"), 0), { hasWaited: true });
+    const decision = { action: "cancel", by: "ann", partition: 0, offset: 0 };
+    bench.emit({ type: "row", partition: 0, offset: 0, taskId: "t", end: "cancelled", decision });
+  },
   "I33: a cancelled task without an id starts, although the offsets were lost only after the table was built again": (
     bench,
     isBad,

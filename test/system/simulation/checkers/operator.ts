@@ -97,6 +97,15 @@ export function cancelledNeverRuns(world: World): Observer {
   const zombies = zombiesOf(world);
   const isFirstResult = firstResults();
   const cancelledAt = new Map<string, number>();
+  /** By operator: when the action began. */
+  const beganAt = new Map<string, number>();
+  /** By the record that died or was parked: when its last rerun was announced. */
+  const rerunAt = new Map<string, number>();
+  /**
+   * A dead record is read again after a crash, and a cancel marker ends it. These records have a rerun that was ordered
+   * after that cancel, and a marker covers no rerun (J16).
+   */
+  const rerunAfterCancel = new Set<string>();
   let isDisabled = false;
   let areOffsetsLost = false;
   let isTableLost = false;
@@ -107,6 +116,7 @@ export function cancelledNeverRuns(world: World): Observer {
   const judge = (run: Run): void => {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
     if (at === undefined || zombies.has(run.number)) return;
+    if (run.hasWaited && rerunAfterCancel.has(keyOf(run.partition, run.offset))) return;
     // Without a row under the record's own id, only a commit records that it has moved. So if the table and the commits
     // are lost, the original record may run (docs/reference/known-gaps.md).
     const isForgotten = leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
@@ -124,8 +134,15 @@ export function cancelledNeverRuns(world: World): Observer {
       if (event.type === "alarm" && event.code === "journal" && hasJournalLostRows) rowsLostAt = event.at;
       if (isDisabled) return;
       if (event.type === "handler-start" || event.type === "effect") judge(world.runs[event.run - 1]!);
-      if (event.type !== "row" || !isFirstResult(event) || event.end !== "cancelled") return;
-      cancelledAt.set(keyOf(event.decision!.partition, event.decision!.offset), event.at);
+      if (event.type === "action" && event.state === "began") beganAt.set(event.by, event.at);
+      if (event.type !== "row" || event.decision === undefined) return;
+      const position = keyOf(event.decision.partition, event.decision.offset);
+      if (event.end === "decided" && event.decision.action.startsWith("rerun")) rerunAt.set(position, event.at);
+      if (!isFirstResult(event) || event.end !== "cancelled") return;
+      cancelledAt.set(position, event.at);
+      const isOfOriginal = keyOf(event.partition, event.offset) === position;
+      const isRerunNewer = (rerunAt.get(position) ?? -Infinity) > (beganAt.get(event.decision.by) ?? Infinity);
+      rerunAfterCancel[isOfOriginal && isRerunNewer ? "add" : "delete"](position);
       for (const run of world.runsByTask.get(event.taskId) ?? [])
         if (
           (run.endedAt === Infinity && !zombies.isStopped(run)) ||

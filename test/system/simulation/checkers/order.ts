@@ -1,7 +1,8 @@
 /** R26: order by key, judged by the real starts and ends of the handlers. */
 import { bitAt, parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import type { FaultKind } from "../history.ts";
-import type { Observer, Run, World } from "../observer.ts";
+import type { LogRecordTruth, Observer, Run, World } from "../observer.ts";
+import { topicOf } from "../partition-numbers.ts";
 import { keyOf, shared, describeRun, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
@@ -77,7 +78,7 @@ export function keysKeepTheirOrder(world: World): Observer {
 class KeyWaits implements Observer {
   readonly #world: World;
   readonly #ended = new Set<string>();
-  /** An operator has decided about these tasks, so they may hold their keys at any time. */
+  /** An operator has decided about these tasks, so they may hold their keys at any time, in all partitions. */
   readonly #decided = new Set<string>();
 
   constructor(world: World) {
@@ -96,11 +97,16 @@ class KeyWaits implements Observer {
     const { log, committed, settings } = this.#world;
     const key = log[partition]?.[offset]?.key ?? null;
     if (!settings.isOrdered || key === null) return false;
-    return log[partition]!.some((other, at) => {
-      if (other.key == null || Buffer.compare(other.key, key) !== 0) return false;
-      const isOpen = at < offset && at >= (committed[partition] ?? 0) && !this.#ended.has(keyOf(partition, at));
-      return isOpen || this.#decided.has(this.#world.taskIdOf(partition, at));
-    });
+    const hasKey = (other: LogRecordTruth): boolean => other.key != null && Buffer.compare(other.key, key) === 0;
+    const isOpen = (at: number): boolean =>
+      at < offset && at >= (committed[partition] ?? 0) && !this.#ended.has(keyOf(partition, at));
+    if (log[partition]!.some((other, at) => hasKey(other) && isOpen(at))) return true;
+    if (this.#decided.size === 0) return false;
+    return log.some(
+      (records, each) =>
+        topicOf(each, settings) === topicOf(partition, settings) &&
+        records.some((other, at) => hasKey(other) && this.#decided.has(this.#world.taskIdOf(each, at))),
+    );
   }
 }
 
