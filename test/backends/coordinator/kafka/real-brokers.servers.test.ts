@@ -83,17 +83,19 @@ test("K2: the cell goes on soon after Kafka has replaced a killed or frozen lead
     }
   };
   let epoch = await nodes[0]!.win();
+  // Never a broker that was frozen: for a moment it still says that it leads, with all replicas in sync.
+  let witness = cluster.servers[0]!;
 
   for (const [round, signal] of (["SIGSTOP", "SIGKILL"] as const).entries()) {
-    const anywhere = () => partitionAt(cluster.servers[0]!.brokers);
+    const partition = () => partitionAt(witness.brokers);
     await waitUntil(
       "three replicas in sync",
-      async () => (await anywhere().catch(() => null))?.isr.length === 3,
+      async () => (await partition().catch(() => null))?.isr.length === 3,
       WAIT_MS,
     );
-    const { leader } = await anywhere();
+    const { leader } = await partition();
     const victim = cluster.servers.find(({ nodeId }) => nodeId === leader)!;
-    const witness = cluster.servers.find((server) => server !== victim)!;
+    witness = cluster.servers.find((server) => server !== victim)!;
     await nodes[1]!.coordinator.changePauses((record) => ({ ...record, confirmed: [["b", round]] }));
     const failedAtMs = performance.now();
     await victim.kill(signal);
