@@ -10,7 +10,7 @@ import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
 import type { DecisionTarget } from "../../../../tasks/records/decision.ts";
 import { readHeaderText } from "../../../../tasks/records/headers.ts";
 import { isInBacklog } from "../../../../tasks/records/later.ts";
-import { parseRetryingSince } from "../../../../tasks/records/retrying.ts";
+import { reasonMeansMayHaveRun } from "../../../../tasks/records/redrive.ts";
 import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
 import { readFirstPark, readSinceMs, type UnresolvedEntry } from "../../../unresolved/entry-records.ts";
 import { answerWithin } from "../../../../util/waiting.ts";
@@ -88,12 +88,10 @@ export function listRecords({ backlog, later }: StoredRecords): StoredRecord[] {
   return [...(backlog ?? []), ...(later ?? [])];
 }
 
-export function stateOfEntry({ kind, record }: UnresolvedEntry): PolledStatus["state"] {
+export function stateOfEntry({ kind, reason, record }: UnresolvedEntry): PolledStatus["state"] {
   if (kind !== "later") return kind;
   if (readHeaderText(record.headers, DeadLetterHeader.error) !== "") return "retrying";
-  // Without an error, only a record in doubt has this time. It waits for its check, and has no `runAt`.
-  const isInDoubt = parseRetryingSince(record) !== null;
-  return isInDoubt || isInBacklog(record.headers) ? "waiting" : "delayed";
+  return reasonMeansMayHaveRun(reason) || isInBacklog(record.headers) ? "waiting" : "delayed";
 }
 
 function shorten(commits: Commits, backlogMax: number = Infinity): Commits {
