@@ -1,4 +1,5 @@
 /** Scenes for `coalesce`. */
+import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import type { Run } from "../observer.ts";
 import type { Bench, BenchNode } from "./bench.ts";
 import type { Scene } from "./rule-scenes.ts";
@@ -37,12 +38,14 @@ export const coalescingScenes: Record<string, Scene> = {
     bench.finish(start(bench, a), "success");
     coalesceSecond(bench, a);
   },
-  "R30: a run covers a task that was sent after another record with its id had failed": (bench, isBad) => {
+  "R30: a run covers a task that was sent after a remembered run of another record with its id": (bench, isBad) => {
+    bench.configure({ remember: isBad ? 2 : 1 });
     const a = bench.node("a");
     send(bench);
     const first = start(bench, a);
-    bench.finish(first, isBad ? "failure" : "success");
-    bench.committed[0] = 1;
+    bench.finish(first, "success");
+    for (const taskId of [first.taskId, "other"])
+      bench.rows.push({ at: bench.now, topic: "tasks", taskId, end: JournalOutcome.executed });
     send(bench);
     send(bench, first.taskId);
     bench.pass(10);

@@ -7,7 +7,7 @@ import { isGenerated } from "../coalescing.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { describeRun, violated } from "./checker.ts";
-import { isCommitted } from "./order.ts";
+import { leftWindow } from "./doubles.ts";
 import { DRIFT } from "./run-at.ts";
 
 type Send = HistoryEventOf<"produced"> & { readonly key: string | null };
@@ -22,13 +22,13 @@ export function coveredTasksHaveARun(world: World): Observer {
 
   const firstAttemptOf = (run: Run): Run => {
     const runs = world.runsByTask.get(run.taskId)!;
-    // If the dedup window has forgotten a committed success, another record with its id is a new task. I2 judges that.
+    // If the dedup window has forgotten a success, another record with its id is a new task.
     const lastSuccess = runs.findLastIndex(
       (each) =>
         each.number < run.number &&
         each.outcome === "success" &&
         each.offset !== run.offset &&
-        isCommitted(world, each),
+        leftWindow(world, each, run),
     );
     return runs
       .slice(lastSuccess + 1)

@@ -84,6 +84,7 @@ export const operatorScenes: Record<string, Scene> = {
     bench.rows.push({ at: bench.now, topic, taskId: "t", end: JournalOutcome.cancelled });
     for (const taskId of isBad ? ["u"] : ["u", "v"])
       bench.rows.push({ at: bench.now, topic, taskId, end: JournalOutcome.executed });
+    bench.pass(1);
     bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
     bench.emit({ type: "state-lost", node: "a", pid: 1 });
     bench.run(bench.node("a"), 0);

@@ -113,13 +113,14 @@ export function cancelledNeverRuns(world: World): Observer {
   let needsCommits = false;
   let hasJournalLostRows = false;
   let rowsLostAt = -Infinity;
+  let stateLostAt = -Infinity;
   const judge = (run: Run): void => {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
     if (at === undefined || zombies.has(run.number)) return;
     if (run.hasWaited && rerunAfterCancel.has(keyOf(run.partition, run.offset))) return;
     // Without a row under the record's own id, only a commit records that it has moved. So if the table and the commits
     // are lost, the original record may run (docs/reference/known-gaps.md).
-    const isForgotten = leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
+    const isForgotten = stateLostAt > at && leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
     const hasNoRow = world.log[run.partition]?.[run.offset]?.taskId === "" || rowsLostAt > at || isForgotten;
     if (run.hasWaited || !hasNoRow || !isTableLost)
       violated("I33", `${run.taskId} was cancelled at ${at}, and now, at ${world.now}: ${describeRun(run)}`);
@@ -129,6 +130,7 @@ export function cancelledNeverRuns(world: World): Observer {
       if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
       areOffsetsLost ||= event.type === "fault" && event.kind === "offsets-lost";
       needsCommits = event.type === "state-lost" || (needsCommits && event.type !== "committed");
+      if (event.type === "state-lost") stateLostAt = event.at;
       isTableLost ||= areOffsetsLost && needsCommits;
       hasJournalLostRows ||= event.type === "fault" && event.kind === "journal-loss";
       if (event.type === "alarm" && event.code === "journal" && hasJournalLostRows) rowsLostAt = event.at;

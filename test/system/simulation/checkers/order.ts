@@ -78,8 +78,10 @@ export function keysKeepTheirOrder(world: World): Observer {
 class KeyWaits implements Observer {
   readonly #world: World;
   readonly #ended = new Set<string>();
-  /** An operator has decided about these tasks, so they may hold their keys at any time, in all partitions. */
+  /** An operator has decided about these tasks, so they may hold their keys at any time. */
   readonly #decided = new Set<string>();
+  /** The tasks with a rerun that has not ended. It holds its key in all partitions. */
+  readonly #rerun = new Set<string>();
 
   constructor(world: World) {
     this.#world = world;
@@ -90,6 +92,9 @@ class KeyWaits implements Observer {
     const ended = event.type === "set-aside" || event.type === "dropped" ? event : run;
     if (ended !== null) this.#ended.add(keyOf(ended.partition, ended.offset));
     else if (event.type === "decision") this.#decided.add(event.taskId);
+    if (event.type === "decision" && event.action.startsWith("rerun")) this.#rerun.add(event.taskId);
+    else if (ended !== null && !(event.type === "set-aside" && event.kind === "later"))
+      this.#rerun.delete(ended.taskId);
   };
 
   /** Whether another task of its key explains why this record has not started. */
@@ -100,12 +105,13 @@ class KeyWaits implements Observer {
     const hasKey = (other: LogRecordTruth): boolean => other.key != null && Buffer.compare(other.key, key) === 0;
     const isOpen = (at: number): boolean =>
       at < offset && at >= (committed[partition] ?? 0) && !this.#ended.has(keyOf(partition, at));
-    if (log[partition]!.some((other, at) => hasKey(other) && isOpen(at))) return true;
-    if (this.#decided.size === 0) return false;
+    const isDecided = (at: number): boolean => this.#decided.has(this.#world.taskIdOf(partition, at));
+    if (log[partition]!.some((other, at) => hasKey(other) && (isOpen(at) || isDecided(at)))) return true;
+    if (this.#rerun.size === 0) return false;
     return log.some(
       (records, each) =>
         topicOf(each, settings) === topicOf(partition, settings) &&
-        records.some((other, at) => hasKey(other) && this.#decided.has(this.#world.taskIdOf(each, at))),
+        records.some((other, at) => hasKey(other) && this.#rerun.has(this.#world.taskIdOf(each, at))),
     );
   }
 }
