@@ -21,7 +21,7 @@ export {
   type ErrorCode,
   type HandlerContext,
   type HttpTaskDefinition,
-  type NodeConfig_2 as NodeConfig,
+  type NodeConfig,
   type NodeEnd,
   type NodeOptions,
   type OnUnknown,

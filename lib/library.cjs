@@ -5186,10 +5186,6 @@ var init_destinations = __esm(() => {
   init_kafka_access();
   init_tasks_request();
 });
-
-// src/util/released-texts.ts
-var UNKNOWN_FIELD = "expected the fields of", TIMES_REFUSED = "runAt: expected";
-
 // src/admin/requests/node-request.ts
 function splitLogin(given) {
   const url = new URL(given);
@@ -6179,7 +6175,6 @@ class Changes {
   #filling = new Map;
   #requests = new RequestLimit;
   #waitingRequests = new RequestLimit;
-  #noListsUntilMs = { cancel: 0, reschedule: 0 };
   constructor(nodes, unknownForMs = UNKNOWN_FOR_MS) {
     this.#nodes = nodes;
     this.#unknownForMs = unknownForMs;
@@ -6247,7 +6242,7 @@ class Changes {
     const waits = waitsUntilMs > 0;
     const closeDead = action === "cancel" && change.closeDead === true;
     const shared = { action, topic, ...isForced(change) && { force: true }, ...closeDead && { closeDead } };
-    const key = JSON.stringify([shared, waits, this.#nodeTakesList(action) ? detail !== undefined : detail]);
+    const key = JSON.stringify([shared, waits, detail !== undefined]);
     const send = () => {
       if (this.#filling.get(key) === batch)
         this.#filling.delete(key);
@@ -6267,10 +6262,7 @@ class Changes {
       this.#filling.delete(key);
     if (!await endsWithin(batch.answer, Math.max(0, deadlineMs - performance.now()) + OVERTIME_MS))
       throw timeIsOver();
-    return await batch.answer ?? this.#addToBatch(change, deadlineMs, waitsUntilMs);
-  }
-  #nodeTakesList(action) {
-    return performance.now() >= this.#noListsUntilMs[action];
+    return batch.answer;
   }
   async#send(shared, batch) {
     const { changes, waitsUntilMs } = batch;
@@ -6282,8 +6274,6 @@ class Changes {
     const deadlineMs = Math.max(...[...changes.values()].map((change) => change.deadlineMs));
     const details = [...changes.values()].map(({ detail }) => detail);
     const needsList = new Set(details).size > 1;
-    if (needsList && !this.#nodeTakesList(shared.action))
-      return null;
     const by = `a client on ${import_node_os.hostname()}`.slice(0, 200);
     const field = shared.action === "reschedule" ? "runAt" : needsList ? "whys" : "why";
     const body = { ...shared, ids: [...changes.keys()], [field]: needsList ? details : details[0], by };
@@ -6291,21 +6281,7 @@ class Changes {
     const wantedMs = shared.force && waitsUntilMs === 0 ? Math.min(FORCE_WAIT_MS, (deadlineMs - performance.now()) / 6) : Math.min(WAIT_STEP_MS, waitsUntilMs - performance.now());
     const waitMs = Math.floor(Math.max(0, wantedMs));
     const path = shared.action === "cancel" ? `actions?waitMs=${waitMs}` : "actions";
-    try {
-      return await this.#nodes.request({ path, body, read }, deadlineMs);
-    } catch (error) {
-      const refusal = shared.action === "cancel" ? UNKNOWN_FIELD : TIMES_REFUSED;
-      if (!(error instanceof VouchError && error.message.includes(refusal)))
-        throw error;
-      if (needsList && !shared.closeDead) {
-        this.#noListsUntilMs[shared.action] = performance.now() + NO_LISTS_FOR_MS;
-        return null;
-      }
-      if (shared.action === "reschedule")
-        throw error;
-      const need = shared.closeDead ? "closeDead needs Vouch 0.9.0" : `${shared.force ? "force" : "why"} needs Vouch 0.8.0`;
-      throw new VouchError("refused", `${NOT_KNOWN.cancel}: ${need}, so upgrade the nodes first`);
-    }
+    return this.#nodes.request({ path, body, read }, deadlineMs);
   }
 }
 function isForced(change) {
@@ -6314,7 +6290,7 @@ function isForced(change) {
 function timeIsOver() {
   return new VouchError("unavailable", "no answer within timeoutMs");
 }
-var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, NO_LISTS_FOR_MS = 60000, UNSETTLED_STATES, NOT_KNOWN;
+var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
   init_actions();
   init_errors();
@@ -6428,14 +6404,10 @@ class StatusCalls {
         calls[index].end(status);
     } catch (thrown) {
       const { code, message, retriable } = thrown;
-      const nodeCount = this.#settings.node.length;
-      open.errors = [...open.errors, thrown].slice(-nodeCount);
-      const areAllOlder = open.errors.filter((error) => error instanceof UnknownRouteError).length === nodeCount;
-      if (retriable && !areAllOlder)
-        return;
-      const why = areAllOlder ? `status() needs a node of 0.6.0 or later, and ${message}` : message;
-      for (const { end } of calls)
-        end(new VouchError(areAllOlder ? "protocol" : code, why));
+      open.errors = [thrown];
+      if (!retriable)
+        for (const { end } of calls)
+          end(new VouchError(code, message));
     }
   }
 }

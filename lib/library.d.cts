@@ -206,10 +206,9 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
         readonly topic?: TopicOf<Tasks>;
     }) => Promise<TaskStory>;
     /**
-     * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
-     * so that a test's own client need not have it.
+     * The task's state and progress, for a page that polls. Needs `node`.
      */
-    readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
+    readonly status: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
     /** Gives a delayed task another time, in one step. Needs `node`. */
     readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
     /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
@@ -289,11 +288,11 @@ export declare interface CoreStatus {
     readonly filterFalsePositiveRate: number;
     readonly partitions: readonly PartitionStatus[];
     /** Nodes of older releases lack this field. */
-    readonly topicWaits?: readonly TopicWait[];
+    readonly topicWaits: readonly TopicWait[];
     /** True while this node's commits wait for a record that the journal lost. Older releases lack this field. */
     readonly lacksRows?: boolean;
     /** This node's suspicions of the last ten minutes, the oldest first. Nodes of older releases lack this field. */
-    readonly suspicions?: readonly SuspicionStatus[];
+    readonly suspicions: readonly SuspicionStatus[];
     /** null unless this node leads */
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
@@ -330,14 +329,6 @@ export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(opt
  * @throws ConfigurationError; VouchError "task-module" if a definition is not usable
  */
 export declare function createHandler(tasks: Tasks, options: HandlerOptions): Handler;
-
-export declare interface DeadOrParkedInfo {
-    readonly kind: "dead" | "parked";
-    readonly reason: string;
-    readonly attempts: number;
-    readonly ageMs: number;
-    readonly by: string;
-}
 
 export declare type DecisionAction = (typeof ACTIONS)[number];
 
@@ -445,13 +436,6 @@ export declare interface DoubtView {
     readonly uselessChecks: number;
     readonly checkAnswer: CheckResult | "";
     readonly checkRuns: boolean;
-}
-
-export declare interface EndFields {
-    /** Set if the task was moved to `.dead` or `.parked`. The key is public JSON, so it keeps its name. */
-    readonly setAside: DeadOrParkedInfo | null;
-    /** Always null, and kept only for those programs. `end` shows how a doubt ended. */
-    readonly settled: null;
 }
 
 export declare type EndName = keyof typeof JournalOutcome;
@@ -586,16 +570,6 @@ export declare interface FirstWait {
     readonly since: "sent" | "due";
     readonly ms: number;
     readonly hasStarted: boolean;
-}
-
-export declare interface FlatFields extends LiveReport, EndFields {
-    readonly committed: boolean;
-    readonly outcome: "executed" | "dropped" | "dead" | "parked" | "";
-    /** The state in which each node has the record. */
-    readonly views: readonly {
-        readonly nodeId: string;
-        readonly view: string;
-    }[];
 }
 
 /** A task that a handler or a check has sent with `context.send`. */
@@ -860,7 +834,6 @@ export declare const kafkaOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaTls: Option<boolean>;
@@ -876,7 +849,6 @@ export declare const kafkaOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaCertFile: Option<string>;
@@ -892,7 +864,6 @@ export declare const kafkaOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaKeyPassword: Option<string | {
@@ -922,7 +893,6 @@ export declare const kafkaOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaOauthTokenFile: Option<string>;
@@ -1047,9 +1017,6 @@ export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down"
 
 export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
-/** The options that came after 0.3.0. A program that builds a `NodeConfig` by hand may not know them. */
-export declare type NewerOption = "coordinator" | "readTokenFile" | "uniqueNodeId";
-
 export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
 }
@@ -1089,9 +1056,6 @@ export declare const NODE_COUNTERS: {
 };
 
 export declare type NodeConfig = OptionValues<typeof nodeOptions>;
-
-/** A value for each option. Those that came after 0.3.0 may be left out. */
-export declare type NodeConfig_2 = Omit<NodeConfig, NewerOption> & Partial<Pick<NodeConfig, NewerOption>>;
 
 export declare type NodeCounters = typeof NODE_COUNTERS;
 
@@ -1310,10 +1274,6 @@ export declare interface NodeOptions {
     readonly filterFalsePositiveRate?: NodeConfig["filterFalsePositiveRate"];
     /** Seed of the task hash, equal on all nodes. Default: 0. */
     readonly filterSeed?: NodeConfig["filterSeed"];
-    /** Has no effect; use remember. Default: none. */
-    readonly filterGenerations?: NodeConfig["filterGenerations"];
-    /** Has no effect; use remember. Default: none. */
-    readonly filterCapacity?: NodeConfig["filterCapacity"];
 }
 
 export declare const nodeOptions: {
@@ -1329,7 +1289,6 @@ export declare const nodeOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaTls: Option<boolean>;
@@ -1345,7 +1304,6 @@ export declare const nodeOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaCertFile: Option<string>;
@@ -1361,7 +1319,6 @@ export declare const nodeOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaKeyPassword: Option<string | {
@@ -1391,7 +1348,6 @@ export declare const nodeOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         defaultText: string;
     };
     kafkaOauthTokenFile: Option<string>;
@@ -1412,7 +1368,6 @@ export declare const nodeOptions: {
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        successor?: string;
         environment: string;
     };
     zookeeperCaFile: Option<string>;
@@ -1496,11 +1451,9 @@ export declare const nodeOptions: {
     journalIds: Option<"hashed" | "readable">;
     filterFalsePositiveRate: Option<number>;
     filterSeed: Option<number>;
-    filterGenerations: Option<number>;
-    filterCapacity: Option<number>;
 };
 
-export declare interface NodeRecord extends Omit<RecordView, "partitionId">, EndFields {
+export declare interface NodeRecord extends Omit<RecordView, "partitionId"> {
     readonly topic: string;
     readonly partition: number;
 }
@@ -1535,14 +1488,14 @@ export declare interface NodeStatus {
      * By topic: how many dead and parked tasks are unresolved. Only that same owner reports it. The key is public JSON,
      * so it keeps its name.
      */
-    readonly openLetters?: Readonly<Record<string, {
+    readonly openLetters: Readonly<Record<string, {
         readonly dead: number;
         readonly parked: number;
     }>>;
     /** The numbers of `waitingTasks`, but by the name of the task topic. */
-    readonly delayedTasks?: Readonly<Record<string, number>>;
+    readonly delayedTasks: Readonly<Record<string, number>>;
     /** The part of `delayedTasks` that is due, and waits only for the limit of its key. */
-    readonly keyBacklogs?: Readonly<Record<string, number>>;
+    readonly keyBacklogs: Readonly<Record<string, number>>;
     /** Missing if there are none. 0.5.0 and older lack this field and the next. */
     readonly longWaits?: readonly LongWait[];
     /** The part of `core.doubtful` that only waits for another record with the same task id. Missing if it is 0. */
@@ -1550,12 +1503,12 @@ export declare interface NodeStatus {
     /** 0.9.0 and older lack this field. */
     readonly retrying?: readonly RetryingShare[];
     /** For the topics of `openLetters`: the age of the oldest unresolved task of each kind. */
-    readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
+    readonly oldestOpenMs: Readonly<Record<string, OpenAges>>;
     /** The topics of the cell. A partition id refers to its topic by the index in this list. */
     readonly topics: readonly string[];
     readonly partitionCounts: readonly number[];
     /** One for each topic that has a handler on this node. */
-    readonly topicStatus?: readonly TopicStatus[];
+    readonly topicStatus: readonly TopicStatus[];
     readonly core: CoreStatus;
     /** `bytes`: the memory of the fetched records. `heldBack`: how many partitions fetch nothing until memory is free. */
     readonly records: {
@@ -1569,19 +1522,19 @@ export declare interface NodeStatus {
     /** The messages of `raised`. */
     readonly alarms: readonly string[];
     /** The alarms that are raised now. */
-    readonly raised?: readonly RaisedAlarm[];
+    readonly raised: readonly RaisedAlarm[];
     /** The topics of the cell for which no node has a handler. */
-    readonly unhandledTopics?: readonly string[];
+    readonly unhandledTopics: readonly string[];
     /** The topics that this node would read, but that do not exist. */
-    readonly missingTopics?: readonly string[];
+    readonly missingTopics: readonly string[];
     /** One for each topic that has task ids. */
-    readonly dedupWindows?: readonly DedupWindow[];
+    readonly dedupWindows: readonly DedupWindow[];
     /** The topics that an operator has paused. Every node reports all of them. */
-    readonly pauses?: Readonly<Record<string, Pause>>;
+    readonly pauses: Readonly<Record<string, Pause>>;
     /** The topics that an operator has limited. 0.4.0 and older lack this field, and obey no such limit. */
-    readonly operatorLimits?: Readonly<Record<string, OperatorLimit>>;
+    readonly operatorLimits: Readonly<Record<string, OperatorLimit>>;
     /** The crashes of all nodes of the cell within `CRASH_SHOWN_MS`, the newest first. */
-    readonly crashes?: readonly Crash[];
+    readonly crashes: readonly Crash[];
     /**
      * The rows of `vouch_outbox`, and the age of the oldest that waits. Each node with a relay reports all of them, unless
      * it cannot read the table.
@@ -1710,8 +1663,6 @@ export declare interface Option<T> {
     readonly ifEmpty?: string;
     /** Neither the environment nor the file can set it. */
     readonly flagOnly?: boolean;
-    /** The option has no effect, and is accepted for the sake of older configurations. This flag took its place. */
-    readonly successor?: string;
 }
 
 export declare interface OptionType<T> {
@@ -2783,7 +2734,7 @@ export declare interface TaskQuestion {
     readonly topic: string;
 }
 
-export declare interface TaskRecordReport extends FlatFields {
+export declare interface TaskRecordReport {
     /** Only in a story, for a task in `<topic>.later` that gets no further attempt: who has cancelled it. */
     readonly stopped?: {
         readonly by: string;
@@ -2988,14 +2939,14 @@ export declare interface TopicStatus {
     /**
      * The part of `dropped` that had ended before, and that Kafka has delivered again. Older releases lack this field.
      */
-    readonly redelivered?: number;
+    readonly redelivered: number;
     readonly dead: number;
     readonly parked: number;
     readonly running: number;
     /** How many handlers of the topic may run on this node. */
     readonly slots: number;
     /** How many of them slow start allows at present. Absent before 0.9.0. */
-    readonly currentSlots?: number;
+    readonly currentSlots: number;
     /** How many may run in the whole cell. Only with `limits.concurrency`, or an operator's limit of it. */
     readonly cellSlots?: number;
     /** Unfinished records in this node's partitions, fetched or not. Delayed tasks count once they are due. */
