@@ -4,7 +4,7 @@ import { refuseOtherCell } from "../../backends/coordinator/kafka/cell-topic.ts"
 import { readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts";
 import { TOPIC_PREFIX } from "../../backends/coordinator/record-store.ts";
 import { newCellOf } from "../../node/lifecycle/backends.ts";
-import { refuseLostCell } from "../../node/compatibility/lost-cell.ts";
+import { refuseLostCell } from "../../node/start-guards/lost-cell.ts";
 import type { PartitionCommit, TaskLog } from "../../backends/task-log/task-log.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import { type Finding, finding, runCheck } from "./finding.ts";

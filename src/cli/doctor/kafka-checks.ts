@@ -21,8 +21,8 @@ import type { FailureStage } from "../../backends/task-log/kafka/inspection/reac
 import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
 import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
 import { refuseForeignJournal } from "../../node/journal/journal-topic.ts";
-import { cellTagOf, refuseOthersGroup } from "../../node/compatibility/group-owner.ts";
-import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { cellTagOf, refuseOthersGroup } from "../../node/start-guards/group-owner.ts";
+import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import type { TaskLog } from "../../backends/task-log/task-log.ts";
 import { type CellFindings, checkCellInKafka } from "./cell-checks.ts";
 import { runCheck, type Finding, finding } from "./finding.ts";

@@ -29,8 +29,8 @@ import {
   exportFromZooKeeper,
   type ZooKeeperCoordinatorOptions,
 } from "../../backends/coordinator/zookeeper/zookeeper-coordinator.ts";
-import { cellTagOf, listCellCommits } from "../../node/compatibility/group-owner.ts";
-import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { cellTagOf, listCellCommits } from "../../node/start-guards/group-owner.ts";
+import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../node/journal/journal-topic.ts";
 import { withCode } from "../../backends/task-log/kafka/client/kafka-errors.ts";
 import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";

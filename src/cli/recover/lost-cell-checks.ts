@@ -3,7 +3,7 @@ import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { EPOCH_MAX } from "../../core/protocol/identity.ts";
-import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { listCellCommits } from "../../node/start-guards/group-owner.ts";
 import { timeText } from "../../admin/text/words.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { listDuePartitions, parseCommit } from "./commits.ts";

@@ -20,7 +20,7 @@ import type { CellTopic, TopicRecord, WatermarkRecord } from "../../backends/coo
 import type { CellRecords } from "../../backends/coordinator/record-store.ts";
 import { bitsEnd, formatMetadata } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM, RECREATED_OFFSET_STEP } from "../../core/protocol/identity.ts";
-import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { listCellCommits } from "../../node/start-guards/group-owner.ts";
 import { Shift } from "../../node/failure-calls/shift.ts";
 import { JOURNAL_RECORD_NAME } from "../../node/journal/journal-topic.ts";
 import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";

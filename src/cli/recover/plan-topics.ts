@@ -9,7 +9,7 @@
  */
 import { journalTopicOf } from "../../config/node-config.ts";
 import type { CellTopic, TopicList, TopicRecord } from "../../backends/coordinator/coordinator.ts";
-import { listCellCommits } from "../../node/compatibility/group-owner.ts";
+import { listCellCommits } from "../../node/start-guards/group-owner.ts";
 import { JOURNAL_RECORD_NAME } from "../../node/journal/journal-topic.ts";
 import { highestVersion } from "../../node/topics/settle-times.ts";
 import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";

@@ -5,7 +5,7 @@ import { journalTopicOf } from "../../config/node-config.ts";
 import type { TopicRecord, UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
 import { INITIAL_PAUSES } from "../../backends/coordinator/records.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
-import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../node/journal/journal-topic.ts";
 import { recordName } from "../../node/unresolved/reconciler.ts";
 import { withCode } from "../../backends/task-log/kafka/client/kafka-errors.ts";

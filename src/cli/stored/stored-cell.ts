@@ -20,7 +20,7 @@ import type { DirectTopic, TaskLog } from "../../backends/task-log/task-log.ts";
 import { readJournalRecord } from "../../node/journal/format/journal-record.ts";
 import { JournalSearch } from "../../node/journal/journal-search.ts";
 import { isRunning } from "../../node/membership/process-identity.ts";
-import { refuseNewerCommits } from "../../node/compatibility/upgrade.ts";
+import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import { PartitionNames } from "../../node/topics/partition-names.ts";
 
 export interface StoredCell extends StoredRecords, AsyncDisposable {

@@ -43,7 +43,7 @@ import { LostCalls } from "../failure-calls/lost-calls.ts";
 import { toFailureCall } from "../../tasks/records/failure-call.ts";
 import { defaultIdPrefix } from "../../tasks/records/task-id.ts";
 import { replacedText, type TopicIdentity } from "../topics/topic-identity.ts";
-import { refuseNewerCommits } from "../compatibility/upgrade.ts";
+import { refuseNewerCommits } from "../start-guards/stored-data.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 import { UnreadablePartitions, problemText } from "./unreadable-partitions.ts";
 

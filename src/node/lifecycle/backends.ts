@@ -16,7 +16,7 @@ import {
   openZooKeeperCoordinator,
   type ZooKeeperCoordinatorOptions,
 } from "../../backends/coordinator/zookeeper/zookeeper-coordinator.ts";
-import { type NewCell, refuseLostCell } from "../compatibility/lost-cell.ts";
+import { type NewCell, refuseLostCell } from "../start-guards/lost-cell.ts";
 import type { FileMonitor } from "../../util/files/file-monitor.ts";
 import { TlsFiles } from "../../util/files/tls-files.ts";
 import { openEmbeddedTaskLog } from "../../backends/task-log/embedded/embedded-task-log.ts";

@@ -12,7 +12,7 @@
  * A cell has no seal if it began in Kafka, or if ZooKeeper was restored from a backup.
  */
 import { readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts";
-import { cellTagOf, type CoordinatorKind, listCellCommits } from "../compatibility/group-owner.ts";
+import { cellTagOf, type CoordinatorKind, listCellCommits } from "../start-guards/group-owner.ts";
 import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";

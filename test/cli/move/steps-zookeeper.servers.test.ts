@@ -7,7 +7,7 @@ import { openKafkaCoordinator, readCell } from "../../../src/backends/coordinato
 import { nodeConfig } from "../../../src/config/node-config.ts";
 import { encodeStep } from "../../../src/backends/coordinator/kafka/steps.ts";
 import { newCellOf } from "../../../src/node/lifecycle/backends.ts";
-import { refuseLostCell } from "../../../src/node/compatibility/lost-cell.ts";
+import { refuseLostCell } from "../../../src/node/start-guards/lost-cell.ts";
 import {
   exportFromZooKeeper,
   openZooKeeperCoordinator,

@@ -40,7 +40,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "the node has stopped, but ",
   ],
   "test/backends/task-log/kafka/start.servers.test.ts": [" allows too little commit metadata: "],
-  "test/node/compatibility/group-owner.test.ts": [" belongs to another cell, which has committed in topic "],
+  "test/node/start-guards/group-owner.test.ts": [" belongs to another cell, which has committed in topic "],
   "test/backends/coordinator/zookeeper/secured.long.test.ts": [
     "NO_AUTH: the password or the user of --zookeeper-auth-file or ZOOKEEPER_AUTH is wrong",
   ],

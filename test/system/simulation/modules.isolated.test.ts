@@ -59,7 +59,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/node/handlers/watchdog/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
   "src/node/handlers/watchdog/kernel-timer.ts": "a timer of the kernel; simulated nodes freeze without one",
   "src/node/lifecycle/node.ts": "opens the real servers; a simulation runs the parts that it assembles",
-  "src/node/compatibility/lost-cell.ts":
+  "src/node/start-guards/lost-cell.ts":
     "refuses a start after the cell's topic was lost; no simulated node starts then",
   "src/node/lifecycle/backends.ts": "opens the real servers",
 };

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { refuseOthersGroup } from "../../../src/node/compatibility/group-owner.ts";
+import { refuseOthersGroup } from "../../../src/node/start-guards/group-owner.ts";
 import { refuseOtherCell } from "../../../src/backends/coordinator/kafka/cell-topic.ts";
 import { groupInUseText } from "../../../src/backends/task-log/kafka/consumer.ts";
 
