@@ -28,6 +28,7 @@ const axios = program.client === "axios" ? (await import("axios")).default : nul
 const computing = defineTasks<Payload>({
   topic: job.topic,
   onUnknown: "park",
+  onError: "retry",
   ...(scene.isMixed && { retry: RETRY, check: ({ payload }) => ledger.check(payload.n) }),
   async execute({ payload: { n } }, { signal, attempt, yieldTurn }) {
     ledger.start(n);

@@ -72,7 +72,7 @@ async function startNode(cell: string, topics: readonly string[]) {
   await Bun.write(
     module,
     `import { defineTasks } from ${JSON.stringify(join(import.meta.dir, "../../src/index.ts"))};
-export default ${JSON.stringify(topics)}.map((topic) => defineTasks({ topic, onUnknown: "park", execute() {} }));
+export default ${JSON.stringify(topics)}.map((topic) => defineTasks({ topic, onUnknown: "park", onError: "retry", execute() {} }));
 `,
   );
   const { flags, url } = freeListeners();

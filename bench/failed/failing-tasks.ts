@@ -6,6 +6,7 @@ import { BENCH_TOPIC } from "../harness/topic.ts";
 export default defineTasks<{ readonly n: number }>({
   topic: BENCH_TOPIC,
   onUnknown: "park",
+  onError: "retry",
   execute({ id, payload: { n } }) {
     if (existsSync("repaired")) return;
     if (n % 10 === 0) throw new FailedForGood(`no customer ${crypto.randomUUID()} for ${id}`);

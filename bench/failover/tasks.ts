@@ -16,7 +16,7 @@ const ledger = new Ledger(ledgerFile);
 export default defineTasks<Payload>({
   topic,
   startAt: "earliest",
-  ...(isOrdered && { order: "key" as const }),
+  ...(isOrdered && { order: "key" as const, retry: { attempts: 5, delaysMs: [200] } }),
   onUnknown: "park",
   check: ({ payload }) => ledger.check(payload.n),
   // The effect comes halfway, so a kill leaves tasks in doubt with it and without it.

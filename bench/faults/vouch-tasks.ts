@@ -9,6 +9,7 @@ export default defineTasks<Payload>({
   topic: job.name,
   startAt: "earliest",
   onUnknown: "park",
+  onError: "retry",
   execute: ({ payload }) => makePayment(job, payload),
   ...(job.lookUp === "in-doubt" && {
     check: async ({ payload }) => ((await isPaid(job, payload)) ? "executed" : "not-executed"),

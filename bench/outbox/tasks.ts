@@ -13,6 +13,7 @@ process.on("SIGUSR2", () => console.log(`queries ${queries} ${now()}`));
 const tasks = defineTasks<{ readonly phase: string; readonly n: number }>({
   topic: "outbox",
   onUnknown: "park",
+  onError: "retry",
   execute({ payload: { phase, n } }) {
     if (phase !== "backlog" || ++started === backlog) console.log(`${phase} ${n} ${now()}`);
   },

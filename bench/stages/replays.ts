@@ -18,7 +18,12 @@ import type { FetchedBatch } from "./loads.ts";
 import { BOOT_ID, LEADER, newCores, Recording, type Step } from "./recording.ts";
 import { type StageName, Stopwatch } from "./stopwatch.ts";
 
-const DEFINITION = { topic: BENCH_TOPIC, onUnknown: "park", execute: async (): Promise<void> => undefined } as const;
+const DEFINITION = {
+  topic: BENCH_TOPIC,
+  onUnknown: "park",
+  onError: "retry",
+  execute: async (): Promise<void> => undefined,
+} as const;
 const HEAD = { group: "bench", dedupEpoch: 0, node: "n2", atMs: Date.now(), hashing: "xxh64-2/0", named: 0 };
 
 /** Returns one run of all stages. It throws unless each task has passed them. */

@@ -38,7 +38,7 @@ const run = async (...given: Parameters<typeof start>) => (await start(...given)
 const moduleWith = (keys: string, head = "") => ({
   "app/tasks.ts": `${head}
     const say = (...words) => require("node:fs").appendFileSync("said", words.join(" ") + "\\n");
-    export default { topic: "t", onUnknown: "park", execute() {}, ${keys} };`,
+    export default { topic: "t", onUnknown: "park", onError: "retry", execute() {}, ${keys} };`,
 });
 const saying = (words: string, head = "") =>
   moduleWith(`setup() { say(${words}); throw new Error("no database"); }`, head);

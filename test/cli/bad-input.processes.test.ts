@@ -16,7 +16,8 @@ function file(name: string, text: string): string {
   return path;
 }
 
-const goodTasks = (): string => file("tasks.ts", 'export default { topic: "t", onUnknown: "park", execute() {} };');
+const goodTasks = (): string =>
+  file("tasks.ts", 'export default { topic: "t", onUnknown: "park", onError: "retry", execute() {} };');
 
 function expectReadable({ err }: CommandResult): void {
   expect(err).not.toMatch(/^\s+at .+:\d+:\d+/m);
@@ -55,7 +56,7 @@ test("all wrong options are reported at once, with exit code 2, before the node 
 test("all wrong task modules are reported at once, with exit code 2, before the node opens anything", async () => {
   const dataDir = join(folder, "data");
   const throws = file("throws.ts", '\nthrow new Error("PAYMENT_URL is not set");');
-  const idle = file("idle.ts", 'export default { topic: "a", onUnknown: "park" };');
+  const idle = file("idle.ts", 'export default { topic: "a", onUnknown: "park", onError: "retry" };');
   const silent = file("silent.ts", 'export default { topic: "b", execute() {} };');
   const gone = join(folder, "gone.ts");
   const result = await vouch(["run", throws, idle, silent, gone, "--data-dir", dataDir]);

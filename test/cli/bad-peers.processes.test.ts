@@ -61,6 +61,7 @@ beforeAll(async () => {
      export default {
        topic: "jobs",
        onUnknown: "park",
+       onError: "retry",
        async execute(task) {
          await Bun.sleep(20);
          appendFileSync(${JSON.stringify(path("effects"))}, task.id + "\\n");

@@ -31,6 +31,7 @@ class SecretCell implements AsyncDisposable {
        export default {
          topic: "jobs",
          onUnknown: "park",
+         onError: "retry",
          async execute(task) {
            if (!existsSync(${JSON.stringify(cell.path("hurry"))})) await Bun.sleep(700);
            appendFileSync(${JSON.stringify(cell.path("effects"))}, task.id + "\\n");

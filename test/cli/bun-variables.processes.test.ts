@@ -31,7 +31,7 @@ test.each<[string, (folder: string) => string[] | Promise<string[]>]>([
   await Bun.write(
     join(folder.path, "tasks.ts"),
     `for (let i = 0; i < ${REQUESTS}; i++) fetch("${service.url.href}").catch(() => {});
-     export default { topic: "t", onUnknown: "park", execute() {} };`,
+     export default { topic: "t", onUnknown: "park", onError: "retry", execute() {} };`,
   );
   await using node = Bun.spawn(await commandIn(folder.path), { cwd: folder.path, env, stderr: "ignore" });
   await Promise.race([all.promise, node.exited]);
@@ -48,7 +48,7 @@ test("startNode cannot raise the limit of fetch, and says so", async () => {
     httpListen: "off",
   };
   const program = `import { startNode } from "./src/index.ts";
-    void startNode({ ...${JSON.stringify(options)}, logger: console }, { topic: "t", onUnknown: "park", execute() {} });
+    void startNode({ ...${JSON.stringify(options)}, logger: console }, { topic: "t", onUnknown: "park", onError: "retry", execute() {} });
     process.exit();`;
   const { stderr } = Bun.spawn([process.execPath, "-e", program], { cwd: ROOT, env, stderr: "pipe" });
   expect(await stderr.text()).toMatch(/only 256 requests at once.* BUN_CONFIG_MAX_HTTP_REQUESTS=65535/);

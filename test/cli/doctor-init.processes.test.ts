@@ -12,7 +12,10 @@ const WARNING = /warning .*the kill timer is off, because process 1.*tini/s;
 async function inContainer(script: string): Promise<string> {
   const container = [...UNSHARE, "--pid", "--fork", "--kill-child", "--mount-proc"];
   await using project = new Project([...container, "sh", "-c", script, "sh", ...VOUCH]);
-  project.write("payments.ts", 'export default { topic: "payments", onUnknown: "park", execute() {} };');
+  project.write(
+    "payments.ts",
+    'export default { topic: "payments", onUnknown: "park", onError: "retry", execute() {} };',
+  );
   return (await project.vouch([])).out;
 }
 

@@ -15,7 +15,10 @@ function file(name: string, text: string): string {
   return join(folder, name);
 }
 
-const tasks = file("tasks.ts", 'export default { topic: "orders", onUnknown: "park", execute() {} };');
+const tasks = file(
+  "tasks.ts",
+  'export default { topic: "orders", onUnknown: "park", onError: "retry", execute() {} };',
+);
 
 function silentServer(): { readonly address: string } & Disposable {
   const server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
@@ -151,7 +154,7 @@ test("--print needs no connection, and each name stays one argument", async () =
 test("--print adds four topics for onFailed, and lets no sender write dead letters", async () => {
   const reporting = file(
     "reporting.ts",
-    'export default { topic: "orders", onUnknown: "park", execute() {}, onFailed() {} };',
+    'export default { topic: "orders", onUnknown: "park", onError: "retry", execute() {}, onFailed() {} };',
   );
   const print = async (module: string) => (await runHere(["doctor", module, "--print"])).out;
   const created = (script: string) => new Set(script.match(/(?<=--if-not-exists --topic )\S+/g));
@@ -172,7 +175,10 @@ test("--print says which numbers of partitions are guesses", async () => {
   expect(out).toContain("give orders.later two partitions more than orders, and at least 4.");
   expect(out.match(/is a guess/g)).toHaveLength(3);
   expect(err).toContain("the partitions of orders.later, orders.dead, orders.parked are guesses");
-  const ordered = file("ordered.ts", 'export default { topic: "a", order: "key", onUnknown: "park", execute() {} };');
+  const ordered = file(
+    "ordered.ts",
+    'export default { topic: "a", order: "key", retry: { delaysMs: [200] }, onUnknown: "park", onError: "retry", execute() {} };',
+  );
   expect((await runHere(["doctor", ordered, "--print"])).out).toContain(
     "give a.later two partitions more than a, and at least 4.",
   );

@@ -16,6 +16,7 @@ async function runUntilExit(listener: string, job: string): Promise<{ log: strin
     export default {
       topic: "jobs",
       onUnknown: "park",
+      onError: "retry",
       async execute({ payload }) {
         if (payload === 20) ${job};
         else if (payload === 19 && globalThis.exitsItself) await exitsItself.promise.then(() => process.exit(1));

@@ -6,7 +6,7 @@ import { temporaryFolder } from "../support/servers/processes.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const EMBEDDED = `import { startNode } from ${JSON.stringify(join(ROOT, "src/index.ts"))};
-  await startNode({ singleNode: true, dataDir: "data", signal: AbortSignal.abort() }, { topic: "t", onUnknown: "park", execute() {} });`;
+  await startNode({ singleNode: true, dataDir: "data", signal: AbortSignal.abort() }, { topic: "t", onUnknown: "park", onError: "retry", execute() {} });`;
 
 test.each(["1.3.12", "1.3.14", "1.4.5", "1.5.0", "1.10.0-canary.1", "2.0.0"])("Bun %s is accepted", (version) => {
   expect(whyBunIsTooOld(version)).toBe("");

@@ -17,7 +17,7 @@ async function startCell(ms: number): Promise<TestNode> {
   const touch = (name: string): string => `require("node:fs").writeFileSync(${JSON.stringify(join(folder, name))}, "")`;
   writeFileSync(
     module,
-    `process.on("SIGTERM", () => { ${touch("flushed")}; process.exit(0); }); setInterval(() => {}, 60_000); export default { topic: "t", onUnknown: "park", async execute() { ${touch("start")}; await Bun.sleep(${ms}); ${touch("end")}; } };`,
+    `process.on("SIGTERM", () => { ${touch("flushed")}; process.exit(0); }); setInterval(() => {}, 60_000); export default { topic: "t", onUnknown: "park", onError: "retry", async execute() { ${touch("start")}; await Bun.sleep(${ms}); ${touch("end")}; } };`,
   );
   const produce = Bun.spawn([process.execPath, ENTRY, "produce", "t", "--count", "1", "--data-dir", folder], {
     stdio: ["ignore", "ignore", "ignore"],

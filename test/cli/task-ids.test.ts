@@ -18,7 +18,10 @@ test("task and close find a very long id, and a binary UUID by its usual spellin
     "orders",
     stored.map((id) => ({ value: "0", headers: { "task-id": id } })),
   );
-  const tasks = tasksOf({ attemptsMax: 1, execute: () => Promise.reject(new Error("no such account")) });
+  const tasks = tasksOf({
+    retry: { attempts: 1, delaysMs: [] },
+    execute: () => Promise.reject(new Error("no such account")),
+  });
   const node = ["--node", (await cell.start(tasks, { httpListen: LOCAL })).httpAddress];
   for (const id of ids) {
     let story = { id: "", state: "", open: [] };

@@ -12,7 +12,7 @@ import { EmbeddedCell } from "../support/embedded-cell.ts";
 const cell = await EmbeddedCell.open();
 afterAll(() => cell[Symbol.asyncDispose]());
 
-const work = defineTasks({ topic: "library", onUnknown: "park", execute() {} });
+const work = defineTasks({ topic: "library", onUnknown: "park", onError: "retry", execute() {} });
 const alone: NodeOptions = {
   dataDir: cell.path,
   cell: "l",
@@ -28,6 +28,7 @@ test("startNode starts a node, and `await using` stops it", async () => {
   const tasks = defineTasks<{ amount: number }>({
     topic: "payments",
     onUnknown: "park",
+    onError: "retry",
     execute(task) {
       amounts.push(task.payload.amount);
       if (amounts.length === 2) done.resolve();
@@ -88,7 +89,7 @@ test("a handler can stop its node, which drains after the handler has ended", as
   };
   const node = await startNode(
     { ...alone, nodeId: "last" },
-    defineTasks({ topic: "last", onUnknown: "park", execute }),
+    defineTasks({ topic: "last", onUnknown: "park", onError: "retry", execute }),
   );
   expect(await node.ended).toMatchObject({ clean: true, error: null });
   expect(runs).toBe(1);

@@ -7,12 +7,23 @@ import { resolveTasks } from "../../src/tasks/loading/resolve.ts";
 import { createLogger } from "../../src/util/log.ts";
 import { type RunningNode, startNode } from "../../src/node/lifecycle/node.ts";
 import type { GroupOffset, OutgoingRecord } from "../../src/backends/task-log/task-log.ts";
+import { QUICK_RETRY } from "./retry.ts";
 import { temporaryFolder, type TemporaryFolder, waitUntil } from "./servers/processes.ts";
 
 export const LOCAL = { host: "127.0.0.1", port: 0 };
 
+/** What a test gets unless it says otherwise. To get a default of the product, it sets the key to `undefined`. */
+const DEFINITION = {
+  topic: "orders",
+  onUnknown: "park",
+  onError: "retry",
+  retry: QUICK_RETRY,
+  effectSettleMs: 2_000,
+  execute() {},
+} as const;
+
 export function tasksOf(first: Partial<TaskDefinition> = {}, ...more: readonly Partial<TaskDefinition>[]) {
-  const exported = [first, ...more].map((each) => ({ topic: "orders", onUnknown: "park", execute() {}, ...each }));
+  const exported = [first, ...more].map((each) => ({ ...DEFINITION, ...each }));
   return resolveTasks([{ name: "test", exported }]);
 }
 

@@ -22,7 +22,7 @@ export const WAIT_MS = 120_000;
 const moduleText = (topic: string, ledger: string): string => `
 import { appendFileSync, readFileSync } from "node:fs";
 export default {
-  topic: "${topic}", startAt: "earliest", onUnknown: "park", attemptsMax: 2, retryBackoffMs: 1500, outageMaxMs: 0,
+  topic: "${topic}", startAt: "earliest", onUnknown: "park", retry: { attempts: 2, delaysMs: [1500] },
   check: ({ id }) => (readFileSync("${ledger}", "utf8").split("\\n").includes(id) ? "executed" : "not-executed"),
   execute({ id, payload }, { attempt }) {
     if (payload === "dies" || (payload === "retries" && attempt === 1)) throw new Error("declined");

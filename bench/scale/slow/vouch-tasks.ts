@@ -10,6 +10,7 @@ await meter.untilReleased();
 export default defineTasks<SlowPayload>({
   topic: job.topic,
   onUnknown: "park",
+  onError: "retry",
   execute({ payload }) {
     if (payload.needsFile !== undefined && !existsSync(payload.needsFile)) throw new FailedForGood("no such file");
     return handler(payload);

@@ -16,6 +16,7 @@ export default topics.map((topic, index) =>
   defineTasks({
     topic,
     onUnknown: "park",
+    onError: "retry",
     execute({ id }, { token }) {
       if (!isBadRelease) writer.append({ kind: "effect", taskId: id, node, pid: process.pid, token: token.toString() });
     },

@@ -6,7 +6,7 @@ import { NARROW, openBrowser, Tab, WIDE } from "./browser.ts";
 test("a task from the form runs and shows, also as a duplicate, delayed, dead, and after a restart", async () => {
   await using project = new Project();
   const decode = 'decode: ({ value }) => (appendFileSync("values", value + "\\n"), JSON.parse(value)),';
-  project.write("payments.ts", PAYMENTS.replace("attemptsMax", `${decode}\nattemptsMax`));
+  project.write("payments.ts", PAYMENTS.replace("retry:", `${decode}\nretry:`));
   const dev = project.dev();
   await using browser = await openBrowser();
   await dev.next("Ctrl-C stops");

@@ -58,7 +58,8 @@ export default topics.map((topic, index) =>
   defineTasks<ShopWork>({
     topic,
     onUnknown: "park",
-    retryBackoffMs: 100,
+    onError: "retry",
+    retry: { attempts: 5, delaysMs: [100] },
     handlerTimeoutMs: 600_000, // an export runs for as long as a test watches it
     ...(index === 0 && { schedules: { "leap-day": { cron: "0 6 29 2 *", timeZone: "UTC", payload: {} } } }),
     async execute({ id, payload: { ms = 0, error, fails = "for good", succeedsAt, mail, report, stalls } }, context) {

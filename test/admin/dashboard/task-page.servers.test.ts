@@ -8,7 +8,7 @@ import { openBrowser, Tab, WIDE } from "./browser.ts";
 
 const TASKS = `import { defineTasks, FailedForGood, NothingHappened, OutcomeUnknown } from "vouch";
 
-const base = { onUnknown: "park", effectSettleMs: 0 };
+const base = { onUnknown: "park", onError: "retry", effectSettleMs: 0 };
 let checks = 0;
 export default [
   defineTasks({ ...base, topic: "mails", execute: () => new Promise(() => console.log("sending")) }),
@@ -26,8 +26,7 @@ export default [
   defineTasks({
     ...base,
     topic: "refunds",
-    retryBackoffMs: 1,
-    retryBackoffMaxMs: 1,
+    retry: { attempts: 5, delaysMs: [1] },
     execute() {
       throw new OutcomeUnknown("the bank is silent");
     },

@@ -19,6 +19,7 @@ appendFileSync("pids", process.pid + "\\n");
 export default {
   topic: "payments",
   onUnknown: "park",
+  onError: "retry",
   handlerTimeoutMs: 3_000,
   async execute({ id, payload }, { attempt, signal, log, send }) {
     const beganAtMs = performance.now();

@@ -19,7 +19,8 @@ appendFileSync("pids", process.pid + "\\n");
 export default defineTasks({
   topic: "payments",
   onUnknown: "park",
-  attemptsMax: 2, retryBackoffMs: 1,
+  onError: "retry",
+  retry: { attempts: 2, delaysMs: [1] },
   filter: (record) => record.headers.other === undefined,
   async execute({ id, payload }, { attempt, log }) {
     if (payload.says) log.info(payload.says, { cents: 5n });

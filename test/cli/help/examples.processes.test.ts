@@ -26,6 +26,7 @@ let isFirst = true;
 const mails = defineTasks({
   topic: "mails",
   onUnknown: "park",
+  onError: "retry",
   async execute({ id }, { signal }) {
     if (id === "mail-1" && !isFirst) return;
     isFirst &&= id !== "mail-1";
@@ -33,7 +34,7 @@ const mails = defineTasks({
   },
 });
 const schedules = { nightly: { cron: "0 3 * * *", timeZone: "UTC", payload: {} } };
-export default [payments, mails, defineTasks({ topic: "payouts", onUnknown: "park", schedules, execute() {} })];
+export default [payments, mails, defineTasks({ topic: "payouts", onUnknown: "park", onError: "retry", schedules, execute() {} })];
 `;
 
 const FILES = { "tasks.ts": `${PAYMENTS}export default payments;`, paid: "" };

@@ -7,7 +7,7 @@ test("a cell is checked, moved to Kafka, run and recovered by the examples", asy
   const { kafka, zookeeper } = await sharedServers();
   const name = `help-${crypto.randomUUID()}`;
   const tasks = `import { defineTasks } from "vouch";
-    export default defineTasks({ topic: "${name}", onUnknown: "park", execute() {} });`;
+    export default defineTasks({ topic: "${name}", onUnknown: "park", onError: "retry", execute() {} });`;
   const tried = new Set<string>();
   await using shell = new Shell({ "tasks.ts": tasks }, tried);
   shell.hosts.set("kafka:9092", kafka.brokers).set("zookeeper:2181", zookeeper.address);

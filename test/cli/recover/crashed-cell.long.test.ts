@@ -20,7 +20,10 @@ function vouch({ servers, name }: LiveCell, kind: Kind, ...argv: string[]) {
 /** The command refuses until the sessions of the killed nodes have ended. */
 async function recover(cell: LiveCell, kind: Kind): Promise<string> {
   const module = join(cell.folder, "recovered-tasks.ts");
-  await Bun.write(module, `export default { topic: "${cell.topic}", onUnknown: "park", execute() {} };`);
+  await Bun.write(
+    module,
+    `export default { topic: "${cell.topic}", onUnknown: "park", onError: "retry", execute() {} };`,
+  );
   let plan = "";
   await cell.waitFor("the recovery", async () => {
     const { code, out, err } = await vouch(cell, kind, "recover", module, "--yes");

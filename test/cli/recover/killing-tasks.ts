@@ -14,4 +14,9 @@ Socket.prototype.write = function (this: Socket, ...values: Parameters<typeof wr
   return write.apply(this, values);
 } as typeof write;
 
-export default process.env["TOPICS"]!.split(",").map((topic) => ({ topic, onUnknown: "park", execute() {} }));
+export default process.env["TOPICS"]!.split(",").map((topic) => ({
+  topic,
+  onUnknown: "park",
+  onError: "retry",
+  execute() {},
+}));

@@ -52,6 +52,7 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
   const definitions = [orders, mails].map((topic) => ({
     topic,
     onUnknown: "park",
+    onError: "retry",
     execute: (({ payload }, { token }) => {
       ran.push(payload as string);
       tokens.push(token);

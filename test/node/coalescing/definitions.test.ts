@@ -6,14 +6,16 @@ import { MisuseMonitor } from "../../../src/node/coalescing/misuse-monitor.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 
 const resolve = (more: object) =>
-  resolveTasks([{ name: "test", exported: { topic: "sync", onUnknown: "park", execute() {}, ...more } }])[0]!;
+  resolveTasks([
+    { name: "test", exported: { topic: "sync", onUnknown: "park", onError: "retry", execute() {}, ...more } },
+  ])[0]!;
 
 test.each<[object, string]>([
   [{ coalesce: "yes" }, 'coalesce: expected true, false or { gatherMs }, got "yes"'],
   [{ coalesce: {} }, "got no gatherMs"],
   [{ coalesce: { delayMs: 5 } }, 'coalesce: unknown key "delayMs"; known is gatherMs'],
   [{ coalesce: { gatherMs: -1 } }, "coalesce.gatherMs: expected"],
-  [{ coalesce: true, order: "key" }, 'coalesce cannot work with order: "key"'],
+  [{ coalesce: true, order: "key", retry: { delaysMs: [] } }, 'coalesce cannot work with order: "key"'],
   [{ coalesce: true, taskId: "key" }, 'coalesce cannot work with taskId: "key"'],
   [{ coalesce: true, limits: { perKey: { concurrency: 2 } } }, "coalesce runs one task of a key at a time"],
 ])("%j is refused", (more, message) => {

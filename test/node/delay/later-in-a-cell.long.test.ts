@@ -24,7 +24,7 @@ test.each(["hangs, hangs, hangs", "throws, throws, hangs, throws"])(
       running--;
       if (step !== undefined) throw new Error("no");
     };
-    const retries = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, attemptsMax: 10 };
+    const retries = { retry: { attempts: 10, delaysMs: [20] }, effectSettleMs: 0 };
     const tasks = tasksOf({
       execute,
       check: () => "not-executed",

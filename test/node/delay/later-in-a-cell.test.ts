@@ -9,7 +9,7 @@ import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 const WAIT_MS = 50_000;
 
 /** Each retry goes through `.later`. */
-const RETRIES = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
+const RETRIES = { retry: { attempts: 5, delaysMs: [20] }, effectSettleMs: 0 };
 const OPTIONS = { retryInPlaceMs: 1, doubtIntervalMs: 50 };
 
 test.concurrent(
@@ -51,7 +51,7 @@ test.concurrent("a task fails in `.later`, and is dead in the end: the log shows
   const execute = (): never => {
     throw new Error("no");
   };
-  const node = await cell.start(tasksOf({ execute, attemptsMax: 3, ...RETRIES }), OPTIONS);
+  const node = await cell.start(tasksOf({ execute, ...RETRIES, retry: { attempts: 3, delaysMs: [20] } }), OPTIONS);
   await waitUntil("the dead letter", () => node.status()!.core.counters.dead === 1, WAIT_MS);
   const log = JSON.stringify(cell.logged);
   expect(log).toMatch(/orders\.later:[1-3]:\d/);

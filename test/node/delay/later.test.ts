@@ -38,7 +38,7 @@ test("a task whose next attempt is far away holds up no commit, and keeps its at
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [{ key: "first", value: "0" }, ...numbered(19)]);
   const { seen, execute } = recorder((offset, attempt) => offset === 0 && attempt < 3);
-  const patience = { retryBackoffMs: 1_000, retryBackoffMaxMs: 1_000 };
+  const patience = { retry: { attempts: 5, delaysMs: [1_000] } };
   // The second attempt does not end before the commit. So a commit that waits for the task never comes.
   const commit = Promise.withResolvers<void>();
   const held: TaskDefinition["execute"] = (task, context) =>

@@ -7,6 +7,7 @@ const { LEDGER: ledger = "", TOPIC: topic = "" } = process.env;
 export default defineTasks<string>({
   topic,
   onUnknown: "park",
+  onError: "retry",
   async decode({ value }) {
     const { name } = JSON.parse(String(value));
     await Bun.sleep(1);

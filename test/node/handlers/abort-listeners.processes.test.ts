@@ -26,8 +26,8 @@ async function pay() {
   appendFileSync("effects", "paid ");
 }
 export default [
-  { topic: "payments", onUnknown: "park", execute: pay },
-  { topic: "jobs", onUnknown: "park", handlerTimeoutMs: 2000, execute: (task, { signal }) => kinds[task.payload](signal) },
+  { topic: "payments", onUnknown: "park", onError: "retry", execute: pay },
+  { topic: "jobs", onUnknown: "park", onError: "retry", handlerTimeoutMs: 2000, execute: (task, { signal }) => kinds[task.payload](signal) },
 ];`;
 
 test("tasks whose time-outs throw leave their node and 20 other tasks running", async () => {

@@ -9,7 +9,7 @@ import { record } from "./support.ts";
 type Make = (value: Record<string, number>) => unknown;
 
 function idOf(taskId: ((record: OwnRecord) => unknown) | undefined, value: string, more = {}) {
-  const exported = { topic: "orders", onUnknown: "park", execute() {}, taskId };
+  const exported = { topic: "orders", onUnknown: "park", onError: "retry", execute() {}, taskId };
   const id = resolveTasks([{ name: "m", exported }])[0]!.taskId(record(1, value, more));
   return id instanceof TaskIdProblem ? { problem: id.message } : id;
 }

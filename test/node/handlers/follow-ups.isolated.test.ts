@@ -184,11 +184,12 @@ test("a follow-up to a topic with its own taskId has that id, and must have one"
   const payments = defineTasks({
     topic: "payments",
     onUnknown: "park",
+    onError: "retry",
     execute: async ({ offset }, { send }) =>
       void ids.push((await send("receipts", 1, { key: offset ? undefined : "k" })).id),
   });
   await using bench = new Bench(
-    [payments, { topic: "receipts", taskId: "key", onUnknown: "park", execute() {} }],
+    [payments, { topic: "receipts", taskId: "key", onUnknown: "park", onError: "retry", execute() {} }],
     ORDER,
   );
   expect([await bench.outcomes([0, 1]), ids]).toEqual([[AttemptResult.success, AttemptResult.threw], ["k"]]);

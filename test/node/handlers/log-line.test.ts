@@ -11,7 +11,7 @@ import { listen, run } from "../../sdk/postgres/support.ts";
 import { Bench } from "./support.ts";
 
 const BUDGET = 16_000;
-const base = { topic: "orders", onUnknown: "park" } as const;
+const base = { topic: "orders", onUnknown: "park", onError: "retry" } as const;
 
 async function failedRequest(): Promise<AxiosError> {
   using bank = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("no", { status: 402 }) });

@@ -8,7 +8,7 @@ import { Bench, PID } from "./support.ts";
 
 /** Longer than a slice. */
 const COMPUTE_MS = 55;
-const BASE = { topic: "pdfs", onUnknown: "park" } as const;
+const BASE = { topic: "pdfs", onUnknown: "park", onError: "retry" } as const;
 const runOf = (deadlineMs: number, { signal } = new AbortController()): PacedRun => ({ signal, deadlineMs });
 
 test.each(["alone", "in batches"])(

@@ -71,7 +71,12 @@ test("18 refusals of 20 mails get one warning every 10 s, also if each error has
 test("a test cell warns too", async () => {
   const warnings: unknown[] = [];
   const logger = { info() {}, error() {}, warn: (_: unknown, fields: unknown) => void warnings.push(fields) };
-  const tasks = { topic: "mails", onUnknown: "park", execute: () => ({ data: null, error: TOO_MANY }) } as const;
+  const tasks = {
+    topic: "mails",
+    onUnknown: "park",
+    onError: "retry",
+    execute: () => ({ data: null, error: TOO_MANY }),
+  } as const;
   await using cell = await startTestCell(tasks, { logger, timeoutMs: 60_000 });
   await cell.sendMany("mails", [{ id: "m1", payload: {} }]);
   await cell.settle();

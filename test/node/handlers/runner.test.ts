@@ -342,7 +342,12 @@ test("a task without an id is named by its position", async () => {
 
 test("each topic runs its own handler", async () => {
   const ran: string[] = [];
-  const definition = (topic: string) => ({ topic, onUnknown: "park" as const, execute: () => void ran.push(topic) });
+  const definition = (topic: string) => ({
+    topic,
+    onUnknown: "park",
+    onError: "retry" as const,
+    execute: () => void ran.push(topic),
+  });
   await using bench = new Bench([definition("b"), definition("a")]);
   await bench.outcomes([1], { partitionId: toPartitionId(0, 0) });
   await bench.outcomes([2], { partitionId: toPartitionId(1, 0) });

@@ -284,11 +284,11 @@ test("a handler that its node aborts is no service error, and results without se
   expect(results.map(({ errorHints }) => errorHints?.size)).toEqual([1, undefined]);
 });
 
-test("isLastAttempt is true from attemptsMax on, and false in a check", async () => {
+test("isLastAttempt is true from the last attempt on, and false in a check", async () => {
   const seen: boolean[] = [];
   const execute: TaskDefinition["execute"] = (_, { isLastAttempt }) => void seen.push(isLastAttempt);
   const check: TaskDefinition["check"] = (_, { isLastAttempt }) => (seen.push(isLastAttempt), "executed");
-  await using bench = new Bench({ execute, check, attemptsMax: 2 });
+  await using bench = new Bench({ execute, check, retry: { attempts: 2, delaysMs: [200] } });
   await bench.outcomes([0, 1, 2], { attempts: Uint8Array.of(1, 2, 3) });
   bench.runner.check({
     type: "check",

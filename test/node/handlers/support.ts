@@ -104,7 +104,7 @@ export class Bench implements AsyncDisposable {
   constructor(definition: Partial<TaskDefinition> | TaskDefinition[], { onResults, ...more }: BenchOptions = {}) {
     const exported = Array.isArray(definition)
       ? definition
-      : { topic: "payments", execute: () => undefined, onUnknown: "park", ...definition };
+      : { topic: "payments", execute: () => undefined, onUnknown: "park", onError: "retry", ...definition };
     this.runner = new Runner({
       notes: new TaskNotes(false),
       tasks: new Map(resolveTasks([{ name: "test", exported }]).entries()),

@@ -11,6 +11,7 @@ import { appendFileSync } from "node:fs";
 export default {
   topic: "payments",
   onUnknown: "park",
+  onError: "retry",
   async execute({ payload }, { log, signal }) {
     log.info("paying " + payload);
     console.log("by console");

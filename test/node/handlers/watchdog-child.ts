@@ -35,6 +35,7 @@ const types = resolveTasks([
     exported: {
       topic: "t",
       onUnknown: "park",
+      onError: "retry",
       handlerTimeoutMs: endless ? FOREVER_MS : 1_000,
       abortGraceMs: endless && mode !== "ignores-isolation" ? FOREVER_MS : 1_000,
       execute: (_task: unknown, context: Context) => handlers[mode]?.(context),

@@ -12,7 +12,7 @@ import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { until } from "../../support/until.ts";
 
 const CURED = { dedupEpoch: 1, retryInPlaceMs: 1, doubtIntervalMs: 50, checkAttemptsMax: 1 };
-const QUICK = { retryBackoffMs: 100, retryBackoffMaxMs: 100, effectSettleMs: 0, outageMaxMs: 0 };
+const QUICK = { retry: { attempts: 5, delaysMs: [100] }, effectSettleMs: 0 };
 
 function oldDeadLetter(id: string, origin: string): OutgoingRecord {
   const about = { "vouch-reason": "attempts", "vouch-dedup-epoch": "0", "vouch-group": "vouch" };

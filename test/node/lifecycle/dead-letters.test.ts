@@ -18,7 +18,7 @@ type Step = "fails" | "dies" | "unknown";
 
 const RUN = { "vouch-decision": "run" };
 /** Each retry goes through `.later`. */
-const RETRIES = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
+const RETRIES = { retry: { attempts: 5, delaysMs: [20] }, effectSettleMs: 0 };
 const OPTIONS = { retryInPlaceMs: 1, doubtIntervalMs: 50 };
 
 /** A handler that takes these steps with the task whose payload is 0, and succeeds in all other runs. */

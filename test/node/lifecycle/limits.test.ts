@@ -17,7 +17,7 @@ test("after a drain of all nodes, a limited topic does not wait for a quarantine
 
 test("a test cell skips the time that tasks wait for their rate [long]", async () => {
   const limits = { concurrency: 1, perSecond: 0.001 };
-  const definition = { topic: "mails", onUnknown: "park", limits, execute() {} } as const;
+  const definition = { topic: "mails", onUnknown: "park", onError: "retry", limits, execute() {} } as const;
   await using cell = await startTestCell([definition], { timeoutMs: 30_000 });
   for (let i = 0; i < 3; i++) await cell.send("mails", {});
   expect((await cell.settle()).map(({ result }) => result)).toEqual(["executed", "executed", "executed"]);

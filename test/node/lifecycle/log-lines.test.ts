@@ -33,7 +33,7 @@ test.each([
   let checks = 0;
   const tasks = tasksOf(
     { execute: (_, context) => (ended = context).log.info("charging") },
-    { topic: "fails", attemptsMax: 1, execute: () => Promise.reject(new Error("refused")) },
+    { topic: "fails", retry: { attempts: 1, delaysMs: [] }, execute: () => Promise.reject(new Error("refused")) },
     { topic: "invalid" },
     {
       topic: "slow",
@@ -106,7 +106,10 @@ test("a handler that calls process.exit leaves a line with its task's id", async
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [order("ada-1")]);
   const module = join(cell.path, "tasks.ts");
-  await Bun.write(module, 'export default { topic: "orders", onUnknown: "park", execute: () => process.exit(0) };');
+  await Bun.write(
+    module,
+    'export default { topic: "orders", onUnknown: "park", onError: "retry", execute: () => process.exit(0) };',
+  );
   const command = [process.execPath, join(ROOT, "node.ts"), "run", module, "--single-node", "--data-dir", cell.path];
   const ports = ["--peer-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"];
   await using child = Bun.spawn([...command, ...ports], { stderr: "pipe" });

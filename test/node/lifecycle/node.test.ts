@@ -80,7 +80,7 @@ test("a task that keeps failing becomes a dead letter after its attempts, and th
     attempts.set(offset, (attempts.get(offset) ?? 0) + 1);
     if (offset === 3) throw new Error("no");
   };
-  const node = await cell.start(tasksOf({ execute, attemptsMax: 3, retryBackoffMs: 10, retryBackoffMaxMs: 20 }));
+  const node = await cell.start(tasksOf({ execute, retry: { attempts: 3, delaysMs: [10] } }));
   await until(() => node.status()!.core.counters.dead === 1 && attempts.size === 20);
   expect(attempts.get(3)).toBe(3);
   expect([...attempts.values()].reduce((sum, times) => sum + times, 0)).toBe(22);

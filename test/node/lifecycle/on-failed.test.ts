@@ -16,8 +16,15 @@ function sellOut(): never {
 }
 
 function start(cell: EmbeddedCell, definitions: Partial<TaskDefinition>[], more: Partial<NodeConfig> = {}) {
-  const options = { httpListen: LOCAL, retryBackoffMs: 20, retryInPlaceMs: 1, ...more };
-  const exported = definitions.map((each) => ({ topic: "orders", onUnknown: "park", execute: sellOut, ...each }));
+  const options = { httpListen: LOCAL, retryInPlaceMs: 1, ...more };
+  const exported = definitions.map((each) => ({
+    topic: "orders",
+    onUnknown: "park",
+    onError: "retry",
+    retry: { attempts: 5, delaysMs: [20] },
+    execute: sellOut,
+    ...each,
+  }));
   return cell.start(resolveTasks([{ name: "test", exported }], cell.config(options)), options);
 }
 

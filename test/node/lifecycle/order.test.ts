@@ -29,7 +29,7 @@ test("the steps of 20 orders keep their order through retries and dead letters",
   const seen = new Map(keys.map((key) => [key, ""]));
   const tasks = tasksOf({
     order: "key",
-    retryBackoffMs: 20,
+    retry: { attempts: 5, delaysMs: [20] },
     async execute({ key, payload }) {
       // Not by `attempt`: 20 failures in a row are an outage, and use none (R23d).
       const isFirstRun = seen.get(String(key)) === "";

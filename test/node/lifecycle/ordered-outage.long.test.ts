@@ -11,7 +11,7 @@ test("restarts in an outage cost tasks with an order no attempt", async () => {
     if (isDown) throw new Error(`the ledger refuses call ${++failures}`);
     successes++;
   };
-  const tasks = tasksOf({ execute, order: "key", attemptsMax: 2, retryBackoffMs: 1_000 });
+  const tasks = tasksOf({ execute, order: "key", retry: { attempts: 2, delaysMs: [1_000] } });
   for (let starts = 0; starts < 3; starts++) {
     const node = await cell.start(tasks);
     await waitUntil("the first attempts", () => failures >= 30, 60_000);

@@ -15,9 +15,7 @@ test.each(["rerun", "close"])(
     const tasks = tasksOf({
       handlerTimeoutMs: 500,
       effectSettleMs: 10,
-      outageMaxMs: 0,
-      attemptsMax: 12,
-      retryBackoffMaxMs: 200,
+      retry: { attempts: 12, delaysMs: [200] },
       check: () => "not-executed",
       async execute(_, { signal }) {
         if (++runs <= 3) await once(signal, "abort");

@@ -21,7 +21,7 @@ test("the link survives a delay, a retry through `.later`, and a dead letter tha
   const execute = (): void => {
     if (failures-- > 0) throw new NothingHappened("no");
   };
-  const retries = { attemptsMax: 2, retryBackoffMs: 20, retryBackoffMaxMs: 20 };
+  const retries = { retry: { attempts: 2, delaysMs: [20] } };
   await cell.start(tasksOf({ execute, ...retries }), { ...START, retryInPlaceMs: 1 });
   await waitUntil(
     "the dead letter",
@@ -54,7 +54,7 @@ test("with hashed ids, no span has the readable id, although the key and the err
     taskId: "key",
     execute: ({ key }) => Promise.reject(new RangeError(`no account of ${String(key)}`)),
     check: () => "executed",
-    retryBackoffMs: 20,
+    retry: { attempts: 5, delaysMs: [20] },
     effectSettleMs: 0,
   });
   await cell.start(tasks, { ...START, journalIds: "hashed" });

@@ -26,6 +26,7 @@ export default defineTasks({
   topic: topics[0]!,
   onUnknown: "park",
   order: "key",
+  retry: { attempts: 5, delaysMs: [200] },
   schedules: { often: { cron: "*/2 * * * * *", key: "ticks" } },
   check: ({ id }) => (existsSync(`${folder}/done-${id}`) ? "executed" : "not-executed"),
   async execute({ id, header, partition }) {

@@ -151,7 +151,7 @@ test.each(["readable", "hashed"] as const)(
 test("`vouch dev` runs ticks, none of them twice, and takes a new payload when the module changes", async () => {
   await using project = new Project();
   const withTicks = (says: string): string =>
-    PAYMENTS.replace("attemptsMax", `schedules: { often: { cron: "${cron}", payload: { says: "${says}" } } }, $&`);
+    PAYMENTS.replace("retry:", `schedules: { often: { cron: "${cron}", payload: { says: "${says}" } } }, $&`);
   project.write("payments.ts", withTicks("the first payload"));
   const dev = project.dev();
   await dev.next("the first payload");

@@ -166,7 +166,7 @@ test("a rollout raises effectSettleMs and an old node starts last: no check is a
   const start = (nodeId: string, effectSettleMs: number, bookingMs: number) => {
     const definition: Partial<TaskDefinition> = {
       effectSettleMs,
-      attemptsMax: 1,
+      retry: { attempts: 1, delaysMs: [] },
       execute({ id }) {
         runners.add(nodeId);
         bookedAtMs.set(id, performance.now() + bookingMs);

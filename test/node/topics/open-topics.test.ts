@@ -8,8 +8,8 @@ import { metadataOf } from "../../core/one-member.ts";
 import { partialFake } from "../../support/typed.ts";
 
 const tasks = resolveTasks([
-  { name: "orders", exported: { topic: "orders", onUnknown: "park", execute() {} } },
-  { name: "payments", exported: { topic: "payments", onUnknown: "park", execute() {} } },
+  { name: "orders", exported: { topic: "orders", onUnknown: "park", onError: "retry", execute() {} } },
+  { name: "payments", exported: { topic: "payments", onUnknown: "park", onError: "retry", execute() {} } },
 ]);
 
 const LASTING: TopicDurability = {
@@ -158,7 +158,14 @@ test("own topics that allow unclean elections, or need every replica, are report
 });
 
 test("topics that share one dead-letter topic create it once, as durable as the most durable of them", async () => {
-  const sharing = (topic: string) => ({ topic, deadTopic: "dlq", parkedTopic: "dlq", onUnknown: "park", execute() {} });
+  const sharing = (topic: string) => ({
+    topic,
+    deadTopic: "dlq",
+    parkedTopic: "dlq",
+    onUnknown: "park",
+    onError: "retry",
+    execute() {},
+  });
   const shared = resolveTasks([{ name: "both", exported: [sharing("orders"), sharing("payments")] }]);
   const { open, created } = make({}, { orders: 3, payments: 8 }, 0, { tasks: shared });
   await open();

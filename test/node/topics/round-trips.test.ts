@@ -55,7 +55,9 @@ function serversWith(count: number, startAt: TopicRecord["startAt"] = "earliest"
         existing.add(topic);
       }),
     }),
-    tasks: resolveTasks(names.map((topic) => ({ name: topic, exported: { topic, onUnknown: "park", execute() {} } }))),
+    tasks: resolveTasks(
+      names.map((topic) => ({ name: topic, exported: { topic, onUnknown: "park", onError: "retry", execute() {} } })),
+    ),
     dedupEpoch: 0,
     journal: { name: "journal", sources: names, bytesMin: 1 },
     hasMoved: false,

@@ -24,7 +24,7 @@ import { buildRequeuedRecord } from "./support.ts";
 
 const SENDER = { topic: "orders", group: "vouch", dedupEpoch: 0, by: "ada", partition: 1 };
 const NEXT_WEEK = String(Date.now() + 7 * 86_400_000);
-const QUICK = { effectSettleMs: 0, outageMaxMs: 0, retryBackoffMs: 1, retryBackoffMaxMs: 1 };
+const QUICK = { effectSettleMs: 0, retry: { attempts: 5, delaysMs: [1] } };
 
 const task = (id: string, headers = {}) => ({ value: JSON.stringify(id), headers: { "task-id": id, ...headers } });
 
@@ -106,13 +106,13 @@ test.concurrent(
       throw new NothingHappened("the bank is closed");
     };
     const desk = new Desk(cell);
-    await desk.start({ execute, attemptsMax: 2 }, { remember: 1 });
+    await desk.start({ execute, retry: { attempts: 2, delaysMs: [1] } }, { remember: 1 });
     const [entry] = await desk.open(1);
     const [first, second] = [await desk.rerun(entry!), await desk.rerun(entry!)];
     expect(await desk.decide(first, second, first)).toEqual(["failed", "stale", "failed"]);
     await cell.produce("orders", [task("a", { "run-at": NEXT_WEEK }), task("b", { "run-at": NEXT_WEEK })]);
     await desk.node.stop();
-    await desk.start({ execute, attemptsMax: 2 }, { remember: 1 });
+    await desk.start({ execute, retry: { attempts: 2, delaysMs: [1] } }, { remember: 1 });
     expect(await desk.decide(await desk.rerun(entry!), closeRecord(entry!, { ...SENDER, happened: true }))).toEqual([
       "stale",
       "stale",

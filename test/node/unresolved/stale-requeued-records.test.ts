@@ -54,7 +54,7 @@ test("a retried record of an earlier dedup epoch is no duplicate of the task tha
     await until(() => ran.includes("new"));
     throw new Error("not yet");
   };
-  const retries = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
+  const retries = { retry: { attempts: 5, delaysMs: [20] }, effectSettleMs: 0 };
   const tasks = tasksOf({ execute, onUnknown: "execute", ...retries });
   const node = await cell.start(tasks, { dedupEpoch: 1, retryInPlaceMs: 1, doubtIntervalMs: 50 });
   await until(() => ran.length + node.status()!.core.counters.dropped === 4);

@@ -23,7 +23,7 @@ for (const [stream, options] of Object.entries({ stdout: "", stderr: "logger: co
       `import { appendFileSync } from "node:fs";
       appendFileSync("pids", process.pid + "\\n");
       export default {
-        topic: "payments", onUnknown: "park", startAt: "earliest",
+        topic: "payments", onUnknown: "park", onError: "retry", startAt: "earliest",
         async execute({ id }, { signal }) {
           process.${stream}.write("paying " + id + "\\n");
           await Bun.sleep(5);

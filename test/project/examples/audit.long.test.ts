@@ -17,7 +17,7 @@ async function audit(cell: LiveCell): Promise<string> {
 }
 
 test("the audit prints a line for each task, and how many ended in which way", async () => {
-  await withCell({ nodes: 2, partitions: 2, options: { attemptsMax: 2 } }, async (cell) => {
+  await withCell({ nodes: 2, partitions: 2, tasks: { retry: { attempts: 2, delaysMs: [200] } } }, async (cell) => {
     await cell.produceMany("paid", 300);
     await cell.produce([
       ...Array.from({ length: 100 }, () => ({ partition: 0 })),

@@ -83,7 +83,7 @@ test("entities of TypeORM that refer to each other fail with advice, and load fr
       join(project, `src/${own}.ts`),
       `import { Entity, OneToOne } from "typeorm"; import { ${other} } from "./${other}";
        @Entity() export class ${own} { @OneToOne(() => ${other}) other!: ${other} }
-       export default { topic: "t", onUnknown: "park", execute() {}, setup() { throw new Error("loaded"); } };`,
+       export default { topic: "t", onUnknown: "park", onError: "retry", execute() {}, setup() { throw new Error("loaded"); } };`,
     );
   const run = (module: string): string => `! node_modules/.bin/vouch run ${module} --single-node --data-dir data`;
   expect(await shell(run("src/User.ts"))).toContain("the compiled module in dist/");
@@ -99,7 +99,7 @@ test("the manual's logger gives pino the details of the node and of a handler", 
      import { createClient } from "vouch/client";
      const options = { nodeId: "n1", singleNode: true, dataDir: "data", peerListen: "127.0.0.1:0", httpListen: "127.0.0.1:0" };
      const execute = (_, { log }) => (log.warn("booked", { cents: 5 }), node.stop());
-     const node = await startNode({ ...options, logger }, { topic: "t", onUnknown: "park", execute });
+     const node = await startNode({ ...options, logger }, { topic: "t", onUnknown: "park", onError: "retry", execute });
      await createClient({ node: node.httpAddress }).send("t", 1);
      await node.ended;`,
   );
@@ -111,7 +111,10 @@ test("the client sends from an ESM bundle of esbuild, to a node and to Kafka", a
   await using kafka = await startKafka();
   await using far = await temporaryFolder("vouch-bundle");
   const address = `127.0.0.1:${await freePort()}`;
-  await Bun.write(join(project, "idle.mjs"), 'export default { topic: "t", onUnknown: "park", execute() {} };');
+  await Bun.write(
+    join(project, "idle.mjs"),
+    'export default { topic: "t", onUnknown: "park", onError: "retry", execute() {} };',
+  );
   await Bun.write(
     join(project, "sender.mjs"),
     `import { createClient } from "vouch/client";

@@ -29,6 +29,7 @@ const TASKS = `
   export default defineTasks<{ readonly n: number }>({
     topic: "t",
     onUnknown: "park",
+    onError: "retry",
     execute(task) { appendFileSync("effects", task.id + "\\n"); },
   });
 `;
@@ -69,7 +70,7 @@ const TYPED = `
   import { defineTasks, type RunningNode, type TaskRecord } from "vouch";
   import { createClient } from "vouch/client";
   import { startTestCell } from "vouch/test";
-  const tasks = defineTasks<{ readonly cents: number }, "t">({ topic: "t", onUnknown: "park", execute() {} });
+  const tasks = defineTasks<{ readonly cents: number }, "t">({ topic: "t", onUnknown: "park", onError: "retry", execute() {} });
   export async function use(node: RunningNode, record: TaskRecord): Promise<void> {
     const client = createClient<typeof tasks>({ node: node.httpAddress });
     await client.send("t", { cents: record.value?.byteLength ?? 0 });
@@ -83,7 +84,7 @@ const TYPED = `
   }
 `;
 const IN_NODE = `
-  const tasks = defineTasks({ topic: "t", onUnknown: "park", execute() { throw new FailedForGood("no"); } });
+  const tasks = defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute() { throw new FailedForGood("no"); } });
   startTestCell(tasks, { timeoutMs: 60000 }).then(async (cell) => {
     console.log((await cell.run("t", 1)).result, SendError.prototype instanceof VouchError);
     await cell.close();
@@ -273,7 +274,7 @@ test("a server that was bundled with the library in it starts its node, watchdog
 
 test("in Node a task module loads by `import` and by `require`, and starting a node is a usage error", async () => {
   const use = `
-    const tasks = defineTasks({ topic: "t", onUnknown: "park", execute() { throw new NothingHappened("down"); } });
+    const tasks = defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute() { throw new NothingHappened("down"); } });
     try { tasks.execute(); } catch (error) { console.log(tasks.topic, error instanceof NothingHappened, error.message); }
     startNode().catch((error) => console.log(error.code));`;
   const names = "{ defineTasks, NothingHappened, startNode }";

@@ -21,6 +21,7 @@ const tasks = (imports: string, line: string, more = ""): string => `
   export default defineTasks<{ readonly n: number }>({
     topic: "t",
     onUnknown: "park",
+    onError: "retry",
     execute(task) { appendFileSync("/data/effects", ${line} + "\\n"); ${more} },
   });
 `;

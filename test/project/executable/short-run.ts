@@ -32,6 +32,7 @@ export function shortTasks(effects: string): string {
     export default defineTasks<{ readonly cents: number }>({
       topic: "t",
       onUnknown: "park",
+      onError: "retry",
       execute({ id, payload }) { appendFileSync(${JSON.stringify(effects)}, id + " " + payload.cents + "\\n"); },
     });
   `;

@@ -31,6 +31,7 @@ const MODULE = `
   export default defineTasks({
     topic: "t",
     onUnknown: "park",
+    onError: "retry",
     async execute(task) {
       appendFileSync("/data/effects", "start\\n");
       while (!existsSync("/data/go")) await Bun.sleep(50);
@@ -41,7 +42,7 @@ const MODULE = `
 const BLOCKING = `
   import { defineTasks } from "vouch";
   export default defineTasks({
-    topic: "t", onUnknown: "park", handlerTimeoutMs: 500, abortGraceMs: 200, execute() { for (;;); },
+    topic: "t", onUnknown: "park", onError: "retry", handlerTimeoutMs: 500, abortGraceMs: 200, execute() { for (;;); },
   });
 `;
 

@@ -14,7 +14,7 @@ const TOPICS: Readonly<Record<string, Partial<TaskDefinition>>> = {
   "snoozes-in-place": { order: "key" },
   "never-rests": {},
   "never-rests-in-place": { order: "key" },
-  fails: { retryBackoffMs: 19_000 },
+  fails: { retry: { attempts: 5, delaysMs: [19_000] } },
   succeeds: {},
   dies: {},
   unclear: { onUnknown: "execute" },
@@ -170,7 +170,7 @@ test("a task whose partition has moved during its attempt is cancelled when that
   await using moving = await EmbeddedCell.open();
   const ends: PromiseWithResolvers<void>[] = [];
   const tasks = tasksOf({
-    retryBackoffMs: 19_000,
+    retry: { attempts: 5, delaysMs: [19_000] },
     handlerTimeoutMs: 300_000,
     execute: () => ends[ends.push(Promise.withResolvers()) - 1]!.promise,
   });

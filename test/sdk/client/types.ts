@@ -24,10 +24,16 @@ import {
   type Tasks,
 } from "../../../src/definitions.ts";
 
-const mails = defineTasks({ topic: "mails", onUnknown: "park", execute: (task: Task<{ to: string }>) => task });
+const mails = defineTasks({
+  topic: "mails",
+  onUnknown: "park",
+  onError: "retry",
+  execute: (task: Task<{ to: string }>) => task,
+});
 const payments = defineTasks<{ cents: number }, "payments">({
   topic: "payments",
   onUnknown: "park",
+  onError: "retry",
   async execute(_, { send }) {
     await send("anything", 1);
     await send<typeof mails>("mails", { to: "anna" }, { name: "receipt" });
@@ -38,6 +44,7 @@ const payments = defineTasks<{ cents: number }, "payments">({
 const unnamed = defineTasks<{ n: number }>({
   topic: "counts",
   onUnknown: "park",
+  onError: "retry",
   execute: (_, context: TaskContext) => context,
 });
 const list = [mails, payments];
@@ -88,7 +95,7 @@ export function ownContext(task: Task<{ cents: number }>, parts: Pick<TaskContex
 }
 
 export function reportsProgress(pool: PostgresPool): Tasks {
-  const base = { topic: "exports", onUnknown: "park" } as const;
+  const base = { topic: "exports", onUnknown: "park", onError: "retry" } as const;
   return [
     defineTasks({ ...base, execute: (_, context) => context.progress(0.5) }),
     defineTasks({ ...base, schema: z.string(), execute: ({ payload }, { progress }) => progress(0.5, payload) }),
@@ -100,7 +107,7 @@ export function reportsProgress(pool: PostgresPool): Tasks {
 }
 
 export function declaresNarrowerContext(pool: PostgresPool): Tasks {
-  const base = { topic: "pdfs", onUnknown: "park", setup: () => ({ name: "shop" }) } as const;
+  const base = { topic: "pdfs", onUnknown: "park", onError: "retry", setup: () => ({ name: "shop" }) } as const;
   type Own = HandlerContext<{ name: string }>;
   const schema = z.string().transform(Number);
   return [
@@ -118,7 +125,7 @@ export function declaresNarrowerContext(pool: PostgresPool): Tasks {
 }
 
 export function returnsAnythingFromOnFailed(pool: PostgresPool, update: () => PromiseLike<{ id: number }>): Tasks {
-  const base = { topic: "pdfs", onUnknown: "park", execute() {} } as const;
+  const base = { topic: "pdfs", onUnknown: "park", onError: "retry", execute() {} } as const;
   return [
     defineTasks({ ...base, onFailed: () => fetch("http://alerts") }),
     defineTasks({ ...base, execute: batched(() => {}), onFailed: update }),
@@ -129,7 +136,7 @@ export function returnsAnythingFromOnFailed(pool: PostgresPool, update: () => Pr
 }
 
 export function yieldsItsTurn(pool: PostgresPool, own: Omit<HandlerContext, "yieldTurn">): Tasks {
-  const base = { topic: "pdfs", onUnknown: "park" } as const;
+  const base = { topic: "pdfs", onUnknown: "park", onError: "retry" } as const;
   const annotated = (_: Task<unknown>, context: HandlerContext): void => context.progress(1);
   annotated(null!, own);
   return [
@@ -151,7 +158,13 @@ interface OwnDefinition extends GivenDefinition {
 
 export function ownContextWithoutYield(context: HandlerContext, own: OwnDefinition): Tasks {
   own.execute(null!, context);
-  const typed = { topic: "pdfs", onUnknown: "park", schema: z.string(), setup: () => ({ name: "shop" }) } as const;
+  const typed = {
+    topic: "pdfs",
+    onUnknown: "park",
+    onError: "retry",
+    schema: z.string(),
+    setup: () => ({ name: "shop" }),
+  } as const;
   return [
     defineTasks(own),
     defineTasks<z.ZodString>({ ...typed, execute: (_, { app }: HandlerContext<{ name: string }>) => app.name }),
@@ -182,6 +195,7 @@ const withValibot = defineTasks({
   topic: "valibot",
   schema: v.objectAsync({ to: v.string() }),
   onUnknown: "park",
+  onError: "retry",
   // @ts-expect-error
   execute: ({ payload }) => [payload.to.length, payload.other],
 });
@@ -189,11 +203,18 @@ const withArktype = defineTasks({
   topic: "arktype",
   schema: type({ n: "string.numeric.parse" }),
   onUnknown: "park",
+  onError: "retry",
   // @ts-expect-error
   execute: ({ payload }) => payload.n satisfies string,
 });
 // @ts-expect-error
-defineTasks<{ n: string }>({ topic: "t", schema: z.object({ n: z.number() }), onUnknown: "park", execute() {} });
+defineTasks<{ n: string }>({
+  topic: "t",
+  schema: z.object({ n: z.number() }),
+  onUnknown: "park",
+  onError: "retry",
+  execute() {},
+});
 const withSchemas = [withZod, withValibot, withArktype];
 export const allWithSchemas: Tasks = withSchemas;
 

@@ -27,7 +27,7 @@ async function start(journalIds: "readable" | "hashed") {
   await Bun.write(files.clientTokenFile, clientToken);
   const tasks = tasksOf(
     { execute, effectSettleMs: 0 },
-    { topic: "checked", execute, effectSettleMs: 0, attemptsMax: 1, check: () => "not-executed" },
+    { topic: "checked", execute, effectSettleMs: 0, retry: { attempts: 1, delaysMs: [] }, check: () => "not-executed" },
   );
   for (const { topic } of tasks) await cell.produce(topic, []);
   const node = `http://${(await cell.start(tasks, { httpListen: LOCAL, journalIds, ...files })).httpAddress}`;

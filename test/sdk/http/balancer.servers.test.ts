@@ -92,7 +92,11 @@ test("each task is paid once and none is parked, although both instances are awa
     "payments",
     ids.map((id) => ({ value: "1", headers: [["task-id", id]] })),
   );
-  const exported = nodeSide(url, { handlerTimeoutMs: 1_000, effectSettleMs: 0, attemptsMax: 20 });
+  const exported = nodeSide(url, {
+    handlerTimeoutMs: 1_000,
+    effectSettleMs: 0,
+    retry: { attempts: 20, delaysMs: [200] },
+  });
   const node = await cell.start(resolveTasks([{ name: "test", exported }]), { checkBackoffMs: 100, unknownMax: 20 });
   const ends = () =>
     Promise.all(ids.map(async (id) => (await node.task(id))!.journal!.ends.map(({ outcome }) => outcome)));

@@ -22,7 +22,7 @@ import { freePort, startProcess, waitUntil } from "../../support/servers/process
 import { ask, callOf, type Given, listen, postAsRelease, run, SILENT } from "../postgres/support.ts";
 
 const secret = "a-secret-of-this-test";
-const base = { topic: "orders", onUnknown: "park", execute() {} } as const;
+const base = { topic: "orders", onUnknown: "park", onError: "retry", execute() {} } as const;
 const stack = new DisposableStack();
 afterAll(() => stack.dispose());
 
@@ -206,14 +206,21 @@ test("a run holds up the check of its own group, and of every group if its node 
 
 test("nothing runs without the secret, for another topic, with a bad payload, or if the node lacks a key", async () => {
   let calls = 0;
-  const { url, node } = await serve({ order: "key", schema: z.object({ n: z.number() }), execute: () => calls++ });
+  const { url, node } = await serve({
+    order: "key",
+    retry: { delaysMs: [] },
+    schema: z.object({ n: z.number() }),
+    execute: () => calls++,
+  });
   for (const headers of [{}, { authorization: "Bearer another" }, { authorization: secret }]) {
     expect(String(await run(nodeSide(url, { headers })))).toMatch(/^NothingHappened.*401/);
     expect(await ask(nodeSide(url, { headers }))).toContain("got 401");
   }
   expect(String(await run(nodeSide(url, { topic: "mails" })))).toMatch(/^NothingHappened.*got one of mails/);
   expect(String(await run(node))).toMatch(/^NothingHappened.*only a node can apply order/);
-  expect(String(await run(nodeSide(url, { order: "key" })))).toMatch(/^FailedForGood.*payload\.n/);
+  expect(String(await run(nodeSide(url, { order: "key", retry: { delaysMs: [] } })))).toMatch(
+    /^FailedForGood.*payload\.n/,
+  );
   expect((await fetch(url, { method: "POST", headers: { authorization: `Bearer ${secret}` } })).status).toBe(400);
   expect(calls).toBe(0);
   for (const none of [undefined, "", " \n"])
@@ -271,9 +278,15 @@ test("a warning names each key that only a node applies", () => {
     createHandler(tasks, { secret, logger: { ...SILENT, warn: (message) => void warnings.push(message) } });
     return warnings;
   };
-  expect(warningsOf({ ...base, concurrency: 5, attemptsMax: 2, deadTopic: "dead", handlerTimeoutMs: 9 })).toEqual([
-    expect.stringMatching(/topic orders: concurrency, attemptsMax, deadTopic have no effect here/),
-  ]);
+  expect(
+    warningsOf({
+      ...base,
+      concurrency: 5,
+      retry: { attempts: 2, delaysMs: [200] },
+      deadTopic: "dead",
+      handlerTimeoutMs: 9,
+    }),
+  ).toEqual([expect.stringMatching(/topic orders: concurrency, retry, deadTopic have no effect here/)]);
   expect(warningsOf({ ...base, checkTimeoutMs: 9, setup() {}, concurrency: undefined })).toEqual([]);
   expect(warningsOf({ ...base, onError: "unknown" })).toEqual([]);
   expect(warningsOf({ ...base, onError: "retry" })[0]).toContain("onError has no effect");
@@ -290,7 +303,7 @@ test("in a node, a 409 uses no attempt, and the check is asked before each POST"
   });
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [{ value: "1", headers: [["task-id", "o-1"]] }]);
-  const exported = nodeSide(service.url, { attemptsMax: 1, effectSettleMs: 0, retryBackoffMs: 1 });
+  const exported = nodeSide(service.url, { retry: { attempts: 1, delaysMs: [] }, effectSettleMs: 0 });
   const node = await cell.start(resolveTasks([{ name: "test", exported }]));
   const end = async () => (await node.task("o-1"))!.journal!.ends[0]?.outcome;
   await waitUntil("its end", async () => (await end()) !== undefined, 120_000);

@@ -238,9 +238,9 @@ test("a conflict at the COMMIT uses no attempt", async () => {
 });
 
 test.each([
-  ["6", 6, { attemptsMax: 1 }],
+  ["6", 6, { retry: { attempts: 1, delaysMs: [] } }],
   ["6, with retry", 6, { retry: { delaysMs: [86_400_000] } }],
-  ["600 [long]", 600, { attemptsMax: 1 }],
+  ["600 [long]", 600, { retry: { attempts: 1, delaysMs: [] } }],
 ])(
   "in a node, serializable deposits on one account are all booked with one attempt each: %s",
   async (_, count, keys) => {
@@ -334,7 +334,7 @@ test("an abort ends a run that waits for a query, and one that waits for a conne
 test("in a node, a task is executed if the response to its last COMMIT is lost, and so is a duplicate that the cell does not know", async () => {
   using relay = await cuttingRelay(connectionString, 1);
   const exported = tasksOf((_, __, { send }) => send("mails", 1), {
-    attemptsMax: 1,
+    retry: { attempts: 1, delaysMs: [] },
     setup: () => new Pool({ connectionString: relay.url }),
     close: (app) => (app as Pool).end(),
     pool: (app) => app as Pool,

@@ -18,7 +18,7 @@ require("node:test").test("pays", { timeout: 200_000 }, async () => {
     onUnknown: "park",
     handlerTimeoutMs: 1_000,
     checkTimeoutMs: 1_000,
-    attemptsMax: 1,
+    retry: { attempts: 1, delaysMs: [] },
     async execute({ id }, { signal }) {
       if (id === "stops") debugger;
       await setTimeout(id === "slow" ? 600_000 : 20, null, { signal });

@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dir, "../../..");
 
 test("a program in Bun that never closes its cell ends [long]", async () => {
   const program = `const { startTestCell } = await import("./src/sdk/testing/index.ts");
-    const cell = await startTestCell({ topic: "t", onUnknown: "park", execute() {} }, { timeoutMs: 60_000 });
+    const cell = await startTestCell({ topic: "t", onUnknown: "park", onError: "retry", execute() {} }, { timeoutMs: 60_000 });
     console.log((await cell.run("t", 1)).result);`;
   expect(await $`${process.execPath} -e ${program}`.cwd(ROOT).text()).toBe("executed\n");
 });

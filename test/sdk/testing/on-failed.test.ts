@@ -19,6 +19,7 @@ const OPTIONS = { timeoutMs: 60_000 };
 const DYING = {
   topic: "orders",
   onUnknown: "park",
+  onError: "retry",
   execute: () => Promise.reject(new FailedForGood("sold out")),
 } as const;
 
@@ -27,6 +28,7 @@ test("a dead, a refused, a parked and a conflicting task each get a call, and an
   const orders = defineTasks({
     topic: "orders",
     onUnknown: "park",
+    onError: "retry",
     schema: z.object({ count: z.coerce.number() }),
     execute({ payload }) {
       if (payload.count === 0) throw new RangeError("no items");
@@ -108,7 +110,7 @@ test("a call is retried for an hour although its task is not, and its own failur
   const attempts: number[] = [];
   const orders = defineTasks({
     ...DYING,
-    attemptsMax: 1,
+    retry: { attempts: 1, delaysMs: [] },
     onFailed(_, { attempt }) {
       attempts.push(attempt);
       throw new Error("a bug");
@@ -138,6 +140,7 @@ test("topics with one dead-letter topic each get their own failures and app, and
   const mailing = defineTasks({
     topic: "mails",
     onUnknown: "park",
+    onError: "retry",
     execute: ({ payload }) => void mails.push(payload),
   });
   await using cell = await startTestCell([shared, reporting("a"), reporting("b"), mailing], OPTIONS);
@@ -235,7 +238,7 @@ test("a failure has headers that can be passed on, a reason beside its error's n
   }
   const orders = defineTasks({
     ...DYING,
-    attemptsMax: 1,
+    retry: { attempts: 1, delaysMs: [] },
     execute: () => Promise.reject(new Conflict("seat\0taken", { cause: new Error("row\0") })),
     async onFailed(failure, { send }) {
       failures.push(failure);

@@ -8,7 +8,8 @@ test("a test cell skips the back-off of a task for which its key waits", async (
     topic: "bookings",
     order: "key",
     onUnknown: "park",
-    retryBackoffMs: 3_600_000,
+    onError: "retry",
+    retry: { attempts: 5, delaysMs: [3_600_000] },
     execute({ payload }, { attempt }) {
       ran.push(payload);
       if (payload === 1 && attempt === 1) throw new Error("not yet");

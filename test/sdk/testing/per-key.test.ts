@@ -6,6 +6,7 @@ test("a test cell skips the time that the rate of a key takes", async () => {
   const tasks = defineTasks({
     topic: "exports",
     onUnknown: "park",
+    onError: "retry",
     limits: { perKey: { perSecond: 0.01 } },
     execute() {},
   });

@@ -8,9 +8,10 @@ test("a test cell runs the ticks of the time that skip passes, and no others", a
   const tasks = defineTasks({
     topic: "reports",
     onUnknown: "park",
+    onError: "retry",
     schema: z.object({ kind: z.string() }),
     filter: ({ key }) => key !== null,
-    retryBackoffMs: 60_000,
+    retry: { attempts: 5, delaysMs: [60_000] },
     schedules: { hourly: { cron: "0 * * * *", payload: { kind: "sales" } } },
     execute({ payload, timestampMs }, { attempt }) {
       if (payload.kind === "sales") times.push(timestampMs);

@@ -10,7 +10,7 @@ test("a test cell gives one shared app to a handler, a check and a batch, and cl
   const events: string[] = [];
   const began = Promise.withResolvers<void>();
   const setup = async (): Promise<string[]> => (events.push("setup"), events);
-  const shared = { setup, close: (app: string[]) => app.push("close"), onUnknown: "park" } as const;
+  const shared = { setup, close: (app: string[]) => app.push("close"), onUnknown: "park", onError: "retry" } as const;
   const tasks = [
     defineTasks({
       ...shared,
@@ -42,7 +42,12 @@ test("a test cell gives one shared app to a handler, a check and a batch, and cl
 
 function open(definitions: Record<string, Partial<TaskDefinition>>, options: Partial<AppsOptions> = {}) {
   const events: string[] = [];
-  const plain = { onUnknown: "park", execute() {}, close: (app: string) => events.push(`close ${app}`) };
+  const plain = {
+    onUnknown: "park",
+    onError: "retry",
+    execute() {},
+    close: (app: string) => events.push(`close ${app}`),
+  };
   const exported = Object.entries(definitions).map(([topic, own]) => ({ ...plain, topic, ...own }));
   const onCloseError = (error: Error): void => void events.push(describeError(error).replace(/ \(at .*\)/, ""));
   return { events, opening: openApps(resolveTasks([{ name: "test", exported }]), { ...options, onCloseError }) };
@@ -96,6 +101,7 @@ test("the methods setup and close of a class are not called, but its fields are"
   class Tickets {
     topic = "tickets";
     onUnknown = "park";
+    onError = "retry";
     execute() {}
     setup() {
       events.push("method setup");

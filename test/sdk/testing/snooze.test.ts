@@ -7,7 +7,7 @@ test("a snooze uses no attempt and no check: alone, in a batch, and before the n
   const run = (topic: string, { id }: Task<unknown>): void => {
     if (runs[topic]!.push(id) <= 2) throw new Snooze(runs[topic]!.length === 1 ? 0 : 7_200_000);
   };
-  const strict = { onUnknown: "park", attemptsMax: 1, outageMaxMs: 0 } as const;
+  const strict = { onUnknown: "park", onError: "retry", retry: { attempts: 1, delaysMs: [] } } as const;
   const tasks = [
     defineTasks({ ...strict, topic: "alone", execute: (task) => run("alone", task), check: () => "unknown" }),
     defineTasks({ ...strict, topic: "batch", execute: batched((all) => run("batch", all[0]!)) }),

@@ -25,17 +25,31 @@ const failureOf = (work: Promise<unknown>): Promise<string> => work.then(() => "
 
 const definitions = [
   defineTasks({ topic: "payments", onUnknown: "park", execute, check: check as never, effectSettleMs: HOUR }),
-  defineTasks({ topic: "mails", onUnknown: "park", execute, attemptsMax: 3, retryBackoffMs: DAY }),
+  defineTasks({
+    topic: "mails",
+    onUnknown: "park",
+    onError: "retry",
+    execute,
+    retry: { attempts: 3, delaysMs: [DAY] },
+  }),
   defineTasks({
     topic: "orders",
     onUnknown: "drop",
+    onError: "retry",
     taskId: ({ value }) => String(value).split(";")[0],
     decode: async ({ value }) => new Map([["cents", BigInt(String(value).split(";")[1]!)]]),
     execute,
   }),
   defineTasks({ topic: "invoices", onUnknown: "park", onError: "unknown", execute }),
   defineTasks({ topic: "polls", onUnknown: "execute", execute }),
-  defineTasks({ topic: "events", onUnknown: "park", filter: ({ offset }) => offset > 0, taskId: "key", execute }),
+  defineTasks({
+    topic: "events",
+    onUnknown: "park",
+    onError: "retry",
+    filter: ({ offset }) => offset > 0,
+    taskId: "key",
+    execute,
+  }),
 ];
 
 describe("one cell", () => {
@@ -208,6 +222,7 @@ describe("one cell", () => {
     const hangs = defineTasks({
       topic: "payments",
       onUnknown: "park",
+      onError: "retry",
       execute: (_, { signal }) => new Promise(() => started.resolve(signal)),
     });
     const other = await startTestCell(hangs, { timeoutMs: 50 });
@@ -224,7 +239,13 @@ describe("one cell", () => {
 
 test("a handler that blocks beyond its time limit does not get the test killed [long]", async () => {
   const limits = { handlerTimeoutMs: 50, abortGraceMs: 50 };
-  const blocks = defineTasks({ topic: "t", onUnknown: "park", ...limits, execute: () => Bun.sleepSync(2_000) });
+  const blocks = defineTasks({
+    topic: "t",
+    onUnknown: "park",
+    onError: "retry",
+    ...limits,
+    execute: () => Bun.sleepSync(2_000),
+  });
   await using cell = await startTestCell(blocks, PATIENT);
   expect(await cell.run("t", {})).toMatchObject({ result: "parked", attempts: 1 });
 });
@@ -238,7 +259,10 @@ test("a check that always throws is asked for an hour, and then the task is park
 
 test("a service that stays down uses no attempts for an hour, and then the task is dead [long]", async () => {
   const down = refusal(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
-  await using cell = await startTestCell(defineTasks({ topic: "t", onUnknown: "park", execute: down }), PATIENT);
+  await using cell = await startTestCell(
+    defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute: down }),
+    PATIENT,
+  );
   const { result, elapsedMs } = await cell.run("t", {});
   expect([result, Math.round(elapsedMs / HOUR)]).toEqual(["dead", 1]);
 });
@@ -248,7 +272,10 @@ test("each of 2,000 tasks that all fail at first gets its outcome [long]", async
   const execute: Script = ({ id }) => {
     if (failed.size < failed.add(id).size) throw new Error("not yet");
   };
-  await using cell = await startTestCell(defineTasks({ topic: "t", onUnknown: "park", execute }), PATIENT);
+  await using cell = await startTestCell(
+    defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute }),
+    PATIENT,
+  );
   await cell.sendMany(
     "t",
     Array.from({ length: 2_000 }, (_, payload) => ({ payload })),
@@ -262,6 +289,7 @@ test("a handler may report progress and yield its turn, and its lines go to the 
   const tasks = defineTasks({
     topic: "t",
     onUnknown: "park",
+    onError: "retry",
     async execute(_, { progress, log, yieldTurn }) {
       await yieldTurn();
       progress(0.5, "half");

@@ -13,7 +13,7 @@ import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 
-const QUICK = { effectSettleMs: 50, retryBackoffMs: 20 };
+const QUICK = { effectSettleMs: 50, retry: { attempts: 5, delaysMs: [20] } };
 
 function tooManyRequests(seconds: number): Error {
   const cause = new Response(null, { status: 429, headers: { "retry-after": String(seconds) } });
@@ -157,7 +157,7 @@ test("a snooze of a batch with a check uses no attempt, however often it happens
     },
     { size: 3, waitMs: 1_000 },
   );
-  const strict = { onUnknown: "park", attemptsMax: 2, outageMaxMs: 0 } as const;
+  const strict = { onUnknown: "park", onError: "retry", retry: { attempts: 2, delaysMs: [200] } } as const;
   const definition = defineTasks<number>({ topic: "rows", ...strict, execute, check: sink.check });
   await using cell = await startTestCell(definition, { timeoutMs: 100_000 });
   await cell.sendMany(
@@ -179,7 +179,13 @@ test("a test cell skips no further than the probe after one task's Retry-After o
     await refused.promise;
     throw tooManyRequests(3_600);
   });
-  const definition = defineTasks<number>({ topic: "rows", onUnknown: "park", concurrency: 1, execute });
+  const definition = defineTasks<number>({
+    topic: "rows",
+    onUnknown: "park",
+    onError: "retry",
+    concurrency: 1,
+    execute,
+  });
   await using cell = await startTestCell(definition, { timeoutMs: 100_000 });
   await cell.sendMany(
     "rows",

@@ -200,7 +200,14 @@ test("a task whose second decode fails is not called, and is not in doubt", asyn
 
 test("a test cell pays the same", async () => {
   const { paid, execute } = openBank();
-  const tasks = { topic: "payments", onUnknown: "park", attemptsMax: 2, decode: () => new Money(), execute } as const;
+  const tasks = {
+    topic: "payments",
+    onUnknown: "park",
+    onError: "retry",
+    retry: { attempts: 2, delaysMs: [200] },
+    decode: () => new Money(),
+    execute,
+  } as const;
   await using cell = await startTestCell(tasks, { timeoutMs: 60_000 });
   await cell.sendMany(
     "payments",

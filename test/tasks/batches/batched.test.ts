@@ -282,7 +282,14 @@ async function afterFailures(fails: (call: number) => Error | null, more: object
     },
     { size: 25, waitMs: 50 },
   );
-  const definition = defineTasks<boolean>({ topic: "rows", onUnknown: "park", attemptsMax: 2, execute, ...more });
+  const definition = defineTasks<boolean>({
+    topic: "rows",
+    onUnknown: "park",
+    onError: "retry",
+    retry: { attempts: 2, delaysMs: [200] },
+    execute,
+    ...more,
+  });
   await using cell = await startTestCell(definition, {
     timeoutMs: 50_000,
     logger: { info: note, warn: note, error: note },
@@ -322,7 +329,7 @@ test("on a node, batches fill, a pause is kept, and only the bad task dies", asy
   const definition = defineTasks<number>({
     topic: "rows",
     onUnknown: "park",
-    attemptsMax: 2,
+    retry: { attempts: 2, delaysMs: [200] },
     execute: batched(
       (tasks) => {
         sizes.push(tasks.length);

@@ -23,7 +23,7 @@ function shop(error: Error = new Error("no such mailbox")) {
 
 /** Runs 100 tasks, and counts their results. */
 async function run(definition: Partial<TaskDefinition>): Promise<Record<string, number>> {
-  const tasks = { topic: "orders", onUnknown: "park", ...definition } as TaskDefinition;
+  const tasks = { topic: "orders", onUnknown: "park", onError: "retry", ...definition } as TaskDefinition;
   await using cell = await startTestCell(tasks, { timeoutMs: 60_000 });
   await Promise.all(Array.from({ length: 100 }, (_, n) => cell.send("orders", {}, { id: `order-${n}` })));
   const counts: Record<string, number> = {};
@@ -37,7 +37,7 @@ test.each<[string, Partial<TaskDefinition>, object]>([
   ['"park" parks them [long]', {}, TEN_PARKED],
   [
     '"drop" parks them, whatever the back-off',
-    { onUnknown: "drop", retryBackoffMs: 120_000, retryBackoffMaxMs: 120_000 },
+    { onUnknown: "drop", retry: { attempts: 5, delaysMs: [120_000] } },
     TEN_PARKED,
   ],
   ['"drop" parks them if the check cannot tell [long]', { onUnknown: "drop", check: () => "unknown" }, TEN_PARKED],
@@ -49,7 +49,7 @@ test.each<[string, Partial<TaskDefinition>, object]>([
 
 test('behind vouch/http, "drop" parks them too', async () => {
   const { charges, execute } = shop(tooMany);
-  const base = { topic: "orders", onUnknown: "drop" } as const;
+  const base = { topic: "orders", onUnknown: "drop", onError: "retry" } as const;
   const handler = createHandler({ ...base, execute }, { secret: "s", logger: SILENT });
   await using server = createServer((...call) => void handler(...call));
   const url = `http://127.0.0.1:${await listen(server)}/`;
@@ -64,7 +64,7 @@ test("a single handler that returns an error with a status and headers charges o
 
 test('"drop" still drops a task whose value is an OutcomeUnknown', async () => {
   const { execute } = shop(new OutcomeUnknown());
-  expect(await run({ execute, onUnknown: "drop" })).toEqual({ executed: 90, dropped: 10 });
+  expect(await run({ execute, onUnknown: "drop", onError: "retry" })).toEqual({ executed: 90, dropped: 10 });
 });
 
 test("with a check, the Retry-After of such a value is obeyed", async () => {

@@ -164,7 +164,12 @@ test.concurrent("J15: a narrower filter makes a delayed task dead when it is due
     [runs, filter] = [runs + 1, isPaid];
     throw new Error("not now");
   };
-  const tasks = tasksOf({ taskId: "key", filter: (record) => filter!(record), execute, retryBackoffMs: 20 });
+  const tasks = tasksOf({
+    taskId: "key",
+    filter: (record) => filter!(record),
+    execute,
+    retry: { attempts: 5, delaysMs: [20] },
+  });
   await cell.start(tasks, { ...OPTIONS, retryInPlaceMs: 1 });
   await until(async () => (await readDeadLetters(cell, "orders.dead")).length > 0, { everyMs: 25 });
   expect([await errorsIn(cell, "orders.dead"), runs]).toEqual([[SINCE], 1]);
@@ -184,7 +189,7 @@ test.concurrent(
       runs++;
       throw new OutcomeUnknown("no answer");
     };
-    const common = { taskId: "key", execute, effectSettleMs: 0, outageMaxMs: 0, retryBackoffMs: 1 } as const;
+    const common = { taskId: "key", execute, effectSettleMs: 0, retry: { attempts: 5, delaysMs: [1] } } as const;
     const options = { ...OPTIONS, singleNode: false, retryInPlaceMs: 3_600_000 };
     const before = tasksOf({ ...common, check: () => Promise.reject(new Error("down")) });
     // The third node has no handler for the topic. It keeps the cell alive.
@@ -214,6 +219,7 @@ test.concurrent("the test cell runs filter and schema in the test's process [lon
     filter: isPaid,
     schema: z.coerce.date(),
     onUnknown: "park",
+    onError: "retry",
     execute: ({ payload }) => void ran.push(payload),
   });
   await using cell = await startTestCell(tasks, { timeoutMs: 60_000 });

@@ -112,7 +112,7 @@ test.concurrent(
       runs++;
       throw new OutcomeUnknown("no answer");
     };
-    const common = { execute, effectSettleMs: 0, retryBackoffMs: 1, outageMaxMs: 0 };
+    const common = { execute, effectSettleMs: 0, retry: { attempts: 5, delaysMs: [1] } };
     const old = await cell.start(tasksOf({ ...common, check: () => Promise.reject(new Error("down")) }), options);
     await until(() => runs === 1);
     await old.stop();

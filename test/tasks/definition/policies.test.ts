@@ -3,7 +3,12 @@ import type { TaskType } from "../../../src/tasks/definition/task-type.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 
 function resolve(keys: object): TaskType {
-  return resolveTasks([{ name: "m", exported: { topic: "t", onUnknown: "park", execute() {}, ...keys } }])[0]!;
+  return resolveTasks([
+    {
+      name: "m",
+      exported: { topic: "t", onUnknown: "park", onError: "retry", retry: { delaysMs: [] }, execute() {}, ...keys },
+    },
+  ])[0]!;
 }
 
 test("a definition keeps its order and its limits", () => {

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 
 function resolve(schedules: unknown, more: object = {}) {
-  const exported = { topic: "reports", onUnknown: "park", execute() {}, schedules, ...more };
+  const exported = { topic: "reports", onUnknown: "park", onError: "retry", execute() {}, schedules, ...more };
   return resolveTasks([{ name: "tasks.ts", exported }])[0]!;
 }
 

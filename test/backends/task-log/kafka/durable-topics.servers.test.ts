@@ -155,7 +155,7 @@ test("a refusal that no setting changes ends the search early", async () => {
 /** The broker seems to have no ACLs. */
 async function printedScript(topic: string, folder: string): Promise<string> {
   const module = join(folder, `${topic}.ts`);
-  await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", execute() {} };`);
+  await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", onError: "retry", execute() {} };`);
   using broker = await olderBroker(first.port, { 29: null });
   const flags = ["--kafka-brokers", broker.brokers, "--kafka-group-id", topic, "--timeout-ms", "60000"];
   return (await runHere(["doctor", module, "--print", ...flags])).out;

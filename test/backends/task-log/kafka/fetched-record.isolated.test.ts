@@ -22,7 +22,13 @@ function fetched(count: number, spec: Partial<BatchSpec>): TaskRecord[] {
 }
 
 function pathOf(rule?: TaskIdRule) {
-  const exported = { topic: "orders", onUnknown: "park", execute: () => undefined, ...(rule && { taskId: rule }) };
+  const exported = {
+    topic: "orders",
+    onUnknown: "park",
+    onError: "retry",
+    execute: () => undefined,
+    ...(rule && { taskId: rule }),
+  };
   const type = resolveTasks([{ name: "test", exported }])[0]!;
   const topic = { name: type.topic, generation: 0, taskId: type.taskId, redriveReader: new RedriveReader(type, CELL) };
   return { hasher: new BatchHasher(hash, 0, [topic]), maker: new TaskMaker(type, 0, "one") };

@@ -42,7 +42,7 @@ async function start(
     { topic, numPartitions: 1, configEntries: [{ name: "cleanup.policy", value: cleanup }] },
   ]);
   const module = join(folder, `${topic}.ts`);
-  await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", execute() {} };`);
+  await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", onError: "retry", execute() {} };`);
   const flags = {
     "kafka-brokers": brokers,
     zookeeper,
@@ -120,7 +120,10 @@ test("a broker without topic ids, OffsetForLeaderEpoch or DescribeConfigs gets o
 });
 
 test("doctor gives the command that creates a missing task topic", async () => {
-  await Bun.write(join(folder, "absent.ts"), 'export default { topic: "absent", onUnknown: "park", execute() {} };');
+  await Bun.write(
+    join(folder, "absent.ts"),
+    'export default { topic: "absent", onUnknown: "park", onError: "retry", execute() {} };',
+  );
   expect((await doctor("absent")).join("\n")).toContain(
     `kafka-topics.sh --bootstrap-server ${kafka.brokers} --create --topic absent --partitions N`,
   );

@@ -25,7 +25,7 @@ async function failingCell(ids: readonly string[], config: Partial<NodeConfig> =
       ? new OutcomeUnknown("no answer")
       : new FailedForGood(`${id.split("-")[0]}, no. ${id}`);
   };
-  const tasks = tasksOf({ execute, effectSettleMs: 0, outageMaxMs: 0 });
+  const tasks = tasksOf({ execute, effectSettleMs: 0, retry: { attempts: 5, delaysMs: [200] } });
   const node = await cell.start(tasks, { httpListen: LOCAL, doubtIntervalMs: 50, ...config });
   const url = `http://${node.httpAddress}`;
   const report = async () => (await (await fetch(`${url}/failed`)).json()) as FailedReport;

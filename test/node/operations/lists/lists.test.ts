@@ -22,8 +22,7 @@ const gate = Promise.withResolvers<void>();
 const tasks = tasksOf(
   {
     topic: "mails",
-    retryBackoffMs: HOUR_MS,
-    retryBackoffMaxMs: HOUR_MS,
+    retry: { attempts: 5, delaysMs: [HOUR_MS] },
     execute({ id }) {
       if (id === "bounced") throw new FailedForGood("no such mailbox");
       if (id === "retried") throw new NothingHappened("the mailbox is full");

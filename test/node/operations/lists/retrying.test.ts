@@ -13,7 +13,7 @@ const gate = Promise.withResolvers<void>();
 const decline = (): never => {
   throw new NothingHappened("the bank is down");
 };
-const slowly = { retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS };
+const slowly = { retry: { attempts: 5, delaysMs: [HOUR_MS] } };
 const tasks = tasksOf(
   {
     topic: "payments",

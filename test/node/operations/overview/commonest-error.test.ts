@@ -28,8 +28,7 @@ test.each<[string, (order: Order) => unknown]>([
   );
   const tasks = tasksOf({
     concurrency: 1,
-    retryBackoffMs: 600_000,
-    retryBackoffMaxMs: 600_000,
+    retry: { attempts: 5, delaysMs: [600_000] },
     execute({ payload }) {
       const order = payload as Order;
       if (order.number % 4 === 3) refuse("a rarer error, which comes last");

@@ -60,7 +60,7 @@ test("after a restart, the cell counts until it has all dead tasks, also those t
 test("retries that wait for the end of an outage are still an alarm after a restart, until a task succeeds [long]", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", Array(40).fill({ value: "{}" }));
-  const retries = { attemptsMax: 2, retryBackoffMs: 1_000, retryBackoffMaxMs: 1_000, onUnknown: "park" } as const;
+  const retries = { retry: { attempts: 2, delaysMs: [1_000] }, onUnknown: "park" } as const;
   const broken = await cell.start(tasksOf({ ...retries, execute: () => Promise.reject(new TypeError("a bug")) }));
   const hasMovedAll = (): boolean => {
     const { started, backlog } = broken.status()!.topicStatus![0]!;

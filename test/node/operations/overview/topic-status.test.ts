@@ -32,7 +32,9 @@ test("each topic counts its own attempts and outcomes, and the node's counters a
     if (payload === "unclear") throw new OutcomeUnknown("no answer");
     if (payload === "twice" && attempt === 1) throw new Error("once more");
   };
-  const node = await cell.start(tasksOf({ execute, retryBackoffMs: 1, effectSettleMs: 0 }, { topic: "mails" }));
+  const node = await cell.start(
+    tasksOf({ execute, retry: { attempts: 5, delaysMs: [1] }, effectSettleMs: 0 }, { topic: "mails" }),
+  );
   const orders = await statusWhen(node, "orders", (now) => {
     return now.executed + now.dropped + now.dead + now.parked === 5 && now.backlog === 0;
   });

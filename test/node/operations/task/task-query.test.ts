@@ -24,7 +24,7 @@ test("E3: after a restart of the whole cell, the node still reports how, where a
   const execute = (task: { readonly payload: unknown }): void => {
     if (task.payload === 3) throw new Error("no such customer");
   };
-  const tasks = tasksOf({ execute, attemptsMax: 1, check: () => "not-executed" });
+  const tasks = tasksOf({ execute, retry: { attempts: 1, delaysMs: [] }, check: () => "not-executed" });
   const first = await cell.start(tasks);
   const ended = () => cell.offsets("orders");
   while ((await ended())[0]?.committed !== 4) await Bun.sleep(20);

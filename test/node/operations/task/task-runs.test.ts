@@ -11,7 +11,7 @@ test("`task` counts the runs that used no attempt and the check's answers, also 
     topic,
     handlerTimeoutMs: 30,
     effectSettleMs: 0,
-    retryBackoffMs: 1,
+    retry: { attempts: 5, delaysMs: [1] },
     // On a slow machine, the signal can be aborted before a listener is added.
     async execute(_, { signal }) {
       while (!signal.aborted) await Bun.sleep(5);
@@ -24,7 +24,7 @@ test("`task` counts the runs that used no attempt and the check's answers, also 
     timingOut("unsure", "unknown", "executed"),
     {
       topic: "refused",
-      retryBackoffMs: 1,
+      retry: { attempts: 5, delaysMs: [1] },
       execute({ headers }) {
         if (seen.push(Object.keys(headers)) < 4) throw Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
       },

@@ -10,7 +10,7 @@ test("the story of a dead, a running and a delayed task comes whole from any nod
   await cell.produce("orders", []);
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
   const tasks = tasksOf({
-    attemptsMax: 1,
+    retry: { attempts: 1, delaysMs: [] },
     handlerTimeoutMs: 90_000,
     execute: ({ payload }) => (payload === "fail" ? Promise.reject(new Error("no such account")) : released),
   });
@@ -73,7 +73,7 @@ const signups = () =>
     },
     {
       topic: "mails",
-      retryBackoffMs: 5,
+      retry: { attempts: 5, delaysMs: [5] },
       effectSettleMs: 0,
       check: () => "not-executed",
       execute({ payload, headers }, { attempt }) {
@@ -141,7 +141,7 @@ test("a task that no node has read is found in the backlog, and one that waits f
   }));
   await cell.produce("orders", records);
   const execute = () => Promise.reject(new NothingHappened("busy"));
-  const tasks = tasksOf({ order: "key", retryBackoffMs: 60_000, execute });
+  const tasks = tasksOf({ order: "key", retry: { attempts: 5, delaysMs: [60_000] }, execute });
   const node = await cell.start(tasks, { httpListen: LOCAL, uncommittedSpanMax: 100 });
   const failed = await storyAt(node, "t0", ({ runs }) => runs!.length > 0);
   expect([failed.state, failed.runs![0]!.error]).toEqual(["in-flight", "NothingHappened: busy"]);
@@ -168,13 +168,10 @@ test("a story gives the one reason for a move, however often the task has moved 
     failing: [soon, bug],
     busy: [soon, refused, busy],
   };
-  const more = { ordered: { order: "key" }, failing: { retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS } } as const;
+  const more = { ordered: { order: "key" }, failing: { retry: { attempts: 100, delaysMs: [HOUR_MS] } } } as const;
   const tasks = Object.entries(throws).map(([topic, errors]) => ({
     topic,
-    attemptsMax: 100,
-    retryBackoffMs: 1,
-    retryBackoffMaxMs: 1,
-    ...(topic === "worn" && { outageMaxMs: 0 }),
+    retry: { attempts: 100, delaysMs: [1] },
     ...more[topic as keyof typeof more],
     execute: () => Promise.reject(errors.shift()!()),
   }));

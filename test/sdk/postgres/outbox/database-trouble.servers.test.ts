@@ -35,7 +35,7 @@ test.concurrent(
     await insert(pool, numbered("t", 10));
     const cell = stack.use(await EmbeddedCell.open());
     let runs = 0;
-    const orders = { topic: "orders", onUnknown: "park", execute: () => void runs++ };
+    const orders = { topic: "orders", onUnknown: "park", onError: "retry", execute: () => void runs++ };
     const node = await cell.start(resolved([orders, outboxRelay({ pool: own })]), { httpListen: LOCAL });
     const levels = async (): Promise<string> => {
       const { problems } = (await (await fetch(`http://${node.httpAddress}/overview`)).json()) as Overview;
@@ -103,7 +103,7 @@ test.concurrent("while the COMMIT fails, dead tasks do not run again, and cancel
   };
   const relay = outboxRelay({ pool: openPool(stack, url) });
   const cell = stack.use(await EmbeddedCell.open());
-  const node = await cell.start(resolved([{ topic: "orders", onUnknown: "park", execute }, relay]), {
+  const node = await cell.start(resolved([{ topic: "orders", onUnknown: "park", onError: "retry", execute }, relay]), {
     httpListen: LOCAL,
   });
   const client = stack.adopt(createClient({ node: `http://${node.httpAddress}` }), (own) => own.close());

@@ -26,6 +26,6 @@ pool.on("connect", (client) => {
 
 startRelay(
   pool,
-  resolveTasks([{ name: "test", exported: { topic: "orders", onUnknown: "park", execute() {} } }]),
+  resolveTasks([{ name: "test", exported: { topic: "orders", onUnknown: "park", onError: "retry", execute() {} } }]),
   producerInto((ids) => console.log(`sends ${ids.join()}`)),
 );

@@ -17,6 +17,7 @@ pool.on("connect", (client) => {
 const mails = defineTasks<number>({
   topic: process.env["MAILS_TOPIC"] ?? "mails",
   order: "key",
+  retry: { attempts: 5, delaysMs: [200] },
   onUnknown: "park",
   concurrency: 8,
   execute: ({ payload }) => pool.query("INSERT INTO mails (order_id) VALUES ($1)", [payload]),

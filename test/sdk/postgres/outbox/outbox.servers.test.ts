@@ -72,7 +72,10 @@ test("outboxRelay refuses bad options, and the tools that run no node accept it"
   expect(() => outboxRelay(pool as never)).toThrow("expected { pool }, got");
   expect(() => outboxRelay({ pool: serverUrl, every: 1 } as never)).toThrow(/unknown key "every"[^]*expected a Pool/);
   expect(() => resolved(outboxRelay({ pool }))).toThrow("expected the definitions of its topics too");
-  const tasks = [outboxRelay({ pool }), { topic: "orders", onUnknown: "park", execute() {} }] as const;
+  const tasks = [
+    outboxRelay({ pool }),
+    { topic: "orders", onUnknown: "park", onError: "retry", execute() {} },
+  ] as const;
   const warnings: string[] = [];
   const logger = { ...SILENT, warn: (message: string) => void warnings.push(message) };
   await createHandler(tasks, { secret: "s", logger }).close();
@@ -108,7 +111,7 @@ test.concurrent(
       if (task.key === null && !(await column("SELECT id FROM orders")).includes(task.payload.order)) early++;
     };
     const relay = outboxRelay({ setup, pool: (app) => app });
-    await cell.start(resolved([orders, relay, { topic: "mails", onUnknown: "park", execute }]));
+    await cell.start(resolved([orders, relay, { topic: "mails", onUnknown: "park", onError: "retry", execute }]));
 
     const tx = stack.adopt(await pool.connect(), (client) => client.release());
     for (let order = 0; order < 9; order++) {
@@ -175,7 +178,7 @@ test.concurrent("the tasks that a handler has enqueued and committed are its fol
     headers.set(task.id, task.headers);
     if (task.payload === "bounces") throw new FailedForGood("no such mailbox");
   };
-  const mails = { topic: "mails", onUnknown: "park", execute };
+  const mails = { topic: "mails", onUnknown: "park", onError: "retry", execute };
   const invoices = { ...mails, topic: "invoices", taskId: ({ key }: Task<unknown>) => String(key) };
   const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
   await cell.produce("orders", [{ value: "1", headers: { "task-id": "order-1", traceparent } }]);
@@ -217,7 +220,12 @@ test.concurrent(
       ('a2', 'orders', 'a', '[]', '1'), ('a3', 'orders', 'a', NULL, '1'), ('undefined', 'orders', NULL, NULL, '1'),
       ('b1', 'orders', 'b', NULL, '1'), ('none', 'orders', NULL, NULL, '1')`);
     const ran: string[] = [];
-    const orders = { topic: "orders", onUnknown: "park", execute: ({ id }: Task<unknown>) => ran.push(id) };
+    const orders = {
+      topic: "orders",
+      onUnknown: "park",
+      onError: "retry",
+      execute: ({ id }: Task<unknown>) => ran.push(id),
+    };
     const node = await cell.start(resolved([orders, outboxRelay({ pool })]), { httpListen: LOCAL });
     await until("the report", () => ran.length >= 3 && node.status()!.alarms.join().includes("2 refused rows"));
     expect([ran.toSorted(), await left()]).toEqual([
@@ -245,7 +253,7 @@ test.concurrent("rows are checked as a node checks them, and wait for a relay th
   const sent: string[] = [];
   const types = [
     ...tasksOf(
-      { order: "key" },
+      { order: "key", retry: { delaysMs: [200] } },
       { topic: "keyed", taskId: "key" },
       { topic: "nameless", taskId: () => null },
       { topic: "placed", taskId: ({ offset }) => `at-${offset}` },

@@ -84,7 +84,9 @@ export function startRelay(
 export function watchRelay(stack: AsyncDisposableStack, pool: Pool, name: string, isOnKafka = true) {
   const sent: string[] = [];
   const logged: string[] = [];
-  const types = resolved(["orders", "mails"].map((topic) => ({ topic, onUnknown: "park", execute() {} })));
+  const types = resolved(
+    ["orders", "mails"].map((topic) => ({ topic, onUnknown: "park", onError: "retry", execute() {} })),
+  );
   const producer = producerInto((ids) => sent.push(...ids));
   const cell = { uuid: `uuid-${name}`, group: name, isOnKafka };
   const relay = stack.use(

@@ -62,6 +62,7 @@ export default topics.map((topic) => {
   return defineTasks<TaskWork>({
     topic,
     onUnknown: "park",
+    onError: "retry",
     execute: clients[client]!,
     ...(client === "returns" ? { handlerTimeoutMs, abortGraceMs } : {}),
     ...(checks === "check" ? { check } : {}),

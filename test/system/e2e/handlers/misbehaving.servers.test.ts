@@ -12,7 +12,7 @@ const UNKNOWN_MAX = 2;
 const ATTEMPTS_MAX = 2;
 const CHECKS_MAX = 2;
 const EFFECT_SETTLE_MS = 1_200;
-/** With jitter the back-off is 1.6 to 4.8 s, which is longer than the lease. */
+/** With jitter the delay is 3.2 to 4 s, which is longer than the lease. */
 const BACKOFF_MS = 3_200;
 const HANG_MAX_MS = 3_000;
 const ALL = Array.from({ length: PARTITIONS }, (_, partition) => partition);
@@ -25,7 +25,7 @@ function openCell(checkTimeoutMs: number): Promise<LiveCell> {
     embedded: true,
     topics: ["jobs"],
     plainTopicNames: true,
-    tasks: { ignoresSignal: true },
+    tasks: { ignoresSignal: true, retry: { attempts: ATTEMPTS_MAX, delaysMs: [BACKOFF_MS] } },
     partitions: PARTITIONS,
     options: {
       handlerTimeoutMs: 800,
@@ -34,8 +34,6 @@ function openCell(checkTimeoutMs: number): Promise<LiveCell> {
       retryInPlaceMs: 1.5 * BACKOFF_MS + 200,
       effectSettleMs: EFFECT_SETTLE_MS,
       unknownMax: UNKNOWN_MAX,
-      attemptsMax: ATTEMPTS_MAX,
-      retryBackoffMs: BACKOFF_MS,
       checkTimeoutMs,
       checkAttemptsMax: CHECKS_MAX,
       checkBackoffMs: 400,

@@ -60,8 +60,8 @@ defineCase({
   full: { tasks: 25_000, backoffMs: 180_000, retryInPlaceMs: 30_000 },
   small: { tasks: 1_000, backoffMs: 30_000, retryInPlaceMs: 1_000 },
   async run(world, { tasks, backoffMs, retryInPlaceMs }) {
-    const options = { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMs, retryInPlaceMs };
-    const cell = await world.cell({ partitions: 1, options });
+    const retry = { delaysMs: [backoffMs] };
+    const cell = await world.cell({ partitions: 1, tasks: { retry }, options: { retryInPlaceMs } });
     await cell.load(tasks, (index) => ({ throws: index === 0 ? 1 : 0, named: index % 2 === 0 }));
     await cell.start(3);
     const seconds = await cell.committed();
@@ -108,8 +108,8 @@ defineCase({
   full: { tasks: 30, backoffMs: 120_000, retryInPlaceMs: 30_000, restarts: 3 },
   small: { tasks: 30, backoffMs: 15_000, retryInPlaceMs: 1_000, restarts: 2 },
   async run(world, { tasks, backoffMs, retryInPlaceMs, restarts }) {
-    const options = { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMs, retryInPlaceMs, attemptsMax: 3 };
-    const cell = await world.cell({ options });
+    const retry = { attempts: 3, delaysMs: [backoffMs] };
+    const cell = await world.cell({ tasks: { retry }, options: { retryInPlaceMs } });
     // In each partition every second task succeeds, so that the cell does not take the failures for an outage.
     await cell.load(2 * tasks, (index) => ({ throws: Math.floor(index / cell.partitions) % 2 }));
     const nodes = await cell.start(3);

@@ -11,6 +11,7 @@ import {
   type TaskDefinition,
 } from "../../../../src/definitions.ts";
 import { decodeJson } from "../../../../src/tasks/decoding/decode-json.ts";
+import { QUICK_RETRY } from "../../../support/retry.ts";
 import { blockFor, CHECK_TRICKS, type CheckTrick, HANDLER_TRICKS, type HandlerTrick, sendCourier } from "./tricks.ts";
 
 /** A handler has its effect at the end. So a handler that throws or hangs has no effect. */
@@ -45,6 +46,8 @@ export interface TaskSetting {
   readonly folder: string;
   readonly topics: readonly string[];
   readonly onUnknown?: "execute" | "drop" | "park";
+  /** Default: `QUICK_RETRY`. */
+  readonly retry?: TaskDefinition["retry"];
   readonly startAt?: "earliest" | "latest" | "committed";
   /** The `concurrency` of the first topics' definitions. */
   readonly concurrency?: readonly number[];
@@ -119,7 +122,7 @@ function nameOf({ topic, partition, offset, id, payload: { name } }: Task<TaskWo
 type Definition = TaskDefinition<TaskWork>;
 
 export function testTasks(setting: TaskSetting): Definition[] {
-  const { topics, onUnknown = "park", startAt, concurrency = [] } = setting;
+  const { topics, onUnknown = "park", retry = QUICK_RETRY, startAt, concurrency = [] } = setting;
   const check = setting.check === "none" ? undefined : checkOf(setting);
   const taskId: Definition["taskId"] = (record) => (decodeJson(record) as TaskWork).id!;
   const decode: Definition["decode"] = (record) =>
@@ -128,6 +131,8 @@ export function testTasks(setting: TaskSetting): Definition[] {
     defineTasks<TaskWork>({
       topic,
       onUnknown,
+      onError: "retry",
+      retry,
       execute: setting.isTimed ? timed(setting, handlerOf(setting, topic)) : handlerOf(setting, topic),
       ...(check && { check }),
       ...(setting.limits && { limits: setting.limits }),

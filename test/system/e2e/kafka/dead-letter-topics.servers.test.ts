@@ -18,8 +18,9 @@ async function idsIn(cell: LiveCell, kind: "dead" | "parked"): Promise<string[]>
 }
 
 test("R23a: .dead refuses a record and .parked is gone: the commits wait until an operator has fixed both [long]", async () => {
-  const options = { attemptsMax: 2, retryBackoffMs: 20, effectSettleMs: 200, checkAttemptsMax: 1 };
-  await using cell = await LiveCell.open({ supervise: "all", nodes: 2, partitions: 4, options });
+  const tasks = { retry: { attempts: 2, delaysMs: [20] } };
+  const options = { effectSettleMs: 200, checkAttemptsMax: 1 };
+  await using cell = await LiveCell.open({ supervise: "all", nodes: 2, partitions: 4, tasks, options });
   await using admin = await adminOf(cell.servers);
   const dead = `${cell.topic}.dead`;
   const parked = `${cell.topic}.parked`;

@@ -31,10 +31,12 @@ function cellOf(name: string, coordinator: "kafka" | "zookeeper", defined: Defin
   const logged: string[] = [];
   const logger = createLogger({ level: "info", plain: false, write: (line) => logged.push(line), now: Date.now });
   const execute: TaskDefinition["execute"] = ({ topic, id }) => void runs.push(`${topic} ${id}`);
-  const tasks = resolveTasks([{ name, exported: defined.map((each) => ({ ...each, onUnknown: "park", execute })) }]);
+  const tasks = resolveTasks([
+    { name, exported: defined.map((each) => ({ ...each, onUnknown: "park", onError: "retry", execute })) },
+  ]);
   async function doctor(...flags: string[]) {
     const [module, config] = [`${folder.path}/${name}.ts`, `${folder.path}/${name}.json`];
-    const text = `${JSON.stringify(defined)}.map((each) => ({ ...each, onUnknown: "park", execute() {} }))`;
+    const text = `${JSON.stringify(defined)}.map((each) => ({ ...each, onUnknown: "park", onError: "retry", execute() {} }))`;
     await Bun.write(module, `export default ${text};`);
     await Bun.write(config, JSON.stringify(shared));
     return (await runHere(["doctor", module, "--config", config, "--timeout-ms", "60000", ...flags])).out;
@@ -153,6 +155,6 @@ test.concurrent(
 );
 
 test.each([0, 1.5, "1", 1_000_000])("initialPartitions %p is refused", (initialPartitions) => {
-  const exported = { topic: "a", onUnknown: "park", execute() {}, initialPartitions };
+  const exported = { topic: "a", onUnknown: "park", onError: "retry", execute() {}, initialPartitions };
   expect(() => resolveTasks([{ name: "test", exported }])).toThrow(/initialPartitions.*expected/);
 });

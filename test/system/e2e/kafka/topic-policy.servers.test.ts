@@ -85,15 +85,18 @@ async function openCell(name: string) {
       more: Partial<NodeConfig> = { isolationGraceMs: 12_000 },
       onError: "retry" | "unknown" = "retry",
     ): Promise<RunningNode> =>
-      here.start(tasksOf({ topic: name, execute, onError, attemptsMax: 1, startAt: "earliest" }), {
-        coordinator: "kafka",
-        kafkaBrokers: [kafka.brokers],
-        kafkaGroupId: name,
-        httpListen: LOCAL,
-        retryInPlaceMs: 100,
-        drainTimeoutMs: 30_000,
-        ...more,
-      }),
+      here.start(
+        tasksOf({ topic: name, execute, onError, retry: { attempts: 1, delaysMs: [] }, startAt: "earliest" }),
+        {
+          coordinator: "kafka",
+          kafkaBrokers: [kafka.brokers],
+          kafkaGroupId: name,
+          httpListen: LOCAL,
+          retryInPlaceMs: 100,
+          drainTimeoutMs: 30_000,
+          ...more,
+        },
+      ),
     doctor: (...flags: string[]): Promise<string> =>
       vouch("doctor", "--topic", name, "--post", `http://${kafka.brokers}`, "--on-unknown", "park", ...flags),
     async send(id: string, delayMs = 0): Promise<void> {
@@ -123,7 +126,7 @@ test("the doctor gives no number of partitions until all task topics exist, and 
   await using cell = await openCell("counted");
   const module = join(cell.here.path, "tasks.ts");
   const definitions = ["counted", "counted-late"].map(
-    (topic) => `{ topic: "${topic}", onUnknown: "park", execute() {}, onFailed() {} }`,
+    (topic) => `{ topic: "${topic}", onUnknown: "park", onError: "retry", execute() {}, onFailed() {} }`,
   );
   await Bun.write(module, `export default [${definitions.join()}];`);
   const before = await cell.vouch("doctor", module);
@@ -315,7 +318,7 @@ test("with 120 compacted partitions, six topics of 12 with onFailed start after 
     module,
     `export const calls = [];
     export default ${JSON.stringify(topics)}.map((topic) => ({
-      topic, onUnknown: "park", attemptsMax: 1,
+      topic, onUnknown: "park", onError: "retry", retry: { attempts: 1, delaysMs: [] },
       execute() { throw new Error("no such account"); },
       onFailed() { if (calls.push(topic) === calls.indexOf(topic) + 1) throw new Error("not yet"); },
     }));`,

@@ -87,8 +87,7 @@ defineCase({
   small: { tasks: 1_500, runMs: 1_500, backoffMs: 3_000 },
   async run(world, { tasks, runMs, backoffMs }) {
     // The long back-off keeps failed tasks waiting until the nodes stop.
-    const options = { concurrency: 10, retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMs };
-    const cell = await world.cell({ options });
+    const cell = await world.cell({ tasks: { retry: { delaysMs: [backoffMs] } }, options: { concurrency: 10 } });
     await cell.load(tasks, (index) => ({ ms: 100, throws: index % 20 === 0 ? 1 : 0 }));
     await cell.start(3);
     await cell.started(10);

@@ -87,6 +87,7 @@ needs(LINUX).describe("a node with --data-dir", () => {
       topic: options.cell,
       startAt: "earliest",
       onUnknown: "park",
+      onError: "retry",
       handlerTimeoutMs: 100,
       abortGraceMs: 100,
       execute,

@@ -13,7 +13,7 @@ defineCase({
   full: { tasks: 18 },
   small: { tasks: 18 },
   async run(world, { tasks }) {
-    const cell = await world.cell({ options: { attemptsMax: 2 } });
+    const cell = await world.cell({ tasks: { retry: { attempts: 2, delaysMs: [200] } } });
     const { kafka } = cell.servers;
     const { topic } = cell;
     await cell.load(tasks, (index) => ({ throws: 2, named: index % 2 === 0 }));

@@ -33,7 +33,7 @@ defineCase({
   full: { tasks: 20_000 },
   small: { tasks: 300 },
   async run(world, { tasks }) {
-    const cell = await world.cell({ options: { attemptsMax: 2 } });
+    const cell = await world.cell({ tasks: { retry: { attempts: 2, delaysMs: [200] } } });
     await cell.load(tasks);
     await cell.load(1, () => ({ ms: 50, throws: 1 }));
     await cell.load(1, () => ({ throws: 2 }));

@@ -15,8 +15,8 @@ beforeAll(async () => {
     supervise: "all",
     nodes: 2,
     partitions: PARTITIONS,
-    tasks: { needsNoValue: true },
-    options: { ...STEADY_TIMING, attemptsMax: 2, retryBackoffMs: 20 },
+    tasks: { needsNoValue: true, retry: { attempts: 2, delaysMs: [20] } },
+    options: STEADY_TIMING,
   });
 });
 

@@ -19,6 +19,7 @@ export default [TOPIC!, `${TOPIC}-more`].map((topic) =>
   defineTasks<{ name: string }>({
     topic,
     onUnknown: "park",
+    onError: "retry",
     startAt: "earliest",
     execute({ payload }) {
       if (payload.name === "kills-task") killOnce(payload.name);

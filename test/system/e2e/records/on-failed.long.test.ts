@@ -75,7 +75,10 @@ test("doctor finds no problem before the first start, and names the topics that 
   await using cell = await PaymentCell.open(`failed-${crypto.randomUUID().slice(0, 8)}`, await sharedServers());
   await cell.admin.createTopic(cell.name, PARTITIONS);
   const tasks = join(cell.folder, "tasks.ts");
-  await Bun.write(tasks, `export default { topic: "${cell.name}", onUnknown: "park", execute() {}, onFailed() {} };`);
+  await Bun.write(
+    tasks,
+    `export default { topic: "${cell.name}", onUnknown: "park", onError: "retry", execute() {}, onFailed() {} };`,
+  );
   const argv = [
     "doctor",
     tasks,
@@ -100,7 +103,7 @@ test("a definition for the dead letters in a cell of its own still gets each one
   const execute = 'execute: (task) => console.log("read", task.header("vouch-reason"))';
   await Bun.write(
     reader,
-    `export default { topic: "${cell.name}.dead", startAt: "earliest", onUnknown: "park", ${execute} };`,
+    `export default { topic: "${cell.name}.dead", startAt: "earliest", onUnknown: "park", onError: "retry", ${execute} };`,
   );
   const name = `${cell.name}-reader`;
   cell.start("reader", { module: reader, options: { singleNode: true, cell: name, kafkaGroupId: name } });

@@ -6,7 +6,7 @@ const { LEDGER: ledger = "", TOPIC: topic = "" } = process.env;
 const lineOf = (name: string, id: string): string => `${JSON.stringify({ name, id })}\n`;
 const note = (name: string, id: string): void => appendFileSync(ledger, lineOf(name, id));
 const has = (name: string, id: string): boolean => readFileSync(ledger, "utf8").includes(lineOf(name, id));
-const common = { onUnknown: "park", startAt: "earliest" } as const;
+const common = { onUnknown: "park", onError: "retry", startAt: "earliest" } as const;
 
 function callService(): void {
   if (!existsSync(`${ledger}.up`)) throw new Error("HTTP 503", { cause: new Response(null, { status: 503 }) });

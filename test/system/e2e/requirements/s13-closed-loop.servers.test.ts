@@ -11,14 +11,12 @@ import type { NewTask } from "../harness/topics.ts";
 
 const PARTITIONS = 6;
 const ATTEMPTS = 3;
+const RETRY = { attempts: ATTEMPTS, delaysMs: [20] };
 const OPTIONS: Partial<NodeConfig> = {
-  attemptsMax: ATTEMPTS,
-  retryBackoffMs: 20,
   handlerTimeoutMs: 1_500,
   checkBackoffMs: 50,
   checkAttemptsMax: 2,
   unknownMax: 3,
-  outageMaxMs: 0, // otherwise the time-outs of the last tasks look like an outage, and do not count towards poison
   // These times are long, so that a node does not end itself when a busy machine delays a handler.
   abortGraceMs: 1_500,
   quarantineMarginMs: 1_600,
@@ -121,7 +119,7 @@ function byOrigin(records: readonly FoundRecord[]): Map<string, FoundRecord> {
 }
 
 test("S13: every record ends in exactly one state: done, dead or parked", async () => {
-  await withCell({ partitions: PARTITIONS, options: OPTIONS }, async (cell) => {
+  await withCell({ partitions: PARTITIONS, tasks: { retry: RETRY }, options: OPTIONS }, async (cell) => {
     const ledger = new Ledger(cell);
     const [first, second] = waves();
     const effects = (): number => cell.executed().length;

@@ -5,6 +5,7 @@ const service = process.env.SERVICE_URL;
 export default defineTasks<{ to: string; name: string }>({
   topic: "mails",
   onUnknown: "park",
+  onError: "retry",
 
   async execute({ reference, payload }, { signal }) {
     if (!payload.to.includes("@")) throw new FailedForGood(`no address: ${payload.to}`);

@@ -5,6 +5,7 @@ const service = process.env.SERVICE_URL;
 export default defineTasks<{ url: string; event: string }>({
   topic: "webhooks",
   onUnknown: "park",
+  onError: "retry",
 
   async execute({ reference, payload }, { signal }) {
     const body = JSON.stringify({ event: payload.event, reference });
