@@ -131,7 +131,7 @@ describe("with Kafka as the coordinator", () => {
     },
   );
 
-  test("the options in docs/operate/upgrading-older.md keep all times of 0.4.0", () => {
+  test("a given long grace, with its margin and session, only takes the short grace away", () => {
     const { aloneGraceMs: _, ...before } = nodeConfig(onKafka);
     expect(
       nodeConfig({ ...onKafka, isolationGraceMs: 42_000, quarantineMarginMs: 1_800, kafkaSessionMs: 48_000 }),

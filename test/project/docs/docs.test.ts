@@ -10,7 +10,7 @@ import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../../..");
-const FILES = ["README.md", "CONTRIBUTING.md", "docs/**/*.md", "examples/**/README.md"];
+const FILES = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs/**/*.md", "examples/**/README.md"];
 
 const documents = new Map<string, string>();
 for (const pattern of FILES) {
@@ -59,7 +59,8 @@ describe.each([...documents.keys()].sort())("%s", (file) => {
   });
 
   test("every option and environment variable that it mentions exists", () => {
-    const ours = text.replace(FOREIGN, "");
+    // The changelog names what a release has removed.
+    const ours = file === "CHANGELOG.md" ? "" : text.replace(FOREIGN, "");
     const unknown = [...ours.matchAll(/(?<![-\w/])--[a-z][a-z-]*(?![a-z-]*…)/g)].map(([flag]) => flag);
     expect(unknown.filter((flag) => !flags.has(flag) && !flags.has(flag.replace(/^--no-/, "--")))).toEqual([]);
     const mentioned = [...ours.matchAll(/\b(?:KAFKA|ZOOKEEPER|VOUCH)_[A-Z_]+\b/g)].map(([name]) => name);
