@@ -4,7 +4,7 @@ import { batched } from "../../../src/definitions.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
 import { createBatchFunction } from "./batches.ts";
-import { BATCH_PAUSE_MS, BATCHES, type ChaosTask, OUTAGE_MAX_MS, RETRIES } from "./features.ts";
+import { BATCH_PAUSE_MS, BATCHES, type ChaosTask, RETRY } from "./features.ts";
 import { judge } from "./judge.ts";
 import { TaskRecord } from "./record.ts";
 
@@ -45,7 +45,7 @@ test("calls that are refused, half done or slow leave histories that the judge f
   );
   await waitUntil("all effects", () => tasks.every(({ task }) => isExecuted(task)), 100_000, 500);
   const calm = { load: { from: 0, to: 0 }, doubts: [], faults: [], pauses: [], stalls: [] };
-  const run = { ...calm, attemptsMax: RETRIES.attemptsMax, outageMaxMs: OUTAGE_MAX_MS, batchSize: BATCHES.size };
+  const run = { ...calm, attempts: RETRY.attempts, batchSize: BATCHES.size };
   expect(await judge(record.histories(), run)).toMatchObject({
     clean: true,
     outcomes: { executed: TASKS },

@@ -10,7 +10,7 @@ import { nodeFlags, type TestNode } from "../../support/cluster-node.ts";
 import { type KafkaCluster, startKafkaCluster } from "../../support/servers/kafka.ts";
 import { freePort } from "../../support/servers/processes.ts";
 import { startEnsemble, type ZooKeeperEnsemble } from "../../support/servers/zookeeper.ts";
-import { RETRIES } from "./features.ts";
+import { NODE_TIMING } from "./features.ts";
 import { Network, type Route } from "./network.ts";
 import type { Halt } from "./policies.ts";
 import { connectsFrom } from "./socket-owner.ts";
@@ -95,7 +95,7 @@ export class ChaosCluster implements AsyncDisposable {
     });
     await this.network.proxy({ service: "peers", host: PEER_HOST, port: peerPort, target: peerPort, ends });
     const options = {
-      ...RETRIES,
+      ...NODE_TIMING,
       ...(this.#remember === undefined ? {} : { remember: this.#remember }),
       nodeId: name,
       advertiseHost: PEER_HOST,

@@ -5,7 +5,7 @@ import type { HandlerStep, Happening, TaskEvent } from "./record.ts";
 
 const HANDLING: FailureHandling = {
   retry: { attempts: 4, delaysMs: [1_000, 2_000] },
-  retryTopics: ["payments", "bookings"],
+  batchedTopics: ["readings"],
   onFailedTopics: ["payments", "mails"],
   orderedTopic: "bookings",
 };
@@ -57,7 +57,7 @@ function judgeStories(stories: readonly Story[]): Promise<ChaosVerdict> {
     yield* stories.map(eventsOf);
   }
   const periods = { load: { from: 0, to: 60_000 }, doubts: [KILL], faults: [KILL], pauses: [] };
-  return judge(histories(), { ...periods, attemptsMax: 2, outageMaxMs: 0, stalls: [], failureHandling: HANDLING });
+  return judge(histories(), { ...periods, attempts: 2, stalls: [], failureHandling: HANDLING });
 }
 
 async function violationsOf(story: Story): Promise<string[]> {
@@ -73,7 +73,7 @@ const GOOD: Record<string, Story> = {
   "a count that a kill has lost": [payment, 49_990, fails(1), 50_100, succeeds(1)],
   "one more attempt after a kill": [fourFailures, 51_000, fails(5), diesOfAttempts],
   "an ordered task that skips a delay in a fault": [sent("bookings"), 51_000, fails(1), succeeds(2)],
-  "any delay under the automatic rules": [sent("mails"), fails(1), succeeds(2)],
+  "any delay in a batched topic": [sent("readings"), fails(1), succeeds(2)],
   "a call that throws, and then returns": [
     refused,
     called("failed-for-good", { throws: true }),

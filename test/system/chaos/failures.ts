@@ -9,7 +9,8 @@ export const ROUNDING_MS = 10;
 
 export interface FailureHandling {
   readonly retry: { readonly attempts: number; readonly delaysMs: readonly number[] };
-  readonly retryTopics: readonly string[];
+  /** Their attempts are not judged here, because the failure of a call with several tasks is a free repeat (R23i). */
+  readonly batchedTopics: readonly string[];
   readonly onFailedTopics: readonly string[];
   readonly orderedTopic: string;
 }
@@ -33,7 +34,7 @@ class FailureHistory {
   readonly events: readonly TaskEvent[];
   readonly sent: Extract<TaskEvent, { type: "sent" }>;
   readonly chaos: FailureCircumstances;
-  /** The runs under `retry`. A redrive or a rerun begins a new count, and then the handler no longer fails. */
+  /** None in a batched topic. A redrive or a rerun begins a new count, and then the handler no longer fails. */
   readonly runs: readonly Run[];
 
   constructor(events: readonly TaskEvent[], chaos: FailureCircumstances) {
@@ -41,7 +42,7 @@ class FailureHistory {
     this.chaos = chaos;
     this.sent = this.all("sent")[0]!;
     const repairedAt = this.all("sent-back", "rerun")[0]?.at ?? Infinity;
-    const starts = this.hasRetry ? this.all("start").filter(({ at }) => at < repairedAt) : [];
+    const starts = this.countsEachFailure ? this.all("start").filter(({ at }) => at < repairedAt) : [];
     this.runs = starts.map((start) => {
       const next = events
         .slice(events.indexOf(start) + 1)
@@ -53,8 +54,8 @@ class FailureHistory {
     });
   }
 
-  get hasRetry(): boolean {
-    return this.chaos.retryTopics.includes(this.sent.topic);
+  get countsEachFailure(): boolean {
+    return !this.chaos.batchedTopics.includes(this.sent.topic);
   }
 
   all<Type extends TaskEvent["type"]>(...types: Type[]): (TaskEvent & { readonly type: Type })[] {
@@ -98,7 +99,7 @@ const VIOLATIONS = {
   /** An attempt was used up without a failure, or the task is dead before its last one. No fault allows that. */
   skippedAttempt: (task) =>
     task.runs.some(({ attempt }) => attempt !== 1 && task.failureOf(attempt - 1) === undefined) ||
-    (task.hasRetry && task.isDeadOf("attempts") && task.failureOf(task.chaos.retry.attempts) === undefined),
+    (task.countsEachFailure && task.isDeadOf("attempts") && task.failureOf(task.chaos.retry.attempts) === undefined),
   /**
    * A failure used no attempt, or the task ran after its last attempt or after `FailedForGood`. A fault can lose a
    * count, or leave a second record with its own, so numbers may then repeat. Each fault can add one after the last.
@@ -130,8 +131,8 @@ const VIOLATIONS = {
 /** Each must be true of some task. Otherwise the rules above had nothing to judge. */
 const SITUATIONS = {
   executedByRetry: (task) => task.has("effect") && !task.has("dead") && task.runs.some(({ attempt }) => attempt > 1),
-  outOfAttempts: (task) => task.hasRetry && task.isDeadOf("attempts"),
-  failedForGood: (task) => task.hasRetry && task.isDeadOf("failed-for-good"),
+  outOfAttempts: (task) => task.countsEachFailure && task.isDeadOf("attempts"),
+  failedForGood: (task) => task.countsEachFailure && task.isDeadOf("failed-for-good"),
   calledAsDead: (task) => task.all("on-failed").some(({ outcome }) => outcome === "dead"),
   calledAsParked: (task) => task.all("on-failed").some(({ outcome }) => outcome === "parked"),
   callRetried: (task) => new Set(task.all("on-failed").map(({ throws }) => throws)).size === 2,

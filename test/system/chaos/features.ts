@@ -46,19 +46,15 @@ export const TOPICS = [
 /** The slow topic begins with so many tasks. */
 export const BACKLOG = 4_000;
 
-/** When the load ends, nothing succeeds any more. Then this limit lets the broken tenant's last tasks die. */
-export const OUTAGE_MAX_MS = 30_000;
+/** The first wait is in place, the others lead through `<topic>.later`, and the last delay repeats. */
+export const RETRY = { attempts: 5, delaysMs: [1_500, 5_500, 2_000] };
 
-/** With these options, the wait for the last attempt and most delays lead through `<topic>.later`. */
-export const RETRIES = { attemptsMax: 4, retryBackoffMs: 1_000, retryInPlaceMs: 3_000 };
+/** The handlers have no late effects, and a key with an order would wait for most of the run with the default. */
+export const NODE_TIMING = { effectSettleMs: 2_000, retryInPlaceMs: 3_000 };
 
-/**
- * The other topics keep the automatic rules. `retry` differs from `RETRIES`, so that the judge can tell which applied.
- * Its first wait is in place, the others lead through `<topic>.later`, and the last delay repeats.
- */
 export const FAILURE_HANDLING: FailureHandling = {
-  retry: { attempts: 5, delaysMs: [1_500, 5_500, 2_000] },
-  retryTopics: [HEALTHY_TOPIC, POLICIES.orderedTopic, POLICIES.limitedTopic],
+  retry: RETRY,
+  batchedTopics: BATCHED_TOPICS,
   onFailedTopics: [HEALTHY_TOPIC, TENANT_TOPIC],
   orderedTopic: POLICIES.orderedTopic,
 };
@@ -141,14 +137,14 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     weight: 20,
     draw: (random) => ({
       topic: TENANT_TOPIC,
-      throttles: random.between(1, RETRIES.attemptsMax + 1),
+      throttles: random.between(1, RETRY.attempts + 1),
       retryAfterMs: random.pick([1_000, 2_000, 4_000]),
     }),
   },
   snoozed: {
     weight: 20,
     draw: (random) => ({
-      snoozes: random.between(1, RETRIES.attemptsMax + 1),
+      snoozes: random.between(1, RETRY.attempts + 1),
       retryAfterMs: random.pick([0, 500, 4_000]),
     }),
   },
@@ -157,7 +153,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     draw: (random) => ({ hasId: true, sendAgainAfterMs: random.pick([0, random.below(30_000)]) }),
   },
   delayed: { weight: 100, draw: (random) => ({ runAt: Date.now() + random.between(500, 30_000) }) },
-  retried: { weight: 50, draw: (random) => ({ failures: random.between(1, RETRIES.attemptsMax - 1) }) },
+  retried: { weight: 50, draw: (random) => ({ failures: random.between(1, RETRY.attempts - 2) }) },
   "answer lost": { weight: 10, draw: (random) => ({ losesAnswer: random.pick(["before-effect", "after-effect"]) }) },
   "always fails": { weight: 10, draw: (random) => random.pick([{ failures: ALWAYS }, { failsForGood: true }]) },
   "sent back": {
@@ -240,7 +236,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
       ...(random.chance(0.8)
         ? {}
         : random.pick<Partial<ChaosTask>>([
-            { failures: random.between(1, RETRIES.attemptsMax - 1) },
+            { failures: random.between(1, RETRY.attempts - 2) },
             { failsForGood: true, repair: "rerun" },
             { losesAnswer: random.pick(["before-effect", "after-effect"]) },
             { hasId: true, sendAgainAfterMs: random.below(3_000) },

@@ -8,8 +8,7 @@ import { type Happening, TaskRecord } from "./record.ts";
 const KILL = { name: "node-kill", hit: "node2", from: 50_000, to: 55_000 };
 const DRAIN = { name: "node-drain", hit: "node1", from: 20_000, to: 35_000 };
 const RUN: Circumstances = {
-  attemptsMax: 2,
-  outageMaxMs: 10_000,
+  attempts: 2,
   batchSize: 10,
   load: { from: 0, to: 60_000 },
   doubts: [KILL],
@@ -39,8 +38,6 @@ const snoozedTask = [...throttledTask.slice(0, -1), snoozed] as const;
 /** Events are a millisecond apart. A number sets the time. */
 type Story = readonly (Happening | number | undefined)[];
 
-const keyDown: Happening = { type: "failed-in-outage", node: "node1", place: "0:0" };
-
 const closed: Happening = { type: "closed" };
 const skipped: Happening = { type: "skipped", node: "node1", place: "0:0" };
 const cannotTell: Happening = { type: "check-cannot-tell", node: "node1" };
@@ -61,9 +58,9 @@ const GOOD: readonly Story[] = [
   [...checkedTask, start, effect, 20_000, checkSaysNo, start, effect], // a pause held the first effect back
   [sent({ runAt: 9_000 }), { type: "acknowledged" }, 9_000, start, effect],
   [sent({ runAt: 54_000 }), { type: "acknowledged" }, 52_000, parked("unknown")], // clocks may differ
-  [...task, start, failed, start, failed, start, failed, dead("attempts")], // one failure in an outage was uncounted
+  [...task, start, failed, start, failed, start, failed, dead("attempts")], // one failure was a free repeat
   [...snoozedTask, 1_003, start, throttled, 2_004, start, throttled, 3_005, start, effect],
-  [...throttledTask, 11_000, start, throttled, 13_000, start, throttled, dead("attempts")], // after `outageMaxMs`
+  [...throttledTask, 2_000, start, throttled, dead("attempts")],
   [21_000, ...throttledTask, start, effect], // its partition moved
   [...task, start, failedForGood, dead("failed-for-good"), rerun, start, effect, decided("executed")],
   [...task, start, answerLost, parked("unknown"), rerun, start, effect],
@@ -90,8 +87,7 @@ const BAD: readonly (readonly [violation: string, story: Story])[] = [
   ["impatient", [...snoozedTask, 900, start, effect]],
   ["wrongReason", [...snoozedTask, dead("attempts")]],
   ["lost", throttledTask],
-  ["wrongReason", [...task, start, failed, start, keyDown, dead("attempts")]],
-  ["wrongReason", [...throttledTask, 2_000, start, throttled, dead("attempts")]],
+  ["wrongReason", [...throttledTask, dead("attempts")]],
   ["wrongReason", [...throttledTask, parked("unknown")]],
   ["lost", [...task, start, answerLost, parked("unknown"), rerun]],
   ["twice", [...task, start, effect, answerLost, parked("unknown"), rerun, start, effect]],

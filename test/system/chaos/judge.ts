@@ -42,8 +42,8 @@ export interface PausePeriod extends Period {
 }
 
 export interface Circumstances {
-  readonly attemptsMax: number;
-  readonly outageMaxMs: number;
+  /** The `retry.attempts` of all topics. */
+  readonly attempts: number;
   /** The `size` of the batched topics. */
   readonly batchSize?: number;
   /** New tasks were sent all the time during this period. */
@@ -60,7 +60,7 @@ export interface Circumstances {
   readonly forgets?: boolean;
   /** If the run uses order, limits and schedules. */
   readonly policies?: PolicyCircumstances;
-  /** If the run uses `retry` and `onFailed`. */
+  /** If the delays and attempts of `retry`, and the calls of `onFailed`, are to be judged. */
   readonly failureHandling?: FailureHandling;
   /** The names of the remedies, each of which some task must go through. */
   readonly remedies?: readonly string[];
@@ -100,28 +100,9 @@ class History {
     return faults.length + this.all("answer-lost").length;
   }
 
-  /** The failures that may use an attempt. */
-  get failures(): TaskEvent[] {
-    return this.events.filter(({ type }) => type === "failed" || type === "failed-in-outage" || type === "throttled");
-  }
-
-  /** How many starts may have used an attempt. A 429 or a key's outage uses none within `outageMaxMs`. */
-  get attemptsUsed(): number {
-    const { failures } = this;
-    // In a key's outage, the first uncounted retry can come before the handler knows of it.
-    const since = (this.all("throttled")[0] ?? failures[0])?.at ?? 0;
-    const uncounted = failures.filter(
-      ({ type, at }) => type !== "failed" && at < since + this.run.outageMaxMs - LANDING_MS,
-    );
-    return this.all("start").length - uncounted.length;
-  }
-
-  /** Without a check, an outage adds only `attemptsMax` runs. The task must still outlast `outageMaxMs`. */
-  get hasUsedItsRuns(): boolean {
-    const { attemptsMax } = this.run;
-    const isStretched =
-      !this.sent.hasCheck && this.has("failed-in-outage") && this.all("start").length >= 2 * attemptsMax;
-    return this.attemptsUsed >= (isStretched ? 1 : attemptsMax);
+  /** A 429 uses an attempt like any other failure. */
+  get hasUsedItsAttempts(): boolean {
+    return (this.has("failed") || this.has("throttled")) && this.all("start").length >= this.run.attempts;
   }
 
   /** The times from each event of `type` to the next one of `next`. */
@@ -211,8 +192,8 @@ function mayBeRequeuedTwice(task: History, at: number): boolean {
 
 /** When a dead letter may have each reason. A reason that is not listed is never allowed. */
 const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> = {
-  // With `retry`, `skippedAttempt` in failures.ts demands the exact count too.
-  "dead attempts": (task) => task.failures.length > 0 && task.hasUsedItsRuns,
+  // Except in batched topics, `skippedAttempt` in failures.ts demands the exact count too.
+  "dead attempts": (task) => task.hasUsedItsAttempts,
   "dead failed-for-good": (task) => task.has("failed-for-good"),
   "parked unknown": (task, at) =>
     (!task.sent.hasCheck && task.doubtsBefore(at) > 0) || task.all("check-cannot-tell").some((check) => check.at <= at),

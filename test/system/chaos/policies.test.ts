@@ -140,7 +140,7 @@ test("a tick that runs twice, or a task out of order, makes the run unclean", as
     const all = async function* () {
       yield* [[...booking(0), { task: 0, at: 0, type: "acknowledged" }, ...ticks(0)[0]!.slice(1)], ...histories];
     };
-    const run = { ...QUIET, attemptsMax: 2, outageMaxMs: 1, faults: [], pauses: [], stalls: [], policies: QUIET };
+    const run = { ...QUIET, attempts: 2, faults: [], pauses: [], stalls: [], policies: QUIET };
     return judge(all() as AsyncIterable<TaskEvent[]>, run);
   };
   const tick = ticks(2_000)[0]!;

@@ -9,15 +9,7 @@ import { setImmediate } from "node:timers/promises";
 const TASKS_PER_FILE = 100;
 
 export type HandlerStep =
-  | "start"
-  | "effect"
-  | "failed"
-  | "failed-in-outage"
-  | "throttled"
-  | "snoozed"
-  | "failed-for-good"
-  | "answer-lost"
-  | "skipped";
+  "start" | "effect" | "failed" | "throttled" | "snoozed" | "failed-for-good" | "answer-lost" | "skipped";
 
 export type Happening =
   // The producer. A record that is neither acknowledged nor aborted may or may not be in Kafka.

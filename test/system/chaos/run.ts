@@ -6,16 +6,7 @@ import { Application } from "./application.ts";
 import { ClientSender } from "./client-sender.ts";
 import { ChaosCluster, type CoordinatorKind, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
-import {
-  BATCHES,
-  FAILURE_HANDLING,
-  OUTAGE_MAX_MS,
-  PARTITIONS,
-  POLICIES,
-  RETRIES,
-  SLOW_TOPIC,
-  TOPICS,
-} from "./features.ts";
+import { BATCHES, FAILURE_HANDLING, PARTITIONS, POLICIES, RETRY, SLOW_TOPIC, TOPICS } from "./features.ts";
 import { type Circumstances, type FaultPeriod, judge, type Period, type ChaosVerdict } from "./judge.ts";
 import { type KafkaClient, startKafkaClient } from "./kafka-client.ts";
 import { ChaosOperator } from "./operator.ts";
@@ -265,8 +256,7 @@ export class ChaosRun {
   #circumstances(): Circumstances {
     const periods = { load: this.#load, doubts: this.#doubts, faults: this.#faults };
     return {
-      attemptsMax: RETRIES.attemptsMax,
-      outageMaxMs: OUTAGE_MAX_MS,
+      attempts: RETRY.attempts,
       batchSize: BATCHES.size,
       ...periods,
       sparing: this.#sparing,

@@ -20,7 +20,6 @@ import {
   failingCallsOf,
   FAILURE_HANDLING,
   HEALTHY_TOPIC,
-  OUTAGE_MAX_MS,
   POLICIES,
   refundOf,
   SLOW_TOPIC,
@@ -33,26 +32,6 @@ import { noteTick, SCHEDULES } from "./ticks.ts";
 const record = new TaskRecord(process.env["CHAOS_RECORD"]!);
 const node = process.env["CHAOS_NODE"]!;
 const refusingUrl = process.env["CHAOS_REFUSING_URL"]!;
-
-/** By task: when the one key that is down has last refused it in this process. */
-const refusedAt = new Map<number, number>();
-const REFUSALS_KEPT_MS = 30_000;
-
-/**
- * Returns whether this node must know that the key is down. One other task would do, but its failure may still be on
- * its way, or its partition may have moved.
- */
-function noteRefusal(task: number): boolean {
-  const now = Date.now();
-  refusedAt.set(task, now);
-  for (const [each, at] of refusedAt) if (at < now - REFUSALS_KEPT_MS) refusedAt.delete(each);
-  return (
-    refusedAt
-      .values()
-      .filter((at) => at < now - 1_000)
-      .toArray().length >= 2
-  );
-}
 
 async function execute({ payload, partition, offset }: Task<ChaosTask>, context: SendingContext): Promise<void> {
   const { signal, attempt } = context;
@@ -81,7 +60,7 @@ async function execute({ payload, partition, offset }: Task<ChaosTask>, context:
     throw new OutcomeUnknown(`no answer ${errorMarkOf(task)}`);
   }
   if (broken !== undefined) {
-    note(payload.key !== undefined && noteRefusal(task) ? "failed-in-outage" : "failed");
+    note("failed");
     if (broken === "refused") await fetch(refusingUrl, { method: "POST", signal });
     throw new Error("no such customer");
   }
@@ -198,7 +177,7 @@ async function handle(task: Task<ChaosTask>, context: SendingContext): Promise<v
   }
 }
 
-const { retry, retryTopics, onFailedTopics } = FAILURE_HANDLING;
+const { retry, onFailedTopics } = FAILURE_HANDLING;
 
 export default TOPICS.map(({ topic, hasCheck, concurrency }) =>
   defineTasks<ChaosTask>({
@@ -207,9 +186,8 @@ export default TOPICS.map(({ topic, hasCheck, concurrency }) =>
     startAt: "earliest",
     onUnknown: "park",
     concurrency,
-    ...(retryTopics.includes(topic)
-      ? { retry, ...(hasCheck ? {} : { onError: "unknown" }) }
-      : { outageMaxMs: OUTAGE_MAX_MS }),
+    retry,
+    ...(hasCheck ? {} : { onError: topic === POLICIES.limitedTopic ? "unknown" : "retry" }),
     ...(onFailedTopics.includes(topic) ? { onFailed } : {}),
     execute: (task, context) => handle(withTick(task), context),
     ...(hasCheck ? { check: (task, context) => check(withTick(task), context) } : {}),
