@@ -29,7 +29,7 @@ const computing = defineTasks<Payload>({
   topic: job.topic,
   onUnknown: "park",
   onError: "retry",
-  ...(scene.isMixed && { retry: RETRY, check: ({ payload }) => ledger.check(payload.n) }),
+  ...(scene.isMixed && { retry: RETRY, effectSettleMs: 2_000, check: ({ payload }) => ledger.check(payload.n) }),
   async execute({ payload: { n } }, { signal, attempt, yieldTurn }) {
     ledger.start(n);
     const url = `${job.serviceUrl}${drawWaitMs(scene)}`;

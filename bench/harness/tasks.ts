@@ -9,8 +9,10 @@ export default defineTasks<Payload>({
   topic: job.topic,
   // No node fails here, and no failed attempt has an effect. Versions without the journal still ask about a few new task ids.
   ...(job.hasCheck === true && { check: () => "not-executed" as const }),
-  ...(job.isOrdered === true && { order: "key" as const, retry: { attempts: 5, delaysMs: [200] } }),
+  ...(job.isOrdered === true && { order: "key" as const }),
   onUnknown: "park",
   onError: "retry",
+  retry: { attempts: 5, delaysMs: [200] },
+  effectSettleMs: 2_000,
   execute: ({ payload }) => handler(payload),
 });

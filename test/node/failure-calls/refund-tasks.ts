@@ -9,6 +9,7 @@ export default [
     topic,
     onUnknown: "park",
     startAt: "earliest",
+    effectSettleMs: 2_000,
     execute: () => Promise.reject(new FailedForGood("sold out")),
     check: () => "not-executed",
     async onFailed({ id }, { send, attempt }) {
@@ -24,6 +25,7 @@ export default [
     topic: `${topic}-refunds`,
     onUnknown: "park",
     startAt: "earliest",
+    effectSettleMs: 2_000,
     execute: ({ id, payload: name }) => appendFileSync(ledger, `${JSON.stringify({ name, id })}\n`),
     check: async ({ id }) => ((await Bun.file(ledger).text()).includes(`"${id}"`) ? "executed" : "not-executed"),
   }),

@@ -12,6 +12,7 @@ const TASKS = `
   export default {
     topic: "orders",
     onUnknown: "park",
+    effectSettleMs: 2_000,
     async execute({ payload: name }, { signal }) {
       if (name === "paid") appendFileSync("effects", name + "\\n");
       appendFileSync("starts", name + " " + process.pid + "\\n");

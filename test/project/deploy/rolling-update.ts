@@ -103,6 +103,7 @@ writeFileSync(
     topic: "payments",
     startAt: "earliest",
     onUnknown: "park",
+    effectSettleMs: 2_000,
     async execute({ id }) { await Bun.sleep(200); await fetch("http://${at(bank.port!)}/" + id, { method: "POST" }); },
     check: async ({ id }) => (await fetch("http://${at(bank.port!)}/" + id)).text(),
   });`,

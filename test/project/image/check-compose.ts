@@ -21,6 +21,7 @@ const MODULE = `
     topic: "payments",
     startAt: "earliest",
     onUnknown: "park",
+    effectSettleMs: 2_000,
     async execute(task, { signal }) {
       await Bun.sleep(20);
       signal.throwIfAborted();

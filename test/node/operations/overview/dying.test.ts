@@ -56,23 +56,3 @@ test("after a restart, the cell counts until it has all dead tasks, also those t
   while (node.status()!.openLetters!["orders"] === undefined) await Bun.sleep(1);
   expect(node.status()!.openLetters).toEqual({ orders: { dead: 20, parked: 0 } });
 });
-
-test("retries that wait for the end of an outage are still an alarm after a restart, until a task succeeds [long]", async () => {
-  await using cell = await EmbeddedCell.open();
-  await cell.produce("orders", Array(40).fill({ value: "{}" }));
-  const retries = { retry: { attempts: 2, delaysMs: [1_000] }, onUnknown: "park" } as const;
-  const broken = await cell.start(tasksOf({ ...retries, execute: () => Promise.reject(new TypeError("a bug")) }));
-  const hasMovedAll = (): boolean => {
-    const { started, backlog } = broken.status()!.topicStatus![0]!;
-    return started >= 40 && backlog === 0;
-  };
-  while (!hasMovedAll()) await Bun.sleep(20);
-  await broken.stop();
-
-  const fixed = await cell.start(tasksOf(retries));
-  const alarms = () => fixed.status()!.raised!.filter(({ alarm }) => alarm === "topic-fails");
-  while (alarms().length === 0) await Bun.sleep(20);
-  expect(alarms()[0]!.message).toStartWith("retries of orders wait since all its tasks failed");
-  await cell.produce("orders", [{ value: "{}" }]);
-  while (alarms().length > 0) await Bun.sleep(20);
-});

@@ -11,7 +11,7 @@ const NAMES = "accounts bookings exports mails orders payments points refunds re
 /** No service can tell whether an e-mail was sent. So these topics have no check, and doubts in them are parked. */
 const UNCHECKED = new Set(["mails", "webhooks"]);
 
-/** The authors of the ten modules knew only the guide for beginners. Their modules are unchanged. */
+/** The authors of the ten modules knew only the guide for beginners. We added only the required `onError`. */
 defineCase({
   name: "newcomers",
   title: "ten modules written from the first page of the docs",

@@ -2,4 +2,6 @@
 import { defineTasks } from "vouch";
 import payments from "../../releases/payments.ts";
 
-export default process.env["TOPICS"]!.split(",").map((topic) => defineTasks({ ...payments, topic, check: undefined }));
+export default process.env["TOPICS"]!.split(",").map((topic) =>
+  defineTasks({ ...payments, topic, check: undefined, onError: "retry" }),
+);
