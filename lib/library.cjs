@@ -1539,8 +1539,7 @@ class Batcher {
       this.#callNew();
   }
   #mustRunAlone({ task, context }) {
-    const batchesRetries = context.hasRetryPolicy === true && context.hasCheck === true;
-    return context.attempt > 1 && !batchesRetries || context.isLastAttempt || this.#suspects.get(task.id) === true;
+    return context.attempt > 1 && context.hasCheck !== true || context.isLastAttempt || this.#suspects.get(task.id) === true;
   }
   #addReturning(run) {
     const mayGoFirst = !this.#refused.wasLastCallRefused;
@@ -1728,7 +1727,7 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more", USE_SNOOZE, PAYLOAD_CHANGED, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", USE_SNOOZE, PAYLOAD_CHANGED, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
@@ -1920,14 +1919,13 @@ function formatRunHeader(task, context, nodeKeys) {
     group,
     reference,
     id,
-    keys: nodeKeys.join(" ")
+    keys: nodeKeys.join(" "),
+    retry: true
   };
   const header = new URLSearchParams;
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null)
       header.set(name, String(value));
-  if (context.hasRetryPolicy === true)
-    header.set("retry", "true");
   return header.toString();
 }
 function contentTypeOf(task) {
@@ -5482,7 +5480,7 @@ function words(key) {
 }
 function flagName(key, entry) {
   const name = words(key).join("-");
-  return entry.secret === true ? `${name}-file` : name;
+  return entry?.secret === true ? `${name}-file` : name;
 }
 var INTEGER_MAX;
 var init_option = __esm(() => {
@@ -6809,6 +6807,26 @@ var init_relay = __esm(() => {
   START_RELAY = Symbol.for("vouch.start-relay");
 });
 
+// src/util/removed-options.ts
+function replacedByRetry(instead) {
+  return `was removed; give the task definition ${instead}. The default is 30 attempts in over two hours`;
+}
+var REMOVED_KEYS, REMOVED_OPTIONS;
+var init_removed_options = __esm(() => {
+  REMOVED_KEYS = new Map([
+    ["attemptsMax", replacedByRetry("its attempts, as in retry: { attempts: 5, delaysMs: [1000, 10000] }")],
+    ["retryBackoffMs", replacedByRetry("its waits, as in retry: { delaysMs: [200, 400, 800, 1600] }")],
+    [
+      "retryBackoffMaxMs",
+      replacedByRetry("its waits, of which the last repeats, as in retry: { attempts: 30, delaysMs: [1000, 10000] }")
+    ],
+    ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")]
+  ]);
+  REMOVED_OPTIONS = new Map([
+    ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`])
+  ]);
+});
+
 // src/core/protocol/identity.ts
 function formatPartition(topic, partition, between = ":") {
   return partition < LATER_FROM ? `${topic}${between}${partition}` : `${topic}.later${between}${partition - LATER_FROM}`;
@@ -7495,9 +7513,8 @@ function parseRuns(headers) {
   if (!/^\d{1,9}(,\d{1,9})+$/.test(text))
     return null;
   const numbers = text.split(",").map(Number);
-  const [, , , aborted = 0, isKeyDown, afterUnknown = 0] = numbers;
-  const runs = { ...unpackRuns(numbers), ...aborted > 0 && { aborted }, ...afterUnknown > 0 && { afterUnknown } };
-  return { runs, isKeyDown: isKeyDown === 1 };
+  const [, , , aborted = 0, , afterUnknown = 0] = numbers;
+  return { ...unpackRuns(numbers), ...aborted > 0 && { aborted }, ...afterUnknown > 0 && { afterUnknown } };
 }
 function parseDueTime(record, group) {
   if (peekHeaderText(record, DeadLetterHeader.group) !== group || record.value === null)
@@ -7574,7 +7591,7 @@ class DueRecord {
     return Number(readHeaderText(this.laterHeaders, DeadLetterHeader.attempts)) || 0;
   }
   get runs() {
-    return parseRuns(this.laterHeaders)?.runs ?? null;
+    return parseRuns(this.laterHeaders);
   }
   uncountedRetriesAt(nowMs) {
     const count = parseCountHeader(this.laterHeaders, DeadLetterHeader.uncountedRetries);
@@ -7583,8 +7600,7 @@ class DueRecord {
     const sinceMs = parseTime(readHeaderText(this.laterHeaders, DeadLetterHeader.uncountedSince));
     if (Number.isNaN(sinceMs))
       return null;
-    const isKeyDown = parseRuns(this.laterHeaders)?.isKeyDown === true;
-    return { count, agoMs: Math.max(0, nowMs - sinceMs), ...isKeyDown && { isKeyDown } };
+    return { count, agoMs: Math.max(0, nowMs - sinceMs) };
   }
   get error() {
     const text = (name) => readHeaderText(this.laterHeaders, name);
@@ -7760,15 +7776,6 @@ var init_filter = __esm(() => {
   init_replay();
   init_tick();
 });
-
-// src/core/protocol/back-off.ts
-function retryDelayMs(delaysMs, failures) {
-  return delaysMs[Math.min(failures, delaysMs.length) - 1] ?? 0;
-}
-function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }, failures) {
-  return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
-}
-var JITTER_MAX = 1.5;
 
 // src/tasks/records/damaged-id.ts
 function findDamageInGivenId(id) {
@@ -8020,19 +8027,6 @@ var init_failure_call = __esm(() => {
 });
 
 // src/tasks/loading/on-failed.ts
-function computeCallDelays(node) {
-  let leftMs = Math.max(RETRY_FOR_MS2, node.outageMaxMs);
-  for (let failures = 1;failures < node.attemptsMax; failures++)
-    leftMs += JITTER_MAX * backoffAfterMs(node, failures);
-  const longestMs = Math.max(LONG_DELAY_MS, Math.ceil(leftMs / LONG_DELAYS_MAX));
-  const delaysMs = [];
-  while (leftMs > 0 || delaysMs.length + 1 < node.attemptsMax) {
-    const ms = Math.min(FIRST_DELAY_MS * DELAY_FACTOR ** delaysMs.length, longestMs);
-    delaysMs.push(ms);
-    leftMs -= ms;
-  }
-  return delaysMs;
-}
 function buildFailureTypes(types, build) {
   const handled = types.filter(({ onFailed }) => onFailed !== undefined);
   const letterTopics = new Set(handled.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]));
@@ -8045,6 +8039,7 @@ function buildFailureTypes(types, build) {
       parkedTopic: topic + FAILED_CALLS_SUFFIX,
       startAt: "latest",
       onUnknown: "execute",
+      retry: { delaysMs: CALL_DELAYS_MS },
       effectSettleMs: 0,
       decode: () => {
         return;
@@ -8089,12 +8084,18 @@ async function readPayload(source, call, { signal, isLastAttempt }, guard) {
     throw new NothingHappened("the payload of the failed task cannot be decoded yet", { cause });
   }
 }
-var FAILED_CALLS_SUFFIX = ".failed", RETRY_FOR_MS2 = 3600000, FIRST_DELAY_MS = 1000, DELAY_FACTOR = 4, LONG_DELAY_MS = 600000, LONG_DELAYS_MAX = 200;
+var FAILED_CALLS_SUFFIX = ".failed", FIRST_DELAY_MS = 1000, LONG_DELAY_MS = 600000, CALL_DELAYS_MS;
 var init_on_failed = __esm(() => {
   init_outcome_errors();
   init_failure_call();
   init_task_id();
+  CALL_DELAYS_MS = [FIRST_DELAY_MS, 4000, 16000, 64000, 256000, ...Array(6).fill(LONG_DELAY_MS)];
 });
+
+// src/core/protocol/back-off.ts
+function retryDelayMs(delaysMs, failures) {
+  return delaysMs[Math.min(failures, delaysMs.length) - 1] ?? 0;
+}
 
 // src/tasks/loading/retry.ts
 function readRetry(definition) {
@@ -8106,13 +8107,10 @@ function countAttempts({ attempts, delaysMs }) {
 function retryViolations(definition, impliesOnError) {
   const retry = readRetry(definition);
   if (retry === undefined)
-    return [];
+    return definition["order"] === undefined ? [] : [ORDER_NEEDS_RETRY];
   const found = shapeViolations(retry);
   if (found.length === 0 && definition["order"] !== undefined)
     found.push(...orderViolations(retry));
-  for (const key of REPLACED_KEYS)
-    if (definition[key] !== undefined)
-      found.push(`${key}: expected none beside retry, which replaces it, got ${shownField(definition[key])}`);
   if (definition["check"] === undefined && definition["onError"] === undefined && !impliesOnError)
     found.push('retry: expected a check or onError beside it, got neither; onError: "retry" can repeat the effect in each ' + 'attempt, and onError: "unknown" leaves each error but NothingHappened to onUnknown');
   return found;
@@ -8142,24 +8140,17 @@ function orderViolations(retry) {
     `retry: expected waits of at most ${DAY_MS2} ms (a day) in all beside order, got ${totalMs}; ` + "a task that waits holds up its key, and in the end its partition"
   ];
 }
-function resolveRetry(definition, builtIn) {
-  const retry = readRetry(definition);
-  if (retry === undefined)
-    return {};
-  return {
-    retryDelaysMs: [...retry.delaysMs],
-    attemptsMax: countAttempts(retry),
-    retryBackoffMs: builtIn.retryBackoffMs,
-    retryBackoffMaxMs: builtIn.retryBackoffMaxMs,
-    outageMaxMs: 0
-  };
+function resolveRetry(definition) {
+  const retry = readRetry(definition) ?? DEFAULT_RETRY;
+  return { attemptsMax: countAttempts(retry), retryDelaysMs: [...retry.delaysMs] };
 }
-var ATTEMPTS_MAX = 255, DAY_MS2 = 86400000, DELAY_MAX_MS, REPLACED_KEYS;
+var ATTEMPTS_MAX = 255, DAY_MS2 = 86400000, DELAY_MAX_MS, DEFAULT_RETRY, ORDER_NEEDS_RETRY;
 var init_retry = __esm(() => {
   init_violations();
   init_values();
   DELAY_MAX_MS = 30 * DAY_MS2;
-  REPLACED_KEYS = ["attemptsMax", "retryBackoffMs", "retryBackoffMaxMs", "outageMaxMs"];
+  DEFAULT_RETRY = { attempts: 30, delaysMs: [1000, 1e4, 60000, 300000] };
+  ORDER_NEEDS_RETRY = "retry: expected one beside order, got none. A failing task holds up its key, and in the end all keys of its " + "partition, until its last attempt: over two hours with the default. After that it is dead, and the next task of " + "its key runs. Choose how long to wait, as in retry: { attempts: 10, delaysMs: [1000, 10000, 60000] } for 7 minutes";
 });
 
 // src/tasks/decoding/schema.ts
@@ -8235,7 +8226,7 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
         relays.push(buildRelayType(value, rank));
         continue;
       }
-      const found = definitionViolations(value, defaults);
+      const found = definitionViolations(value);
       if (isObject(value))
         found.push(...retryViolations(value, source.impliesOnError === true));
       if (found.length > 0) {
@@ -8252,7 +8243,7 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
     }
   }
   violations.push(...types.flatMap((type) => sideTopicViolations(type, sourceOfTopic)));
-  const failureTypes = resolveFailureTypes(types, defaults).filter(({ topic }) => !sourceOfTopic.has(topic));
+  const failureTypes = buildFailureTypes(types, (definition) => buildTaskType(definition, defaults, 0)).filter(({ topic }) => !sourceOfTopic.has(topic));
   for (const { topic, failuresOf } of failureTypes)
     sourceOfTopic.set(topic, `onFailed of ${failuresOf.join(", ")}`);
   violations.push(...failureTypes.flatMap((type) => failureTypeViolations(type, sourceOfTopic)));
@@ -8266,10 +8257,6 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
     throw new TaskModuleError(violations);
   types.sort((a, b) => a.topic < b.topic ? -1 : 1);
   return relays.length === 0 ? types : types.map((type) => ({ ...type, relays }));
-}
-function resolveFailureTypes(types, defaults) {
-  const retry = { delaysMs: computeCallDelays(defaults) };
-  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, retry }, defaults, 0));
 }
 function failureTypeViolations(type, sourceOfTopic) {
   const where = `${sourceOfTopic.get(type.topic)}: deadTopic and parkedTopic`;
@@ -8300,12 +8287,15 @@ function listDefinitions(source) {
     return [[source.name, undefined]];
   return source.exported.map((value, index) => [`${source.name}[${index}]`, value]);
 }
-function definitionViolations(value, defaults) {
+function definitionViolations(value) {
   if (!isObject(value)) {
     return [`expected a task definition (an object with topic, execute and onUnknown), got ${shownField(value)}`];
   }
   const definition = value;
-  const found = Object.keys(definition).filter((key) => !KEYS2.has(key)).map((key) => `unknown key "${key}"; known are ${[...KEYS2].join(", ")}`);
+  const found = Object.keys(definition).filter((key) => !KEYS2.has(key) && !REMOVED_KEYS.has(key)).map((key) => `unknown key "${key}"; known are ${[...KEYS2].join(", ")}`);
+  for (const [key, refusal] of REMOVED_KEYS)
+    if (definition[key] !== undefined)
+      found.push(`${key}: ${refusal}`);
   found.push(...topicViolations("topic", definition["topic"], TOPIC_LENGTH_MAX));
   for (const key of SIDE_TOPIC_KEYS) {
     const given = definition[key];
@@ -8332,7 +8322,7 @@ function definitionViolations(value, defaults) {
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
   found.push(...policyViolations(definition), ...scheduleViolations(definition["schedules"]));
-  found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition, defaults));
+  found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition));
   return found;
 }
 function shapeViolations2(key, given) {
@@ -8369,16 +8359,10 @@ function taskIdViolations(rule) {
   }
   return [`taskId: expected "key", { header: "name" } or a function, got ${shownField(rule)}`];
 }
-function numberViolations(definition, defaults) {
-  const found = Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range));
-  if (found.length > 0)
-    return found;
-  const backoffMs = definition["retryBackoffMs"] ?? defaults.retryBackoffMs;
-  const backoffMaxMs = definition["retryBackoffMaxMs"] ?? Math.max(backoffMs, defaults.retryBackoffMaxMs);
-  return backoffMaxMs < backoffMs ? [`retryBackoffMaxMs (${backoffMaxMs}) must not be below retryBackoffMs (${backoffMs})`] : [];
+function numberViolations(definition) {
+  return Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range));
 }
 function buildTaskType(definition, defaults, rank) {
-  const retryBackoffMs = definition.retryBackoffMs ?? defaults.retryBackoffMs;
   const { schema, topic, coalesce, limits } = definition;
   const hasApp = ["setup", "close"].some((key) => Object.hasOwn(definition, key) && definition[key]);
   const isUsed = { setup: hasApp, onFailed: Object.hasOwn(definition, "onFailed") };
@@ -8413,20 +8397,17 @@ function buildTaskType(definition, defaults, rank) {
     onFailed: isUsed.onFailed ? definition.onFailed?.bind(definition) : undefined,
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,
     concurrency: definition.concurrency ?? defaults.concurrency,
-    attemptsMax: definition.attemptsMax ?? defaults.attemptsMax,
-    retryBackoffMs,
-    retryBackoffMaxMs: definition.retryBackoffMaxMs ?? Math.max(retryBackoffMs, defaults.retryBackoffMaxMs),
-    outageMaxMs: definition.outageMaxMs ?? defaults.outageMaxMs,
     handlerTimeoutMs: definition.handlerTimeoutMs ?? defaults.handlerTimeoutMs,
     abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
     checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,
     effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs,
-    ...resolveRetry(definition, TASK_DEFAULTS)
+    ...resolveRetry(definition)
   };
 }
-var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
+  init_removed_options();
   init_values();
   init_identity();
   init_decode_json();
@@ -8444,17 +8425,12 @@ var init_resolve = __esm(() => {
   APP_VIOLATION = Symbol.for("vouch.app-violation");
   TASK_DEFAULTS = {
     concurrency: 100,
-    attemptsMax: 5,
-    retryBackoffMs: 200,
-    retryBackoffMaxMs: 1e4,
-    outageMaxMs: 3600000,
     handlerTimeoutMs: 60000,
     abortGraceMs: 1000,
     checkTimeoutMs: 1e4,
     effectSettleMs: 2000
   };
   SIDE_TOPIC_KEYS = ["deadTopic", "parkedTopic", "laterTopic"];
-  OUTAGE_MAX_MS = 2 ** 31 - 1;
   DEDUP_WINDOW_MAX_MS = 3650 * DURATION_MAX_MS;
   ON_UNKNOWN = ["execute", "drop", "park"];
   CHOICES = {
@@ -8473,10 +8449,6 @@ var init_resolve = __esm(() => {
   };
   NUMBERS = {
     concurrency: [1, CONCURRENCY_MAX],
-    attemptsMax: [1, ATTEMPTS_MAX],
-    retryBackoffMs: [0, DURATION_MAX_MS],
-    retryBackoffMaxMs: [0, DURATION_MAX_MS],
-    outageMaxMs: [0, OUTAGE_MAX_MS],
     handlerTimeoutMs: [1, DURATION_MAX_MS],
     abortGraceMs: [1, DURATION_MAX_MS],
     checkTimeoutMs: [1, DURATION_MAX_MS],
@@ -8976,8 +8948,7 @@ function parseCall(request, parsed) {
       token,
       attempt,
       isLastAttempt: run.get("isLastAttempt") === "true",
-      group,
-      hasRetryPolicy: run.has("retry")
+      group
     },
     nodeKeys: run.get("keys")?.split(" ") ?? null
   };
@@ -11481,7 +11452,7 @@ class Handlers {
     };
     const { attempt, isLastAttempt, token } = call;
     const type = this.#types.get(call.topic);
-    const { app, check, givenExecute, handlerTimeoutMs, retryDelaysMs } = type;
+    const { app, check, givenExecute, handlerTimeoutMs } = type;
     return {
       app: app?.value,
       signal,
@@ -11493,7 +11464,6 @@ class Handlers {
       yieldTurn: () => this.#node.call("roundTrip").finally(() => signal.throwIfAborted()),
       send,
       hasCheck: check !== null,
-      hasRetryPolicy: retryDelaysMs !== undefined,
       handlerTimeoutMs,
       givenExecute,
       remakeTask: () => this.#buildTask(type, { ...call, payload: null }),
@@ -11568,7 +11538,13 @@ var init_handlers = __esm(() => {
 });
 
 // src/sdk/testing/test-cell.ts
+function refuseRemovedOptions(options) {
+  const given = [...REMOVED_KEYS].filter(([key]) => isObject(options) && (key in options));
+  if (given.length > 0)
+    throw new ConfigurationError(given.map(([key, refusal]) => `${key}: ${refusal}`));
+}
 async function startTestCell(tasks, options = {}) {
+  refuseRemovedOptions(options);
   knownFields("options", options, OPTIONS3);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);
@@ -11695,6 +11671,8 @@ var init_test_cell = __esm(() => {
   init_task_fields();
   init_waits();
   init_with_error();
+  init_errors();
+  init_removed_options();
   init_values();
   init_apps();
   init_resolve();

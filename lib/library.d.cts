@@ -1176,14 +1176,6 @@ export declare interface NodeOptions {
     readonly startAt?: NodeConfig["startAt"];
     /** Part of every task's identity; raise it to run a topic again on purpose. Default: 0. */
     readonly dedupEpoch?: NodeConfig["dedupEpoch"];
-    /** Without retry: attempts of a failing task before it becomes a dead letter. Default: 5. */
-    readonly attemptsMax?: NodeConfig["attemptsMax"];
-    /** Without retry: wait before the second attempt; doubles with each, with jitter. Default: 200 ms. */
-    readonly retryBackoffMs?: NodeConfig["retryBackoffMs"];
-    /** Without retry: longest wait between two attempts. Default: 10000 ms. */
-    readonly retryBackoffMaxMs?: NodeConfig["retryBackoffMaxMs"];
-    /** Without retry: how long a failing task is retried in an outage; 0: every failure uses an attempt. Default: 3600000 ms. */
-    readonly outageMaxMs?: NodeConfig["outageMaxMs"];
     /** A task that must wait longer than this moves from TOPIC to TOPIC.later. Default: 30000 ms. */
     readonly retryInPlaceMs?: NodeConfig["retryInPlaceMs"];
     /** A handler that runs longer is aborted; its end is then unknown. Default: 60000 ms. */
@@ -1402,10 +1394,6 @@ export declare const nodeOptions: {
     checkConcurrency: Option<number>;
     startAt: Option<"committed" | "earliest" | "latest" | "wait">;
     dedupEpoch: Option<number>;
-    attemptsMax: Option<number>;
-    retryBackoffMs: Option<number>;
-    retryBackoffMaxMs: Option<number>;
-    outageMaxMs: Option<number>;
     retryInPlaceMs: Option<number>;
     handlerTimeoutMs: Option<number>;
     abortGraceMs: Option<number>;
@@ -1580,7 +1568,7 @@ export declare class NothingHappened extends Error {
     readonly retryAfterMs: number | undefined;
     /**
      * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits at least that long.
-     * Without `retry`, the failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with
+     * A response as the `cause` does the same with
      * its `Retry-After`.
      */
     constructor(message?: string, options?: {
@@ -2521,28 +2509,12 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * When a failing task runs again. Each failure uses one attempt, also a refusal or a timeout; `Snooze` uses none.
      * After a failure that may have had an effect, the check or `onUnknown` decides first.
      *
-     * - `{ attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] }` tries for about two hours.
+     * - `{ attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] }`, the default, tries for over two hours.
      * - `{ delaysMs: [DAY, 3 * DAY, 7 * DAY] }` tries on days 0, 1, 4 and 11.
      *
-     * It needs a `check` or an `onError` beside it. It replaces `attemptsMax`, `retryBackoffMs`, `retryBackoffMaxMs` and
-     * `outageMaxMs`, also those of the node. Without it, those four apply.
+     * With `order` it is required, because a task that waits holds up its key, and in the end its partition.
      */
     readonly retry?: RetryPolicy;
-    /** How many attempts a failing task gets before it is dead. Default: 5, or the node's `--attempts-max`. */
-    readonly attemptsMax?: number;
-    /**
-     * The wait before the second attempt. It doubles with each further one, up to `retryBackoffMaxMs`. So a wait of
-     * 10,000 never doubles unless you raise that too. Default: 200, or the node's `--retry-backoff-ms`.
-     */
-    readonly retryBackoffMs?: number;
-    /** Where the doubling of `retryBackoffMs` ends. Default: 10,000, or the node's `--retry-backoff-max-ms`. */
-    readonly retryBackoffMaxMs?: number;
-    /**
-     * For how long a task is retried while its service is down or busy. Those failures use no attempts. But if a retry
-     * may repeat an effect, the task runs at most twice `attemptsMax` times, with waits that span this time. 0: every
-     * failure counts. Default: 3,600,000, or the node's `--outage-max-ms`.
-     */
-    readonly outageMaxMs?: number;
     /**
      * A handler that runs longer is aborted, and its outcome is unknown.
      * Default: 60,000, or the node's `--handler-timeout-ms`.

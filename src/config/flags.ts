@@ -4,6 +4,7 @@ import { describeError } from "../util/errors.ts";
 import { isContent, NOT_A_PATH, withoutPath } from "../util/files/followed-file.ts";
 import type { SecretVariable } from "../util/files/secret-source.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
+import { REMOVED_OPTIONS } from "../util/removed-options.ts";
 import { isExactArgument } from "./exact-text.ts";
 import { environmentName, flagName, type OptionTable } from "./option.ts";
 
@@ -46,6 +47,10 @@ const CONFIG = "--config";
 export const ENV_FILE = "--env-file";
 const SECRET_NAME = /pas+w|pass|pwd|secret|token|auth|jaas/i;
 
+const REMOVED_FLAGS: ReadonlyMap<string, Target> = new Map(
+  [...REMOVED_OPTIONS].map(([key, refusal]) => [`--${flagName(key)}`, { key, takesValue: true, refusal }]),
+);
+
 /**
  * Reads `--name value`, `--name=value`, `--switch` and `--no-switch`. Arguments after `--` are not flags. `usage` lists
  * the arguments without a dash: `<topic>`, `[file]`, `[more…]`.
@@ -85,7 +90,7 @@ export function readFlags(
       index++;
     }
     if (target === undefined) {
-      const suggestion = suggestClosest(flag, [...targets.keys()]);
+      const suggestion = suggestClosest(flag, [...targets.keys().filter((each) => !REMOVED_FLAGS.has(each))]);
       violations.push(`${flag}: no such option${suggestion}`);
       hasStrayFlag ||= suggestion === "";
     } else takeFlag(raw, target, flag, value, violations);
@@ -134,7 +139,7 @@ function acceptsValue(table: OptionTable, { key, takesValue, secret, refusal }: 
 }
 
 function flagTargets(table: OptionTable): Map<string, Target> {
-  const targets = new Map<string, Target>();
+  const targets = new Map(REMOVED_FLAGS);
   for (const key of [CONFIG, ENV_FILE]) targets.set(key, { key, takesValue: true });
   for (const [key, entry] of Object.entries(table)) {
     const flag = flagName(key, entry);

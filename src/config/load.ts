@@ -6,6 +6,7 @@ import { describeError } from "../util/errors.ts";
 import { JsonScanner } from "../util/json-scanner.ts";
 import { type SecretSource, SecretVariable } from "../util/files/secret-source.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
+import { REMOVED_OPTIONS } from "../util/removed-options.ts";
 import { isJsonObject } from "../util/values.ts";
 import { isExactVariable } from "./exact-text.ts";
 import { suggestClosest, type Flags, type Raw, type RawByKey, readFlags, readSecretFile, REFUSED } from "./flags.ts";
@@ -64,6 +65,7 @@ const SERVICE_LINK = /_SERVICE_(HOST|PORT)(_.*)?$|_PORT_\d+_(TCP|UDP|SCTP)(_.*)?
 const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
 
 const CONFIG_ENVIRONMENT = "VOUCH_CONFIG";
+const REMOVED_VARIABLES = new Map([...REMOVED_OPTIONS].map(([key, refusal]) => [environmentName(key), refusal]));
 const SHOWN_MAX = 200;
 
 /**
@@ -159,6 +161,7 @@ function readCode(table: OptionTable, inCode: Readonly<Record<string, unknown>>,
   for (const [key, value] of Object.entries(inCode)) {
     if (value === undefined) continue;
     if (Object.hasOwn(table, key)) raw.set(key, { value, source: key });
+    else if (REMOVED_OPTIONS.has(key)) violations.push(`${key}: ${REMOVED_OPTIONS.get(key)}`);
     else violations.push(`${key}: no such option${suggestClosest(key, Object.keys(table))}`);
   }
   return raw;
@@ -184,6 +187,7 @@ function readEnvironment(table: OptionTable, environment: Sources["environment"]
     else if (value !== undefined && !isExactVariable(name, value)) violations.push(`${name}: ${NOT_UTF8}`);
     else if (value !== undefined) raw.set(key, { value, source: name });
   }
+  for (const [name, refusal] of REMOVED_VARIABLES) if (environment[name]) violations.push(`${name}: ${refusal}`);
   for (const { name, hint } of unknownVariables(table, environment))
     if (hint !== "") violations.push(`${name}: no such option in the environment${hint}`);
   return raw;
@@ -201,6 +205,7 @@ function unknownVariables(table: OptionTable, environment: Sources["environment"
   );
   return Object.entries(environment)
     .filter(([name, value]) => name.startsWith("VOUCH_") && !names.includes(name) && !isCommandOption(name, value))
+    .filter(([name]) => !REMOVED_VARIABLES.has(name))
     .map(([name]) => ({ name, hint: asFlag.get(name) ?? suggestClosest(name, names) }));
 }
 
@@ -241,7 +246,8 @@ function readFile(path: string, table: OptionTable, known: OptionTable, violatio
     const key = name.endsWith("File") && known[name.slice(0, -4)]?.secret === true ? name.slice(0, -4) : name;
     const source = `${name} in ${path}`;
     if (!Object.hasOwn(known, key) && isCommandOption(name, value)) continue;
-    if (!Object.hasOwn(known, key))
+    if (REMOVED_OPTIONS.has(key)) violations.push(`${source}: ${REMOVED_OPTIONS.get(key)}`);
+    else if (!Object.hasOwn(known, key))
       violations.push(`${source}: no such option${suggestClosest(name, Object.keys(known))}`);
     else if (!Object.hasOwn(table, key)) continue;
     else if (raw.has(key)) violations.push(`${source}: expected ${key} or ${key}File, got both`);

@@ -44,7 +44,7 @@ export function probeIndex(number: number, count: number): number {
 }
 
 /** Lets one task at a time find out whether a topic works again. The pause after each failure doubles. */
-export class Probes {
+class Probes {
   #nextAt = 0;
   #pauseMs = 0;
   #running: RecordPosition | null = null;

@@ -41,11 +41,7 @@ function emitWrite(state: SharedState, partition: PartitionState, offset: number
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
   const uncounted = kind === "later" ? partition.waits.uncountedRetries.get(offset) : undefined;
   const uncountedRetries = uncounted && {
-    uncountedRetries: {
-      count: uncounted.count,
-      agoMs: state.ctx.now - uncounted.since,
-      ...(uncounted.isKeyDown && { isKeyDown: uncounted.isKeyDown }),
-    },
+    uncountedRetries: { count: uncounted.count, agoMs: state.ctx.now - uncounted.since },
   };
   const runs = kind === "dead" ? undefined : partition.waits.runs.get(offset);
   const failedAt = kind === "later" ? partition.waits.failedAt.get(offset) : undefined;

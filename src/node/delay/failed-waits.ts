@@ -1,8 +1,8 @@
 /**
  * The records in partition 0 of `<topic>.later` that wait because their service is down or busy, for the overview.
- * Delays, snoozes, reschedules and the definition's own back-offs are not kept, so the table is empty in a healthy topic.
+ * Delays, snoozes, reschedules and the definition's own delays are not kept, so the table is empty in a healthy topic.
  */
-import { type BackOff, isOwnBackOff } from "../../core/protocol/back-off.ts";
+import { isOwnDelay, type RetryDelays } from "../../core/protocol/back-off.ts";
 import { LONG_WAIT_MS, type LongWait } from "../../admin/api/long-waits.ts";
 import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
 import { peekHeaderText } from "../../tasks/records/headers.ts";
@@ -14,11 +14,11 @@ const COLUMNS = { sinceMs: Float64Array, dueAtMs: Float64Array, cause: Uint8Arra
 const CAUSES = ["service-down", "outage"] as const;
 
 export class FailedWaits {
-  readonly #backOff: BackOff;
+  readonly #delays: RetryDelays;
   #table = new OffsetTable(COLUMNS);
 
-  constructor(backOff: BackOff) {
-    this.#backOff = backOff;
+  constructor(delays: RetryDelays) {
+    this.#delays = delays;
   }
 
   /** Call this for each waiting record, in the order of their offsets. */
@@ -30,7 +30,7 @@ export class FailedWaits {
     const sinceMs = parseTime(peekHeaderText(record, DeadLetterHeader.uncountedSince)) || nowMs;
     const attempts = Number(peekHeaderText(record, DeadLetterHeader.attempts)) || 0;
     const isRescheduled = dueAtMs === parseRunAt(record);
-    if (isRescheduled || isOwnBackOff(this.#backOff, attempts, uncounted, dueAtMs - sinceMs)) return;
+    if (isRescheduled || (uncounted === null && isOwnDelay(this.#delays, attempts, dueAtMs - sinceMs))) return;
     const row = this.#table.add(record.offset);
     const { columns } = this.#table;
     columns.sinceMs[row] = sinceMs;

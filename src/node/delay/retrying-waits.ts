@@ -4,9 +4,9 @@
  *
  * Its columns come last in a snapshot, where 0.9.0 ignores them. A snapshot of 0.9.0 lacks them. Then every record
  * that could be a retry gets an *unread* row, and `readSome` looks at these records while tasks already move. For
- * example, with a back-off of at most 10 s, that leaves out a million reminders that are due tomorrow.
+ * example, with delays of at most 10 s, that leaves out a million reminders that are due tomorrow.
  */
-import { type BackOff, longestOwnWaitMs } from "../../core/protocol/back-off.ts";
+import { longestOwnWaitMs, type RetryDelays } from "../../core/protocol/back-off.ts";
 import type { RetryingShare } from "../../admin/api/retrying.ts";
 import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
 import { peekHeaderText } from "../../tasks/records/headers.ts";
@@ -24,13 +24,13 @@ const READ_RECORDS_MAX = 500;
 const READ_BYTES_MAX = 1024 * 1024;
 
 export class RetryingWaits {
-  readonly #backOff: BackOff;
+  readonly #delays: RetryDelays;
   #table = new OffsetTable(COLUMNS);
   /** No row below this offset is unread. Infinity if none is. */
   #unreadFrom = Infinity;
 
-  constructor(backOff: BackOff) {
-    this.#backOff = backOff;
+  constructor(delays: RetryDelays) {
+    this.#delays = delays;
   }
 
   get isComplete(): boolean {
@@ -39,7 +39,7 @@ export class RetryingWaits {
 
   /** A retry that is due later than this from now is in `FailedWaits`, unless an operator has rescheduled it. */
   get horizonMs(): number {
-    return longestOwnWaitMs(this.#backOff);
+    return longestOwnWaitMs(this.#delays);
   }
 
   /** Call this for each waiting record, in the order of their offsets. */

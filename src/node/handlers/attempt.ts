@@ -189,10 +189,6 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     return this.#type.check !== null;
   }
 
-  get hasRetryPolicy(): boolean {
-    return this.#type.retryDelaysMs !== undefined;
-  }
-
   get handlerTimeoutMs(): number {
     return this.#type.handlerTimeoutMs;
   }

@@ -9,7 +9,6 @@ import { quarantineStart } from "../../core/leader/quarantine/quarantine.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import { LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { NodeCore } from "../../core/node.ts";
-import { isOwnBackOff } from "../../core/protocol/back-off.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
 import { isFinalPhase } from "../../core/replica/partition-table.ts";
 import { LONG_WAIT_MS, type LongWait } from "../../admin/api/long-waits.ts";
@@ -32,7 +31,7 @@ export function findLongWaits({ ctx, member: { state }, leader }: NodeCore, now:
   let waitingDuplicates = 0;
   for (const partition of state.partitions.values()) {
     const { doubts, waits, committable, partitionId } = partition;
-    // With `outageMaxMs: 0`, a `Retry-After` leaves no uncounted retry. Its task shows once it holds up the commits.
+    // A `Retry-After` leaves no uncounted retry. Its task shows once it holds up the commits.
     for (const offset of new Set([committable, ...doubts.keys(), ...waits.uncountedRetries.keys()])) {
       const since = waits.uncountedRetries.get(offset)?.since ?? doubts.get(offset)?.since;
       const forMs = Math.round(
@@ -63,7 +62,7 @@ export function findLongWaits({ ctx, member: { state }, leader }: NodeCore, now:
 
 /** Returns null for a wait that the user has asked for, or that a healthy task would have too. */
 function findCause(
-  { state, now }: WaitFinder,
+  { state }: WaitFinder,
   partition: PartitionState,
   offset: number,
   reason: WaitReason,
@@ -78,10 +77,7 @@ function findCause(
   const isDoubtKept = doubts.has(offset) && KEEPS_DOUBT.has(reason);
   if (!FOLLOWS_FAILURE.has(reason)) return isDoubtKept ? "doubt" : null;
   // A throttle keeps the check from being asked, so the check is not at fault.
-  if (uncounted === undefined) return isDoubtKept ? "service-down" : null;
-  const waitMs = Math.max(now, waits.startsAt.get(offset) ?? 0) - uncounted.since;
-  if (isOwnBackOff(state.ctx.topic(partitionId), partition.attemptsOf(offset), uncounted.count, waitMs)) return null;
-  return uncounted.count === 0 ? "outage" : "service-down";
+  return uncounted !== undefined || isDoubtKept ? "service-down" : null;
 }
 
 /** One entry for each partition and silent node. The holder "" stands for the nodes from before a cold start. */

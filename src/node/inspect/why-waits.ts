@@ -11,9 +11,8 @@ import type { PartitionState } from "../../core/member/partition/partition-state
 import { Flag, isFinal, LocalTaskState } from "../../core/member/partition/task-life.ts";
 import { type Reason, whyLaneWaits, whyNodeWaits, whyNoSlot } from "../../core/member/scheduler/reasons.ts";
 import type { MemberState } from "../../core/member/state/state.ts";
-import { isOwnBackOff } from "../../core/protocol/back-off.ts";
+import { isOwnDelay } from "../../core/protocol/back-off.ts";
 import { ClaimVerdict } from "../../core/protocol/messages.ts";
-import { hasRetryPolicy } from "../../core/protocol/settings.ts";
 import type { WaitReason } from "./wait-reasons.ts";
 import { WaitingDuplicates } from "./waiting-duplicates.ts";
 
@@ -142,8 +141,8 @@ export class WaitFinder {
     const topic = ctx.topic(partitionId);
     const attempts = partition.attemptsOf(offset);
     const waitMs = (waits.startsAt.get(offset) ?? 0) - this.now;
-    if (hasRetryPolicy(topic) && uncounted === undefined && attempts > 0 && waitMs > 0) {
-      if (isOwnBackOff(topic, attempts, null, waitMs)) return "retry-delay";
+    if (uncounted === undefined && attempts > 0 && waitMs > 0) {
+      if (isOwnDelay(topic, attempts, waitMs)) return "retry-delay";
       return partition.has(offset, Flag.failedHere) ? "service-down" : "inherited-time";
     }
     const hasStoredPause = waits.storedDueTime(offset) > ctx.cellMs;
@@ -151,7 +150,6 @@ export class WaitFinder {
     const { hasCheck, onUnknown } = topic;
     const mayHaveRun = doubt?.lastVerdict === ClaimVerdict.adopted && !doubt.isRerunWithoutDoubt;
     if (mayHaveRun && (hasCheck || onUnknown !== "execute")) return "back-off-in-doubt";
-    if (uncounted?.count === 0) return "outage";
     return uncounted !== undefined || hasStoredPause ? "service-down" : "back-off";
   }
 

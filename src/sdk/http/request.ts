@@ -3,7 +3,7 @@
  * A field that it lacks throws when user code reads it, and is never made up.
  */
 import type { IncomingMessage } from "node:http";
-import type { BatchingContext, GroupContext, Task } from "../../tasks/definition/define.ts";
+import type { GroupContext, Task } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { ServiceResponse } from "../../tasks/http/responses.ts";
@@ -29,10 +29,7 @@ export interface Call {
   readonly id: string;
   readonly reference: string;
   readonly position: Partial<Pick<Task<unknown>, "partition" | "offset" | "timestampMs">>;
-  readonly context: Pick<
-    GroupContext & BatchingContext,
-    "token" | "attempt" | "isLastAttempt" | "group" | "hasRetryPolicy"
-  >;
+  readonly context: Pick<GroupContext, "token" | "attempt" | "isLastAttempt" | "group">;
   /** Which of the keys that only a node can apply are set in the node's definition. Null if the request omits them. */
   readonly nodeKeys: readonly string[] | null;
 }
@@ -67,7 +64,6 @@ export function parseCall(request: IncomingMessage, parsed: object): Call | Serv
       attempt,
       isLastAttempt: run.get("isLastAttempt") === "true",
       group,
-      hasRetryPolicy: run.has("retry"),
     },
     nodeKeys: run.get("keys")?.split(" ") ?? null,
   };

@@ -14,7 +14,9 @@ import { parseRunAtOption } from "../../tasks/sending/task-fields.ts";
 import { checkedWaitTimeout } from "../client/waits.ts";
 import { checkedWithError, readStatusOptions } from "../client/with-error.ts";
 import type { TaskName } from "../../tasks/records/task-id.ts";
-import { shown } from "../../util/values.ts";
+import { ConfigurationError } from "../../util/errors.ts";
+import { REMOVED_KEYS } from "../../util/removed-options.ts";
+import { isObject, shown } from "../../util/values.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { type CloseApps, hasApp, openApps } from "../../tasks/definition/apps.ts";
 import { resolveTasks } from "../../tasks/loading/resolve.ts";
@@ -117,6 +119,11 @@ const TIMEOUT_MS = 4_000;
 const TIMEOUT_MS_MAX = 60_000;
 const SILENT: TaskLogger = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
+function refuseRemovedOptions(options: unknown): void {
+  const given = [...REMOVED_KEYS].filter(([key]) => isObject(options) && key in options);
+  if (given.length > 0) throw new ConfigurationError(given.map(([key, refusal]) => `${key}: ${refusal}`));
+}
+
 /**
  * Starts a cell of one node on an embedded log of its own. `tasks` is a task module's default export; its functions
  * run in this process.
@@ -137,6 +144,7 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   tasks: Tasks,
   options: TestCellOptions = {},
 ): Promise<Required<TestCell<Tasks>>> {
+  refuseRemovedOptions(options);
   knownFields("options", options, OPTIONS);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);

@@ -94,11 +94,11 @@ export function formatRunHeader(
     reference,
     id,
     keys: nodeKeys.join(" "),
+    retry: true, // without it, the `createHandler` of 0.10.0 puts no retries into batches
   };
   const header = new URLSearchParams();
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null) header.set(name, String(value));
-  if (context.hasRetryPolicy === true) header.set("retry", "true");
   return header.toString();
 }
 

@@ -169,23 +169,22 @@ export function computeWaitingState(
 }
 
 /**
- * The header `vouch-runs`: the numbers of `packRuns`, then `Runs.aborted`, `isKeyDown` and `Runs.afterUnknown`, as far as
+ * The header `vouch-runs`: the numbers of `packRuns`, then `Runs.aborted`, a reserved number and `Runs.afterUnknown`, as far as
  * needed. These have no headers of their own, because older releases ignore further numbers, but take an unknown header
  * for the user's.
  */
-function formatRuns(runs: Runs, isKeyDown: boolean): string {
+function formatRuns(runs: Runs): string {
   const { aborted = 0, afterUnknown = 0 } = runs;
-  const more = [aborted, Number(isKeyDown), ...(afterUnknown > 0 ? [afterUnknown] : [])];
+  const more = [aborted, 0, ...(afterUnknown > 0 ? [afterUnknown] : [])];
   return [...packRuns(runs), ...(more.some((number) => number > 0) ? more : [])].join();
 }
 
-function parseRuns(headers: TaskRecord["headers"]): { readonly runs: Runs; readonly isKeyDown: boolean } | null {
+function parseRuns(headers: TaskRecord["headers"]): Runs | null {
   const text = readHeaderText(headers, DeadLetterHeader.runs);
   if (!/^\d{1,9}(,\d{1,9})+$/.test(text)) return null;
   const numbers = text.split(",").map(Number);
-  const [, , , aborted = 0, isKeyDown, afterUnknown = 0] = numbers;
-  const runs = { ...unpackRuns(numbers), ...(aborted > 0 && { aborted }), ...(afterUnknown > 0 && { afterUnknown }) };
-  return { runs, isKeyDown: isKeyDown === 1 };
+  const [, , , aborted = 0, , afterUnknown = 0] = numbers;
+  return { ...unpackRuns(numbers), ...(aborted > 0 && { aborted }), ...(afterUnknown > 0 && { afterUnknown }) };
 }
 
 /**
@@ -212,8 +211,7 @@ export function toWaitingRecord(
     ...(value === null ? [[DeadLetterHeader.noValue, "true"] as const] : []),
   ];
   if (isBacklog) laterHeaderList.push([DeadLetterHeader.backlog, new Date(dueAtMs).toISOString()]);
-  if (runs !== undefined)
-    laterHeaderList.push([DeadLetterHeader.runs, formatRuns(runs, uncountedRetries?.isKeyDown === true)]);
+  if (runs !== undefined) laterHeaderList.push([DeadLetterHeader.runs, formatRuns(runs)]);
   if (uncountedRetries !== undefined) {
     laterHeaderList.push(
       [DeadLetterHeader.uncountedRetries, String(uncountedRetries.count)],
@@ -402,7 +400,7 @@ export class DueRecord implements TaskRecord {
   }
 
   get runs(): Runs | null {
-    return parseRuns(this.laterHeaders)?.runs ?? null;
+    return parseRuns(this.laterHeaders);
   }
 
   /** Returns the task's uncounted retries so far, or null if it has had none. */
@@ -411,8 +409,7 @@ export class DueRecord implements TaskRecord {
     if (count === null) return null;
     const sinceMs = parseTime(readHeaderText(this.laterHeaders, DeadLetterHeader.uncountedSince));
     if (Number.isNaN(sinceMs)) return null;
-    const isKeyDown = parseRuns(this.laterHeaders)?.isKeyDown === true;
-    return { count, agoMs: Math.max(0, nowMs - sinceMs), ...(isKeyDown && { isKeyDown }) };
+    return { count, agoMs: Math.max(0, nowMs - sinceMs) };
   }
 
   /** The last error before the record moved. */

@@ -18,7 +18,6 @@
  */
 import type { PartitionId } from "../../protocol/identity.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
-import { hasRetryPolicy } from "../../protocol/settings.ts";
 import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../../collections/ranges.ts";
 import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import {
@@ -106,10 +105,8 @@ export function buildCommitContent(
   // Merged ranges can reserve an unlisted task, and then it may start on this commit.
   const reservesUnlisted = unlisted.some((offset) => covers(mayRun.ranges, offset));
   const hasUnlistedSideRecords = mayMove || reservesUnlisted || partition.mayHaveUnlistedSideRecord(position);
-  // For tasks that wait in this partition because of `order: "key"`. `cellMs` is the cluster's wall-clock time.
-  const dueTimes = hasRetryPolicy(state.ctx.topic(partition.partitionId))
-    ? partition.waits.dueTimesOfUnfinished()
-    : partition.waits.dueAfter(state.ctx.cellMs);
+  // For tasks that wait in this partition because of `order: "key"`.
+  const dueTimes = partition.waits.dueTimesOfUnfinished();
   return { finals: new Uint8Array(finals), mayRun: mayRun.ranges, attempts, dueTimes, hasUnlistedSideRecords };
 }
 

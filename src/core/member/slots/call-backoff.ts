@@ -13,6 +13,7 @@
  * `TopicSlots` owns it. The ready queue chooses the probe.
  */
 import type { Context } from "../../context.ts";
+import { BACKOFF_MAX_MS, BACKOFF_MIN_MS } from "../../protocol/back-off.ts";
 import { PROBE_INTERVAL_MS } from "../../protocol/settings.ts";
 
 export class CallBackoff {
@@ -25,11 +26,9 @@ export class CallBackoff {
   /** How long the pause is if the service names none. */
   #backoffMs = 0;
   readonly #ctx: Context;
-  readonly #topic: number;
 
-  constructor(ctx: Context, topic: number) {
+  constructor(ctx: Context) {
     this.#ctx = ctx;
-    this.#topic = topic;
   }
 
   get isActive(): boolean {
@@ -65,11 +64,10 @@ export class CallBackoff {
    * when the last one did.
    */
   refused(retryAfterMs: number, succeededAt: number, isQuota: boolean): void {
-    const { now, settings } = this.#ctx;
+    const { now } = this.#ctx;
     // Calls that were under way together are refused together, and count once.
     if (!this.isActive) {
-      const { retryBackoffMs, retryBackoffMaxMs } = settings.topics[this.#topic]!;
-      this.#backoffMs = Math.min(retryBackoffMaxMs, succeededAt < this.until ? 2 * this.#backoffMs : retryBackoffMs);
+      this.#backoffMs = Math.min(BACKOFF_MAX_MS, succeededAt < this.until ? 2 * this.#backoffMs : BACKOFF_MIN_MS);
       this.#beganAt = now;
       this.#nextProbeAt = now + PROBE_INTERVAL_MS;
       this.probes = 0;

@@ -1,5 +1,4 @@
 /** Converts an unresolved task and its dead letter into the JSON of `/failed/tasks` and `/task/story`. */
-import { hasRetryPolicy } from "../../../core/protocol/settings.ts";
 import type { FailedTask, OpenTask, ShownBytes } from "../../../admin/api/failures.ts";
 import { decodeUtf8Strictly } from "../../../util/utf8.ts";
 import { isUserDefined, type TaskType } from "../../../tasks/definition/task-type.ts";
@@ -17,7 +16,7 @@ import { NO_HEADERS, type TaskRecord } from "../../../backends/task-log/task-log
 import { readCancelled, readFailureOffset, readSinceMs } from "../../unresolved/entry-records.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "./failure-index.ts";
 
-export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "retryDelaysMs" | "attemptsMax">>;
+export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "attemptsMax">>;
 
 const SHOWN_BYTES_MAX = 64 * 1024;
 const LISTED_BYTES_MAX = 256;
@@ -71,9 +70,9 @@ export function toOpenTask(
   };
 }
 
-/** The attempts of the topic's `retry`. The automatic rules have no such number, because they leave failures uncounted. */
+/** The attempts of the topic's `retry`. Unknown on a node without its definition. */
 export function plannedAttempts(tasks: readonly RetriedType[], topic: string): number | undefined {
-  return tasks.find((type) => type.topic === topic && hasRetryPolicy(type))?.attemptsMax;
+  return tasks.find((type) => type.topic === topic)?.attemptsMax;
 }
 
 /** Returns the record's key, value and headers, without the headers that describe its failure. */

@@ -5,7 +5,6 @@
  */
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
-import { hasRetryPolicy } from "../../../core/protocol/settings.ts";
 import { getFromMember, type NodeReply, memberUrl } from "../../../admin/requests/node-request.ts";
 import { type CellView, collectStatus, isStatus } from "../../../admin/requests/cell-status.ts";
 import type { CellFacts, NodeHistory, NodeSamples } from "../../../admin/cell-health/cell-facts.ts";
@@ -82,11 +81,9 @@ export class CellMonitor implements Disposable {
     const checkErrors = status.topics
       .map((topic, number) => ({ topic, error: parts.runner.checkError(number) }))
       .filter(({ error }) => error !== "");
-    const failedTasks = parts.settings.topics
-      .filter(hasRetryPolicy)
-      .flatMap(({ name: topic }) =>
-        parts.runner.lastFailedTasks(status.topics.indexOf(topic)).map((each) => ({ topic, ...each })),
-      );
+    const failedTasks = parts.settings.topics.flatMap(({ name: topic }) =>
+      parts.runner.lastFailedTasks(status.topics.indexOf(topic)).map((each) => ({ topic, ...each })),
+    );
     return {
       incarnation: status.core.incarnation,
       ...history,
