@@ -12,7 +12,7 @@ const endsOf = (member: OneMember): number[] =>
   member.all("write-rows").flatMap(({ rows }) => rows.flatMap(({ ends }) => [...ends]));
 
 function delayed(): OneMember {
-  const member = granted(1, { topic: { retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 } });
+  const member = granted(1, { topic: { retryDelaysMs: [60_000] } });
   member.end(0, "failure");
   member.step({ type: "side-topic-result", partitionId: 0, offset: 0, acknowledged: true });
   return member;

@@ -6,7 +6,7 @@ import { buildCommitContent } from "../../src/core/member/commits/commit-content
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
 import { granted, OneMember } from "./one-member.ts";
 
-const PATIENT = { topic: { retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 } };
+const PATIENT = { topic: { retryDelaysMs: [60_000] } };
 
 function written(member: OneMember, offset = 0): void {
   member.step({ type: "side-topic-result", partitionId: 0, offset, acknowledged: true });

@@ -5,7 +5,7 @@ import { topicWaits } from "../../src/node/inspect/task-waits.ts";
 import { Cell, type CellOptions } from "../support/cell.ts";
 import { BusyNode, endsOf } from "./scheduler/busy-node.ts";
 
-const SLOW_RETRIES = { order: "key", retryBackoffMs: 20_000, retryBackoffMaxMs: 20_000 } as const;
+const SLOW_RETRIES = { order: "key", retryDelaysMs: [20_000] } as const;
 
 /** The owner of partition 0 never leads. */
 function ownedByMember(options: CellOptions) {
@@ -78,7 +78,7 @@ function holderOf(cell: Cell, offset: number): string {
 test.each(["failure", "threw"] as const)(
   "R11: after %s, a task gives its grant back, and keeps its attempts, its due time and its doubt",
   (outcome) => {
-    const { cell } = ownedByMember({ topic: { retryBackoffMs: 16_000, retryBackoffMaxMs: 16_000 } });
+    const { cell } = ownedByMember({ topic: { retryDelaysMs: [16_000] } });
     cell.handler = ({ attempt }) => ({ ms: 5, outcome: attempt === 1 ? outcome : "success" });
     cell.produce(0, "x");
     cell.advance(7_000);
@@ -110,7 +110,7 @@ test.each([
   ["threw", { order: "key" }],
   ["threw", { limits: { perKey: { concurrency: 2 } } }],
 ] as const)("R11: after %s in a topic with %j, tasks without their grants still count as waiting", (outcome, topic) => {
-  const node = new BusyNode([{ hasCheck: true, retryBackoffMs: 8_000, ...topic }]);
+  const node = new BusyNode([{ hasCheck: true, retryDelaysMs: [8_000], ...topic }]);
   node.send(3, () => ({ outcome }), { keyOf: (i) => i + 1 });
   node.run(2_500);
   expect(topicWaits(node.state, node.now)).toMatchObject([{ waiting: 3, waitsFor: "a back-off or a run-at" }]);

@@ -66,7 +66,7 @@ test("J5: a record that was given back is new when a record with an equal hash r
 });
 
 test.each(["failure", "threw"] as const)("R15a: an attempt ends with %s: the next commit counts it", (outcome) => {
-  const member = granted(1, { topic: { hasCheck: true, retryBackoffMs: 5_000 } });
+  const member = granted(1, { topic: { hasCheck: true, retryDelaysMs: [5_000] } });
   member.tick(500);
   member.commitAll();
   member.end(0, outcome);
@@ -88,7 +88,7 @@ test.each([
   ["all its runs may be uncounted", 3, []],
   ["two of its three runs may be uncounted", 2, [0, 1]],
 ])("R15a: a failing topic gives attempts back, and %s: the next commit counts the rest", (_, uncountedMax, left) => {
-  const topic = { hasCheck: true, retryBackoffMs: 100, attemptsMax: 5, outageMaxMs: 60_000 };
+  const topic = { hasCheck: true, retryDelaysMs: [100], attemptsMax: 5, outageMaxMs: 60_000 };
   const member = granted(1, { topic });
   for (let runs = 1; runs <= 3; runs++) {
     expect(member.started).toHaveLength(runs);
@@ -664,7 +664,7 @@ test("R23b: a run that ended unknown does not count as failed: the node asks abo
 });
 
 function threwOnce(attemptsMax: number): OneMember {
-  const member = granted(1, { topic: { hasCheck: true, attemptsMax, retryBackoffMs: 1_000 } });
+  const member = granted(1, { topic: { hasCheck: true, attemptsMax, retryDelaysMs: [1_000] } });
   member.end(0, "threw");
   member.tick(5);
   expect([...member.report.doubts.at(-1)!.openRuns]).toEqual([LastRunEnd.threw]);
@@ -703,7 +703,7 @@ test("a record whose check finds no usable id or time is dead at once", () => {
 });
 
 test("if a record cannot be decoded yet, the node tries again after a growing pause and counts no attempt", () => {
-  const member = granted(1, { topic: { attemptsMax: 1, retryBackoffMs: 400 } });
+  const member = granted(1, { topic: { attemptsMax: 1, retryDelaysMs: [400] } });
   for (const [times, pauseMs] of [
     [1, 400],
     [2, 800],
@@ -721,7 +721,7 @@ test("if a record cannot be decoded yet, the node tries again after a growing pa
 });
 
 test("R23a: if the server of `decode` stays down, the task moves to the later topic and has used no attempt", () => {
-  const member = granted(1, { topic: { retryBackoffMaxMs: 200 }, settings: { retryInPlaceMs: 1_000 } });
+  const member = granted(1, { topic: { retryDelaysMs: [200] }, settings: { retryInPlaceMs: 1_000 } });
   for (let times = 0; times < 10 && member.stateOf(0) === LocalTaskState.executing; times++) {
     member.end(0, "notYet");
     member.tick(300);

@@ -10,7 +10,7 @@ const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
 function policy(topic: Partial<TopicSettings> = {}): { topic: Partial<TopicSettings> } {
-  return { topic: { retryDelaysMs: [DAY, 3 * DAY], attemptsMax: 4, outageMaxMs: 0, hasCheck: true, ...topic } };
+  return { topic: { retryDelaysMs: [DAY, 3 * DAY], attemptsMax: 4, hasCheck: true, ...topic } };
 }
 
 /** Lets time pass, with a leader that gives the node each task that it asks for. */

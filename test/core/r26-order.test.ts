@@ -69,7 +69,7 @@ test("R26: a task that is behind gives its id to the first task of another key",
 });
 
 test("R26: after an election, the retry of a task without a key does not wait for a key before it", () => {
-  const topic = { order: "key", retryBackoffMs: 20_000, retryBackoffMaxMs: 20_000, handlerTimeoutMs: 600_000 } as const;
+  const topic = { order: "key", retryDelaysMs: [20_000], handlerTimeoutMs: 600_000 } as const;
   const cell = new Cell({ topic, settings: { claimBatchMax: 2, concurrency: 2 } });
   cell.until("a leader", () => cell.activeLeader() !== null && cell.assignment[0] !== null);
   const owner = otherThan(cell.leaderName()!);

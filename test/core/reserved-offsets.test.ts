@@ -37,7 +37,7 @@ test("rule C1: a task is claimed and granted at once, and starts when a commit t
 });
 
 function retryDue(): OneMember {
-  const member = granted(1, { topic: { retryBackoffMs: 200 } });
+  const member = granted(1, { topic: { retryDelaysMs: [200] } });
   expect(member.started).toEqual([0]);
   member.end(0, "failure");
   member.tick(100);
@@ -318,7 +318,7 @@ test("rule C2: a commit before the leader's answer reserves the fetched tasks be
 });
 
 test("rule C2: a node that drains commits how the reserved tasks ended, also when it fetches nothing more", () => {
-  const member = granted(4, { topic: { retryBackoffMs: 60_000 } });
+  const member = granted(4, { topic: { retryDelaysMs: [60_000] } });
   member.commitAll();
   member.end(0, "failure");
   member.step({ type: "drain" });
@@ -430,7 +430,7 @@ test("rule C3: a node does not ask for tasks beyond the read-ahead, and makes no
 });
 
 test("rule C3: a commit reserves tasks that run or ended unknown; for failed tasks it has the number of attempts", () => {
-  const member = granted(6, { settings: { concurrency: 4 }, topic: { retryBackoffMs: 60_000 } });
+  const member = granted(6, { settings: { concurrency: 4 }, topic: { retryDelaysMs: [60_000] } });
   member.commitAll();
   member.end(1, "failure");
   member.end(2, "unknown");
@@ -487,7 +487,7 @@ test("rule C3: a node that drains commits at once that it will start nothing mor
 });
 
 test("rule C3: a commit reserves at most 64 ranges; the nearest are merged", () => {
-  const member = granted(400, { settings: { concurrency: 400 }, topic: { retryBackoffMs: 60_000 } });
+  const member = granted(400, { settings: { concurrency: 400 }, topic: { retryDelaysMs: [60_000] } });
   while (member.started.length < 400) member.commitAll();
   const runs = (offset: number): boolean => (offset < 200 ? offset % 2 === 0 : offset % 20 === 0);
   for (let offset = 0; offset < 400; offset++) if (!runs(offset)) member.end(offset, "failure");

@@ -4,7 +4,7 @@ import type { Tracked } from "../../src/core/collections/tracked.ts";
 import { granted, type OneMember } from "./one-member.ts";
 
 const IDLE_TICK_MS = 100;
-const BACKOFF = { topic: { retryBackoffMs: 400, retryBackoffMaxMs: 400, attemptsMax: 200 } };
+const BACKOFF = { topic: { retryDelaysMs: [400], attemptsMax: 200 } };
 
 /** Fires the timer as an idle node does. The leader and Kafka respond at once. */
 function idle(member: OneMember, ms: number): void {

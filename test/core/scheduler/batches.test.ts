@@ -97,7 +97,7 @@ test("R23d: a bad task in every batch throttles nothing, if the checks find the 
 test.each([{}, { order: "key" }] as const)(
   "R23b: a snooze in doubt with %j uses no attempt, and the check comes first",
   (topic) => {
-    const node = new BusyNode([{ hasCheck: true, attemptsMax: 2, outageMaxMs: 0, ...topic }]);
+    const node = new BusyNode([{ hasCheck: true, attemptsMax: 2, ...topic }]);
     let runs = 0;
     const snooze: Ending = { outcome: "snoozedInDoubt", trouble: { retryAfterMs: 10_000 } };
     const [task] = node.send(1, () => (++runs <= 5 ? snooze : {}), { keyOf: () => 1 });

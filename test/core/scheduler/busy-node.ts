@@ -27,7 +27,8 @@ export interface Ending {
   readonly computeMs?: number;
   readonly outcome?: keyof typeof AttemptResult;
   readonly trouble?: ServiceErrorHint;
-  readonly isGuess?: boolean;
+  /** The failure is not the task's own, so it is repeated without using an attempt. */
+  readonly isFree?: boolean;
   /** The task is a further one of a failed batch, which counts as one failure. */
   readonly isShared?: boolean;
   /** It is the call of a `batched` function that meets the `trouble`. */
@@ -53,7 +54,7 @@ export interface Task {
   endedAt: number;
 }
 
-const DEFAULTS = { attemptsMax: 5, retryBackoffMs: 200, retryBackoffMaxMs: 10_000, hasCheck: false };
+const DEFAULTS = { attemptsMax: 5, retryDelaysMs: [200, 400, 800, 1_600, 3_200, 6_400, 10_000], hasCheck: false };
 const SETTINGS = { limits: LIMITS, claimBatchMax: 1_024, checkConcurrency: 10, checkBackoffMs: 1_000, rowDelayMs: 25 };
 const TICK_MS = 20;
 const SERVER_MS = 2;
@@ -288,7 +289,7 @@ export class BusyNode {
 
   #execute(partitionId: number, offset: number): void {
     const task = this.#logs.get(partitionId)![offset]!;
-    const { ms = 1, computeMs = 0, outcome = "success", trouble, isGuess, isShared, isRefusedCall } = task.handler();
+    const { ms = 1, computeMs = 0, outcome = "success", trouble, isFree, isShared, isRefusedCall } = task.handler();
     task.starts.push(this.now);
     task.isRunning = true;
     this.#after(ms, () => {
@@ -300,7 +301,6 @@ export class BusyNode {
         const handlerMs = this.now - task.starts.at(-1)!;
         const ends = { offsets: Float64Array.of(offset), outcomes: Uint8Array.of(AttemptResult[outcome]) };
         const errorHints = new Map(trouble === undefined ? [] : [[offset, trouble]]);
-        const guesses = new Set(isGuess ? [offset] : []);
         if (isRefusedCall) this.#step({ type: "call-refused", partitionId, retryAfterMs: trouble?.retryAfterMs ?? 0 });
         this.#step({
           type: "results",
@@ -309,7 +309,7 @@ export class BusyNode {
           runMs: Uint32Array.of(handlerMs),
           handlerMs,
           errorHints,
-          guesses,
+          retryHints: new Map(isFree ? [[offset, "free"]] : []),
           shared: new Set(isShared ? [offset] : []),
         });
       });

@@ -45,7 +45,7 @@ test("tasks in doubt behind new ones take no room from their claims, and all run
 });
 
 test("retries that take long leave a tenth of the slots to new tasks", () => {
-  const node = new BusyNode([{ outageMaxMs: 0 }]);
+  const node = new BusyNode([{}]);
   node.send(200);
   node.run(1_000);
   const retryAt = node.now + 3_000;

@@ -90,7 +90,7 @@ test.each([2_000, 50])("with limits per key and a read-ahead of %d, Retry-After 
 });
 
 test.each([2, 10])("with %d slots, the new tasks of a failing key pass its retries, and leave them a part", (slots) => {
-  const node = nodeWith({ concurrency: slots, attemptsMax: 100, retryBackoffMs: 50, retryBackoffMaxMs: 50 });
+  const node = nodeWith({ concurrency: slots, attemptsMax: 100, retryDelaysMs: [50] });
   const old = node.send(20 * slots, () => REFUSED, BAD);
   node.run(22_000);
   const from = node.now;

@@ -60,7 +60,7 @@ test.each([
   ["threw", 100],
   ["failure", 2],
 ] as const)("a payment that ends in %s runs again beside another topic's long retries, in %d slots", (outcome, all) => {
-  const node = new BusyNode([{ outageMaxMs: 0 }, { hasCheck: true }], { concurrency: all });
+  const node = new BusyNode([{}, { hasCheck: true }], { concurrency: all });
   node.send(200);
   node.run(1_000);
   const retryAt = node.now + 1_000;
@@ -92,7 +92,7 @@ test("checks that never end leave one for a topic whose first doubt comes later"
 test.each([1, 2, 3, 5])(
   "R21: with %d slots, a retry takes turns with slow tasks that are always in doubt",
   (concurrency) => {
-    const retries = { attemptsMax: 100, retryBackoffMs: 50, retryBackoffMaxMs: 50, outageMaxMs: 0 };
+    const retries = { attemptsMax: 100, retryDelaysMs: [50] };
     const node = new BusyNode([{ hasCheck: true, concurrency, ...retries }]);
     let count = 0;
     node.send(10, () => ({ ms: 1_500 + 10 * (count++ % 50), outcome: "threw" }));
@@ -104,7 +104,7 @@ test.each([1, 2, 3, 5])(
 );
 
 test("R21: in a topic with a rate, a commit reserves the retry for which a check waits", () => {
-  const node = new BusyNode([{ hasCheck: true, concurrency: 3, outageMaxMs: 0, limits: { perSecond: 10 } }]);
+  const node = new BusyNode([{ hasCheck: true, concurrency: 3, limits: { perSecond: 10 } }]);
   const slow: Task = node.send(1, () => (slow.starts.length === 0 ? { outcome: "failure" } : { ms: HOUR_MS }))[0]!;
   node.runWithTokens(2_000);
   node.send(1, undefined, { isSuspect: true });

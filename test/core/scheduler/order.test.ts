@@ -69,7 +69,7 @@ test.each<[string, Ending]>([
   ["an unclear end", { outcome: "threw", trouble: { retryAfterMs: null } }],
   ["a long back-off", { outcome: "failure" }],
 ])("after %s a task stays in place and keeps its key", (_, ending) => {
-  const node = ordered({ hasCheck: true, retryBackoffMs: 70_000, retryBackoffMaxMs: 70_000 });
+  const node = ordered({ hasCheck: true, retryDelaysMs: [70_000] });
   let failures = 2;
   const [first] = node.send(1, () => (failures-- > 0 ? ending : {}), ONE_KEY);
   const rest = node.send(3, takes(1), ONE_KEY);

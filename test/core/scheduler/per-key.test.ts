@@ -234,7 +234,7 @@ test("due tasks count together with new ones, and neither starve", () => {
 });
 
 test("a task that waits for its retry or its time leaves its key to the others, and each attempt counts", () => {
-  const node = nodeWith({ concurrency: 1, perSecond: 10 }, { retryBackoffMs: 2_000, attemptsMax: 2 });
+  const node = nodeWith({ concurrency: 1, perSecond: 10 }, { retryDelaysMs: [2_000], attemptsMax: 2 });
   const failing = node.send(3, () => ({ outcome: "failure" }), BIG);
   const delayed = node.send(1, () => ({}), { ...BIG, inMs: 5_000 });
   const healthy = node.send(5, () => ({}), BIG);

@@ -74,7 +74,7 @@ test.each([
   [{ hasCheck: true }, "its check, after a back-off: its last attempt may have had an effect"],
   [{ onUnknown: "execute" }, "attempt 2 of 5, after a back-off"],
 ] as const)("after an unclear end with %j, a task waits for %s", (topic, reason) => {
-  const node = new BusyNode([{ ...topic, retryBackoffMs: 10_000, effectSettleMs: 0 }]);
+  const node = new BusyNode([{ ...topic, retryDelaysMs: [10_000], effectSettleMs: 0 }]);
   const [task] = node.send(1, () => ({ outcome: "threw" }));
   node.run(2_000);
   expect(node.why(task!)).toBe(reason);
