@@ -29,8 +29,11 @@ export const RELEASES = [
   "fb77264e",
   "adf35ac9",
   "61217003",
+  "9b92cfe8",
 ] as const;
 export type Release = (typeof RELEASES)[number];
+/** The only release whose nodes share a cell with today's. */
+export const LAST_RELEASE: Release = RELEASES.at(-1)!;
 
 /** Whether the release can run `features.ts`. */
 export function hasFeatures(release: Release): boolean {
@@ -70,6 +73,11 @@ export function hasFormat9(release: Release): boolean {
 /** Whether the release can run `format-10-tasks.ts`. */
 export function hasFormat10(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("61217003");
+}
+
+/** Whether the release can run `format-11-tasks.ts`. */
+export function hasFormat11(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("9b92cfe8");
 }
 
 export const TODAY = join(import.meta.dir, "../../..");
@@ -148,6 +156,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat9 = false;
   /** The nodes also run `format-10-tasks.ts`. */
   hasFormat10 = false;
+  /** The nodes also run `format-11-tasks.ts`. */
+  hasFormat11 = false;
   /** The coordinator of a cell with servers. */
   coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
@@ -235,6 +245,7 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.hasFormat8 ? ["format-8-tasks.ts"] : []),
       ...(this.hasFormat9 ? ["format-9-tasks.ts"] : []),
       ...(this.hasFormat10 ? ["format-10-tasks.ts"] : []),
+      ...(this.hasFormat11 ? ["format-11-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
     const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
     const env = {

@@ -28,6 +28,7 @@ export default [
   defineTasks<Payment>({
     topic: `${topic}-waiting`,
     onUnknown: "park",
+    onError: "retry",
     async execute({ id, payload: { name } }, context) {
       if (name === "snoozed" && stage === "release") throw new Snooze(SNOOZE_MS);
       if (name === "snoozed" && context.attempt !== 1) throw new Error("the snooze has used an attempt");

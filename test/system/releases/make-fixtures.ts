@@ -12,6 +12,7 @@ import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../../
 import { adminOf } from "../../support/foreign-client.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import {
+  addressOf,
   hasFormat4,
   hasFormat5,
   headersOf,
@@ -31,12 +32,16 @@ import {
   BACKLOG,
   BEFORE_RECOVERY,
   CANCELLED,
+  CANCELLED_LATE,
   CANCELLED_RETRY,
   CLOSED,
   CLOSED_BY_CALLS,
+  COALESCED,
   DECIDED,
   DELAYED,
   ENQUEUED,
+  FAILING,
+  FAILING_ORDERED,
   FINISHED,
   DEPOSITS,
   DEPOSITS_IN_FLIGHT,
@@ -47,6 +52,7 @@ import {
   IN_SNAPSHOT,
   LARGE,
   LIMITED,
+  MARKED,
   MISSPELLED,
   openCellOf,
   OPERATOR_LIMIT,
@@ -116,8 +122,10 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
   }
   if (cell.hasFormat8) await produce(old, [...RETRIED, CANCELLED_RETRY, ...PLANNED.map(delayed)], "-retried");
   if (cell.hasFormat9) await produce(old, [...IN_DOUBT, ...RERUN, CLOSED, ...REMINDERS.map(delayed)], "-stopped");
-  cell.startTwo({ root: old.root, stage: "release", options });
+  if (cell.hasFormat11) await produceFormat11(old);
+  cell.startTwo({ root, stage: "release", options, variables: { AUTOMATIC_RETRIES: String(release === "9b92cfe8") } });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
+  if (cell.hasFormat11) await useFormat11(old);
   if (cell.hasFormat9) await useFormat9(old);
   if (cell.hasFormat8) await useFormat8(old);
   if (cell.hasFormat7) await waitForFormat7(cell);
@@ -358,6 +366,35 @@ async function replayUntilHanging({ cell, root }: OldCell): Promise<void> {
     .nothrow()
     .text();
   await waitForHanging(cell, REPLAYS_IN_FLIGHT);
+}
+
+async function produceFormat11(old: OldCell): Promise<void> {
+  await produce(old, [{ name: "not-coalesced" }], "-coalesced");
+  await produce(old, [...MARKED, ...CANCELLED_LATE], "-marked");
+  await produce(old, FAILING, "-failing");
+  await produce(old, FAILING_ORDERED, "-failing-ordered");
+}
+
+async function useFormat11(old: OldCell): Promise<void> {
+  const { cell, root } = old;
+  await committed(cell, "-failing", FAILING.length);
+  await cell.waitFor("the ordered failure", () => cell.output().includes(`is unwell: ${FAILING_ORDERED[0]!.name}`));
+
+  await committed(cell, "-marked", MARKED.length + CANCELLED_LATE.length);
+  await actIn(old, "-marked")("marked", "cancel", MARKED[0]!.name, "--force", "--close-dead");
+  await actIn(old, "-marked")("leaves it out", "cancel", CANCELLED_LATE[0]!.name, "--force");
+
+  const act = actIn(old, "-coalesced");
+  const { createClient } = await import(Bun.resolveSync("vouch/client", root));
+  const client = createClient({ node: `http://${addressOf(cell.nodes[0]!)}` });
+  const tasks = Array.from({ length: 3 }, () => ({ payload: { name: COALESCED.name }, key: COALESCED.key }));
+  await act("", "pause", "--why", "to gather");
+  await client.sendMany(`${cell.name}-coalesced`, tasks);
+  await act("", "resume");
+  await committed(cell, "-coalesced", 1 + tasks.length);
+  await act("", "pause", "--why", "to gather");
+  await client.sendMany(`${cell.name}-coalesced`, tasks);
+  await client.close();
 }
 
 /** Do this shortly before the kill: a node with a hanging handler stops by itself when another one waits for it. */

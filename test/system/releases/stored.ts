@@ -22,6 +22,7 @@ import {
   hasFormat8,
   hasFormat9,
   hasFormat10,
+  hasFormat11,
   type NewPayment,
   PaymentCell,
   type Release,
@@ -232,6 +233,22 @@ export const THROUGH_RECOVERY: readonly NewPayment[] = [withOwnId("through-1"), 
 /** The release finished these tasks, at offsets that the old topic has used too. */
 export const AFTER_RECOVERY: readonly NewPayment[] = [{ name: "after-1" }, { name: "after-2" }];
 
+/** The client sent this task three times, and one run covered all. Three more came in a pause. */
+export const COALESCED: NewPayment = { name: "synced", key: "user" };
+/** A forced cancel with `--close-dead` has marked the first of these parked tasks. */
+export const MARKED: readonly NewPayment[] = ["marked-parked", "unmarked"].map((name) => withOwnId(name, "unclear"));
+/** A forced cancel came after the first of these tasks had been paid. */
+export const CANCELLED_LATE: readonly NewPayment[] = ["cancelled-late", "not-cancelled"].map((name) => withOwnId(name));
+/** These tasks have failed once, and wait in `<topic>.later`. The name says how they failed. */
+export const FAILING: readonly NewPayment[] = [
+  { name: "bug-1" },
+  withOwnId("bug-2"),
+  { name: "outage-1" },
+  withOwnId("outage-2"),
+];
+/** The first of these has failed once, and waits in place. The second has its key. */
+export const FAILING_ORDERED: readonly NewPayment[] = ["bug-ordered", "behind-bug"].map((name) => ({ name, key: "account" }));
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -269,6 +286,7 @@ export async function openCellOf(fixture: Fixture, servers: ClusterServers | nul
   cell.hasFormat8 = hasFormat8(fixture.release);
   cell.hasFormat9 = hasFormat9(fixture.release);
   cell.hasFormat10 = hasFormat10(fixture.release);
+  cell.hasFormat11 = hasFormat11(fixture.release);
   if (fixture.isKafkaAlone) cell.coordinator = "kafka";
   return cell;
 }
@@ -310,6 +328,7 @@ export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServe
     ...(cell.hasFormat8 ? ["-retried"] : []),
     ...(cell.hasFormat9 ? ["-stopped"] : []),
     ...(cell.hasFormat10 ? ["-replayed", "-replayed-later", "-closed", "-snapshot", "-recovered"] : []),
+    ...(cell.hasFormat11 ? ["-coalesced", "-marked", "-failing", "-failing-ordered"] : []),
   ];
   const ofCalls = [".dead.later", ".dead.failed", ".parked.later", ".parked.failed"];
   const names = suffixes.flatMap((topic) =>
