@@ -39,7 +39,7 @@ export interface HashedTopic {
   readonly filter?: TaskType["filter"];
   /** Warns of records in a well-known form that the definition does not handle. */
   readonly hints?: TaskType["hints"];
-  /** Set after an upgrade from the first release: some records keep the ids that they had there (`upgrade.ts`). */
+  /** Set after an upgrade from the first release: some records keep the ids that they had there (`stored-data.ts`). */
   readonly keptId?: KeptIdReader | undefined;
   /** True with an order or limits per key. Only then does each batch carry the hashes of the keys. */
   readonly usesKeys?: boolean;

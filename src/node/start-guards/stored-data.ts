@@ -1,6 +1,6 @@
 /**
  * What a starting node does about the data of other versions. It refuses data of a newer Vouch before it writes
- * anything.
+ * anything, and waits until no node is registered that is too old to share the cell.
  *
  * The first release (early 0.1.0, with commit metadata of version 1) made task ids in another way. Tasks that it may
  * have started must keep those ids. Only its last commits show which tasks these are, so that is stored in the
@@ -13,11 +13,11 @@ import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { keptIdReader, type KeptIdReader } from "../../tasks/records/first-release-id.ts";
 import { hashedTaskId } from "../../tasks/records/task-id.ts";
 import type { PartitionCommit, TaskAdmin } from "../../backends/task-log/task-log.ts";
-import { OLDEST_PEER_REVISION } from "../peers/wire/limits.ts";
+import { whyTooOld } from "../peers/wire/last-release.ts";
 import { refuseOthersGroup } from "./group-owner.ts";
 import type { OpenedTopic } from "../topics/opened-topic.ts";
 
-export interface UpgradeOptions {
+export interface StoredDataOptions {
   readonly coordinator: Coordinator;
   readonly admin: Pick<TaskAdmin, "hasExclusiveGroups" | "groupCommits" | "groupOffsets">;
   readonly groupId: string;
@@ -28,18 +28,15 @@ export interface UpgradeOptions {
  * Returns, by topic, the records that the commits of the first release have reserved. Writes nothing.
  *
  * @throws NewerFormatError; ConfigurationError if the group is another cell's
- * @throws VouchError (retriable) while a server does not respond, or nodes of the first release still run
+ * @throws VouchError (retriable) while a server does not respond, or a node from before the last release is registered
  */
-export async function inspectStoredData(options: UpgradeOptions): Promise<ReadonlyMap<string, OldIds>> {
+export async function inspectStoredData(options: StoredDataOptions): Promise<ReadonlyMap<string, OldIds>> {
   const { coordinator, admin, groupId, tasks } = options;
   // The results are not needed: each read throws if a newer release has written its record.
   await Promise.all([coordinator.readInSync(), coordinator.readWatermarks(), readTopicList(coordinator)]);
-  const { members } = await coordinator.observe();
-  const tooOld = members.filter(({ protocolRevision = 0 }) => protocolRevision < OLDEST_PEER_REVISION);
-  if (tooOld.length > 0) {
-    const names = tooOld.map(({ nodeId }) => nodeId).join(", ");
-    throw new VouchError("unavailable", `this upgrade needs a full stop, and an older Vouch runs on ${names}`);
-  }
+  // This comes first, because a running node of the first release would start tasks beyond the commits that are read here.
+  const tooOld = whyTooOld((await coordinator.observe()).members);
+  if (tooOld !== null) throw new VouchError("unavailable", tooOld);
   const commits = await admin.groupCommits(groupId);
   refuseNewerCommits(commits);
   if (admin.hasExclusiveGroups === true) refuseOthersGroup(commits, groupId, coordinator.clusterUuid());
@@ -61,7 +58,7 @@ export function refuseNewerCommits(commits: readonly Omit<PartitionCommit, "posi
   }
 }
 
-async function findOldIds(topic: string, { coordinator, admin, groupId }: UpgradeOptions): Promise<OldIds | null> {
+async function findOldIds(topic: string, { coordinator, admin, groupId }: StoredDataOptions): Promise<OldIds | null> {
   const below: number[] = [];
   let ids: OldIds | null = null;
   for (const { partition, committed, metadata, logEnd } of await admin.groupOffsets(groupId, topic)) {

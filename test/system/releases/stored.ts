@@ -247,7 +247,10 @@ export const FAILING: readonly NewPayment[] = [
   withOwnId("outage-2"),
 ];
 /** The first of these has failed once, and waits in place. The second has its key. */
-export const FAILING_ORDERED: readonly NewPayment[] = ["bug-ordered", "behind-bug"].map((name) => ({ name, key: "account" }));
+export const FAILING_ORDERED: readonly NewPayment[] = ["bug-ordered", "behind-bug"].map((name) => ({
+  name,
+  key: "account",
+}));
 
 interface DumpedRecord {
   readonly partition: number;

@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import { formatAddress } from "../../../util/address.ts";
 import { codeOf, describeError, listenError, VouchError } from "../../../util/errors.ts";
 import { Periodic } from "../../../util/waiting.ts";
-import { toIncarnation } from "../../../core/protocol/identity.ts";
+import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
 import { clockBytesMax, type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
@@ -28,6 +28,8 @@ const READ_SECRETS_EVERY_MS = 1_000;
 const STARTING = "this node is still starting";
 
 export interface EndpointHandlers {
+  /** Is asked at both ends about a peer whose hello is right. Both nodes log the reason. null accepts the peer. */
+  whyUnwanted?(peer: Incarnation): string | null;
   onLink(link: Link): void;
   /** `receiverBootId`: the process that the sender meant. A message for an earlier process must be refused (R2). */
   onMessage(link: Link, receiverBootId: string, message: PeerMessage): void;
@@ -226,10 +228,16 @@ export class PeerEndpoint {
       throw new VouchError("refused", judgement.reason);
     }
     const { nodeId, bootId } = judgement.hello;
+    const peer = toIncarnation(nodeId, bootId);
+    const unwanted = this.#handlers.whyUnwanted?.(peer) ?? null;
+    if (unwanted !== null) {
+      connection.send(encodeRefusal(unwanted));
+      throw new VouchError("refused", unwanted);
+    }
     assert(self !== null);
     if (dial === undefined) connection.send(encodeHello("accepted", helloTo(self, { nodeId, bootId })));
     connection.open();
-    const link = new Link(connection, toIncarnation(nodeId, bootId));
+    const link = new Link(connection, peer);
     if (!link.isSealed) this.counters.unsealedLinks++;
     this.#links.set(connection, link);
     this.#dials.delete(connection);

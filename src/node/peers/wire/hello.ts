@@ -21,7 +21,7 @@ export interface HelloParameter {
 
 /**
  * The one parameter that may differ: `--remember`. Each node sizes its own index and filters, and only their hits
- * travel (J12). It is sent because a node before 0.9.0 refuses a peer that lacks it, or has another value.
+ * travel (J12). Nodes of 0.10.0 send it.
  */
 export const REMEMBERED_IDS = "remembered ids";
 

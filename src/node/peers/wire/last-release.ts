@@ -1,0 +1,20 @@
+/** A node shares a cell with the last release, and with no older one. A node's registration says what it runs. */
+
+/** Set this after each release. */
+export const LAST_RELEASE = { name: "0.10.0", protocolRevision: 14 } as const;
+
+interface Registration {
+  readonly nodeId: string;
+  readonly protocolRevision?: number;
+}
+
+/** Returns a sentence that names the nodes that are too old, or null if there are none. It has no colon. */
+export function whyTooOld(members: readonly Registration[]): string | null {
+  const tooOld = members.filter(({ protocolRevision = 0 }) => protocolRevision < LAST_RELEASE.protocolRevision);
+  if (tooOld.length === 0) return null;
+  return (
+    `expected Vouch ${LAST_RELEASE.name} or later on all nodes, got an older release on ` +
+    `${tooOld.map(({ nodeId }) => nodeId).join(", ")}; upgrade the cell to ${LAST_RELEASE.name} first, or stop ` +
+    "all older nodes (docs/operate/upgrading.md)"
+  );
+}
