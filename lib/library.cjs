@@ -81,6 +81,45 @@ var __esm = (fn, res, err) => () => {
   return res;
 };
 
+// src/util/redact.ts
+function redactUrls(text) {
+  return text.replace(INVALID_URL, "…").replace(AFTER_SCHEME, (rest) => keepingPunctuation(rest, hostOf)).replace(QUERY, (query) => keepingPunctuation(query, () => "?…"));
+}
+function keepingPunctuation(match, redact) {
+  let end = match.length;
+  while (end > 0 && PUNCTUATION.includes(match[end - 1]))
+    end--;
+  return redact(match.slice(0, end)) + match.slice(end);
+}
+function hostOf(afterScheme) {
+  const [authority = ""] = afterScheme.split(/[/?#\\]/, 1);
+  const host = authority.slice(authority.lastIndexOf("@") + 1);
+  const rest = afterScheme.slice(authority.length);
+  if (rest !== "" && !HOST_AND_PORT.test(host))
+    return "…";
+  return host + (rest.length > 1 ? "/…" : rest);
+}
+function withoutQueryParameters(message) {
+  const at = message.indexOf(PARAMETERS);
+  return at < 0 ? message : message.slice(0, at);
+}
+function findPlaceholder(value) {
+  if ("pipe" in value && typeof value.pipe === "function" && "on" in value)
+    return "[a stream]";
+  return isAxiosRequest(value) ? "[a request]" : null;
+}
+function isAxiosRequest(value) {
+  return typeof value === "object" && value !== null && "validateStatus" in value && "headers" in value;
+}
+var AFTER_SCHEME, HOST_AND_PORT, PUNCTUATION = ".,:;!?')}\\", QUERY, INVALID_URL, PARAMETERS = `
+params: `;
+var init_redact = __esm(() => {
+  AFTER_SCHEME = /(?<=[a-z\d]:(?:\/\/|\\\/\\\/))[^\s"<>`/][^\s"<>`]*/gi;
+  HOST_AND_PORT = /^(?:\[[\da-f:.]+\]|[^:]*)(?::\d*)?$/i;
+  QUERY = /\?[\w.%[\]-]{1,100}=[^\s"<>`]*/g;
+  INVALID_URL = /(?<=Failed to parse URL from )\S.*|(?<=^").*(?=" cannot be parsed as a URL)/g;
+});
+
 // src/util/escape.ts
 function escapeText(text) {
   return text.replace(CONTROLS, (found) => SHORT[found] ?? escapeCodeUnits(found));
@@ -195,21 +234,28 @@ function toError(thrown) {
   try {
     if (thrown instanceof Error || isError(thrown))
       return thrown;
-    if (thrown instanceof Response) {
-      const source = thrown.url === "" ? "" : ` from ${thrown.url}`;
-      return new Error(`HTTP ${thrown.status}${source}`);
-    }
+    const response = describeResponse(thrown);
+    if (response !== null)
+      return new Error(response);
   } catch {
     return new Error(NO_TEXT);
   }
   return new Error(typeof thrown === "string" ? thrown : `a non-error was thrown: ${describeData(thrown)}`);
+}
+function describeResponse(value) {
+  const { status, url, config } = fieldsOf(value);
+  const urls = isAxiosRequest(config) ? [config.url, config.baseURL] : kindOf(value) === "Response" ? [url] : null;
+  if (urls === null)
+    return null;
+  const known = urls.map(String).find((each) => URL.canParse(each));
+  return `HTTP ${String(status)}${known === undefined ? "" : ` from ${new URL(known).origin}`}`;
 }
 function describeData(value) {
   for (const make of [() => smallJson(value), () => plainText(value)]) {
     try {
       const text = make();
       if (typeof text === "string")
-        return text;
+        return redactUrls(shortened(text, MESSAGE_LENGTH_MAX));
     } catch {}
   }
   return "something that has no text";
@@ -222,7 +268,9 @@ function smallJson(data) {
       throw new RangeError(`expected at most ${JSON_VALUES_MAX} values`);
     if (isError(value) || typeof value === "string")
       return shortened(messageOf(value), STACK_LENGTH_MAX);
-    return ArrayBuffer.isView(value) ? `${value.byteLength} bytes` : value;
+    if (ArrayBuffer.isView(value))
+      return `${value.byteLength} bytes`;
+    return typeof value === "object" && value !== null ? describeResponse(value) ?? findPlaceholder(value) ?? value : value;
   };
   return JSON.stringify(simplify(data), (_, parent) => {
     if (Array.isArray(parent))
@@ -254,7 +302,8 @@ function causeChain(thrown) {
 }
 function messageOf(thrown) {
   try {
-    return shortened(String(toError(thrown).message), MESSAGE_LENGTH_MAX);
+    const message = shortened(withoutQueryParameters(String(toError(thrown).message)), MESSAGE_LENGTH_MAX);
+    return thrown instanceof VouchError ? message : redactUrls(message);
   } catch {
     return NO_TEXT;
   }
@@ -347,6 +396,7 @@ function bunAdvice(thrown) {
 }
 var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
+  init_redact();
   init_values();
   VouchError = class VouchError extends Error {
     code;
@@ -681,7 +731,7 @@ function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
   if (isRejected)
     return isBroken(error);
   const message = typeof error.message === "string" ? error.message : "";
-  const own = error.cause === undefined ? message : message.replace(PARAMETERS, "");
+  const own = error.cause === undefined ? message : message.replace(PARAMETERS2, "");
   const text = refusal === null ? own : withoutQuotedRefusal(own, chain).replace(REFUSAL_IN_WORDS[refusal.status], "");
   const rest = text.replace(UNREACHED_IN_WORDS, "");
   if (SOCKET_CODE_IN_WORDS.test(rest))
@@ -816,7 +866,7 @@ function isAmbiguousStatus(status) {
 function anyOf(...patterns) {
   return new RegExp(`^(?:${patterns.map((each) => typeof each === "string" ? each : each.source).join("|")})$`);
 }
-var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, IMPLIES_RESPONSE, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
+var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS2, NO_NUMBER, IMPLIES_RESPONSE, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
 var init_ambiguous_errors = __esm(() => {
   init_retry_after();
   SOCKET_CODES = [
@@ -859,7 +909,7 @@ var init_ambiguous_errors = __esm(() => {
     /(?:^|\b(?:fail\w*|error)(?: with)?\W{1,3})(?:5\d\d|30[123]|408|429)\b(?![.,]\d)/i,
     /\b(?:Internal Server Error|Bad Gateway|Service Unavailable|Too Many Requests)\b/i
   ];
-  PARAMETERS = /\nparams: .*/s;
+  PARAMETERS2 = /\nparams: .*/s;
   NO_NUMBER = /\bBigInt\b|\.to(?:Fixed|Precision|Exponential) is not a function/;
   IMPLIES_RESPONSE = anyOf(/RestException|TwilioServiceException/);
   REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi };
@@ -2191,7 +2241,7 @@ class Service {
         readBody(response, BODY_MS);
       return;
     }
-    const answer = describeResponse(response, await readBody(response, BODY_MS), collectSecrets(url, own));
+    const answer = describeResponse2(response, await readBody(response, BODY_MS), collectSecrets(url, own));
     throw responseToError(response, `${requestText("POST", url)} answered ${answer}`);
   }
   async#probe(url, own, signal) {
@@ -2236,7 +2286,7 @@ class Service {
     const answer = parseCheckAnswer(status, body);
     if (answer !== null)
       return { status, answer };
-    const came = describeResponse(response, body, collectSecrets(url, own));
+    const came = describeResponse2(response, body, collectSecrets(url, own));
     const message = `${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`;
     return { status, answer: new Error(message) };
   }
@@ -2276,19 +2326,20 @@ class Service {
     }
   }
 }
-function requestText(method, { origin, pathname }) {
-  return `${method} ${origin}${pathname}`;
+function requestText(method, { origin }) {
+  return `${method} ${origin}`;
 }
-function describeResponse({ status }, body, secrets) {
+function describeResponse2({ status }, body, secrets) {
   const note = status >= 300 && status < 400 ? " (redirects are not followed)" : "";
   const quote = quoteBody(body, secrets);
   return `${status}${note}${quote === "" ? "" : `: ${quote}`}`;
 }
 function collectSecrets(url, own) {
   const values = Object.entries(own).flatMap(([name, value]) => NO_SECRETS.test(name) ? [] : [value]);
-  return [...values, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
+  const segments = url.pathname.split("/").filter((segment) => !PLAIN_WORD.test(segment));
+  return [...values, url.pathname, ...segments, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
 }
-var import_node_crypto2, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS;
+var import_node_crypto2, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS, PLAIN_WORD;
 var init_service = __esm(() => {
   init_outcome_errors();
   init_responses();
@@ -2296,6 +2347,7 @@ var init_service = __esm(() => {
   init_headers();
   import_node_crypto2 = require("node:crypto");
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
+  PLAIN_WORD = /^[a-z]{1,15}$/;
 });
 
 // src/tasks/http/http-tasks.ts
@@ -3247,7 +3299,7 @@ function createLogin(options, files) {
     return tokenLogin(new TokenCache(source, providedTokens(provider)), source, extensions);
   }
   const url = new URL(options.kafkaOauthTokenUrl);
-  const source = `the token service ${url.origin}${url.pathname}`;
+  const source = `the token service ${url.origin}`;
   const grant = clientCredentialsGrant({
     url,
     clientId: options.kafkaOauthClientId,
@@ -8779,11 +8831,6 @@ function toData(value) {
     return value.rawJSON;
   return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value;
 }
-function findPlaceholder(value) {
-  if ("pipe" in value && typeof value.pipe === "function" && "on" in value)
-    return "[a stream]";
-  return "validateStatus" in value && "headers" in value ? "[a request]" : null;
-}
 function byteCount2(value) {
   if (ArrayBuffer.isView(value) || import_types4.isAnyArrayBuffer(value))
     return value.byteLength;
@@ -8804,6 +8851,7 @@ var init_log_line = __esm(() => {
   init_escape();
   init_exact_numbers();
   init_log();
+  init_redact();
   init_values();
   import_types4 = require("node:util/types");
   BIGINT_MAX = 10n ** 1000n;
@@ -9885,7 +9933,7 @@ function poolCheck(pool) {
     try {
       found = typeof pool === "function" ? pool(app) : pool;
     } catch (error) {
-      return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+      return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${classOf(error)}: ${describeError(error)}`;
     }
     if (mayComeLater && (found === undefined || found === null))
       return null;
@@ -9901,6 +9949,7 @@ function poolCheck(pool) {
 var OTHER_CLIENTS, warnedOf;
 var init_pool = __esm(() => {
   init_outcome_errors();
+  init_errors();
   init_transaction();
   OTHER_CLIENTS = {
     connectionParameters: "a single Client of pg",

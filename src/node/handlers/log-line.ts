@@ -15,6 +15,7 @@ import { formatStack, shortened, summarizeError } from "../../util/errors.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { isRawNumber } from "../../util/exact-numbers.ts";
 import { jsonText, type LogFields, TEXT_LENGTH_MAX } from "../../util/log.ts";
+import { findPlaceholder } from "../../util/redact.ts";
 import { isError, isObject, kindOf } from "../../util/values.ts";
 
 /** The budget of a line: its message and its details together, as JSON. */
@@ -168,15 +169,6 @@ function toData(value: object): unknown {
   if (isBoxedPrimitive(value)) return value.valueOf();
   if (isRawNumber(value)) return value.rawJSON;
   return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value;
-}
-
-/**
- * An HTTP client's response leads to its request, with the credentials and the body. In axios, `response.request` is a
- * stream that keeps the text of its headers, and `response.config` has the request's options.
- */
-function findPlaceholder(value: object): string | null {
-  if ("pipe" in value && typeof value.pipe === "function" && "on" in value) return "[a stream]";
-  return "validateStatus" in value && "headers" in value ? "[a request]" : null;
 }
 
 function byteCount(value: object): number | null {

@@ -1,5 +1,6 @@
 /** Reads the key `pool` of `postgresTasks` and `outboxRelay`: tells a `Pool` of pg from clients that look like one. */
 import { NothingHappened } from "../../tasks/errors/outcome-errors.ts";
+import { classOf, describeError } from "../../util/errors.ts";
 import { connectionTimeoutMsOf, NO_CONNECTION_TIMEOUT, type PostgresPool } from "./transaction.ts";
 
 /**
@@ -65,7 +66,9 @@ export function poolCheck(
     try {
       found = typeof pool === "function" ? pool(app) : pool;
     } catch (error) {
-      return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+      return mayComeLater
+        ? null
+        : `pool: expected it to return a Pool of pg, but it threw ${classOf(error)}: ${describeError(error)}`;
     }
     if (mayComeLater && (found === undefined || found === null)) return null;
     if (!isPool(found)) return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;

@@ -34,6 +34,8 @@ const SECOND_CHECK_MS = 1_000;
 const CLOSED_PAUSE_MS = 1_000;
 /** The values of these headers are not hidden when an error quotes a response. */
 const NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
+/** Nor is such a segment of the path, like "payments", if it stands alone. */
+const PLAIN_WORD = /^[a-z]{1,15}$/;
 
 interface Outgoing {
   readonly method: "POST" | "GET";
@@ -205,9 +207,9 @@ export class Service<T> {
   }
 }
 
-/** Leaves out the query, which can hold a secret. */
-function requestText(method: string, { origin, pathname }: URL): string {
-  return `${method} ${origin}${pathname}`;
+/** Leaves out the path and the query, which can hold a secret. */
+function requestText(method: string, { origin }: URL): string {
+  return `${method} ${origin}`;
 }
 
 function describeResponse({ status }: Response, body: Body, secrets: readonly string[]): string {
@@ -218,5 +220,6 @@ function describeResponse({ status }: Response, body: Body, secrets: readonly st
 
 function collectSecrets(url: URL, own: HeaderValues): string[] {
   const values = Object.entries(own).flatMap(([name, value]) => (NO_SECRETS.test(name) ? [] : [value]));
-  return [...values, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
+  const segments = url.pathname.split("/").filter((segment) => !PLAIN_WORD.test(segment));
+  return [...values, url.pathname, ...segments, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
 }

@@ -144,7 +144,7 @@ describe("the response to a POST", () => {
     );
     const tasks = tasksAt(`${service.url}/pay?key=${SECRET}%2F2`, { headers: { authorization: `Bearer ${SECRET}` } });
     const { text } = await attempt(tasks);
-    expect(text).toStartWith(`POST ${service.url}/pay answered 400: \\u001b[2J bad Bearer [hidden] ?key=[hidden] xx`);
+    expect(text).toStartWith(`POST ${service.url} answered 400: \\u001b[2J bad Bearer [hidden] ?… xx`);
     expect(text).toEndWith("x…");
     expect(text!.length).toBeLessThan(400);
   });
@@ -177,7 +177,7 @@ describe("connections", () => {
     expect(await attempt(tasksAt(`${url}?key=${SECRET}`))).toEqual({
       end: "nothing happened",
       pauseMs: 0,
-      text: `POST ${url} got no connection: ECONNREFUSED`,
+      text: `POST ${new URL(url).origin} got no connection: ECONNREFUSED`,
     });
   });
 

@@ -7,9 +7,13 @@ import type { Call } from "./protocol.ts";
 const READING = new Set(["GET", "HEAD", "OPTIONS"]);
 const IDEMPOTENT = new Set(["PUT", "DELETE"]);
 
-/** Replaces ids and times, which differ from run to run, with `*`. A short word such as `v1` stays. */
+/** A longer word in a path may be a webhook's secret. */
+const WORD_LENGTH_MAX = 20;
+
+/** Replaces secrets with `*`, and ids and times, which differ from run to run. A short word such as `v1` stays. */
 function withoutIds(path: string): string {
-  return path.replace(/[\w%~-]+/g, (word) => (/^\d+$/.test(word) || (word.length > 3 && /\d/.test(word)) ? "*" : word));
+  const isId = (word: string): boolean => /^\d+$/.test(word) || (word.length > 3 && /\d/.test(word));
+  return path.replace(/[\w%~-]+/g, (word) => (isId(word) || word.length > WORD_LENGTH_MAX ? "*" : word));
 }
 
 export function httpCall(method: string, host: string, path: string, headerNames: readonly string[]): Call {

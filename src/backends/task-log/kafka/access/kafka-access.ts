@@ -100,7 +100,7 @@ function createLogin(options: AccessOptions, files: AccessFiles): Login | undefi
     return tokenLogin(new TokenCache(source, providedTokens(provider)), source, extensions);
   }
   const url = new URL(options.kafkaOauthTokenUrl);
-  const source = `the token service ${url.origin}${url.pathname}`;
+  const source = `the token service ${url.origin}`;
   const grant = clientCredentialsGrant({
     url,
     clientId: options.kafkaOauthClientId,
