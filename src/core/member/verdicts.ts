@@ -26,12 +26,14 @@ import { toPartitionId, topicIndexOf } from "../protocol/identity.ts";
 import { readFirstRun, type FirstRun } from "../protocol/rows.ts";
 import { givesTask, ClaimVerdict, type VerdictBatch } from "../protocol/messages.ts";
 import { offsetAt } from "../protocol/offsets.ts";
+import { holdMs } from "../protocol/settings.ts";
 import { isSparedFromDrop } from "./attempts.ts";
 import { cancelsConflict, takeDecisionVerdict } from "./decisions.ts";
 import { staysInPlace } from "./partition/order.ts";
 import { waitIfEarly } from "./retries/retries.ts";
 import { isFar } from "./retries/waiting.ts";
 import { delayUnseenFailure } from "./retries/retry-policy.ts";
+import { waitInDoubt } from "./retries/late-effects.ts";
 import { moveToSideTopic } from "./side-topics.ts";
 import type { MemberState } from "./state/state.ts";
 import { LocalTaskState } from "./partition/task-life.ts";
@@ -53,6 +55,8 @@ interface TaskVerdict {
   first: FirstRun | null;
   /** What is left of a `Retry-After` that a record with the same task id has got, or 0. */
   retryAfterMs: number;
+  /** For an adoption: how long the effect of an earlier run may still arrive, or 0. */
+  settlesInMs: number;
 }
 
 /** How this node ends a record whose task is finished already. */
@@ -83,6 +87,7 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
     attempts: 0,
     first: null,
     retryAfterMs: 0,
+    settlesInMs: 0,
   };
   // `results` has an entry for each task. The other columns have entries only for the verdicts that need them, so
   // `given` counts the grants and adoptions, and `firsts` the duplicates and conflicts.
@@ -103,6 +108,7 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
     answer.grantNumber = givesTask(verdict) ? batch.grantNumbers[given++]! : 0;
     answer.first = namesOtherRecord ? readFirstRun(batch.firsts, firsts++) : null;
     answer.retryAfterMs = batch.retryAfterMs?.[i] ?? 0;
+    answer.settlesInMs = batch.settlesInMs?.[i] ?? 0;
     const isExpected = asked.doubts
       ? partition.stateOf(offset) === LocalTaskState.doubtful &&
         partition.doubts.get(offset)?.pendingQuestion === batch.number
@@ -170,6 +176,7 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
       takeGrant(state, partition, offset, grantNumber);
       return;
     case ClaimVerdict.adopted:
+      doubt?.settleUntil(now + answer.settlesInMs);
       if (doubt !== undefined) adopt(state, partition, doubt, grantNumber);
       else state.doubt(partition, offset); // cannot happen: the leader gives this verdict only for tasks in doubt
       return;
@@ -203,11 +210,7 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
       partition.doubts.get(offset)?.askAgain(now + state.ctx.settings.doubtIntervalMs);
       return;
     case ClaimVerdict.wait:
-      doubt?.waitForLeader(
-        now,
-        state.ctx.settings.doubtIntervalMs,
-        state.ctx.topic(partition.partitionId).effectSettleMs,
-      );
+      doubt?.waitForLeader(now, state.ctx.settings.doubtIntervalMs, holdMs(state.ctx.topic(partition.partitionId)));
       // The nudge (the leader's "ask again") that ends this wait may have overtaken the verdict, which first waited for
       // the other nodes to acknowledge it.
       if (doubt?.wasNudged === true) doubt.nudge(now);
@@ -278,11 +281,14 @@ function adopt(state: MemberState, partition: PartitionState, doubt: Doubt, gran
   if (abortedBefore > 0 && abortedBefore + unknownRuns >= state.ctx.settings.unknownMax)
     return moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.poison });
   if (!doubt.mustPark) delayUnseenFailure(state, partition, offset);
+  if (state.ctx.now < doubt.settlesAt && !partition.waits.awaitsEarlyCheck(offset))
+    return waitInDoubt(state, partition, doubt);
   // With `order: "key"`, a task never moves: its key would go on without it.
   if (staysInPlace(partition, offset)) {
     if (partition.waits.cancelMarkers.has(offset)) partition.waits.startAt(offset, 0);
     return;
   }
+  if (state.ctx.now < doubt.settlesAt) return; // the early check comes first
   const at = partition.waits.startsAt.get(offset) ?? 0;
   // Other nodes may not know the time of a task that has run. Any other task cannot have started while its time is far
   // off, so its doubt ends here.

@@ -270,6 +270,8 @@ export interface VerdictBatch {
   readonly firsts: Float64Array;
   /** Per task, what is left of a `Retry-After` that a record with its id has got (R23d); missing if all are 0. */
   readonly retryAfterMs?: Uint32Array | undefined;
+  /** Per task, for an adoption: how long the effect of an earlier run may still arrive (R31); missing if all are 0. */
+  readonly settlesInMs?: Uint32Array | undefined;
 }
 
 export interface VerdictsMessage {

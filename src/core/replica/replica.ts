@@ -8,6 +8,7 @@
  * committed, and its `from` is where the cell began to read it (-1 if it has not).
  */
 import { IdMemory } from "../journal/id-memory.ts";
+import { MovesInDoubt } from "../journal/moves-in-doubt.ts";
 import type { RecordPosition } from "../protocol/identity.ts";
 import {
   FRESH_FLAG,
@@ -36,6 +37,7 @@ interface Sync {
 export class Replica {
   readonly table: GrantTable;
   readonly ids: IdMemory;
+  readonly movesInDoubt = new MovesInDoubt();
   /** With `appliedSeq`: the last delta that the state contains. 0 while the state is not complete. */
   appliedEpoch = 0;
   appliedSeq = 0;

@@ -49,7 +49,7 @@ export class JournalStart {
 
   constructor(options: JournalStartOptions) {
     this.#options = options;
-    options.post({ type: "journal-replay", isDone: false });
+    options.post({ type: "journal-replay", isDone: false, wallMs: Date.now() });
   }
 
   /** How much the node has read of what the journal had at its start, from 0 to 99; null once it has read all. */
@@ -103,7 +103,7 @@ export class JournalStart {
     if (!isCut && (isAtEnd || shortcut.bytesLeft >= 0)) return false;
     this.#hasStartedOver = true;
     this.#from = null;
-    this.#options.post({ type: "journal-replay", isDone: false });
+    this.#options.post({ type: "journal-replay", isDone: false, wallMs: Date.now() });
     return true;
   }
 

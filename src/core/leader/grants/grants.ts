@@ -189,15 +189,11 @@ export class Grants {
     return room > 0 || offset < table.top;
   }
 
-  /**
-   * Whether `effectSettleMs` has passed since a run ended in doubt, so that a check sees its effect. The first call
-   * starts the wait.
-   */
-  hasSettled(partitionId: PartitionId, offset: number): boolean {
-    const { now } = this.#ctx;
-    const since = this.unknownSince(partitionId, offset) ?? now;
+  /** Returns when the leader first heard that the holder's run had ended in doubt, which may be now. */
+  noteUnknownEnd(partitionId: PartitionId, offset: number): number {
+    const since = this.unknownSince(partitionId, offset) ?? this.#ctx.now;
     this.#unknownSince.set(partitionId, offset, since);
-    return now >= since + this.#ctx.topic(partitionId).effectSettleMs;
+    return since;
   }
 
   /**

@@ -33,9 +33,14 @@ import { hasStopped, type QuarantineNeeds } from "../quarantine/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import type { Grants } from "./grants.ts";
 import type { Owner } from "./owner.ts";
+import type { Settling } from "./settling.ts";
 
 type Needs = Pick<SharedState, "epoch" | "replica" | "gone" | "waiting" | "connected" | "sendTo"> &
-  QuarantineNeeds & { readonly grants: Grants; readonly owners: { of(partitionId: PartitionId): Owner } };
+  QuarantineNeeds & {
+    readonly grants: Grants;
+    readonly settling: Settling;
+    readonly owners: { of(partitionId: PartitionId): Owner };
+  };
 
 const ASK_AGAIN_MS = 1_000;
 /** After an answer that changed nothing, such as "running", the holder is not asked again for this long. */
@@ -176,7 +181,7 @@ export class Holders {
    * moved to `<topic>.later`. The default case takes the other final states.
    */
   #apply(peer: Peer, { partitionId, offset, status, grantNumber, attempts }: AnswerItem): void {
-    const { epoch, grants, replica } = this.#leader;
+    const { epoch, grants, replica, settling } = this.#leader;
     const table = replica.table.partition(partitionId);
     const entry = table.read(offset);
     if (entry === null || entry.holder !== peer.incarnation || isFinalPhase(entry.phase)) return;
@@ -191,12 +196,11 @@ export class Holders {
         return;
       case "unknown":
       case "threw":
-        // The run's effect may still arrive, so the entry is freed only after `effectSettleMs`.
-        if (!grants.hasSettled(partitionId, offset)) return;
+        if (!settling.mayTakeBack(partitionId, offset)) return;
         grants.free(partitionId, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });
         return;
       case "aborted":
-        if (grants.hasSettled(partitionId, offset))
+        if (settling.mayTakeBack(partitionId, offset))
           grants.free(partitionId, table, offset, { dirty: true, unknownRun: true, isAborted: true, attempts });
         else grants.markPoison(partitionId, entry);
         return;

@@ -67,8 +67,29 @@ function batchFor(batches: Map<Incarnation, PeerBatch>, peer: Incarnation, conne
  * node asks again. `results` has a verdict per task; `grantNumbers` and `attempts` have a value only per granted task.
  */
 function withdrawStaleGrants(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
-  const { number, partitionId, ownership, results, grantNumbers, attempts, firsts, retryAfterMs, offsets } = what;
-  const plain: VerdictBatch = { number, partitionId, ownership, results, grantNumbers, attempts, firsts, retryAfterMs };
+  const {
+    number,
+    partitionId,
+    ownership,
+    results,
+    grantNumbers,
+    attempts,
+    firsts,
+    retryAfterMs,
+    settlesInMs,
+    offsets,
+  } = what;
+  const plain: VerdictBatch = {
+    number,
+    partitionId,
+    ownership,
+    results,
+    grantNumbers,
+    attempts,
+    firsts,
+    retryAfterMs,
+    settlesInMs,
+  };
   if (grantNumbers.length === 0) return plain;
   const table = leader.replica.table.partition(partitionId);
   const withdrawn = new Set<number>();

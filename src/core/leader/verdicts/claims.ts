@@ -111,7 +111,7 @@ export function recordClaimedOffsets(leader: LeaderState, { partitionId, offsets
   if (offsets.count > 0) leader.relyOn(partitionId, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
 }
 
-type Answers = Pick<VerdictBatch, "results" | "grantNumbers" | "attempts" | "firsts" | "retryAfterMs">;
+type Answers = Pick<VerdictBatch, "results" | "grantNumbers" | "attempts" | "firsts" | "retryAfterMs" | "settlesInMs">;
 
 /** Queues the verdicts. They are sent when the in-sync set has acknowledged the changes so far. */
 export function queueVerdicts(leader: LeaderState, peer: Peer, claim: ClaimBatch, answers: Answers): void {
@@ -132,6 +132,7 @@ export function queueVerdicts(leader: LeaderState, peer: Peer, claim: ClaimBatch
     attempts: answers.attempts,
     firsts: answers.firsts,
     retryAfterMs: answers.retryAfterMs,
+    settlesInMs: answers.settlesInMs,
   });
 }
 

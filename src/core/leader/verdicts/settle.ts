@@ -24,6 +24,7 @@ import { endsRequeuedRecords } from "../../protocol/decisions.ts";
 import { endedElsewhere, DedupClass, toDedupClass } from "../../protocol/outcomes.ts";
 import { pushFirstRun, type FirstRun } from "../../protocol/rows.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
+import { HOLD_MS } from "../../protocol/settings.ts";
 import type { LeaderState } from "../leader-state.ts";
 import {
   DIRTY_FLAG,
@@ -60,6 +61,7 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
   const attempts: number[] = [];
   const firsts: number[] = [];
   let retryAfterMs: Uint32Array | undefined;
+  let settlesInMs: Uint32Array | undefined;
   if (!mustRefuse(leader, asker, page)) {
     recordClaimedOffsets(leader, page);
     for (let i = 0; i < count; i++) {
@@ -78,6 +80,9 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       attempts.push(table.attemptsOf(question.offset));
       const waitMs = leader.retryAfters.remainingMs(page.partitionId, question.hash);
       if (waitMs > 0) (retryAfterMs ??= new Uint32Array(count))[i] = waitMs;
+      const settleMs =
+        verdict === ClaimVerdict.adopted && leader.hasOnlyCurrentNodes ? leader.settling.remainingMs(question) : 0;
+      if (settleMs > 0) (settlesInMs ??= new Uint32Array(count))[i] = settleMs;
     }
   }
   queueVerdicts(leader, asker, page, {
@@ -86,6 +91,7 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
     attempts: attempts.some((n) => n > 0) ? Uint8Array.from(attempts) : new Uint8Array(0),
     firsts: Float64Array.from(firsts),
     retryAfterMs,
+    settlesInMs,
   });
 }
 
@@ -204,8 +210,8 @@ function settleHolder(question: Question, own: Entry): ClaimVerdict | null {
     grants.give(holder, partitionId, table, offset, own.hashHi, own.hashLo, 0);
     return ClaimVerdict.granted;
   }
-  // The asker's own run ended in doubt. Its effect may still arrive, so `effectSettleMs` must pass before a check.
-  if (!grants.hasSettled(partitionId, offset)) return ClaimVerdict.wait;
+  // The asker's own run ended in doubt. Its effect may still arrive.
+  if (!leader.settling.mayTakeBack(partitionId, offset)) return ClaimVerdict.wait;
   const isAborted = lastRunEnd === LastRunEnd.aborted;
   grants.free(partitionId, table, offset, { dirty: true, unknownRun: lastRunEnd === LastRunEnd.unknown, isAborted });
   return null;
@@ -345,6 +351,7 @@ function give(question: Question, mayHaveRun: boolean): ClaimVerdict {
   if (id !== null && own === null && coldStart.mayBeSuspectId(partitionId)) return ClaimVerdict.wait;
   const unknownRuns = countUnknownRuns(question, mayHaveRun);
   if (unknownRuns === "wait") return ClaimVerdict.wait;
+  if ((mayHaveRun || table.isDirty(offset)) && mustWaitToSettle(question, unknownRuns)) return ClaimVerdict.wait;
   if (own === null && !grants.hasRoomAt(table, offset)) return ClaimVerdict.full;
   const idFlag = id === null ? 0 : HAS_ID_FLAG;
   const isFresh = id !== null && !replica.ids.testAndAddGrant(hi, lo) && own === null;
@@ -357,4 +364,15 @@ function give(question: Question, mayHaveRun: boolean): ClaimVerdict {
   if (unknownRuns >= ctx.settings.unknownMax) return ClaimVerdict.poison;
   grants.give(asker.incarnation, partitionId, table, offset, hi, lo, isFresh ? FRESH_FLAG | idFlag : idFlag);
   return table.isDirty(offset) ? ClaimVerdict.adopted : ClaimVerdict.granted;
+}
+
+/**
+ * R31: while an effect may still arrive, a task is adopted only so that it can wait in `<topic>.later`. That is of no use
+ * for a moment. And a task that may be poison keeps its entry, which has the count.
+ */
+function mustWaitToSettle(question: Question, unknownRuns: number): boolean {
+  const { leader } = question;
+  const remainingMs = leader.settling.remainingMs(question);
+  if (remainingMs === 0) return false;
+  return remainingMs <= HOLD_MS || unknownRuns > 0 || !leader.hasOnlyCurrentNodes;
 }

@@ -19,6 +19,7 @@ import type { PartitionState } from "../partition/partition-state.ts";
 import { reserveUntilMoved } from "../scheduler/keys/covered-tasks.ts";
 import { moveToSideTopic } from "../side-topics.ts";
 import type { MemberState } from "../state/state.ts";
+import { moveInDoubt } from "./late-effects.ts";
 import type { FailedAttempt } from "./retry-policy.ts";
 import { isFar, movedTime, PAUSE_IN_PLACE_MS_MAX, storePause, waitUntil } from "./waiting.ts";
 
@@ -54,14 +55,8 @@ export function repeatForFree(
   if (mayHaveActed) {
     waits.startAt(offset, at); // also for a task that moves: a rebalance can come before its write
     const { checksAreSilent } = state.slots.of(partitionId).health;
-    // After the write, the check may be asked for another record of the task. So the effect must have settled before.
-    const from = state.ctx.now + state.ctx.topic(partitionId).effectSettleMs;
     if ((moves || checksAreSilent || isFar(state, at)) && !staysInPlace(partition, offset))
-      moveToSideTopic(state, partition, offset, {
-        outcome: JournalOutcome.postponedUnclear,
-        at: movedTime(state, at),
-        from,
-      });
+      moveInDoubt(state, partition, offset, movedTime(state, at));
     else state.doubt(partition, offset, { openRun: LastRunEnd.threw });
   } else if (moves && !staysInPlace(partition, offset))
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponed, at: movedTime(state, at) });

@@ -196,6 +196,7 @@ const verdictBatch = field.record<VerdictBatch>(
     attempts: counts,
     firsts: field.integers64(FIRST_RUN_WORDS * tasksMax),
     retryAfterMs: field.addition(field.words32(tasksMax)),
+    settlesInMs: field.addition(field.words32(tasksMax)),
   },
   (value) => {
     let given = 0;
@@ -209,8 +210,9 @@ const verdictBatch = field.record<VerdictBatch>(
       return `${value.grantNumbers.length} grantNumbers for ${given} given tasks`;
     if (value.firsts.length !== FIRST_RUN_WORDS * firsts)
       return `${value.firsts.length} words for ${firsts} duplicates and conflicts`;
-    if (value.retryAfterMs !== undefined && value.retryAfterMs.length !== value.results.length)
-      return `${value.retryAfterMs.length} waits for ${value.results.length} verdicts`;
+    for (const waits of [value.retryAfterMs, value.settlesInMs])
+      if (waits !== undefined && waits.length !== value.results.length)
+        return `${waits.length} waits for ${value.results.length} verdicts`;
     return emptyOr(value.attempts.length, given) ? null : `${value.attempts.length} attempts for ${given} given tasks`;
   },
 );

@@ -1,0 +1,42 @@
+/**
+ * Remembers when a task of each topic last moved to `<topic>.later` in doubt. The effect of such a task may still arrive,
+ * and only the leader knows until when. So every node keeps this for the day when it takes over (R31).
+ *
+ * All times are those of the monotonic clock. A row counts from when this node reads it. Only the rows that a starting
+ * node finds in the journal are dated by the wall clocks, or else every start would make old moves look new.
+ */
+import type { CoreEvent } from "../protocol/events.ts";
+import { topicIndexOf } from "../protocol/identity.ts";
+import { JournalOutcome } from "../protocol/outcomes.ts";
+
+/** The wall clock of a row's writer may be this far behind this node's. */
+const CLOCK_SKEW_MS = 5_000;
+
+export class MovesInDoubt {
+  /** By topic number. */
+  readonly #lastAt = new Map<number, number>();
+  /** How far the wall clock is ahead of the monotonic one; null once the node has caught up with the journal. */
+  #wallAheadMs: number | null = null;
+
+  /** -Infinity if no task of the topic has moved in doubt. */
+  lastAt(topic: number): number {
+    return this.#lastAt.get(topic) ?? -Infinity;
+  }
+
+  setReplay(event: Extract<CoreEvent, { type: "journal-replay" }>, now: number): void {
+    this.#wallAheadMs = event.wallMs === undefined ? null : event.wallMs - now;
+  }
+
+  read({ entries, listed }: Extract<CoreEvent, { type: "journal-read" }>, now: number): void {
+    for (const { rows, atMs } of entries)
+      for (const { partitionId, ends } of rows)
+        if (ends.includes(JournalOutcome.postponedUnclear)) this.#note(topicIndexOf(partitionId), atMs, now);
+    // A list of task ids has no outcomes, so its last record may be such a move.
+    if (listed !== undefined) for (const { topic } of listed.topics) this.#note(topic, listed.to.atMs, now);
+  }
+
+  #note(topic: number, writtenMs: number, now: number): void {
+    const at = this.#wallAheadMs === null ? now : Math.min(now, writtenMs + CLOCK_SKEW_MS - this.#wallAheadMs);
+    this.#lastAt.set(topic, Math.max(at, this.lastAt(topic)));
+  }
+}

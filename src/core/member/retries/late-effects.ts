@@ -1,0 +1,87 @@
+/**
+ * Lets a task in doubt wait until its effect can no longer arrive, without holding up its partition (R31).
+ *
+ * A gateway answers 504 at once, and the provider behind it books 25 s later. Until `effectSettleMs` is over, a check's
+ * "not-executed" may therefore be wrong. The leader knows that time for all records of the task (`settling.ts`), and each
+ * adoption brings it here, as `Doubt.settlesAt`. Until then the task gets only its **early check**, of which only
+ * "executed" counts, and waits in `<topic>.later`.
+ *
+ * Invariant: before `settlesAt`, no handler starts, `onUnknown` decides nothing, and the task is not cancelled or dead.
+ *
+ * The files beside this one call `moveInDoubt`, `verdicts.ts` calls `waitInDoubt`, `starts.ts` calls
+ * `delayIfUnsettled`, and `check-results.ts` calls `endEarlyCheck`.
+ */
+import { LastRunEnd } from "../../protocol/messages.ts";
+import { JournalOutcome } from "../../protocol/outcomes.ts";
+import { parksOrDropsUnknownRuns, settlesAfterHold } from "../../protocol/settings.ts";
+import { isSparedFromDrop } from "../attempts.ts";
+import type { Doubt } from "../partition/doubt.ts";
+import { staysInPlace } from "../partition/order.ts";
+import type { PartitionState } from "../partition/partition-state.ts";
+import { moveToSideTopic } from "../side-topics.ts";
+import type { MemberState } from "../state/state.ts";
+
+/**
+ * Moves a task whose attempt has just ended in doubt to `<topic>.later`, where it is due at `at`. After the write, the
+ * check may be asked for another record of the task. So either the effect settles before, or the leader must first learn
+ * of the attempt. In that case the task moves when it is adopted.
+ */
+export function moveInDoubt(state: MemberState, partition: PartitionState, offset: number, at: number): void {
+  const topic = state.ctx.topic(partition.partitionId);
+  if (settlesAfterHold(topic)) return state.doubt(partition, offset, { openRun: LastRunEnd.threw });
+  const from = state.ctx.now + topic.effectSettleMs;
+  moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at, from });
+}
+
+/** Lets an adopted task wait until it is due and its effect has settled. */
+export function waitInDoubt(state: MemberState, partition: PartitionState, doubt: Doubt): void {
+  const { offset } = doubt;
+  const { waits, partitionId } = partition;
+  const at = Math.max(dueAt(partition, offset), doubt.settlesAt);
+  // A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must be parked.
+  const endsHere =
+    waits.cancelMarkers.has(offset) ||
+    (partition.requeued.decisionAt(offset) !== undefined && !waits.wasTried(offset)) ||
+    doubt.mustPark ||
+    parksOrDropsUnknownRuns(state.ctx.topic(partitionId)) ||
+    isSparedFromDrop(state, partition, offset);
+  if (endsHere || staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
+  else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+}
+
+/**
+ * Call this before an adopted task is checked or ended. Returns true if that must wait. A cancel marker, for example,
+ * makes its task due at once.
+ */
+export function delayIfUnsettled(state: MemberState, partition: PartitionState, offset: number): boolean {
+  const doubt = partition.doubts.get(offset)!;
+  if (state.ctx.now >= doubt.settlesAt) return false;
+  if (partition.waits.awaitsEarlyCheck(offset) && !doubt.mustPark && !doubt.awaitsSlot) return false;
+  partition.waits.markRetryPlanned(offset);
+  waitInDoubt(state, partition, doubt);
+  return true;
+}
+
+/**
+ * Call this for a check that has not found the effect. Returns true if it was the early check. Its answer will be out of
+ * date when the task is due, so the task keeps its doubt and begins to wait.
+ */
+export function endEarlyCheck(state: MemberState, partition: PartitionState, doubt: Doubt): boolean {
+  const { offset, wasCheckedUnsettled } = doubt;
+  const { waits, partitionId } = partition;
+  if (!wasCheckedUnsettled && !waits.awaitsEarlyCheck(offset)) return false;
+  waits.markRetryPlanned(offset);
+  if (!wasCheckedUnsettled && dueAt(partition, offset) <= state.ctx.now) {
+    waits.startsAt.set(offset, 0);
+    return false;
+  }
+  state.unreported.setAtWork(partitionId, doubt, false);
+  doubt.discardCheck();
+  waitInDoubt(state, partition, doubt);
+  return true;
+}
+
+/** A task with a cancel marker does not wait for its next attempt. */
+function dueAt({ waits }: PartitionState, offset: number): number {
+  return waits.cancelMarkers.has(offset) ? 0 : (waits.startsAt.get(offset) ?? 0);
+}
