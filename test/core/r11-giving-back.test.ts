@@ -78,9 +78,9 @@ function holderOf(cell: Cell, offset: number): string {
 test.each(["failure", "threw"] as const)(
   "R11: after %s, a task gives its grant back, and keeps its attempts, its due time and its doubt",
   (outcome) => {
-    const { cell } = ownedByMember({ topic: { retryDelaysMs: [16_000] } });
+    const { cell } = ownedByMember({ topic: { order: "key", retryDelaysMs: [16_000] } });
     cell.handler = ({ attempt }) => ({ ms: 5, outcome: attempt === 1 ? outcome : "success" });
-    cell.produce(0, "x");
+    cell.produce(0, "x", 1, 7);
     cell.advance(7_000);
     expect([holderOf(cell, 0), cell.runs.length, cell.checks.length]).toEqual(["", 1, 0]);
     expectAllDone(cell);
@@ -110,7 +110,7 @@ test.each([
   ["threw", { order: "key" }],
   ["threw", { limits: { perKey: { concurrency: 2 } } }],
 ] as const)("R11: after %s in a topic with %j, tasks without their grants still count as waiting", (outcome, topic) => {
-  const node = new BusyNode([{ hasCheck: true, retryDelaysMs: [8_000], ...topic }]);
+  const node = new BusyNode([{ hasCheck: true, retryDelaysMs: [4_000], ...topic }]);
   node.send(3, () => ({ outcome }), { keyOf: (i) => i + 1 });
   node.run(2_500);
   expect(topicWaits(node.state, node.now)).toMatchObject([{ waiting: 3, waitsFor: "a back-off or a run-at" }]);

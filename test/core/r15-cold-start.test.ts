@@ -474,7 +474,7 @@ test("R15: after a power failure every task that ran is checked, and none runs t
 
 test("R15: after a clean stop of all nodes no waiting task is in doubt, and attempts go on counting", () => {
   const settings = { concurrency: 4 };
-  const cell = runningCell({ hasCheck: false, settings, topic: { retryDelaysMs: [5_000] } });
+  const cell = runningCell({ hasCheck: false, settings, topic: { retryDelaysMs: [4_000] } });
   cell.handler = (run) => ({ ms: 20, outcome: run.offset % 20 === 0 && run.attempt === 1 ? "failure" : "success" });
   cell.produceMany(0, 400);
   cell.until("two have failed", () => cell.runs.filter(({ outcome }) => outcome === "failure").length === 2);

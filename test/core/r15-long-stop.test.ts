@@ -106,7 +106,7 @@ test.each([
 });
 
 test("R15f: a task waits for its retry at the stop: it is parked with those that overtook it, and the rest run", () => {
-  const cell = usedCell({ onUnknown: "drop", topic: { retryDelaysMs: [9_000] } });
+  const cell = usedCell({ onUnknown: "drop", topic: { retryDelaysMs: [4_000] } });
   cell.handler = ({ partition, offset }) => ({
     ms: 1,
     outcome: partition === 0 && offset === 10 ? "failure" : "success",

@@ -84,25 +84,6 @@ test("R15a: the leader reports an attempt that threw on a former owner: the next
   expect(member.lastCommit.attempts).toEqual([0, 1]);
 });
 
-test.each([
-  ["all its runs may be uncounted", 3, []],
-  ["two of its three runs may be uncounted", 2, [0, 1]],
-])("R15a: a failing topic gives attempts back, and %s: the next commit counts the rest", (_, uncountedMax, left) => {
-  const topic = { hasCheck: true, retryDelaysMs: [100], attemptsMax: 5, outageMaxMs: 60_000 };
-  const member = granted(1, { topic });
-  for (let runs = 1; runs <= 3; runs++) {
-    expect(member.started).toHaveLength(runs);
-    member.end(0, "failure");
-    member.tick(500);
-    member.commitAll();
-    member.acknowledge();
-  }
-  expect(member.lastCommit.attempts).toEqual([0, 3]);
-  member.partition.waits.refundAttempts(0, 0, uncountedMax);
-  member.barrier();
-  expect(member.lastCommit.attempts).toEqual(left);
-});
-
 test("R21: where a doubt parks or drops its task, few tasks are claimed ahead", () => {
   const claimed = (topic: { hasCheck: boolean; onUnknown: OnUnknown }): number =>
     new OneMember({ topic, settings: { concurrency: 8 } }).own().deliver(0, 500).claimed.length;
@@ -572,8 +553,8 @@ test("R22: a node that drains before a leader has let it in stops at once", () =
   expect(node.all("stopped")).toMatchObject([{ clean: true }]);
 });
 
-test("R23a: a failed attempt is repeated under the same grant, after a back-off; after the last one the task is dead", () => {
-  const member = new OneMember().own().deliver(0, 1);
+test("R23a: a failed attempt is repeated under the same grant, after its delay; after the last one the task is dead", () => {
+  const member = new OneMember({ settings: { hasExactDelays: true } }).own().deliver(0, 1);
   const grantNumber = member.answerClaim();
   for (const [attempt, waitMs] of [
     [1, 100],
@@ -664,7 +645,10 @@ test("R23b: a run that ended unknown does not count as failed: the node asks abo
 });
 
 function threwOnce(attemptsMax: number): OneMember {
-  const member = granted(1, { topic: { hasCheck: true, attemptsMax, retryDelaysMs: [1_000] } });
+  const member = granted(1, {
+    topic: { hasCheck: true, attemptsMax, retryDelaysMs: [1_000] },
+    settings: { hasExactDelays: true },
+  });
   member.end(0, "threw");
   member.tick(5);
   expect([...member.report.doubts.at(-1)!.openRuns]).toEqual([LastRunEnd.threw]);
@@ -673,7 +657,7 @@ function threwOnce(attemptsMax: number): OneMember {
   return member;
 }
 
-test("R23b: after an attempt that threw, the check is asked at the end of the back-off, before the next attempt", () => {
+test("R23b: after an attempt that threw, the check is asked at the end of the delay, before the next attempt", () => {
   const member = threwOnce(5);
   member.tick(400);
   expect(member.all("check")).toHaveLength(0);
@@ -703,10 +687,10 @@ test("a record whose check finds no usable id or time is dead at once", () => {
 });
 
 test("if a record cannot be decoded yet, the node tries again after a growing pause and counts no attempt", () => {
-  const member = granted(1, { topic: { attemptsMax: 1, retryDelaysMs: [400] } });
+  const member = granted(1, { topic: { attemptsMax: 1 } });
   for (const [times, pauseMs] of [
-    [1, 400],
-    [2, 800],
+    [1, 200],
+    [2, 400],
   ] as const) {
     member.end(0, "notYet");
     member.tick(pauseMs - 20);
@@ -721,10 +705,10 @@ test("if a record cannot be decoded yet, the node tries again after a growing pa
 });
 
 test("R23a: if the server of `decode` stays down, the task moves to the later topic and has used no attempt", () => {
-  const member = granted(1, { topic: { retryDelaysMs: [200] }, settings: { retryInPlaceMs: 1_000 } });
+  const member = granted(1, { settings: { retryInPlaceMs: 1_000 } });
   for (let times = 0; times < 10 && member.stateOf(0) === LocalTaskState.executing; times++) {
     member.end(0, "notYet");
-    member.tick(300);
+    member.tick(500);
     member.commitAll();
     member.acknowledge();
   }

@@ -1,4 +1,4 @@
-/** R23i: with `retry`, a task's attempts and times follow from its definition and its own failures. */
+/** R23i: a task's attempts and times follow from its definition and its own failures. */
 import { expect, test } from "bun:test";
 import { AttemptResult, type RetryHint } from "../../src/core/protocol/events.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
@@ -73,7 +73,7 @@ test("R23i: a refusal of the last attempt makes the task dead at once", () => {
   expect(member.last("side-topic-write")).toMatchObject({ kind: "dead", attempts: 4 });
 });
 
-test("R23i: a topic whose tasks all fail is reported, and gives no attempt back", () => {
+test("R23i: a topic whose tasks all fail is reported, and each failure uses an attempt", () => {
   const member = granted(25, policy({ retryDelaysMs: [4_000] }));
   for (let offset = 0; offset < 25; offset++) {
     member.answerAll();

@@ -69,7 +69,7 @@ test("R26: a task that is behind gives its id to the first task of another key",
 });
 
 test("R26: after an election, the retry of a task without a key does not wait for a key before it", () => {
-  const topic = { order: "key", retryDelaysMs: [20_000], handlerTimeoutMs: 600_000 } as const;
+  const topic = { order: "key", retryDelaysMs: [4_000], handlerTimeoutMs: 600_000 } as const;
   const cell = new Cell({ topic, settings: { claimBatchMax: 2, concurrency: 2 } });
   cell.until("a leader", () => cell.activeLeader() !== null && cell.assignment[0] !== null);
   const owner = otherThan(cell.leaderName()!);
@@ -82,6 +82,7 @@ test("R26: after an election, the retry of a task without a key does not wait fo
   });
   for (let i = 0; i <= 20; i++) cell.produce(0, null, 1, i < 20 ? 7 : 0);
   cell.advance(2_000);
+  expect(cell.runs).toHaveLength(2);
   cell.expireSession(cell.leaderName()!);
   cell.advance(60_000);
   expect(cell.runs.map(({ offset }) => offset)).toEqual([0, 20, 20]);

@@ -37,7 +37,7 @@ test("rule C1: a task is claimed and granted at once, and starts when a commit t
 });
 
 function retryDue(): OneMember {
-  const member = granted(1, { topic: { retryDelaysMs: [200] } });
+  const member = granted(1, { topic: { retryDelaysMs: [200] }, settings: { hasExactDelays: true } });
   expect(member.started).toEqual([0]);
   member.end(0, "failure");
   member.tick(100);

@@ -4,7 +4,7 @@ import type { Tracked } from "../../src/core/collections/tracked.ts";
 import { granted, type OneMember } from "./one-member.ts";
 
 const IDLE_TICK_MS = 100;
-const BACKOFF = { topic: { retryDelaysMs: [400], attemptsMax: 200 } };
+const BACKOFF = { topic: { retryDelaysMs: [400], attemptsMax: 200 }, settings: { hasExactDelays: true } };
 
 /** Fires the timer as an idle node does. The leader and Kafka respond at once. */
 function idle(member: OneMember, ms: number): void {
@@ -33,7 +33,7 @@ function running(): OneMember {
   return member;
 }
 
-/** The task fails, and the end of its back-off wakes nothing. */
+/** The task fails, and the end of its delay wakes nothing. */
 function missesRetry(member: OneMember): void {
   member.end(0, "failure");
   idle(member, 399);

@@ -66,11 +66,11 @@ test.each(["failure", "threw"] as const)(
 );
 
 test("R23d: without a named pause, the topic's back-off doubles", () => {
-  const node = new BusyNode([{ hasCheck: true, concurrency: 1, retryBackoffMs: 1_000, retryBackoffMaxMs: 4_000 }]);
+  const node = new BusyNode([{ hasCheck: true, concurrency: 1 }]);
   const tasks = node.send(100, () => refusal(0));
-  node.run(12_000);
+  node.run(7_000);
   const starts = tasks.flatMap((task) => task.starts).toSorted((a, b) => a - b);
-  expect(starts.slice(1).map((at, i) => Math.floor((at - starts[i]!) / 1_000))).toEqual([1, 2, 4, 4]);
+  expect(starts.slice(1).map((at, i) => Math.floor((at - starts[i]!) / 200))).toEqual([1, 2, 4, 8, 16]);
 });
 
 test("R23d: to pause and resume a topic ends the pause that its service has named", () => {

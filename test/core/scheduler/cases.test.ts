@@ -5,7 +5,7 @@ import { BusyNode, endsOf, REFUSED } from "./busy-node.ts";
 const HOUR_MS = 3_600_000;
 
 test.each([30, 200])("good tasks start at once behind %d that always fail, and those then die", (count) => {
-  const node = new BusyNode();
+  const node = new BusyNode([{ attemptsMax: 8 }]);
   const bad = node.send(count, () => ({ outcome: "failure" }));
   node.run(15_000);
   expect(endsOf(bad)).toEqual({ "": count });

@@ -1,34 +1,22 @@
-/** R23d: what failures cost when the handlers' service is down. */
+/** R23d: how a topic slows down when the handlers' service is down. */
 import { expect, test } from "bun:test";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import { granted } from "../one-member.ts";
 import { BusyNode, type Ending, endsOf, REFUSED, startsIn } from "./busy-node.ts";
 
 const PLAIN: Ending = { outcome: "failure" };
+const FREE: Ending = { ...REFUSED, isFree: true };
 
-test("19 tasks that fail are no outage, and the 20th gives all of them their attempts back", () => {
+test("19 tasks that fail are no outage, and the 20th makes their topic failing", () => {
   const few = new BusyNode();
   const dead = few.send(19, () => PLAIN);
   few.run(10_000);
   expect([endsOf(dead), few.notes]).toEqual([{ attempts: 19 }, []]);
 
-  const node = new BusyNode([{ attemptsMax: 2 }]);
-  const tasks = node.send(20, () => PLAIN);
-  node.run(100);
-  expect(tasks.map(({ offset }) => node.member.partition.attemptsOf(offset))).toEqual(tasks.map(() => 0));
-  node.run(10_000);
-  expect([endsOf(tasks), node.notes]).toMatchObject([{ "": 20 }, [{ type: "topic-fails", isOver: false }]]);
-});
-
-test("a service that refuses for two minutes makes no dead letter on a quiet topic", () => {
   const node = new BusyNode();
-  const backAt = node.now + 120_000;
-  const tasks = Array.from({ length: 45 }, () => {
-    node.run(3_000);
-    return node.send(1, () => (node.now < backAt ? REFUSED : {}))[0]!;
-  });
-  node.run(1_000);
-  expect(endsOf(tasks)).toEqual({ executed: 45 });
+  node.send(20, () => PLAIN);
+  node.run(100);
+  expect(node.notes).toMatchObject([{ type: "topic-fails", isOver: false }]);
 });
 
 test("a failing topic starts one attempt per slot and second, and full speed returns with one success", () => {
@@ -51,35 +39,15 @@ test("while untried tasks wait in a failing topic, about one start in ten is a r
 
 test("a task moves to .later at its third uncounted retry, and at each one after that", () => {
   const node = new BusyNode();
-  const [task] = node.send(1, () => REFUSED);
+  const [task] = node.send(1, () => FREE);
   node.run(500);
   expect([task!.starts.length, task!.moves]).toEqual([2, 0]);
   node.run(3_000);
   expect([task!.starts.length, task!.moves]).toEqual([5, 3]);
 });
 
-test.each([
-  [0, 5],
-  [20_000, 12],
-])("with outageMaxMs %d, a task whose service never comes back dies after %d calls", (outageMaxMs, calls) => {
-  const node = new BusyNode([{ outageMaxMs }]);
-  const [task] = node.send(1, () => REFUSED);
-  node.run(90_000);
-  expect([task!.end, task!.starts.length]).toEqual(["attempts", calls]);
-});
-
-test("a customer whose server refuses uses up attempts while the tasks of others succeed", () => {
-  const node = new BusyNode();
-  const [task] = node.send(1, () => REFUSED);
-  for (let i = 0; i < 200; i++) {
-    node.send(1);
-    node.run(50);
-  }
-  expect(task).toMatchObject({ end: "attempts", moves: 0 });
-});
-
 test("60 mails leave at the pace of a provider that takes 10 in 5 s and says when to come back", () => {
-  const node = new BusyNode([{ attemptsMax: 2 }]);
+  const node = new BusyNode([{ attemptsMax: 6, retryDelaysMs: [100] }]);
   const taken = new Map<number, number>();
   const tasks = node.send(60, () => {
     const period = Math.floor(node.now / 5_000);
@@ -87,7 +55,7 @@ test("60 mails leave at the pace of a provider that takes 10 in 5 s and says whe
     const retryAfterMs = 5_000 - (node.now % 5_000);
     return taken.get(period)! <= 10 ? {} : { outcome: "failure", trouble: { retryAfterMs } };
   });
-  node.run(26_000);
+  node.run(27_000);
   expect(endsOf(tasks)).toEqual({ executed: 60 });
   expect(startsIn(tasks, 0, node.now)).toBe(60 + 50 + 40 + 30 + 20 + 10);
 });
@@ -116,7 +84,7 @@ test.each(["before", "during"])(
     member.own().deliver(0, 1).answerAll();
     member.tick(1_900);
     member.claim();
-    expect([member.started, member.partition.waits.uncountedRetries.size]).toEqual([[0], when === "before" ? 1 : 0]);
+    expect(member.started).toEqual([0]);
     member.tick(100);
     member.claim();
     expect(member.started).toEqual([0, 0]);
@@ -124,30 +92,20 @@ test.each(["before", "during"])(
 );
 
 test.each([
-  [60_000, 0],
-  [1_000, 1],
-])(
-  "with outageMaxMs %d, a refusal after 2 s of outage uses %d attempts, also in a rebalance",
-  (outageMaxMs, attempts) => {
-    const member = granted(1, { topic: { outageMaxMs } });
-    const ends = {
-      offsets: Float64Array.of(0),
-      outcomes: Uint8Array.of(AttemptResult.failure),
-      runMs: Uint32Array.of(0),
-    };
-    const errorHints = new Map([[0, { retryAfterMs: 2_000 }]]);
-    const refuse = () => member.step({ type: "results", partitionId: 0, ...ends, handlerMs: 0, errorHints });
-    refuse();
-    member.tick(2_000);
-    member.claim();
-    member.answerAll();
-    expect(member.started).toEqual([0, 0]);
-    member.barrier();
-    refuse();
-    member.own().deliver(0, 1);
-    expect(member.partition.attemptsOf(0)).toBe(attempts);
-  },
-);
+  ["free", 0],
+  ["batched", 1],
+] as const)("a %s failure during a rebalance uses %d attempts", (hint, attempts) => {
+  const member = granted(1);
+  const ends = {
+    offsets: Float64Array.of(0),
+    outcomes: Uint8Array.of(AttemptResult.failure),
+    runMs: Uint32Array.of(0),
+  };
+  member.barrier();
+  member.step({ type: "results", partitionId: 0, ...ends, handlerMs: 0, retryHints: new Map([[0, hint]]) });
+  member.own().deliver(0, 1);
+  expect(member.partition.attemptsOf(0)).toBe(attempts);
+});
 
 test("a rebalance keeps the pause of a task whose effect must settle before it moves to `.later`", () => {
   const member = granted(1, { topic: { effectSettleMs: 2_000 } });
@@ -160,22 +118,10 @@ test("a rebalance keeps the pause of a task whose effect must settle before it m
   expect(member.partition.waits.startsAt.get(0)).toBe(failedAt + 60_000);
 });
 
-test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {
-  const node = new BusyNode([{ hasCheck: true }]);
-  const backAt = node.now + 30_000;
-  const silent: Ending = { ms: 300, outcome: "unknown", trouble: { retryAfterMs: null } };
-  const tasks = node.send(5, () => (node.now < backAt ? silent : {}));
-  const openRuns = new Set<number>();
-  node.run(45_000, () =>
-    node.state.partitions.forEach(({ doubts }) => doubts.forEach((it) => openRuns.add(it.openRun))),
-  );
-  expect([endsOf(tasks), openRuns.has(1)]).toEqual([{ executed: 5 }, false]);
-});
-
 test("checks of a failing topic are paced, and tasks whose check is silent too move to other nodes", () => {
   const node = new BusyNode([{ hasCheck: true }]);
   node.check = () => "none";
-  const tasks = node.send(1_000, () => ({ ...REFUSED, outcome: "threw" }));
+  const tasks = node.send(1_000, () => ({ ...FREE, outcome: "threw" }));
   node.run(30_000);
   expect(tasks.reduce((sum, { checks }) => sum + checks, 0)).toBeLessThan(30 * 10 + 20);
   expect(tasks.filter(({ moves }) => moves === 0)).toEqual([]);

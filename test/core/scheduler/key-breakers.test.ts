@@ -33,8 +33,8 @@ test.each(TOPICS)("one key's tasks are parked: it probes until it recovers, and 
   expect(node.notes.filter(({ type }) => type === "stalled")).toEqual([]);
 });
 
-test("the service of the only key is down: its tasks keep their attempts, and leave slots free", () => {
-  const node = nodeWith({ attemptsMax: 2 });
+test("the service of the only key is down: its tasks leave slots free, and run once it is back", () => {
+  const node = nodeWith({ attemptsMax: 30 });
   let ending: Ending = { ...REFUSED, ms: 2_000 };
   const bad = node.send(60, () => ending, BAD);
   node.run(30_000);
@@ -173,4 +173,14 @@ test.each([
   isDown = false;
   node.run(30_000);
   expect(endsOf(tasks)[""]).toBeUndefined();
+});
+
+test("a key's tasks are never the first of their failed batches: the second batch still opens its breaker", () => {
+  const node = new BusyNode([{ onUnknown: "park" }]);
+  const isOpenAfterBatch = (): boolean => {
+    node.send(25, () => ({ outcome: "threw", isShared: true }), BAD);
+    node.run(5_000);
+    return node.state.slots.of(0).health.holdsBack(BAD.keyOf());
+  };
+  expect([isOpenAfterBatch(), isOpenAfterBatch()]).toEqual([false, true]);
 });

@@ -66,14 +66,15 @@ test("checkRetryMs does not run out in a pause", () => {
   expect(task!.end).not.toBe("");
 });
 
-test("outageMaxMs does not run out in a pause", () => {
-  const node = new BusyNode([{ outageMaxMs: 10_000, attemptsMax: 1 }]);
-  const [task] = node.send(1, () => REFUSED);
+test("the hour of free repeats does not run out in a pause", () => {
+  const node = new BusyNode([{ attemptsMax: 1 }]);
+  node.tickMs = 500;
+  const [task] = node.send(1, () => ({ ...REFUSED, isFree: true }));
   node.run(2_000);
   node.pause(0);
-  node.run(20_000);
+  node.run(4_000_000);
   node.pause();
-  node.run(9_000);
+  node.run(3_590_000);
   expect(task!.end).toBe("");
   node.run(30_000);
   expect(task!.end).not.toBe("");
