@@ -5902,7 +5902,7 @@ function clientSettings(options) {
     violations.push(...relationViolations(settings, options));
   if (violations.length > 0)
     throw new ConfigurationError(violations);
-  return settings;
+  return { ...settings, cancelTimeoutMs: options["timeoutMs"] === undefined ? CANCEL_TIMEOUT_MS : settings.timeoutMs };
 }
 function relationViolations(settings, options) {
   if (settings.kafkaBrokers.length + settings.node.length === 0)
@@ -5954,7 +5954,7 @@ function parseUrl(address = "") {
     return null;
   }
 }
-var TIMEOUT, TOKEN, OWN2, OPTIONS;
+var TIMEOUT, CANCEL_TIMEOUT_MS = 60000, TOKEN, OWN2, OPTIONS;
 var init_options = __esm(() => {
   init_kafka_options();
   init_option_types();
@@ -6233,9 +6233,9 @@ class Changes {
     const unknownUntilMs = performance.now() + Math.min(this.#unknownForMs, (deadlineMs - performance.now()) / 2);
     const waitsUntilMs = deadlineMs - Math.min(CANCEL_MS, (deadlineMs - performance.now()) / 4);
     let known = NOT_KNOWN[change.action];
-    let isRunning = false;
+    let waits = false;
     for (let pauseMs = POLL_MIN_MS;; pauseMs = Math.min(POLL_MAX_MS, 2 * pauseMs)) {
-      const answer = await this.#poll(change, deadlineMs, isRunning ? waitsUntilMs : 0).catch((error) => {
+      const answer = await this.#poll(change, deadlineMs, waits ? waitsUntilMs : 0).catch((error) => {
         if (!(error instanceof VouchError && error.retriable))
           throw error;
         throw new VouchError(error.code, `${known} (the last request: ${error.message})`);
@@ -6243,7 +6243,7 @@ class Changes {
       if (typeof answer !== "string" && answer.outcome === "running") {
         if (change.action !== "cancel" || performance.now() + POLL_MIN_MS >= waitsUntilMs)
           return { outcome: "too-late", text: answer.text };
-        isRunning = true;
+        waits = true;
         continue;
       }
       const mayStillArrive = isStored || performance.now() < unknownUntilMs;
@@ -6252,6 +6252,7 @@ class Changes {
       known = `${NOT_KNOWN[change.action]}: ${typeof answer === "string" ? answer : answer.text}`;
       if (performance.now() + pauseMs >= deadlineMs)
         throw new VouchError("unavailable", known);
+      waits ||= change.action === "cancel" && typeof answer === "string";
       await import_promises5.setTimeout(pauseMs);
     }
   }
@@ -6654,6 +6655,7 @@ function outgoingTasks(topic, given) {
 
 class ClientState {
   #timeoutMs;
+  #cancelTimeoutMs;
   #nodes;
   #waits;
   #statuses;
@@ -6664,6 +6666,7 @@ class ClientState {
   #isClosed = false;
   constructor(settings) {
     this.#timeoutMs = settings.timeoutMs;
+    this.#cancelTimeoutMs = settings.cancelTimeoutMs;
     this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
     this.#waits = this.#nodes && new Waits(new Nodes(settings));
     this.#statuses = this.#nodes && new StatusCalls(settings);
@@ -6690,7 +6693,7 @@ class ClientState {
   }
   change(change) {
     const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
-    return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs));
+    return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs), change.action === "cancel" ? this.#cancelTimeoutMs : this.#timeoutMs);
   }
   wait(topic, id, options) {
     const { timeoutMs: given = this.#timeoutMs } = options;
@@ -6704,14 +6707,14 @@ class ClientState {
     await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
     this.#statuses?.abort();
   }
-  async#ask(what, ask) {
+  async#ask(what, ask, timeoutMs = this.#timeoutMs) {
     if (this.#isClosed)
       throw new VouchError("closed", "the client is closed");
     if (this.#nodes === null) {
       const advice = 'give createClient the option node too, such as "http://127.0.0.1:7480"';
       throw new VouchError("configuration", `${what}() asks a node, because Kafka does not know the answer: ${advice}`);
     }
-    const question = ask(this.#nodes, performance.now() + this.#timeoutMs);
+    const question = ask(this.#nodes, performance.now() + timeoutMs);
     this.#nodeCalls.add(question);
     return question.finally(() => this.#nodeCalls.delete(question));
   }
@@ -8452,11 +8455,11 @@ function buildTaskType(definition, defaults, rank) {
     handlerTimeoutMs: definition.handlerTimeoutMs ?? defaults.handlerTimeoutMs,
     abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
     checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,
-    effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs,
+    effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs ?? (definition.check === undefined ? EFFECT_SETTLE_MS.withoutCheck : EFFECT_SETTLE_MS.withCheck),
     ...resolveRetry(definition)
   };
 }
-var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, EFFECT_SETTLE_MS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
   init_removed_options();
@@ -8480,8 +8483,9 @@ var init_resolve = __esm(() => {
     handlerTimeoutMs: 60000,
     abortGraceMs: 1000,
     checkTimeoutMs: 1e4,
-    effectSettleMs: 2000
+    effectSettleMs: null
   };
+  EFFECT_SETTLE_MS = { withCheck: 30000, withoutCheck: 2000 };
   SIDE_TOPIC_KEYS = ["deadTopic", "parkedTopic", "laterTopic"];
   DEDUP_WINDOW_MAX_MS = 3650 * DURATION_MAX_MS;
   ON_UNKNOWN = ["execute", "drop", "park"];

@@ -243,7 +243,7 @@ export declare interface ClientOptions extends KafkaOptions {
     readonly httpCaFile?: string | undefined;
     /** A node's certificate may be for this name instead of the host in `node`. */
     readonly httpServerName?: string | undefined;
-    /** How long a call keeps trying. Default: 30,000. */
+    /** How long a call keeps trying. Default: 30,000, and 60,000 for a cancel, which may have to wait for late effects. */
     readonly timeoutMs?: number | undefined;
     /** While sends of this size wait, further sends fail at once. Default: 64 MiB. */
     readonly queueBytesMax?: number | undefined;
@@ -1184,7 +1184,7 @@ export declare interface NodeOptions {
     readonly abortGraceMs?: NodeConfig["abortGraceMs"];
     /** If a handler hangs for this long, its node stops, so that it is restarted. Default: 1800000 ms. */
     readonly hangMaxMs?: NodeConfig["hangMaxMs"];
-    /** How long after the death of a run its effect may still land. Default: 2000 ms. */
+    /** How long after an error or a crash the effect of a run may still land. Default: 2000 without a check, or else 30000 ms. */
     readonly effectSettleMs?: NodeConfig["effectSettleMs"];
     /** A check that takes longer is aborted and asked again. Default: 10000 ms. */
     readonly checkTimeoutMs?: NodeConfig["checkTimeoutMs"];
@@ -1398,7 +1398,7 @@ export declare const nodeOptions: {
     handlerTimeoutMs: Option<number>;
     abortGraceMs: Option<number>;
     hangMaxMs: Option<number>;
-    effectSettleMs: Option<number>;
+    effectSettleMs: Option<number | null>;
     checkTimeoutMs: Option<number>;
     checkAttemptsMax: Option<number>;
     checkBackoffMs: Option<number>;
@@ -2525,8 +2525,9 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
     /** A check that takes longer is aborted and asked again. Default: 10,000, or the node's `--check-timeout-ms`. */
     readonly checkTimeoutMs?: number;
     /**
-     * How long the effect may still happen after a run has ended or its process has died. The check waits for this time.
-     * Default: 2,000, or the node's `--effect-settle-ms`.
+     * How long the effect may still happen after a run has failed or its process has died. Until then, the check is
+     * believed only if it says "executed". Default: 30,000 with a check and 2,000 without, or the node's
+     * `--effect-settle-ms`.
      */
     readonly effectSettleMs?: number;
 }

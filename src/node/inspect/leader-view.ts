@@ -4,10 +4,11 @@
  */
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { type LeaderView, publicName } from "../../admin/api/task-view.ts";
-import { isFinalPhase } from "../../core/replica/partition-table.ts";
+import { type Entry, isFinalPhase } from "../../core/replica/partition-table.ts";
 import { quarantineMs } from "../../core/protocol/settings.ts";
 import { quarantineEnd } from "../../core/leader/quarantine/quarantine.ts";
 import type { Leader } from "../../core/leader/leader.ts";
+import type { LeaderState } from "../../core/leader/leader-state.ts";
 import { isSuspect } from "../../core/leader/grants/cold-start.ts";
 
 /** Returns null if the leader is not active yet. */
@@ -31,7 +32,6 @@ export function leaderView(
   const provenAt = leader.deaths.provenAt(holder);
   const quarantineOver = silent ? quarantineEnd(leader, holder, settleMs) : 0;
   const goneAt = Math.min(quarantineOver, provenAt + settleMs);
-  const unknownSince = leader.grants.unknownSince(partitionId, offset);
   // A suspect may have run before the cell lost its grant table. No node gets it while a former one could still run it.
   const suspect = table !== undefined && isSuspect(table, offset) && !leader.coldStart.mayBeAdopted(partitionId);
   const suspectMs = leader.quarantinesFrom + quarantineMs(leader.ctx.settings) + settleMs - now;
@@ -41,7 +41,7 @@ export function leaderView(
     goneInMs: silent ? Math.max(0, goneAt - now) : suspect ? Math.max(0, suspectMs) : null,
     // The holder's last statement about the task, such as "running".
     attestation: holder === "" ? "" : publicName(leader.holders.lastAttestation(partitionId, offset)),
-    settlesInMs: unknownSince === undefined ? null : Math.max(0, unknownSince + settleMs - now),
+    settlesInMs: held ? findSettlesInMs(leader, partitionId, table.read(offset)!, now) : null,
     suspect,
     // The members that have not acknowledged the newest change of the grant table. Verdicts wait for them.
     behind: [...leader.inSync.required()].filter(
@@ -49,4 +49,13 @@ export function leaderView(
     ),
     waiters: leader.waiting.nodesAt(partitionId, offset),
   };
+}
+
+/** How long the effect of an earlier run may still arrive; null if no run has ended in doubt lately. */
+function findSettlesInMs(leader: LeaderState, partitionId: PartitionId, entry: Entry, now: number): number | null {
+  const { offset, dirty, hashHi: hi, hashLo: lo } = entry;
+  const endedAt = leader.grants.unknownSince(partitionId, offset);
+  if (endedAt !== undefined) return Math.max(0, endedAt + leader.ctx.topic(partitionId).effectSettleMs - now);
+  if (!dirty && !leader.openDecisions.isCancelAt({ partitionId, offset })) return null;
+  return leader.settling.remainingMs({ partitionId, offset, hash: { hi, lo }, original: null }) || null;
 }

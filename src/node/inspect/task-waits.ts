@@ -125,10 +125,10 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "key-unread": () => "this node to read the other tasks that may have its key",
 
   duplicate: () => DUPLICATE_WAIT,
-  settling: (context) =>
-    context.partition.doubts.get(context.offset)!.followsFailure
-      ? "late effects of its last attempt"
-      : nextQuestionText(context),
+  settling: (context) => {
+    const { followsFailure, settlesAt } = context.partition.doubts.get(context.offset)!;
+    return followsFailure || settlesAt > context.now ? "late effects of its last attempt" : nextQuestionText(context);
+  },
   "first-commit": () => "the first commit of this node in the partition",
   "leader-answer": () => "the leader's answer",
   "next-question": nextQuestionText,

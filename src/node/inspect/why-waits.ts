@@ -133,6 +133,8 @@ export class WaitFinder {
     const { ctx } = this.state;
     const { waits, doubts, partitionId } = partition;
     const doubt = doubts.get(offset);
+    if (doubt !== undefined && doubt.settlesAt > this.now && doubt.settlesAt === waits.startsAt.get(offset))
+      return "settling";
     if (doubt !== undefined && doubt.checks > 0)
       return doubt.checksUnanswered > 0 ? "check-unanswered" : "check-undecided";
     if (waits.snoozes.has(offset) && waits.snoozes.get(offset) === waits.startsAt.get(offset)) return "snooze";

@@ -20,7 +20,7 @@ export interface ClientOptions extends KafkaOptions {
   readonly httpCaFile?: string | undefined;
   /** A node's certificate may be for this name instead of the host in `node`. */
   readonly httpServerName?: string | undefined;
-  /** How long a call keeps trying. Default: 30,000. */
+  /** How long a call keeps trying. Default: 30,000, and 60,000 for a cancel, which may have to wait for late effects. */
   readonly timeoutMs?: number | undefined;
   /** While sends of this size wait, further sends fail at once. Default: 64 MiB. */
   readonly queueBytesMax?: number | undefined;
@@ -33,6 +33,7 @@ export interface ClientSettings extends KafkaConfig {
   readonly httpCaFile: string;
   readonly httpServerName: string;
   readonly timeoutMs: number;
+  readonly cancelTimeoutMs: number;
   readonly queueBytesMax: number;
 }
 
@@ -46,6 +47,9 @@ interface Option<T> {
 
 export const TIMEOUT: Option<number> = wholeNumber(30_000, 86_400_000);
 
+/** The cancel of a task that has just failed waits for `effectSettleMs`, which is 30 s by default. */
+const CANCEL_TIMEOUT_MS = 60_000;
+
 const TOKEN: Option<string | (() => string)> = {
   ...option("", "a text without spaces, or a function that returns it", (given) =>
     typeof given === "function" ? (given as () => string) : parseToken(given),
@@ -53,7 +57,9 @@ const TOKEN: Option<string | (() => string)> = {
   secret: true,
 };
 
-const OWN: { readonly [Name in Exclude<keyof ClientSettings, keyof KafkaConfig>]: Option<ClientSettings[Name]> } = {
+const OWN: {
+  readonly [Name in Exclude<keyof ClientSettings, keyof KafkaConfig | "cancelTimeoutMs">]: Option<ClientSettings[Name]>;
+} = {
   node: option([], "a URL like http://127.0.0.1:7480, or a list of them", parseUrls),
   adminToken: TOKEN,
   clientToken: TOKEN,
@@ -83,7 +89,7 @@ export function clientSettings(options: unknown): ClientSettings {
   const settings = Object.fromEntries(entries) as ClientSettings;
   if (violations.length === 0) violations.push(...relationViolations(settings, options));
   if (violations.length > 0) throw new ConfigurationError(violations);
-  return settings;
+  return { ...settings, cancelTimeoutMs: options["timeoutMs"] === undefined ? CANCEL_TIMEOUT_MS : settings.timeoutMs };
 }
 
 function relationViolations(settings: ClientSettings, options: Readonly<Record<string, unknown>>): string[] {

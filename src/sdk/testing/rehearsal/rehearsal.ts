@@ -7,14 +7,16 @@
  *
  * 1. Ask the check before any run, run the handler to its end, and ask again. This run shows the handler's I/O calls.
  * 2. Ask about tasks that never ran, and ask while the check's own requests fail.
- * 3. Kill the handler before, during and after each call. Each kill is one *trial*: the check is asked after
- *    `effectSettleMs`, as a node would, and once more later.
+ * 3. Kill the handler before, during and after each call. Each kill is one *trial*: the check is asked when the
+ *    effect has settled, and once more later. If the complete run's effect has shown at once, that is after `holdMs`,
+ *    to save time. Otherwise it is after `effectSettleMs`, when a node believes the check.
  * 4. Where the check said "not-executed" although an effect had succeeded, run the handler again, and see whether it
  *    repeats that effect.
  *
  * For example, a handler POSTs a payment and then sets a flag, and the check reads the flag. Killed between the two, it
  * gets "not-executed", and step 4 sees the POST repeated. `findings.ts` lists all mistakes that can be found.
  */
+import { holdMs } from "../../../core/protocol/settings.ts";
 import { chooseKillMoments, momentText } from "./moments.ts";
 import { type Finding, type FindingKind, FINDINGS } from "./findings.ts";
 import type { Fault, Step, TrialTask } from "./protocol.ts";
@@ -35,7 +37,7 @@ export interface RehearsalOptions {
 export interface Trial {
   readonly taskId: string;
   readonly moment: string;
-  /** The check's two answers: after `effectSettleMs`, and `laterMs` after that. */
+  /** The check's two answers: when the effect has settled, and `laterMs` after that. */
   readonly answers: readonly Checked["answer"][];
 }
 
@@ -81,6 +83,8 @@ export class Rehearsal {
   readonly #notes: string[] = [];
   /** The calls of the complete run. */
   #steps: readonly Step[] = [];
+  /** How long after a run its check is asked. */
+  #waitMs: number;
   #runs = 0;
   #kills = 0;
 
@@ -88,6 +92,7 @@ export class Rehearsal {
     this.#stage = stage;
     this.#sample = sample;
     this.#options = options;
+    this.#waitMs = holdMs(sample.topic);
   }
 
   /** How many trials ended with the death of the handler. */
@@ -138,7 +143,11 @@ export class Rehearsal {
       this.#addFinding("not-awaited", task, `The handler returned while ${unawaited.name} was under way.`);
       return "";
     }
-    const first = await this.#checkSettled(task, run);
+    let first = await this.#checkSettled(task, run);
+    if (first.answer === "not-executed" && this.#waitMs < this.#sample.topic.effectSettleMs) {
+      this.#waitMs = this.#sample.topic.effectSettleMs;
+      first = await this.#checkSettled(task, run);
+    }
     const completing = this.#checkLater({ task, moment: COMPLETE, run, first });
     await Promise.all([this.#askAboutOthers(task, fresh), first.answer === "not-executed" || this.#askInOutages(task)]);
     const isWrong = first.answer === "not-executed" || this.#findings.has("another-task");
@@ -200,15 +209,17 @@ export class Rehearsal {
     return Promise.all(playing);
   }
 
-  /** Asks the check `effectSettleMs` after the run has ended. A node asks no earlier than that. */
   async #checkSettled(task: TrialTask, { atMs }: Reply): Promise<Checked> {
-    await Bun.sleep(Math.max(0, atMs + this.#sample.topic.effectSettleMs - performance.now()));
+    await Bun.sleep(Math.max(0, atMs + this.#waitMs - performance.now()));
     return this.#check(task);
   }
 
   async #checkLater(trial: Omit<Played, "later">): Promise<Played> {
     await Bun.sleep(this.#options.laterMs);
-    const played = { ...trial, later: await this.#check(trial.task) };
+    const later = await this.#check(trial.task);
+    // A node would not have believed a "not-executed" from before `effectSettleMs`.
+    const wasTooSoon = this.#waitMs < this.#sample.topic.effectSettleMs && trial.first.answer === "not-executed";
+    const played = { ...trial, first: wasTooSoon && later.answer === "executed" ? later : trial.first, later };
     this.#judge(played);
     this.#judgeFollowUps(played);
     this.#trials.push({
@@ -221,7 +232,7 @@ export class Rehearsal {
   }
 
   #judge({ task, moment, run, first, later }: Played): void {
-    const said = `${subject(moment, run)}. ${this.#sample.topic.effectSettleMs} ms later (effectSettleMs) the check said "${first.answer}"`;
+    const said = `${subject(moment, run)}. ${this.#waitMs} ms later${this.#waitMs < this.#sample.topic.effectSettleMs ? "" : " (effectSettleMs)"} the check said "${first.answer}"`;
     const changed = `${said}, and ${this.#options.laterMs} ms after that "${later.answer}".`;
     if (first.answer === "not-executed" && later.answer === "executed") this.#addFinding("late-effect", task, changed);
     else if (first.answer === "executed" && later.answer === "not-executed")

@@ -163,7 +163,7 @@ export class CancelWaiting {
    * all remaining tasks have waited long enough, it gives each its result from `RESULT_WITHOUT_ROW`.
    */
   async #settleRemaining(marker: CancelMarker): Promise<void> {
-    const { records, tally, decide } = this.#context;
+    const { view, records, tally, decide } = this.#context;
     const commits = await records.commits();
     const dueStatuses = new Map<string, RecordStatus>();
     // These results go into a tally that is thrown away, because `#readRows` counts the same rows.
@@ -172,8 +172,12 @@ export class CancelWaiting {
     const statusOf = ({ decided }: RenewalTasks, first: PositionInTopic): RecordStatus =>
       decided.has(first) ? "claimed" : (dueStatuses.get(first.join()) ?? records.statusOf(first, commits));
     const quietMs = performance.now() - this.#lastResultAtMs;
+    // A task in doubt gets its row only after its late effects and its check.
+    const settleMs = view.hasCheck ? view.settleMs : 0;
+    const mayGetRow = (status: RecordStatus): boolean =>
+      quietMs < RESULT_WITHOUT_ROW[status][1] + (status === "claimed" ? settleMs : 0);
     for (const tasks of this.#byRenewal.values())
-      if (tasks.withoutResult.all().some((first) => quietMs < RESULT_WITHOUT_ROW[statusOf(tasks, first)][1])) return;
+      if (tasks.withoutResult.all().some((first) => mayGetRow(statusOf(tasks, first)))) return;
     for (const tasks of this.#byRenewal.values())
       for (const first of tasks.withoutResult.all()) {
         const [outcome] = RESULT_WITHOUT_ROW[statusOf(tasks, first)];

@@ -33,7 +33,7 @@ export interface RunningAttempt {
   readonly failedBefore: number;
   /** The attempt had begun by this time, by `performance.now`. */
   readonly beganAtMs: number;
-  /** Its handler has ended in doubt, and the task moves to `<topic>.later` after `effectSettleMs`. */
+  /** Its handler has ended in doubt, and the task moves to `<topic>.later` after `holdMs`. */
   readonly isSettling?: boolean;
   /** It is settling, and its check is asked before it moves (R23i). A cancel marker can use that answer. */
   readonly awaitsCheck?: boolean;
@@ -88,7 +88,7 @@ export class RunningAttempts {
     this.#ask = ask;
   }
 
-  /** "in-doubt": an attempt has just ended in doubt, which the grant table shows only after `effectSettleMs`. */
+  /** "in-doubt": an attempt has just ended in doubt, which the grant table shows only after `holdMs`. */
   async find(question: TaskQuestion, signal: AbortSignal): Promise<RunningAttempt | "in-doubt" | null> {
     const { records, nodes } = await this.#ask(question, signal);
     const known = new Set(records.map(positionText));

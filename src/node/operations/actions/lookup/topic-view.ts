@@ -29,6 +29,8 @@ export type ActingNode = NodeWith<
   | "topics"
 >;
 
+const PATIENCE_MS = 30_000;
+
 export class LocalTopicView {
   readonly node: ActingNode;
   readonly topic: string;
@@ -61,6 +63,16 @@ export class LocalTopicView {
       if (typeof id === "string") return lazyIndex.index.storedId(id);
       return lazyIndex.index.storedId(idFromPosition(topic, node.parts.identityOf(topic), partition, record.offset));
     };
+  }
+
+  /** How long the effect of a run may still arrive, by the largest `effectSettleMs` in the cell (R31). */
+  get settleMs(): number {
+    return this.node.parts.topics.find(this.topic)?.effectSettleMs ?? 0;
+  }
+
+  /** How long an action waits for the next result. A task in doubt can get its result only after `settleMs`. */
+  get patienceMs(): number {
+    return PATIENCE_MS + this.settleMs;
   }
 
   /** Whether the topic has `onFailed`, or has had it: the cell reads its dead letters as tasks. */

@@ -87,9 +87,11 @@ export interface DecisionRunOptions {
   readonly beforeSend?: (() => Promise<void>) | undefined;
   readonly signal: AbortSignal;
   /** The action ends if everything is sent, and no result has come for this long. */
-  readonly patienceMs?: number | undefined;
+  readonly patienceMs: number;
   /** The same while only cancels are left that need their checks, and the action's other tasks wait for its response. */
   readonly checkPatienceMs?: number;
+  /** The caller repeats a pending cancel, and has other requests to make meanwhile. */
+  readonly isRepeated?: boolean;
   /** From this time on, by `performance.now`, the action waits for no cancel that needs its check. */
   readonly checksUntilMs?: number | undefined;
   readonly listedWithinMs?: number;
@@ -105,14 +107,13 @@ export const IN_FLIGHT_MAX = 10_000;
 /** As many decisions may be in flight as have had a result in this time. */
 const IN_FLIGHT_MS = 5_000;
 const POLL_MS = 50;
-const PATIENCE_MS = 30_000;
 /** How long to wait until the list of unresolved tasks shows the action. Its owner reads the journal every 2 s. */
 const LISTED_WITHIN_MS = 5_000;
 const LISTED_POLL_MS = 200;
 /** From this many tasks on, the operator is warned if the list is still behind: its owner can need a while for them. */
 const MANY_TASKS = 100;
 const AWAITS_CHECK =
-  "an attempt may have had its effect, and the check has not answered yet, perhaps for want of a free slot; " +
+  "an attempt may have had its effect, and the check has not answered yet: it waits for late effects, or for a free slot; " +
   'the cancel is stored, and takes effect only if the check answers "not-executed"';
 const STILL_LISTED = "the tasks may be listed as unresolved a little longer";
 
@@ -298,10 +299,10 @@ export class DecisionRun {
     if (outcome === "failed" && sideTopicForOutcome(end) !== undefined) this.#lastFailed = sent;
   }
 
-  /** A check can wait long for a slot. The client repeats such a cancel in a request of its own, which then waits. */
+  /** A check can wait long, for late effects or a slot. The client repeats such a cancel in a request of its own, which then waits. */
   get #patienceMs(): number {
-    const { tally, patienceMs = PATIENCE_MS, checkPatienceMs = patienceMs } = this.#options;
-    const holdsUpOthers = tally.total > this.#inFlight.size;
+    const { tally, patienceMs, checkPatienceMs = patienceMs, isRepeated } = this.#options;
+    const holdsUpOthers = isRepeated === true || tally.total > this.#inFlight.size;
     return holdsUpOthers && this.#inFlight.values().every(({ needsCheck }) => needsCheck)
       ? checkPatienceMs
       : patienceMs;

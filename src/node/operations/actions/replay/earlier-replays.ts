@@ -24,7 +24,6 @@ interface Followed {
 /** The action waits for so many replays of other commands before it selects more tasks. */
 const FOLLOWED_MAX = 5_000;
 const POLL_MS = 250;
-const PATIENCE_MS = 30_000;
 const UNFINISHED = "another command has asked for its replay, which has not ended";
 
 export function describeFailure(replayId: string): string {
@@ -118,7 +117,8 @@ export class EarlierReplays {
       const tasks = this.#unfinished.splice(0);
       for (const task of tasks) this.add(task, rows.get(task.replayId)!);
       if (this.#unfinished.length < tasks.length) lastResultMs = performance.now();
-      else if (view.node.parts.pauses.has(view.topic) || performance.now() > lastResultMs + PATIENCE_MS) this.giveUp();
+      else if (view.node.parts.pauses.has(view.topic) || performance.now() > lastResultMs + view.patienceMs)
+        this.giveUp();
     }
   }
 }

@@ -203,9 +203,7 @@ export class Replay {
   async #awaitLateEffects(endedMs: number): Promise<void> {
     const { view, tally, signal } = this.#context;
     if (!view.hasCheck || this.#request.again === true || this.#request.dryRun === true) return;
-    const { cellClock, options } = view.node;
-    const { effectSettleMs } = options.tasks.find(({ topic }) => topic === view.topic)!;
-    const untilMs = performance.now() + effectSettleMs - Math.max(0, cellClock.nowMs() - endedMs);
+    const untilMs = performance.now() + view.settleMs - Math.max(0, view.node.cellClock.nowMs() - endedMs);
     while (performance.now() < untilMs) {
       signal.throwIfAborted();
       tally.activity = "waiting for late effects of the newest tasks";
