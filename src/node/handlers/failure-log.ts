@@ -57,6 +57,13 @@ interface LastError {
 
 export type FailedCall = Pick<Attempt, "partitionId" | "offset"> & Partial<Pick<Attempt, "progressNote" | "origin">>;
 
+interface ErrorAdditions {
+  /** Who has aborted the run. */
+  readonly abort?: Operator | undefined;
+  /** Is appended to the error's message. */
+  readonly advice?: string;
+}
+
 interface RecentFailure {
   readonly error: TaskError;
   readonly at: number;
@@ -101,8 +108,8 @@ export class FailureLog {
   }
 
   /** Keeps an attempt's error for its task, and for the overview. */
-  remember(call: FailedCall, thrown: unknown, abort?: Operator): void {
-    const error = this.rememberForTask(call, thrown, abort);
+  remember(call: FailedCall, thrown: unknown, additions: ErrorAdditions = {}): void {
+    const error = this.rememberForTask(call, thrown, additions);
     const recent = this.#recent.getOrInsertComputed(topicIndexOf(call.partitionId), () => []);
     const { partition, offset } = call.origin ?? { partition: partitionOf(call.partitionId), offset: call.offset };
     const failure = { error: withRateLimit(error, thrown), at: this.#now(), task: `${partition}:${offset}` };
@@ -113,14 +120,14 @@ export class FailureLog {
   rememberForTask(
     { partitionId, offset, progressNote = "" }: FailedCall,
     thrown: unknown,
-    abort?: Operator,
+    { abort, advice = "" }: ErrorAdditions = {},
   ): TaskError {
     const key = `${partitionId}:${offset}`;
     this.#lastErrors.delete(key); // `set` alone would not move the key to the end of the map's order
     const own = classOf(thrown) === "InvalidRecord" ? toError(thrown).cause : thrown; // what the user's code threw
     const error: TaskError = {
       name: classOf(thrown),
-      message: summarizeError(thrown) + progressNote,
+      message: summarizeError(thrown) + progressNote + advice,
       cause: describeRootCause(own),
       stack: formatStack(thrown),
     };

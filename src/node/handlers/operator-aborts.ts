@@ -62,7 +62,7 @@ export class OperatorAborts {
     const warning = hasReturned ? "; its handler returned without an error, so its work may be complete" : "";
     const operator = this.#operators.get(attempt)!;
     const error = new DOMException(`${ABORTED_BY}${operator.by}${warning}`, "AbortError");
-    this.#options.failures.remember(attempt, error, operator);
+    this.#options.failures.remember(attempt, error, { abort: operator });
     return error;
   }
 

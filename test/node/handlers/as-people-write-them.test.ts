@@ -38,18 +38,12 @@ test("a handler that returns a failed HTTP response ends as if it had thrown", a
   expect(await endOf(undici)).toBe(threw);
 });
 
-test("a handler that returns a successful HTTP response gets no warning", async () => {
+test("a handler that returns a successful HTTP response is executed", async () => {
   using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("booked") });
   for (const execute of [() => fetch(server.url), () => ({ statusCode: 204, headers: {} })]) {
     await using bench = new Bench({ execute });
     expect([await bench.outcomes([1]), bench.lines]).toEqual([[success], []]);
   }
-});
-
-test("a handler that returns an error which it caught after its effect is executed, as in 0.4.0", async () => {
-  await using bench = new Bench({ onUnknown: "execute", execute: () => new Error("no receipt was sent") });
-  expect(await bench.outcomes([1])).toEqual([success]);
-  expect(bench.lines.map(({ message }) => message)).toEqual([expect.stringContaining("throw to report a failure")]);
 });
 
 test("a record without the task id that its definition expects is never run", async () => {

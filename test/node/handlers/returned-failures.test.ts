@@ -1,84 +1,145 @@
-/** Many clients report a failure in their result. The task counts as executed, so the log must show the error. */
+/** Many clients report a failure in their result. It is no success, and no reason to repeat the handler (R23b). */
 import { expect, test } from "bun:test";
+import { createServer } from "node:http";
+import { z } from "zod";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
+import { batched, httpTasks, NothingHappened, type Task, type TaskDefinition } from "../../../src/definitions.ts";
+import { createHandler } from "../../../src/sdk/http/index.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
+import { listen, SILENT } from "../../sdk/postgres/support.ts";
 import { Bench } from "./support.ts";
 
-const { success } = AttemptResult;
+const { success, returnedError } = AttemptResult;
 const TOO_MANY = { statusCode: 429, name: "rate_limit_exceeded", message: "Too many requests" };
+const RESEND_REFUSAL = { data: null, error: TOO_MANY, headers: { "retry-after": "1" } };
+const WHAT_TO_DO = "return nothing after a success, and throw after a failure";
 
+/** As in neverthrow. */
 class Err {
   constructor(readonly error: unknown) {}
 }
 
+/** As in winston, whose methods return the logger. */
+class Logger {
+  error(): this {
+    return this;
+  }
+}
+
+const lateRejection = await Promise.allSettled([...Array(500).keys(), Promise.reject(new Error("declined"))]);
+
 test.each<[string, unknown, string]>([
-  ["Resend's result", { data: null, error: TOO_MANY, headers: {} }, "Too many requests"],
+  ["an error", new Error("declined"), "declined"],
+  ["Resend's result", RESEND_REFUSAL, "Too many requests"],
   ["Supabase's result", { data: null, error: { code: "23505", message: "duplicate" }, status: 409 }, "duplicate"],
   ["neverthrow's Err", new Err(new Error("declined")), "declined"],
-  ["an Err without an error", new Err(undefined), "Err"],
-  ["Effect's Left", { _tag: "Left", left: "declined" }, "declined"],
+  ["zod's failed parse", z.string().safeParse(7), "expected string"],
   ["Slack's answer", { ok: false, error: "channel_not_found" }, "channel_not_found"],
-  ["a flag", { success: false, message: "declined" }, "declined"],
-  ["a status", { status: "error" }, "status"],
-  ["GraphQL's errors", { data: null, errors: [{ message: "forbidden" }] }, "forbidden"],
+  ["Telegram's answer", { ok: false, error_code: 400, description: "chat not found" }, "{ ok: false }"],
   ["a JSON-RPC error", { id: 1, error: { code: -32_601, message: "no such method" } }, "no such method"],
-  ["a list with a failed result", [{ error: null }, { error: TOO_MANY }], "Too many requests"],
-  ["a list with a failed response", [new Response(), new Response("", { status: 502 })], "502"],
-  ["a rejection in Promise.allSettled", [{ status: "rejected", reason: new Error("declined") }], "declined"],
-  ["an error", new Error("declined"), "declined"],
-  ["false", false, "false"],
-])("a handler that returns %s is executed, with a warning", async (_, value, error) => {
-  await using bench = new Bench({ execute: () => value });
-  expect(await bench.outcomes([1])).toEqual([success]);
-  expect(bench.lines).toMatchObject([
-    { level: "warn", fields: { task: "payments:3:1", error: expect.stringContaining(error) } },
-  ]);
+  ["an error without a message", { error: { code: "E17" } }, "E17"],
+  ["a row with a column error", { id: 7, error: "bounced" }, "bounced"],
+  ["a NothingHappened that may concern only one step", { error: new NothingHappened("refused") }, "refused"],
+  ["a rejection after 500 fulfilled promises", lateRejection, "declined"],
+  ["one rejected result", lateRejection.at(-1), "declined"],
+])("a handler that returns %s has an unknown outcome, and the log says what to do", async (_, value, cause) => {
+  await using bench = new Bench({ onUnknown: "execute", execute: () => value });
+  expect(await bench.outcomes([1])).toEqual([returnedError]);
+  const [{ fields }] = bench.lines as [Bench["lines"][number]];
+  expect(fields["error"]).toContain(WHAT_TO_DO);
+  expect(fields["error"]).toContain(cause);
 });
 
 test.each<[string, unknown]>([
   ["a row", { id: 7, email: "a@mail.example", createdAt: new Date(0) }],
-  ["a row that records a failure", { id: 7, status: "failed", success: false, error: "bounced" }],
-  ["rows", [{ id: 7 }, { active: false }, false]],
-  ["a count", { count: 0 }],
-  ["a successful result", { data: { id: "m1" }, error: null, headers: {} }],
-  ["empty errors", { ok: true, error: {}, errors: [] }],
+  ["a row that records a failure", { id: 7, status: "failed", success: false, error: null }],
+  ["rows that were rejected", [{ id: 7, status: "rejected", reason: "too late" }]],
+  ["rows with a column error", [{ id: 7, error: "bounced" }]],
+  ["Resend's success", { data: { id: "m1" }, error: null, headers: {} }],
+  ["superagent's success", { status: 200, headers: {}, ok: true, error: false }],
+  ["fulfilled promises", await Promise.allSettled([1, 2])],
+  ["a logger", new Logger().error()],
+  ["false", false],
   ["a text", "saved"],
-  ["0", 0],
-  ["true", true],
   ["null", null],
   ["a proxy that throws", new Proxy({}, { get: (_, key) => (key === "then" ? undefined : JSON.parse("")) })],
-])("a handler that returns %s gets no warning", async (_, value) => {
-  await using bench = new Bench({ execute: () => value });
+])("a handler that returns %s is executed, without a warning", async (_, value) => {
+  await using bench = new Bench({ onUnknown: "execute", execute: () => value });
   expect([await bench.outcomes([1]), bench.lines]).toEqual([[success], []]);
 });
 
-test("18 refusals of 20 mails get one warning every 10 s, also if each error has its own text", async () => {
-  let nowMs = 0;
-  await using bench = new Bench(
-    { execute: async ({ offset }) => ({ error: offset % 20 < 2 ? null : { message: `no quota for m${offset}` } }) },
-    { now: () => nowMs },
-  );
-  for (const first of [0, 20]) {
-    expect(await bench.outcomes(Array.from({ length: 20 }, (_, n) => first + n))).toEqual(Array(20).fill(success));
-    nowMs += 10_000;
-  }
-  expect(bench.lines.map(({ fields }) => fields)).toMatchObject([
-    { task: "payments:3:2", error: expect.stringContaining("m2") },
-    { task: "payments:3:22", error: expect.stringContaining("m22"), repeated: 17 },
-  ]);
+test("the log quotes only the error of a result", async () => {
+  await using bench = new Bench({ onUnknown: "execute", execute: () => ({ to: "ann@mail.example", error: "full" }) });
+  await bench.outcomes([1]);
+  expect(JSON.stringify(bench.lines)).toContain("full");
+  expect(JSON.stringify(bench.lines)).not.toContain("ann@");
 });
 
-test("a test cell warns too", async () => {
-  const warnings: unknown[] = [];
-  const logger = { info() {}, error() {}, warn: (_: unknown, fields: unknown) => void warnings.push(fields) };
-  const tasks = {
-    topic: "mails",
-    onUnknown: "park",
-    onError: "retry",
-    execute: () => ({ data: null, error: TOO_MANY }),
-  } as const;
-  await using cell = await startTestCell(tasks, { logger, timeoutMs: 60_000 });
-  await cell.sendMany("mails", [{ id: "m1", payload: {} }]);
-  await cell.settle();
-  expect(warnings).toMatchObject([{ taskId: "m1", error: expect.stringContaining("Too many requests") }]);
+const MAILS = { topic: "mails", onError: "retry", onUnknown: "execute" } as const;
+
+/** Sends ten mails, and returns their outcomes. */
+async function sendTen(definition: Partial<TaskDefinition>) {
+  await using cell = await startTestCell({ ...MAILS, ...definition } as TaskDefinition, {
+    logger: SILENT,
+    timeoutMs: 60_000,
+  });
+  await cell.sendMany(
+    "mails",
+    Array.from({ length: 10 }, (_, n) => ({ id: `m${n}`, key: "ann", payload: {} })),
+  );
+  return await cell.settle();
+}
+
+const tenTimes = (outcome: object): object[] => Array(10).fill(outcome);
+const PARKED_AT_ONCE = tenTimes({ result: "parked", attempts: 1 });
+
+test.each(["execute", "drop", "park"] as const)(
+  'without a check, 10 mails that Resend refuses are parked after one run, under "%s"',
+  async (onUnknown) => {
+    expect(await sendTen({ onUnknown, execute: () => RESEND_REFUSAL })).toMatchObject(PARKED_AT_ONCE);
+  },
+);
+
+test("with a check, 10 mails that Resend refuses at first are all sent once", async () => {
+  const sent: string[] = [];
+  const outcomes = await sendTen({
+    execute: ({ id }, { attempt }) => (attempt === 1 ? RESEND_REFUSAL : { data: sent.push(id), error: null }),
+    check: ({ id }) => (sent.includes(id) ? "executed" : "not-executed"),
+  });
+  expect([outcomes, sent.length]).toMatchObject([tenTimes({ result: "executed", attempts: 2 }), 10]);
+});
+
+test("with a check, a healthy handler that returns a row with an error runs once", async () => {
+  const outcomes = await sendTen({ execute: () => ({ id: 7, error: "bounced" }), check: () => "executed" });
+  expect(outcomes).toMatchObject(tenTimes({ result: "checked", attempts: 1 }));
+});
+
+test("with order, the key goes on after a parked task", async () => {
+  const outcomes = await sendTen({
+    order: "key",
+    retry: { delaysMs: [1_000] },
+    execute: ({ id }) => ({ ok: id !== "m0" }),
+  });
+  expect(outcomes.filter(({ result }) => result !== "executed")).toMatchObject([{ id: "m0", result: "parked" }]);
+  expect(outcomes).toHaveLength(10);
+});
+
+test("in a batch, only the task whose promise has resolved with a failure is parked", async () => {
+  const send = async ({ id }: Task<unknown>) => (id === "m3" ? RESEND_REFUSAL : { data: {}, error: null });
+  const outcomes = await sendTen({ execute: batched((tasks) => Promise.allSettled(tasks.map(send))) });
+  expect(outcomes.filter(({ result }) => result !== "executed")).toMatchObject([{ id: "m3", result: "parked" }]);
+  expect(outcomes).toMatchObject(tenTimes({ attempts: 1 }));
+});
+
+test.each<[string, Partial<TaskDefinition>]>([
+  ["has no check", {}],
+  ["has a check that the node does not ask", { check: () => "not-executed" }],
+])("behind createHandler, the mails are parked too if the service %s", async (_, more) => {
+  const service = { ...MAILS, ...more, execute: () => RESEND_REFUSAL };
+  const handler = createHandler(service, { secret: "s", logger: SILENT });
+  await using server = createServer((...call) => void handler(...call));
+  const url = `http://127.0.0.1:${await listen(server)}/`;
+  const outcomes = await sendTen(httpTasks({ ...MAILS, execute: url, headers: { authorization: "Bearer s" } }));
+  expect(outcomes).toMatchObject(PARKED_AT_ONCE);
+  expect(String(outcomes[0]!.error)).toContain(WHAT_TO_DO);
 });

@@ -41,14 +41,6 @@ async function serve(definition: Partial<TaskDefinition>, logger = SILENT) {
   return { handler, url, node: nodeSide(url) };
 }
 
-test("a returned value that looks like a failure counts as executed, and the service logs its error", async () => {
-  const warnings: unknown[] = [];
-  const logger = { ...SILENT, warn: (...line: unknown[]) => void warnings.push(line) };
-  const { node } = await serve({ execute: () => ({ data: null, error: "over quota" }) }, logger);
-  expect([await run(node, { id: "a" }), await run(node, { id: "b" })]).toEqual([null, null]);
-  expect(warnings).toEqual([[expect.stringContaining("looks like a failure"), { taskId: "a", error: "over quota" }]]);
-});
-
 test.each(["a/b c+d%2F&e=?", "größe-🙂", "注".repeat(80), "x".repeat(256), "x".repeat(300)])(
   "handler and check see the task as in a node: id %#",
   async (id) => {

@@ -290,10 +290,10 @@ test("a handler that returns an error commits, unless the error is one of Vouch'
   expect([await effects(), await ask(tasksOf())]).toEqual([["t-1"], "executed"]);
 });
 
-test("a handler's result reaches the node, which warns if it looks like a failure", async () => {
-  const result = { data: null, error: "over quota" };
-  const definition = tasksOf(async () => result);
-  expect(await definition.execute(...callOf(definition))).toBe(result);
+test("a handler that records a declined order and returns { ok: false } commits, and the node sees a success", async () => {
+  const definition = tasksOf(async () => ({ ok: false, error: "declined" }));
+  expect(await definition.execute(...callOf(definition))).toBeUndefined();
+  expect([await effects(), await ask(definition)]).toEqual([["t-1"], "executed"]);
 });
 
 test("a node that does not name its group has no second effect under another name", async () => {
