@@ -934,13 +934,6 @@ function snoozedInDoubt(error, ms) {
 function refusedInDoubt(error, retryAfterMs) {
   return Object.assign(error, { [RETRY_AFTER]: retryAfterMs });
 }
-function interpretReturnedError(cause, hasCheck) {
-  if (readOutcomeMarker(cause) !== null)
-    return cause;
-  const error = new OutcomeUnknown("an error was returned instead of thrown", { cause });
-  const retryAfterMs = hasCheck ? findServiceFailure(cause)?.retryAfterMs ?? null : null;
-  return flagAsReturned(retryAfterMs === null ? error : refusedInDoubt(error, retryAfterMs));
-}
 function flagAsReturned(error) {
   return Object.assign(error, { [RETURNED]: true });
 }
@@ -960,6 +953,7 @@ function judgeThrown(thrown, mayHaveActed) {
     isNotStarted: isNotStarted(thrown),
     isFreeRepeat: isFreeRepeat(thrown),
     isReturned: isReturned(thrown),
+    hasRefusal: hasRefusal(thrown),
     snoozeMs: snoozeMsOf(thrown)
   };
 }
@@ -1006,6 +1000,9 @@ function isFreeRepeat(thrown) {
 }
 function isReturned(thrown) {
   return JUDGED.get(thrown)?.isReturned ?? orNull(() => (RETURNED in Object(thrown))) === true;
+}
+function hasRefusal(thrown) {
+  return JUDGED.get(thrown)?.hasRefusal ?? findLongestRefusal(collectErrors(thrown)) !== null;
 }
 function isFailedForGood(thrown) {
   return (JUDGED.get(thrown)?.end ?? readOutcomeMarker(thrown)) === "failed-for-good";
@@ -1057,7 +1054,7 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE;
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE, REFUSAL_ADVICE = "; if a refusal means no effect, throw NothingHappened, and set limits below the quota";
 var init_outcome_errors = __esm(() => {
   init_ambiguous_errors();
   init_retry_after();
@@ -1105,6 +1102,86 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
+// src/tasks/errors/return-value.ts
+function errorForReturnValue(returned, hasCheck) {
+  if (typeof returned !== "object" || returned === null)
+    return null;
+  if (isError(returned) && readOutcomeMarker(returned) !== null)
+    return returned;
+  const status = findFailedStatus(returned);
+  if (status !== null && !isError(returned))
+    return new ResponseNotOk(status, returned);
+  const failure = findReturnedFailure(returned);
+  return failure === null ? null : toUnknownOutcome(failure, hasCheck);
+}
+function countsAsThrown(returned) {
+  if (typeof returned !== "object" || returned === null)
+    return false;
+  return isError(returned) && readOutcomeMarker(returned) !== null || findFailedStatus(returned) !== null;
+}
+function isSettledResult(value) {
+  if (typeof value !== "object" || value === null || !("status" in value))
+    return false;
+  if (Object.keys(value).length !== 2)
+    return false;
+  return value.status === "fulfilled" ? "value" in value : value.status === "rejected" && ("reason" in value);
+}
+function findFailedStatus(returned) {
+  try {
+    const status = "headers" in returned ? findHttpStatus(returned) : null;
+    return status !== null && (status < 200 || status >= 300) ? status : null;
+  } catch {
+    return null;
+  }
+}
+function findReturnedFailure(returned) {
+  if (isError(returned))
+    return { shape: "an error", cause: returned };
+  try {
+    for (const result of Array.isArray(returned) ? returned : [returned]) {
+      if (!isSettledResult(result))
+        break;
+      if (result.status === "rejected")
+        return { shape: "a rejected result", cause: toCause(result.reason) };
+    }
+    const { error, ok } = returned;
+    if (error && typeof error !== "function")
+      return { shape: "{ error }", cause: toCause(error) };
+    return ok === false ? { shape: "{ ok: false }" } : null;
+  } catch {
+    return null;
+  }
+}
+function toCause(error) {
+  if (isError(error))
+    return error;
+  const cause = new Error(typeof error === "string" ? error : describeData(error));
+  return isObject(error) ? Object.assign(cause, error) : cause;
+}
+function toUnknownOutcome({ shape, cause }, hasCheck) {
+  const message = `the handler returned ${shape}; return nothing after a success, and throw after a failure`;
+  const error = new OutcomeUnknown(message, cause && { cause });
+  const retryAfterMs = hasCheck ? findServiceFailure(cause)?.retryAfterMs ?? null : null;
+  return flagAsReturned(retryAfterMs === null ? error : refusedInDoubt(error, retryAfterMs));
+}
+var ResponseNotOk;
+var init_return_value = __esm(() => {
+  init_errors();
+  init_values();
+  init_ambiguous_errors();
+  init_outcome_errors();
+  ResponseNotOk = class ResponseNotOk extends Error {
+    name = "ResponseNotOk";
+    status;
+    response;
+    constructor(status, response) {
+      super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
+      this.status = status;
+      this.response = response;
+    }
+  };
+});
+
 // src/tasks/batches/batch-runs.ts
 function copyPayload(task) {
   const shared = [];
@@ -1131,7 +1208,9 @@ function settle(runs, returned, failingKeys) {
     throw new OutcomeUnknown(`batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`);
   for (const [index, { task, context, resolve, reject }] of runs.entries()) {
     const outcome = outcomes[index];
-    const failure = findFailure(outcome);
+    const value = isSettledResult(outcome) && outcome.status === "fulfilled" ? outcome.value : undefined;
+    const returnedError = errorForReturnValue(value, context.hasCheck === true);
+    const failure = returnedError === null ? findThrown(outcome) : value;
     if (failure === undefined)
       failingKeys.succeeded(task);
     else
@@ -1144,31 +1223,22 @@ function settle(runs, returned, failingKeys) {
       reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
     else if (outcome.status === "rejected")
       reject(outcome.reason);
-    else if (isError(outcome.value))
-      reject(interpretReturnedError(outcome.value, context.hasCheck === true));
+    else if (returnedError !== null)
+      reject(returnedError);
     else
-      resolve(outcome.value);
+      resolve(value);
   }
 }
-function findFailure(outcome) {
-  if (!isSettledResult(outcome))
-    return isError(outcome) ? outcome : undefined;
-  if (outcome.status === "rejected")
-    return outcome.reason;
-  const { value } = outcome;
-  return isError(value) || value instanceof Response && !value.ok ? value : undefined;
-}
-function isSettledResult(outcome) {
-  if (typeof outcome !== "object" || outcome === null || !("status" in outcome))
-    return false;
-  if (Object.keys(outcome).length !== 2)
-    return false;
-  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && ("reason" in outcome);
+function findThrown(outcome) {
+  if (isSettledResult(outcome))
+    return outcome.status === "rejected" ? outcome.reason : undefined;
+  return isError(outcome) ? outcome : undefined;
 }
 var init_batch_runs = __esm(() => {
   init_values();
   init_watch_changes();
   init_outcome_errors();
+  init_return_value();
 });
 
 // src/tasks/definition/clocked-signal.ts
@@ -2022,13 +2092,15 @@ function errorToResponse(thrown, hasCheck) {
   if (!isInDoubt && !isNothingHappened(thrown))
     return null;
   const snoozeMs = snoozeMsOf(thrown);
-  const outcome = snoozeMs !== null ? "snooze" : serviceFailure === null ? "failed" : null;
+  const failure = isReturned(thrown) ? RETURNED_ERROR : serviceFailure === null ? "failed" : null;
+  const outcome = snoozeMs !== null ? "snooze" : failure;
   const seconds = String(Math.ceil((snoozeMs ?? serviceFailure?.retryAfterMs ?? 0) / 1000));
   const headers = { "retry-after": seconds, ...outcome !== null && { [OUTCOME_HEADER]: outcome } };
   return { status: isInDoubt ? 409 : 503, text, headers };
 }
-function unknownOutcomeResponse(thrown) {
-  const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
+function unknownOutcomeResponse(thrown, hasCheck) {
+  const advice = !hasCheck && hasRefusal(thrown) ? REFUSAL_ADVICE : "";
+  const text = summarizeError(thrown, QUOTE_LENGTH_MAX - advice.length) + advice;
   return { status: 500, text, ...isReturned(thrown) && { headers: { [OUTCOME_HEADER]: RETURNED_ERROR } } };
 }
 function withAttemptHeader(response, thrown) {
@@ -2059,12 +2131,15 @@ function classifyResponse(response, message) {
     return new NothingHappened(message, { retryAfterMs: parseRetryAfter(response.headers) ?? 0 });
   if (ROUTE_STATUSES.has(status))
     return failedAtService(message);
-  const unknown = () => Object.assign(new OutcomeUnknown(message), { status });
+  const unknown = () => {
+    const error = Object.assign(new OutcomeUnknown(message), { status });
+    return outcome === RETURNED_ERROR ? flagAsReturned(error) : error;
+  };
   if (status === 409)
     return outcome === "snooze" && seconds !== undefined ? snoozedInDoubt(unknown(), Number(seconds) * 1000) : refusedInDoubt(unknown(), parseRetryAfter(response.headers) ?? 0);
   if (status >= 400 && status < 500 && status !== 408)
     return new FailedForGood(message);
-  return outcome === RETURNED_ERROR ? flagAsReturned(unknown()) : unknown();
+  return unknown();
 }
 function classifyFetchError(thrown, request) {
   const outer = thrown instanceof Error ? thrown : new Error;
@@ -4064,14 +4139,14 @@ function newCluster(kafka) {
     });
   });
 }
-var import_kafkajs, import_errors16, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
+var import_kafkajs, import_errors17, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
   init_partition_positions();
   init_broker_health();
   init_direct_request();
   init_kafka_errors();
   import_kafkajs = require("kafkajs");
-  import_errors16 = require("kafkajs/src/errors");
+  import_errors17 = require("kafkajs/src/errors");
   import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
@@ -4692,7 +4767,7 @@ class ConnectionLogin {
       if (RATE_LIMITED.test(describeError(error))) {
         const message = "the broker limits the rate of logins (too many connects)";
         connection.logError(message);
-        throw new import_errors18.KafkaJSConnectionError(message);
+        throw new import_errors19.KafkaJSConnectionError(message);
       }
       throw this.#failure(this.#handshakeCause(error) ?? attempt.refused(describeError(error)), false);
     }
@@ -4718,17 +4793,17 @@ class ConnectionLogin {
     const isOutage = isRetriable || health.hasWorked;
     if (isOutage)
       connection.logError(message);
-    const error = isOutage ? new import_errors18.KafkaJSConnectionError(message) : new import_errors18.KafkaJSSASLAuthenticationError(message);
+    const error = isOutage ? new import_errors19.KafkaJSConnectionError(message) : new import_errors19.KafkaJSSASLAuthenticationError(message);
     loginFailures.add(error);
     return error;
   }
 }
-var import_errors18, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
+var import_errors19, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
   init_errors();
   init_tls_files();
   init_kafka_errors();
-  import_errors18 = require("kafkajs/src/errors");
+  import_errors19 = require("kafkajs/src/errors");
   loginFailures = new WeakSet;
   RATE_LIMITED = /too many (connect|request)|rate exceeded/i;
   isIllegalState = withCode("ILLEGAL_SASL_STATE");
@@ -4795,7 +4870,7 @@ function patchBroker(broker, access, health) {
       health.recordFailure(address);
       if (error.name === "KafkaJSConnectionError")
         throw error;
-      throw new import_errors20.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
+      throw new import_errors21.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
     }
   };
   return broker;
@@ -4903,7 +4978,7 @@ function enqueue(broker, connection, request, observer) {
     const { clientId, requestQueue } = connection;
     const fail = (error) => queueMicrotask(() => resolve(rethrowAfterDisconnect(broker, observer.failed(error))));
     if (!connection.isConnected())
-      return fail(new import_errors20.KafkaJSConnectionError("Not connected"));
+      return fail(new import_errors21.KafkaJSConnectionError("Not connected"));
     const read = ({ payload }) => {
       try {
         const response = request.read(payload);
@@ -4950,7 +5025,7 @@ function scheduleCheckIfPending() {
     this.checkPendingRequests();
   }, delayMs);
 }
-var import_errors20, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
+var import_errors21, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
   init_address();
   init_errors();
@@ -4961,7 +5036,7 @@ var init_kafkajs_connections = __esm(() => {
   init_kafkajs_login();
   init_partial_metadata();
   init_direct_request();
-  import_errors20 = require("kafkajs/src/errors");
+  import_errors21 = require("kafkajs/src/errors");
   BEFORE_LOGIN = new Set(["ApiVersions", "SaslHandshake", "SaslAuthenticate"]);
 });
 
@@ -8159,15 +8234,13 @@ function readRetry(definition) {
 function countAttempts({ attempts, delaysMs }) {
   return attempts ?? delaysMs.length + 1;
 }
-function retryViolations(definition, impliesOnError) {
+function retryViolations(definition) {
   const retry = readRetry(definition);
   if (retry === undefined)
     return definition["order"] === undefined ? [] : [ORDER_NEEDS_RETRY];
   const found = shapeViolations(retry);
   if (found.length === 0 && definition["order"] !== undefined)
     found.push(...orderViolations(retry));
-  if (definition["check"] === undefined && definition["onError"] === undefined && !impliesOnError)
-    found.push('retry: expected a check or onError beside it, got neither; onError: "retry" can repeat the effect in each ' + 'attempt, and onError: "unknown" leaves each error but NothingHappened to onUnknown');
   return found;
 }
 function shapeViolations(retry) {
@@ -8282,8 +8355,8 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
         continue;
       }
       const found = definitionViolations(value);
-      if (isObject(value))
-        found.push(...retryViolations(value, source.impliesOnError === true));
+      if (isObject(value) && source.impliesOnError !== true)
+        found.push(...onErrorViolations(value));
       if (found.length > 0) {
         violations.push(...found.map((violation) => `${where}: ${violation}`));
         continue;
@@ -8376,9 +8449,16 @@ function definitionViolations(value) {
   const { schema } = definition;
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
-  found.push(...policyViolations(definition), ...scheduleViolations(definition["schedules"]));
+  found.push(...retryViolations(definition), ...policyViolations(definition), ...scheduleViolations(definition["schedules"]));
   found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition));
   return found;
+}
+function onErrorViolations({ check, onError, onUnknown }) {
+  if (check !== undefined || onError !== undefined || onUnknown !== "park" && onUnknown !== "drop")
+    return [];
+  return [
+    `expected a check or onError beside onUnknown: "${onUnknown}", got neither; onError: "retry" can repeat the ` + 'effect in each attempt, and onError: "unknown" leaves each error but NothingHappened to onUnknown'
+  ];
 }
 function shapeViolations2(key, given) {
   if (given.constructor.name.endsWith("GeneratorFunction"))
@@ -8527,158 +8607,6 @@ var init_resolve = __esm(() => {
     "schema",
     ...Object.keys(NUMBERS)
   ]);
-});
-
-// src/util/log-throttle.ts
-class LogThrottle {
-  #now;
-  #everyMs;
-  #logged = new Map;
-  constructor(now, everyMs = EVERY_MS) {
-    this.#now = now;
-    this.#everyMs = everyMs;
-  }
-  pass(text) {
-    const key = text.replace(TRY, "").replace(AMOUNT, "#");
-    const now = this.#now();
-    const logged = this.#logged.get(key);
-    if (logged !== undefined && now - logged.at < this.#everyMs) {
-      logged.held++;
-      return null;
-    }
-    this.#logged.delete(key);
-    this.#logged.set(key, { at: now, held: 0 });
-    for (const [oldest] of this.#logged) {
-      if (this.#logged.size <= TEXTS_MAX)
-        break;
-      this.#logged.delete(oldest);
-    }
-    return logged?.held ?? 0;
-  }
-}
-var EVERY_MS = 1e4, TEXTS_MAX = 200, TRY, AMOUNT;
-var init_log_throttle = __esm(() => {
-  TRY = / \(try \d+[^)]*\)$/;
-  AMOUNT = /(?<![\w.:-])\d+(?![\w.:-])/g;
-});
-
-// src/node/handlers/return-value.ts
-function errorForReturnValue(returned, hasCheck) {
-  const status = responseStatus(returned);
-  if (status === null)
-    return isError(returned) && readOutcomeMarker(returned) !== null ? returned : null;
-  if (status >= 200 && status < 300)
-    return null;
-  return isError(returned) ? interpretReturnedError(returned, hasCheck) : new ResponseNotOk(status, returned);
-}
-function responseStatus(returned) {
-  if (typeof returned !== "object" || returned === null)
-    return null;
-  try {
-    return "headers" in returned ? findHttpStatus(returned) : null;
-  } catch {
-    return null;
-  }
-}
-var ResponseNotOk;
-var init_return_value = __esm(() => {
-  init_ambiguous_errors();
-  init_outcome_errors();
-  init_values();
-  ResponseNotOk = class ResponseNotOk extends Error {
-    name = "ResponseNotOk";
-    status;
-    response;
-    constructor(status, response) {
-      super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
-      this.status = status;
-      this.response = response;
-    }
-  };
-});
-
-// src/node/handlers/apparent-failures.ts
-class ApparentFailures {
-  #throttle;
-  constructor(now) {
-    this.#throttle = new LogThrottle(now);
-  }
-  warningFor(topic, returned) {
-    const error = describeApparentFailure(returned);
-    const repeated = error === null ? null : this.#throttle.pass(topic);
-    if (repeated === null)
-      return null;
-    return {
-      message: `a handler of ${topic} returned a value that looks like a failure, but its task counts as executed: throw to report a failure`,
-      fields: repeated === 0 ? { error } : { error, repeated }
-    };
-  }
-}
-function describeApparentFailure(returned) {
-  if (typeof returned !== "object")
-    return returned === false ? "it returned false" : null;
-  try {
-    if (!Array.isArray(returned))
-      return describeResult(returned);
-    for (let index = 0;index < returned.length && index < ITEMS_MAX; index++) {
-      const text = describeResult(returned[index]);
-      if (text !== null)
-        return text;
-    }
-    return null;
-  } catch {
-    return null;
-  }
-}
-function describeResult(result) {
-  if (isError(result))
-    return errorText(result);
-  if (!isObject(result))
-    return null;
-  const { error, errors } = result;
-  if (isError(error) || typeof fieldsOf(error)["message"] === "string")
-    return errorText(error);
-  if (result["id"] !== undefined)
-    return null;
-  if (hasContent(error) && error !== true)
-    return errorText(error);
-  if (Array.isArray(errors) && errors.length > 0)
-    return errorText(errors[0]);
-  const sign = findSignOfFailure(result);
-  if (sign === null)
-    return null;
-  const detail = result["reason"] ?? result["left"] ?? result["cause"] ?? result["message"];
-  return detail === undefined ? sign : `${sign}: ${errorText(detail)}`;
-}
-function findSignOfFailure(result) {
-  const httpStatus = responseStatus(result);
-  if (httpStatus !== null)
-    return httpStatus >= 200 && httpStatus < 300 ? null : `HTTP ${httpStatus}`;
-  if (result["ok"] === false)
-    return "ok is false";
-  if (result["success"] === false)
-    return "success is false";
-  if (result["error"] === true || result["errors"] === true)
-    return "its flag for errors is true";
-  if (FAILED_STATUSES.has(result["status"]))
-    return `status is ${String(result["status"])}`;
-  const variant = result["_tag"] ?? result.constructor?.name;
-  return FAILED_VARIANTS.has(variant) ? String(variant) : null;
-}
-function hasContent(value) {
-  return typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);
-}
-function errorText(error) {
-  return isError(error) || typeof error === "string" ? summarizeError(error, ERROR_LENGTH_MAX) : shortened(describeData(error), ERROR_LENGTH_MAX);
-}
-var ITEMS_MAX = 100, ERROR_LENGTH_MAX = 500, FAILED_STATUSES, FAILED_VARIANTS;
-var init_apparent_failures = __esm(() => {
-  init_errors();
-  init_log_throttle();
-  init_values();
-  init_return_value();
-  FAILED_STATUSES = new Set(["error", "failed", "rejected"]);
-  FAILED_VARIANTS = new Set(["Err", "Left", "Failure"]);
 });
 
 // src/util/log.ts
@@ -9234,7 +9162,7 @@ class TaskServer {
         return withAttemptHeader(response, thrown);
       const id = idText(call.reference.slice(call.topic.length + 1));
       this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`, bareError(thrown));
-      return withAttemptHeader(unknownOutcomeResponse(thrown), thrown);
+      return withAttemptHeader(unknownOutcomeResponse(thrown, type.check !== null), thrown);
     } finally {
       clearTimeout(timer);
       calls.delete(call);
@@ -9270,9 +9198,6 @@ async function execute(type, call, context) {
   const failure = errorForReturnValue(returned, type.check !== null);
   if (failure !== null)
     throw failure;
-  const warning = context.signal.aborted ? null : apparentFailures.warningFor(type.topic, returned);
-  if (warning !== null)
-    context.log.warn(warning.message, { taskId: task.id, ...warning.fields });
   return response;
 }
 async function check2(type, call, context) {
@@ -9294,7 +9219,7 @@ function refuseToSend() {
 function sha2562(text) {
   return import_node_crypto8.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer, apparentFailures;
+var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer;
 var init_http = __esm(() => {
   init_apps();
   init_responses();
@@ -9302,7 +9227,6 @@ var init_http = __esm(() => {
   init_errors();
   init_relay();
   init_resolve();
-  init_apparent_failures();
   init_log_line();
   init_pacer();
   init_return_value();
@@ -9331,7 +9255,6 @@ var init_http = __esm(() => {
   running = new Map;
   overtaken = new WeakSet;
   pacer = new Pacer;
-  apparentFailures = new ApparentFailures(() => performance.now());
 });
 
 // src/sdk/postgres/errors.ts
@@ -10795,16 +10718,12 @@ function postgresTasks(definition) {
   const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
     if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
       const hooks = new EnqueuedFollowUps(context.linkFollowUp);
-      let returned;
-      await commitAfter(client, { signal: context.signal, isolation, hooks }, async (tx) => {
-        returned = await runHandler(definition, task, tx, context);
-      });
-      return returned;
+      await commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) => runHandler(definition, task, tx, context));
+      return;
     }
     await client.query("ROLLBACK");
     context.noteSkipped?.();
     context.log.info(`the handler is not called, because ${TABLE2} says that the task was executed`);
-    return;
   });
   return {
     ...rest,
@@ -10840,12 +10759,10 @@ async function runHandler(definition, task, tx, context) {
   };
   const own = new Proxy(context, { get: (_, name) => name === "send" ? send : Reflect.get(context, name) });
   const returned = await definition.execute(task, tx, own);
-  const failure = errorForReturnValue(returned, true);
-  if (failure !== null)
-    throw failure;
+  if (countsAsThrown(returned))
+    throw errorForReturnValue(returned, true);
   for (const sent of sends)
     await sent;
-  return returned;
 }
 async function pruneTasks(pool, options) {
   const { olderThanMs, service = null } = options ?? {};
@@ -11462,7 +11379,7 @@ class Handlers {
         throw failure;
       if (call.losesAnswer)
         throw answerLost();
-      return { value: isPlain2(value) ? value : { error: describeApparentFailure(value) }, wasSkipped };
+      return { value: isPlain2(value) ? value : {}, wasSkipped };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;
@@ -11578,7 +11495,6 @@ var init_handlers = __esm(() => {
   init_send_error();
   init_task_fields();
   init_activity();
-  init_apparent_failures();
   init_follow_ups();
   init_log_line();
   init_return_value();

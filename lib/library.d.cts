@@ -102,6 +102,7 @@ export declare interface BatchContext {
  *     const rows = tasks.map(({ reference, payload }) => ({ reference, degrees: payload.degrees }));
  *     await sql`insert into readings ${sql(rows)}`;
  *   }),
+ *   onError: "unknown",
  *   onUnknown: "park",
  * });
  * ```
@@ -2408,11 +2409,12 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      */
     readonly schema?: StandardSchema<T>;
     /**
-     * Does the task. When `execute` returns, the task is done. After an error, the check is asked before the next
-     * attempt.
+     * Does the task. Return nothing after a success, and throw after a failure. After an error, the check is asked before
+     * the next attempt. Without a check, `onError` says what an error means. If you know more, throw `NothingHappened`,
+     * `OutcomeUnknown` or `FailedForGood`.
      *
-     * Without a check, `onError` says what an error means. If you know more, throw `NothingHappened`, `OutcomeUnknown`
-     * or `FailedForGood`.
+     * A returned failure, such as `{ error }` or `{ ok: false }`, is no success. The check decides, and without one the
+     * task is parked.
      */
     execute(task: Task<T>, context: Context): unknown;
     /**
@@ -2441,8 +2443,9 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
     readonly onUnknown: OnUnknown;
     /**
      * What an error of `execute` means if there is no check. `NothingHappened` and `FailedForGood` keep their meaning.
+     * Required without a check, unless `onUnknown` is `"execute"`. Then the default is `"retry"`.
      *
-     * - `"retry"`, the default: Vouch assumes that nothing happened, unless the error shows that a response was lost,
+     * - `"retry"`: Vouch assumes that nothing happened, unless the error shows that a response was lost,
      *   as a time-out does. If the handler throws after its effect, the retry repeats the effect.
      * - `"unknown"`: every error counts as `OutcomeUnknown`, so `onUnknown` decides.
      */

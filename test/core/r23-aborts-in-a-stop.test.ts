@@ -90,7 +90,8 @@ test("in a rolling deploy the new owners park the tasks, and the draining node d
 test.each([
   ["threwForGood", "execute", 3],
   ["returnedError", "drop", 3],
-  ["returnedError", "execute", undefined],
+  ["returnedError", "execute", 3],
+  ["returnedError", "park", undefined],
   ["threw", "drop", undefined],
 ] as const)("R23b: a run ends as %s in a drain, under %p: the last commit's count is %p", (end, onUnknown, count) => {
   const member = granted(1, { topic: { hasCheck: false, onUnknown } });

@@ -49,7 +49,6 @@ test.concurrent(
 
     expect(withoutTimes(dev.log)).toEqual([
       "ignoring KAFKA_BROKERS and ZOOKEEPER_CONNECT: vouch dev uses no servers",
-      expect.stringMatching(/^Vouch guesses .* in payments; /),
       "working on payments",
       `send a task, or see what happened: http://${project.environment["VOUCH_HTTP_LISTEN"]}`,
       "tasks are kept in .vouch; Ctrl-C stops",

@@ -3,7 +3,6 @@ import type { Coordinator } from "../../../src/backends/coordinator/coordinator.
 import { isLater } from "../../../src/core/protocol/identity.ts";
 import { VouchError } from "../../../src/util/errors.ts";
 import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
-import { httpTasks } from "../../../src/tasks/http/http-tasks.ts";
 import { type RunningNode, runtimeOptions } from "../../../src/node/lifecycle/node.ts";
 import { startRuntime } from "../../../src/node/lifecycle/running-node.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
@@ -172,21 +171,4 @@ test("an exception in the core aborts the handlers and then ends the node", asyn
   const node = await startRuntime({ ...options, core });
   expect(await node.ended).toMatchObject({ clean: false, error: { message: "1 is not 2" } });
   expect(aborted).toEqual([expect.stringContaining("the node stops")]);
-});
-
-test("at its start, a node logs in one line the topics in which it guesses effects from errors", async () => {
-  await using cell = await EmbeddedCell.open();
-  const tasks = tasksOf(
-    {},
-    { topic: "greetings", onUnknown: "drop" },
-    { topic: "mails", onError: "unknown" },
-    { topic: "payments", check: () => "executed" },
-    { topic: "imports", onUnknown: "execute" },
-    httpTasks({ topic: "hooks", execute: "http://127.0.0.1/never-called", onUnknown: "park" }),
-  );
-  for (const { topic } of tasks) await cell.produce(topic, []);
-  await cell.start(tasks);
-  expect(cell.logged.map(({ message }) => message!).filter((message) => message.includes("onError"))).toEqual([
-    expect.stringContaining(", in greetings, orders; "),
-  ]);
 });

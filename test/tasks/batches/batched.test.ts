@@ -78,14 +78,14 @@ test("each result of Promise.allSettled is judged like the end of a handler", as
 });
 
 test("a fulfilled value of Promise.allSettled is a throw if it is Vouch's error, and unknown if it is another", async () => {
-  const { success, snoozed, failure, failedForGood, threw } = AttemptResult;
+  const { success, snoozed, failure, failedForGood, returnedError } = AttemptResult;
   const ends: [unknown, AttemptResult][] = [
     [new Snooze(1_000), snoozed],
     [new NothingHappened(), failure],
     [new FailedForGood(), failedForGood],
-    [new TypeError("a bug"), threw],
-    [new DOMException("too slow", "TimeoutError"), threw],
-    [runInNewContext("new Error('of another realm, as in Jest')"), threw],
+    [new TypeError("a bug"), returnedError],
+    [new DOMException("too slow", "TimeoutError"), returnedError],
+    [runInNewContext("new Error('of another realm, as in Jest')"), returnedError],
     [{ name: "Error", message: "only a row" }, success],
   ];
   const execute = batched((tasks) => Promise.allSettled(tasks.map(async ({ offset }) => ends[offset]![0])));

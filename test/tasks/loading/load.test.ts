@@ -24,7 +24,7 @@ async function refused(paths: readonly string[]): Promise<VouchError> {
   return error as VouchError;
 }
 
-const task = (topic: string): string => `{ topic: "${topic}", execute() {}, onUnknown: "park" }`;
+const task = (topic: string): string => `{ topic: "${topic}", execute() {}, onUnknown: "park", onError: "retry" }`;
 
 test("the definitions of all modules are sorted by topic", async () => {
   const paths = await modules(

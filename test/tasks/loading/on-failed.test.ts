@@ -4,7 +4,7 @@ import { resourceNames } from "../../../src/node/topics/acl-monitor.ts";
 import { listRequiredAcls } from "../../../src/backends/task-log/acls.ts";
 import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
 
-const ORDERS = { topic: "orders", onUnknown: "park", execute() {} };
+const ORDERS = { topic: "orders", onUnknown: "park", onError: "retry", execute() {} };
 const REPORTING = { ...ORDERS, onFailed() {} };
 const resolve = (...exported: object[]) => resolveTasks([{ name: "test", exported }]);
 

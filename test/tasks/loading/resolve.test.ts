@@ -5,7 +5,7 @@ import { TaskIdProblem } from "../../../src/tasks/definition/task-type.ts";
 import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
 import { record } from "../../node/handlers/support.ts";
 
-const good = { topic: "payments", execute: () => undefined, onUnknown: "park" };
+const good = { topic: "payments", execute: () => undefined, onUnknown: "park", onError: "retry" };
 
 function violationsOf(...exported: unknown[]): string[] {
   try {
@@ -101,6 +101,7 @@ describe("a definition that is accepted", () => {
       deadTopic: "payments.dead",
       parkedTopic: "payments.parked",
       onUnknown: "park",
+      onError: "retry",
       handlerTimeoutMs: 5,
       attemptsMax: 1,
       check: null,
@@ -147,8 +148,14 @@ describe("a definition that is accepted", () => {
         topic: "a",
         execute: (task) => void task.payload.amount.toFixed(2),
         onUnknown: "park",
+        onError: "retry",
       }),
-      defineTasks<string[]>({ topic: "b", execute: (task) => void task.payload.join(), onUnknown: "drop" }),
+      defineTasks<string[]>({
+        topic: "b",
+        execute: (task) => void task.payload.join(),
+        onUnknown: "drop",
+        onError: "retry",
+      }),
     ];
     expect(resolveTasks([{ name: "m", exported: tasks }])).toHaveLength(2);
   });
@@ -265,7 +272,7 @@ describe("the task id", () => {
 test("forEach with an async function is refused, since its errors would be lost", () => {
   // oxlint-disable-next-line typescript/no-misused-promises
   const execute: TaskDefinition<number[]>["execute"] = ({ payload }) => payload.forEach(async (ms) => Bun.sleep(ms));
-  expect(() => resolveTasks([{ name: "m.ts", exported: { topic: "t", onUnknown: "park", execute } }])).toThrow(
-    "execute: forEach does not wait for an async function",
-  );
+  expect(() =>
+    resolveTasks([{ name: "m.ts", exported: { topic: "t", onUnknown: "park", onError: "retry", execute } }]),
+  ).toThrow("execute: forEach does not wait for an async function");
 });

@@ -1,10 +1,9 @@
 import { expect, test } from "bun:test";
 import type { TaskType } from "../../../src/tasks/definition/task-type.ts";
-import { httpTasks } from "../../../src/definitions.ts";
 import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
 
 const DAY = 86_400_000;
-const BARE = { topic: "payments", onUnknown: "park", execute() {} } as const;
+const BARE = { topic: "payments", onUnknown: "park", onError: "retry", execute() {} } as const;
 const CHECKED = { ...BARE, check: () => "unknown" };
 const retry = { delaysMs: [DAY, 3 * DAY, 30 * DAY] };
 
@@ -39,16 +38,11 @@ test.each([
   expect(() => resolve({ ...CHECKED, ...keys })).toThrow(message);
 });
 
-test("`retry` needs a check or `onError`, unless an adapter says what errors mean", () => {
-  expect(() => resolve({ ...BARE, retry })).toThrow('onError: "retry" can repeat the effect in each attempt');
-  expect(resolve({ ...BARE, retry, onError: "retry" }).attemptsMax).toBe(4);
-  expect(resolve(httpTasks({ ...BARE, retry, execute: "http://127.0.0.1/" })).attemptsMax).toBe(4);
-});
-
 test("a class's method named `retry` is no policy", () => {
   class Payments {
     topic = "payments";
     onUnknown = "park";
+    onError = "retry";
     execute(): void {}
     retry(): void {}
   }
