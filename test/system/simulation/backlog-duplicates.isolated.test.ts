@@ -21,7 +21,13 @@ interface Flood {
 function play(nodes: number, floods: readonly Flood[], repeated: readonly string[], to: Flood): Map<string, number[]> {
   const starts = new Map<string, number[]>();
   const execute = ({ id }: Task<number>): void => void starts.getOrInsert(id, []).push(performance.now());
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", limits: { perKey: { perSecond: PER_SECOND } }, execute };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    onError: "retry",
+    limits: { perKey: { perSecond: PER_SECOND } },
+    execute,
+  };
   inDefaultCell({ definitions: [definition], nodes, partitions: 2, world: { spanMax: READ_AHEAD } }, (cell) => {
     for (const { key, partition, tasks } of floods)
       for (let i = 0; i < tasks; i++) cell.produce(partition, `${key}-${i}`, i, { key });

@@ -111,7 +111,7 @@ test("the cancel of a task that has just moved goes on with the commit of that m
 
 test("a cancel finds tasks in doubt that always time out: they are parked, and the later ones die", () => {
   const cell = oneNode({
-    ...({ hasCheck: false, onUnknown: "execute", outageMaxMs: 0, attemptsMax: 2, effectSettleMs: 2_000 } as const),
+    ...({ hasCheck: false, onUnknown: "execute", attempts: 2, effectSettleMs: 2_000 } as const),
     ...({ keys: 0, isOrdered: false, perKey: null, hasSchedules: false, operator: ["cancel-waiting"] } as const),
     trouble: { scope: "key", kind: "timeout", ms: 2, tasks: 6 },
     cellLimits: [{ concurrency: 3, perSecond: 30 }],

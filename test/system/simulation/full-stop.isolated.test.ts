@@ -11,7 +11,7 @@ test.each([
   ["with a lease, its node commits that it had no effect", true],
   ["without a lease, its node cannot know of other runs, so it stays in doubt", false],
 ])("a task fails while all nodes stop: %s", (_, hasCoordinator) => {
-  const plain = { hasSchedules: false, isOrdered: false, perKey: null, cellLimits: [], attemptsMax: 5 };
+  const plain = { hasSchedules: false, isOrdered: false, perKey: null, cellLimits: [], attempts: 5 };
   const machines = { nodes: 3, minInSync: 2, oneHost: false, hasDataDir: false };
   const cell = oneNode({ ...plain, ...machines, partitions: 3, timing: DEFAULTS });
   const { behaviour } = cell.handlers;

@@ -92,9 +92,8 @@ export class Handlers {
   }
 
   createDefinition(topic: string): TaskDefinition {
-    const { onUnknown, hasCheck, attemptsMax, effectSettleMs, outageMaxMs, timing, topicConcurrency } = this.#settings;
+    const { onUnknown, hasCheck, attempts, effectSettleMs, timing, topicConcurrency } = this.#settings;
     const { cellLimits, perKey, onError = "retry", retryDelaysMs: delaysMs, gatherMs } = this.#settings;
-    const { retryBackoffMs, retryBackoffMaxMs } = timing;
     const limits = { ...cellLimits[topic === FIRST_TOPIC ? 0 : 1], ...(perKey !== null && { perKey }) };
     return defineTasks({
       topic,
@@ -103,9 +102,7 @@ export class Handlers {
       onUnknown,
       onError,
       effectSettleMs,
-      ...(delaysMs === undefined
-        ? { attemptsMax, outageMaxMs, retryBackoffMs, retryBackoffMaxMs }
-        : { retry: { attempts: attemptsMax, delaysMs } }),
+      retry: { attempts, delaysMs },
       handlerTimeoutMs: timing.handlerTimeoutMs,
       abortGraceMs: timing.abortGraceMs,
       checkTimeoutMs: timing.checkTimeoutMs,
@@ -164,7 +161,6 @@ export class Handlers {
     if (plan.outcome === "failure" && plan.trouble !== undefined && plan.trouble !== "error") {
       const mustSay = this.#settings.onError === "unknown" && plan.trouble !== "timeout";
       run.needsCheck = this.#settings.hasCheck && !mustSay;
-      run.isUnverified = !this.#settings.hasCheck && (context.signal.aborted || (!mustSay && !run.retryAfterMs));
       this.#end(run, plan.trouble === "timeout" || context.signal.aborted ? "unknown" : "failure");
       const cause = createTroubleError(plan.trouble, run.retryAfterMs);
       throw mustSay ? new NothingHappened("not sent", { cause }) : cause;
@@ -178,7 +174,6 @@ export class Handlers {
       if (acts && !context.signal.aborted) await this.#land(run, process, plan.landMs);
       const isCertain = !isOrdinary || this.#guesses;
       run.isGuessed = isOrdinary && this.#guesses;
-      run.isUnverified = !hasCheck && (isOrdinary || context.signal.aborted);
       this.#end(run, isCertain && !context.signal.aborted ? "failure" : "unknown");
       if (plan.outcome === "failed-for-good") throw new FailedForGood("it never will");
       throw plan.throwsExplicitError

@@ -143,8 +143,7 @@ describe.each([
 });
 
 test("ordered tasks behind a long back-off are no standstill, but their backlog does not fall", () => {
-  const timing = { ...createSettings(WORK).timing, retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS };
-  watch({ isOrdered: true, timing }, { outcome: "failure" }, (watched) => {
+  watch({ isOrdered: true, retryDelaysMs: [HOUR_MS] }, { outcome: "failure" }, (watched) => {
     watched.send(9);
     const stuck = `The backlog of ${FIRST_TOPIC} does not fall: 9 tasks left`;
     expect([watched.headlines(150_000), watched.standstillSeconds()]).toEqual([["All well", stuck], 0]);

@@ -50,7 +50,6 @@ export interface Run {
   isCallRefused?: boolean; // that call threw a refusal, which pauses the topic
   needsCheck?: boolean; // it had no effect, but its error does not prove that, and the topic has a check
   isGuessed?: boolean; // it threw an ordinary error, so the node only assumes that it had no effect
-  isUnverified?: boolean; // it has failed, and no check, `NothingHappened` or `Retry-After` speaks for a retry
   trouble: Trouble["kind"] | null; // null: the run has none of these troubles, but can fail for another reason
 }
 
@@ -177,11 +176,9 @@ export interface SimulationSettings {
   readonly throwsAfterEffect?: boolean; // a handler that throws an ordinary error has had its effect
   readonly headerIds: number; // share of records with a task id in the header, 0..1
   readonly duplicateIds: number; // share of the records with a task id that repeat an earlier id
-  readonly attemptsMax: number;
-  readonly hasRetry?: boolean; // an override that gives all runs the key `retry`, or none
-  readonly retryDelaysMs?: readonly number[]; // of `retry`, whose attempts are `attemptsMax`
+  readonly attempts: number; // `retry.attempts` of the definitions
+  readonly retryDelaysMs: readonly number[]; // their `retry.delaysMs`
   readonly retryInPlaceMs: number;
-  readonly outageMaxMs: number;
   readonly effectSettleMs: number;
   readonly remember: number;
   readonly filterFalsePositiveRate: number;

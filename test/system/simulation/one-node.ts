@@ -24,7 +24,6 @@ export const PLAIN_RETRIES: Partial<SimulationSettings> = {
   hasCheck: false,
   onUnknown: "park",
   onError: "retry",
-  outageMaxMs: 3_600_000,
   isOrdered: false,
   perKey: null,
   cellLimits: [],

@@ -36,7 +36,14 @@ function inScene(limits: TopicLimits | undefined, play: (scene: Scene) => void):
     });
     running--;
   };
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", decode: () => null, execute, ...(limits && { limits }) };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    onError: "retry",
+    decode: () => null,
+    execute,
+    ...(limits && { limits }),
+  };
   inDefaultCell({ definitions: [definition], nodes: 3, hasOperator: true }, (cell) => {
     const leader = nodeIdOf(cell.leader!.incarnation);
     const members = cell.names.filter((name) => name !== leader) as [string, string];
@@ -144,12 +151,15 @@ test("the limits of a key hold beside an operator's", () => {
 
 /** Sends 12 tasks to one node, and sets the limit 300 ms later. Calls `play` when it is confirmed. */
 function limitAfterStart(definition: object, limit: Limit, play: (cell: Simulation) => void): void {
-  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", ...definition }] }, (cell) => {
-    for (let i = 0; i < 12; i++) cell.produce(0, `t${i}`, 1, { key: `key-${i}` });
-    cell.advance(300);
-    expect(act(cell, cell.names[0]!, { action: "limit", ...limit })()).toMatchObject({ state: "done" });
-    play(cell);
-  });
+  inDefaultCell(
+    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", ...definition }] },
+    (cell) => {
+      for (let i = 0; i < 12; i++) cell.produce(0, `t${i}`, 1, { key: `key-${i}` });
+      cell.advance(300);
+      expect(act(cell, cell.names[0]!, { action: "limit", ...limit })()).toMatchObject({ state: "done" });
+      play(cell);
+    },
+  );
 }
 
 test.each(["their batch", "decode"])("tasks that wait for %s obey a new limit, and use no attempt", (wait) => {

@@ -1,6 +1,6 @@
 /**
- * In an outage, a rescheduled task probes whether the service is back (R23d). Whole nodes run in virtual time, under all
- * checkers.
+ * While its key is held back, a rescheduled task probes whether the service is back (R23d, R23e). Whole nodes run in
+ * virtual time, under all checkers.
  */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
@@ -8,7 +8,6 @@ import type { RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { act, oneNode, PLAIN_RETRIES, QUICK } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
-import { BEGINS_AT_MS } from "./schedules.ts";
 import type { Simulation } from "./simulation.ts";
 import { TROUBLED_KEY } from "./troubles.ts";
 
@@ -25,7 +24,7 @@ function inOutage(
   body: (outage: Outage) => void,
 ): void {
   const { count, key, failure, tried = count, ...settings } = own;
-  const cell = oneNode({ ...PLAIN_RETRIES, attemptsMax: 2, concurrency: 32, topicConcurrency: 32, ...settings });
+  const cell = oneNode({ ...PLAIN_RETRIES, attempts: 2, concurrency: 32, topicConcurrency: 32, ...settings });
   let isFixed = false;
   cell.handlers.behaviour = {
     checkPlan: () => ({ ms: 0, answer: "truth" }),
@@ -48,40 +47,6 @@ const succeeded = ({ runs }: Simulation): string[] =>
 /** A task that has run only once, and so has an attempt left. */
 const waitingTask = ({ runsByTask }: Simulation): string =>
   [...runsByTask].findLast(([, runs]) => runs.length === 1)![0];
-
-test.each<readonly [string, Parameters<typeof inOutage>[0]]>([
-  ["of 25 tasks", { count: 25 }],
-  ["of 25 tasks with one key [long]", { count: 25, key: "acme" }],
-  ["with more retries than its pace can defer [long]", { count: 60, concurrency: 2, topicConcurrency: 2 }],
-  ["on three nodes [long]", { count: 75, nodes: 3, minInSync: 2, partitions: 3 }],
-])(
-  "in an outage %s, a task that is rescheduled to now uses its last attempt, and its success frees the others",
-  (_, own) => {
-    inOutage(own, ({ cell, fix }) => {
-      fix();
-      cell.advance(3_000);
-      expect(succeeded(cell)).toEqual([]);
-      const id = waitingTask(cell);
-      expect(act(cell, "a", { action: "reschedule", ids: [id], runAt: "now" })().outcomes).toEqual({ rescheduled: 1 });
-      cell.until(() => succeeded(cell).length > 0, 4_000);
-      expect(succeeded(cell)[0]).toBe(id);
-      cell.until(() => succeeded(cell).length === own.count, 60_000);
-      expect(succeeded(cell)).toHaveLength(own.count);
-    });
-  },
-);
-
-test("a task that is rescheduled to a later time probes once at that time, and keeps its other attempts [long]", () => {
-  inOutage({ count: 25, attemptsMax: 3, outageMaxMs: 2e9 }, ({ cell }) => {
-    const id = waitingTask(cell);
-    const at = cell.now + 3_000;
-    act(cell, "a", { action: "reschedule", ids: [id], runAt: new Date(BEGINS_AT_MS + at).toISOString() })();
-    cell.advance(15_000);
-    const [, ...probes] = cell.runsByTask.get(id)!;
-    expect(probes).toHaveLength(1);
-    expect(probes[0]!.startedAt).toBeWithin(at - 1, at + 2_000);
-  });
-});
 
 test("a task that is rescheduled to now probes during the Retry-After of its key, and its success ends that pause", () => {
   const failure = { trouble: "throttled", retryAfterMs: 3_600_000 } as const;

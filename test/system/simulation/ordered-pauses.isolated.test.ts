@@ -26,7 +26,6 @@ test.each([
     perKey: null,
     cellLimits: [],
     hasSchedules: false,
-    outageMaxMs: 3_600_000,
     hasCheck,
   });
   const { behaviour } = cell.handlers;

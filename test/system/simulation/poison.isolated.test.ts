@@ -37,7 +37,7 @@ const PLAIN: Partial<SimulationSettings> = {
   hasCheck: true,
   checkIsTruthful: true,
   onUnknown: "park",
-  attemptsMax: 5,
+  attempts: 5,
   hasSchedules: false,
   keys: 0,
   isOrdered: false,

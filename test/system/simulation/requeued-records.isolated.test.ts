@@ -79,7 +79,7 @@ test("a task of a key's backlog runs once if all nodes die before any commit rec
 
 test("without limits, a commit announces the backlog of a failing key, whose tasks run once although all nodes die", () => {
   const plain = { perKey: null, isOrdered: false, cellLimits: [], hasSchedules: false };
-  const cell = oneNode({ ...plain, keys: 1, spanMax: 12, attemptsMax: 1, outageMaxMs: 0, hasCheck: false });
+  const cell = oneNode({ ...plain, keys: 1, spanMax: 12, attempts: 1, hasCheck: false });
   const { behaviour } = cell.handlers;
   // The first 20 tasks throttle the key. The others fill the read-ahead behind two slow ones.
   cell.handlers.behaviour = {

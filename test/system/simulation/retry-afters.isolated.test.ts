@@ -24,7 +24,7 @@ function inCell(
   own: Partial<SimulationSettings>,
   body: (cell: Simulation) => void,
 ): void {
-  const cell = oneNode({ ...PLAIN_RETRIES, nodes: 2, partitions: 2, attemptsMax: 3, retryInPlaceMs: 10_000, ...own });
+  const cell = oneNode({ ...PLAIN_RETRIES, nodes: 2, partitions: 2, attempts: 3, retryInPlaceMs: 10_000, ...own });
   const left = [...failures];
   cell.handlers.behaviour = {
     checkPlan: () => ({ ms: 0, answer: "truth" }),

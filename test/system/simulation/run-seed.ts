@@ -33,10 +33,11 @@ import { checkers } from "./checkers/index.ts";
 import { awaitsSuspectIds, stoppedPartitions, waitsForStoppedPartition } from "./checkers/stopped.ts";
 import { ticksOf } from "./checkers/ticks.ts";
 import { withKillers } from "./killers.ts";
+import type { SimulationSettings } from "./observer.ts";
 import { SimulatedOperator } from "./operator.ts";
 import { isPair, withPair } from "./pairs.ts";
 import { Random } from "./random.ts";
-import { withRetry } from "./retry-policies.ts";
+import { withOtherDelays } from "./retry-policies.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
 import {
   drawCoordinator,
@@ -95,18 +96,23 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
   ];
 }
 
+/** The world of a seeded bug has none of these, unless the bug asks for it. */
+function withExtras(random: Random, swarm: SimulationSettings): SimulationSettings {
+  const settings = withPair(random.split("pair"), withBatches(random.split("batches"), swarm));
+  return withOtherDelays(random.split("retry"), settings);
+}
+
 function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) {
   const random = new Random(seed);
   const snapshotEveryBytes = drawSnapshotBytes(random.split("snapshots"));
   const laterSnapshots = drawLaterSnapshots(random.split("later snapshots"));
   const swarm = { ...swarmSettings(random.split("swarm")), snapshotEveryBytes, laterSnapshots };
-  const drawn = set === undefined ? swarm : withPair(random.split("pair"), withBatches(random.split("batches"), swarm));
+  const drawn = set === undefined ? swarm : withExtras(random, swarm);
   const coordinator = overrides?.coordinator ?? (set && drawCoordinator(random.split("coordinator"))) ?? "zookeeper";
   const aimed = coordinator === "kafka" ? withPartners(random.split("partners"), drawn) : drawn;
   const world = withCoordinator(coordinator, set === undefined ? aimed : worldIn(set, aimed, random.split("set")));
   const chosen = { ...(set === "promise" ? withKillers(random.split("has killers"), world) : world), ...overrides };
-  const coalescing = withCoalesce(random.split("coalesce"), chosen, set !== undefined);
-  const settings = withRetry(random.split("retry"), coalescing, set !== undefined);
+  const settings = withCoalesce(random.split("coalesce"), chosen, set !== undefined);
   const plan = planFaults(random.split("faults"), settings);
   const workload = new Workload(random.split("workload"), settings);
   const simulation = new Simulation({ random, settings, behaviour: workload, observers: checkers, withNotes });

@@ -656,7 +656,6 @@ function configOf(settings: SimulationSettings): Partial<NodeConfig> {
     minInSync: settings.minInSync,
     singleNode: settings.nodes === 1,
     effectSettleMs: settings.effectSettleMs,
-    attemptsMax: settings.attemptsMax,
     retryInPlaceMs: settings.retryInPlaceMs,
     hangMaxMs: 3 * settings.timing.handlerTimeoutMs,
     remember: settings.remember,

@@ -6,7 +6,7 @@ import { FailedForGood, NothingHappened } from "../../../src/tasks/errors/outcom
 import { rejectOnAbort } from "../../../src/util/waiting.ts";
 import { act } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
-import { type CellPlan, inDefaultCell, PARTITIONS, readLetters } from "./receivers/default-cell.ts";
+import { type CellPlan, inDefaultCell, ORDERED, PARTITIONS, readLetters } from "./receivers/default-cell.ts";
 
 beforeAll(loadKeyHash);
 
@@ -30,7 +30,14 @@ function stopAndStart(plan: Plan) {
     runs.push({ id: task.id, node: currentNode() });
     await work(task, context);
   };
-  const definition = { topic: FIRST_TOPIC, onUnknown: "execute", handlerTimeoutMs: 600_000, execute, ...plan.options };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "execute",
+    onError: "retry",
+    handlerTimeoutMs: 600_000,
+    execute,
+    ...plan.options,
+  };
   return inDefaultCell({ ...plan, definitions: [definition], nodes }, (cell) => {
     currentNode = () => cell.time.current!.name;
     for (let i = 0; i < TASKS; i++)
@@ -67,7 +74,7 @@ test.each<readonly [string, Plan]>([
   ['"drop"', { options: { onUnknown: "drop" } }],
   ['"park" [long]', { options: { onUnknown: "park" } }],
   ["a check", { options: { check: () => "not-executed" } }],
-  ["order [long]", { options: { order: "key" } }],
+  ["order [long]", { options: ORDERED }],
   ["no ids [long]", { hasIds: false }],
   ["one node", { nodes: 1 }],
   ["two nodes [long]", { nodes: 2 }],
@@ -78,7 +85,7 @@ test.each<readonly [string, Plan]>([
   ["slow aborts, the leader's first [long]", { aborts: { afterMs: 5_000, everyMs: 20_000 }, isLeaderFirst: true }],
   ["handlers that hang", HANGS],
   ["handlers that hang, one node [long]", { ...HANGS, nodes: 1 }],
-  ["handlers that hang, and order [long]", { ...HANGS, options: { ...HANGS.options, order: "key" } }],
+  ["handlers that hang, and order [long]", { ...HANGS, options: { ...HANGS.options, ...ORDERED } }],
 ])("tasks that are aborted in a stop of all nodes are parked: %s", (_, plan) => {
   expect(stopAndStart(plan)).toEqual(ALL_PARKED);
 });
@@ -94,7 +101,7 @@ test("tasks that succeed in a stop do not run again [long]", () => {
 
 test.each(["park", "drop"])("tasks whose last attempts fail in a stop are dead (%p) [long]", (onUnknown) => {
   const work = () => Bun.sleep(5_000).then(() => Promise.reject(new NothingHappened("no")));
-  const result = stopAndStart({ work, aborts: null, options: { onUnknown, attemptsMax: 1 } });
+  const result = stopAndStart({ work, aborts: null, options: { onUnknown, retry: { delaysMs: [] } } });
   expect(result).toEqual({ isClean: true, runs: TASKS, parked: [], dead: TASKS });
 });
 

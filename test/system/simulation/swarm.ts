@@ -42,8 +42,6 @@ export const DEFAULTS = {
   handlerTimeoutMs: 20_000,
   abortGraceMs: 1_000,
   checkTimeoutMs: 5_000,
-  retryBackoffMs: 200,
-  retryBackoffMaxMs: 10_000,
 };
 
 export type TimingSettings = Readonly<typeof DEFAULTS>;
@@ -74,12 +72,14 @@ export const SHORT: TimingSettings = {
   handlerTimeoutMs: 6_000,
   abortGraceMs: 200,
   checkTimeoutMs: 2_000,
-  retryBackoffMs: 50,
-  retryBackoffMaxMs: 2_000,
 };
 
 /** A majority can replace a leader only if its session is at most two leases, as with the defaults (R17). */
 export const SHORT_REPLACEABLE: TimingSettings = { ...SHORT, sessionMs: 2 * SHORT.leaseMs };
+
+/** Delays that use up five attempts within seconds. retry-policies.ts gives longer ones to some runs. */
+export const DELAYS_MS: readonly number[] = [200, 400, 800, 1_600];
+export const SHORT_DELAYS_MS: readonly number[] = [50, 100, 200, 400];
 
 const FAULT_KINDS = [
   "kill",
@@ -375,10 +375,10 @@ function cellSettings(random: Random): SimulationSettings {
     onUnknown: random.pick(["execute", "drop", "park"]),
     headerIds: random.pick([0, 0.3, 0.5, 1]),
     duplicateIds: random.pick([0, 0.1, 0.3]),
-    attemptsMax: random.pick([1, 3, 5]),
-    // In most runs no back-off is longer than this, so no task moves to `<topic>.later`.
+    attempts: random.pick([1, 3, 5]),
+    retryDelaysMs: isShort ? SHORT_DELAYS_MS : DELAYS_MS,
+    // In most runs no delay is longer than this, so no task moves to `<topic>.later`.
     retryInPlaceMs: random.split("later").pick([30_000, 30_000, 30_000, 100]),
-    outageMaxMs: random.split("excuses").pick([3_600_000, 3_600_000, 5_000, 0]),
     effectSettleMs: isShort ? 400 : 2_000,
     remember: smallFilter ? random.pick([50, 100, 300]) : 40_000,
     filterFalsePositiveRate: smallFilter ? 0.2 : 0.001,
@@ -424,7 +424,7 @@ function withFewIds(random: Random, { timing, faults }: SimulationSettings): Par
   return {
     remember: random.pick([2, 5, 12]),
     retryInPlaceMs: 100,
-    timing: { ...timing, retryBackoffMs: timing.retryBackoffMaxMs },
+    retryDelaysMs: [timing === DEFAULTS ? 10_000 : 2_000],
     faults: [...faults, DIES_BEFORE_REQUEUE_ROW],
   };
 }
@@ -445,7 +445,7 @@ function withOutages(random: Random, settings: SimulationSettings): SimulationSe
     concurrency: random.pick([1, 2, 4]),
     hasCheck: random.chance(0.2),
     onUnknown: random.pick(["execute", "drop", "drop", "park", "park"]),
-    attemptsMax: random.pick([3, 5]),
+    attempts: random.pick([3, 5]),
     faults: random.chance(0.5) ? outages : [...settings.faults, ...outages],
     // After the log has lost records, new records get the same offsets. Then only task ids tell old and new tasks
     // apart.

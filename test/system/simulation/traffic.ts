@@ -10,7 +10,7 @@ import type { Behaviour } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { Random } from "./random.ts";
 import { Simulation } from "./simulation.ts";
-import { DEFAULTS, REAL_LIMITS } from "./swarm.ts";
+import { DEFAULTS, DELAYS_MS, REAL_LIMITS } from "./swarm.ts";
 
 export interface Work {
   readonly tasks: number;
@@ -241,9 +241,10 @@ export function createSettings({ tasks, slots, partitions = PARTITIONS, hasCheck
     concurrency: slots,
     topicConcurrency: slots,
     timing: { ...DEFAULTS, commitIntervalMs, rowDelayMs, heartbeatMs },
-    attemptsMax: config.attemptsMax,
+    attempts: 5,
+    retryDelaysMs: DELAYS_MS,
     retryInPlaceMs: config.retryInPlaceMs,
-    effectSettleMs: config.effectSettleMs,
+    effectSettleMs: 2_000,
     remember: config.remember,
     filterFalsePositiveRate: config.filterFalsePositiveRate,
     checkConcurrency: config.checkConcurrency,
@@ -251,7 +252,6 @@ export function createSettings({ tasks, slots, partitions = PARTITIONS, hasCheck
     spanMax: config.uncommittedSpanMax,
     deltaLogMax: config.deltaLogMax,
     recordBytesMax: config.recordBytesMax,
-    outageMaxMs: 3_600_000,
     limits: REAL_LIMITS,
     latencyMs: LATENCY_MS,
     trouble: null,

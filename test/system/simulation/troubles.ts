@@ -51,7 +51,7 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
   const isChecked = settings.hasCheck && kind !== "slow";
   const checks = isChecked ? checksMax({ concurrency, checkConcurrency: CHECKS }) : Infinity;
   const slots = Math.min(concurrency, settings.topicConcurrency, checks);
-  const taskMs = kind === "slow" ? ms : (settings.attemptsMax + 1) * Math.max(ms, FAILING_PACE_MS);
+  const taskMs = kind === "slow" ? ms : (settings.attempts + 1) * Math.max(ms, FAILING_PACE_MS);
   const hasOneKey = scope !== "node" && random.split("one key").chance(0.4);
   const opensBreaker = (scope === "topic" || hasOneKey) && isCostly(kind, settings);
   const fitting = Math.min(Math.ceil((WORK_MS * slots) / taskMs), opensBreaker ? BREAKER_TASKS_MAX : Infinity);
@@ -70,8 +70,6 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
     concurrency,
     checkConcurrency: CHECKS,
     recordBytes: 0,
-    // Tasks that can never succeed get uncounted retries for this long, and the run must outlast that.
-    outageMaxMs: scope === "node" ? settings.outageMaxMs : random.pick([0, 3_000, 10_000, 25_000]),
     faults: random.chance(FAULTS_SHARE) ? [...settings.faults, "power-loss"] : [],
     faultMs: 30_000,
   };

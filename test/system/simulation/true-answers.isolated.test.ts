@@ -19,7 +19,6 @@ type Plan = Partial<RunPlan>;
 
 const ALONE = { nodes: 1, minInSync: 1 };
 const UNCHECKED = { ...ALONE, hasCheck: false };
-const { timing } = createSettings(WORK);
 const FOR_A_DAY: Plan = { outcome: "failure", trouble: "throttled", retryAfterMs: 24 * HOUR_MS };
 const REFUSED: Plan = { outcome: "failure", trouble: "refused" };
 const SERVICE_DOWN = "the service is down, or has asked for a pause";
@@ -59,7 +58,6 @@ describe("a warning has the number and the reason of the tasks that wait for min
   test.each<[string, Settings]>([
     ["without a check", { hasCheck: false }],
     ["with a check", ALONE],
-    ["with outageMaxMs 0", { ...UNCHECKED, outageMaxMs: 0 }],
   ])("all 30 tasks got a day's Retry-After, %s", (_, settings) => {
     watch(settings, FOR_A_DAY, (watched) => {
       for (let i = 0; i < 30; i++) watched.cell.produce(i % 3, `task-${i}`, 1);
@@ -107,7 +105,6 @@ describe("a warning has the number and the reason of the tasks that wait for min
   test.each<[string, Settings, Plan]>([
     ["a day's Retry-After", UNCHECKED, FOR_A_DAY],
     ["a day's Retry-After, with a check", ALONE, FOR_A_DAY],
-    ["a day's Retry-After, with outageMaxMs 0 [long]", { ...UNCHECKED, outageMaxMs: 0 }, FOR_A_DAY],
     ["one 429 after the other [long]", UNCHECKED, { ...FOR_A_DAY, retryAfterMs: 30_000 }],
   ])("one ordered key waits behind %s", (_, settings, plan) => {
     watch({ ...settings, isOrdered: true }, {}, (watched) => {
@@ -117,16 +114,6 @@ describe("a warning has the number and the reason of the tasks that wait for min
         "All well",
         `1 task of ${TOPIC} has waited for 2 min: ${SERVICE_DOWN}`,
       ]);
-    });
-  });
-
-  test("an outage stretches the waits of one key", () => {
-    watch(UNCHECKED, {}, (watched) => {
-      failWith(watched, REFUSED);
-      for (let i = 0; i < 2; i++) watched.cell.produce(0, `task-${i}`, 1, { key: "broken" });
-      expect(headlinesAtWork(watched, 240_000).at(-1)).toBe(
-        `2 tasks of ${TOPIC} have waited for up to 4 min: ${SERVICE_DOWN}`,
-      );
     });
   });
 });
@@ -148,7 +135,7 @@ test("70 tasks that wait for a quarantine are named at once, although their node
 });
 
 describe("all is well", () => {
-  const patient = { timing: { ...timing, retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS } };
+  const patient = { retryDelaysMs: [HOUR_MS] };
   test.each<[string, Settings, Plan, Plan]>([
     ["a user's back-off of an hour", { ...UNCHECKED, ...patient }, { outcome: "failure" }, {}],
     ["that back-off after a refused connection", { ...UNCHECKED, ...patient }, REFUSED, {}],

@@ -23,7 +23,12 @@ function inCell(
 ): void {
   const runs: string[] = [];
   const definitions = [
-    { topic: FIRST_TOPIC, onUnknown: "park", execute: ({ id }: { id: string }) => void runs.push(id) },
+    {
+      topic: FIRST_TOPIC,
+      onUnknown: "park",
+      onError: "retry",
+      execute: ({ id }: { id: string }) => void runs.push(id),
+    },
   ];
   inDefaultCell({ definitions, coordinator, nodes: 3, hasHttp: true, hasOperator: true, laterSnapshots }, (cell) =>
     use(cell, runs),

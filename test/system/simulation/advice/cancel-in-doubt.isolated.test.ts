@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { act } from "../one-node.ts";
 import type { Simulation } from "../simulation.ts";
+import { ORDERED } from "../receivers/default-cell.ts";
 import { countRuns, hitBug, ID, inIncident, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
 
@@ -20,7 +21,7 @@ function sendAndWait(cell: Simulation, ms: number): void {
 test.each<readonly [string, number, Trouble]>([
   ["a day's 429", 10_000, { work: throttleForADay, nodes: 3 }],
   ["a day's 429", 500, { work: throttleForADay }],
-  ["a day's 429 with an order", 10_000, { work: throttleForADay, options: { order: "key" } }],
+  ["a day's 429 with an order", 10_000, { work: throttleForADay, options: ORDERED }],
   [
     "a day's 429 with limits per key",
     10_000,

@@ -5,12 +5,13 @@ import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { act } from "../one-node.ts";
 import type { Simulation } from "../simulation.ts";
+import { ORDERED } from "../receivers/default-cell.ts";
 import { countRuns, ID, inIncident, throttleForADay } from "./incident.ts";
 import { vouch } from "./terminal.ts";
 
 beforeAll(loadKeyHash);
 
-const ORDERED = { work: throttleForADay, options: { order: "key" } };
+const THROTTLED_KEY = { work: throttleForADay, options: ORDERED };
 const cancel = (cell: Simulation) => act(cell, "a", { action: "cancel", ids: [ID] })();
 
 function send(cell: Simulation, ...ids: readonly string[]): void {
@@ -25,7 +26,7 @@ test.each([
   [[ID, "other", ID], 1],
   [["other", ID, ID], 0],
 ])("an ordered task is cancelled although its duplicate waits behind another task: %j", (ids, runs) => {
-  inIncident({ ...ORDERED, nodes: 3 }, true, (cell, service) => {
+  inIncident({ ...THROTTLED_KEY, nodes: 3 }, true, (cell, service) => {
     send(cell, ...ids);
     expect(cancel(cell).outcomes).toEqual({ cancelled: 2 });
     expect(cancel(cell).outcomes).toEqual({ cancelled: 1 });
@@ -37,14 +38,14 @@ test.each([
 });
 
 test.each(["executed", "unknown"] as const)("neither record is called cancelled if the check says %s", (answer) => {
-  inIncident({ ...ORDERED, check: () => answer }, true, (cell) => {
+  inIncident({ ...THROTTLED_KEY, check: () => answer }, true, (cell) => {
     send(cell, ID, "other", ID);
     expect(cancel(cell).outcomes.cancelled).toBeUndefined();
   });
 });
 
 test("a task whose check is silent does not hold up the others in a client's request", () => {
-  inIncident({ ...ORDERED, check: () => new Promise(() => {}) }, true, (cell) => {
+  inIncident({ ...THROTTLED_KEY, check: () => new Promise(() => {}) }, true, (cell) => {
     send(cell, ID, "other");
     const beganAt = cell.now;
     const { outcomes } = act(cell, "a", { action: "cancel", ids: [ID, "other"] }, 0)();

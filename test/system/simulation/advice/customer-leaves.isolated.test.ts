@@ -7,7 +7,7 @@ import { type CancelOptions, createClient } from "../../../../src/sdk/client/ind
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, readLetters } from "../receivers/default-cell.ts";
+import { inDefaultCell, ORDERED, readLetters } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { fail, idsOf, NO_CHECK, repair, restartWithHashedIds, run, say, send, stateOf, TEN, withBank } from "./bank.ts";
 import { DAY_MS } from "./incident.ts";
@@ -48,9 +48,9 @@ describe("reasons", () => {
   ])("with ids %s, %i cancels with a reason each succeed behind a backlog", (name, count, nodes, force) => {
     let starts = 0;
     const execute = () => (starts++ === 0 ? Bun.sleep(40_000) : undefined);
-    const common = { onUnknown: "park", execute, handlerTimeoutMs: 200_000 };
+    const common = { onUnknown: "park", onError: "retry", execute, handlerTimeoutMs: 200_000 };
     const definitions = [
-      { ...common, topic: TOPIC, order: "key" },
+      { ...common, topic: TOPIC, ...ORDERED },
       { ...common, topic: NEW_TOPIC },
     ];
     const journalIds = name.startsWith("hashed") ? "hashed" : "readable";

@@ -5,7 +5,7 @@ import type { Problem } from "../../../../src/admin/api/overview.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { BEFORE_NEW, FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell } from "../receivers/default-cell.ts";
+import { inDefaultCell, ORDERED } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { overviewOf, startFlow } from "./busy-cell.ts";
 
@@ -31,6 +31,7 @@ function underLoad<T>(load: Load, use: (cell: Simulation, sendMore: (number: num
   const definition = {
     topic: TOPIC,
     onUnknown: "park",
+    onError: "retry",
     concurrency: 2,
     execute: () => Bun.sleep(5_000),
     ...load.definition,
@@ -87,7 +88,7 @@ describe("a backlog that does not fall", () => {
     ],
     [
       "of an ordered key [long]",
-      { definition: { order: "key" } },
+      { definition: ORDERED },
       /partition tasks\/1 on \w$/,
       /^With order.*concurrency do not help/,
     ],
@@ -135,10 +136,11 @@ test.each([
   [99, "Or add nodes"],
 ])("beside %i handlers of another topic on each node, a hot key gets the advice %j", (others, advice) => {
   const definitions = [
-    { topic: TOPIC, onUnknown: "park", concurrency: 4, execute: () => Bun.sleep(1_000) },
+    { topic: TOPIC, onUnknown: "park", onError: "retry", concurrency: 4, execute: () => Bun.sleep(1_000) },
     {
       topic: NEW_TOPIC,
       onUnknown: "park",
+      onError: "retry",
       concurrency: others,
       handlerTimeoutMs: 60_000,
       execute: () => Bun.sleep(50_000),
@@ -166,8 +168,8 @@ test.each<[string, Load, number]>([
   ["on twice the nodes", { nodes: 6 }, 12],
   ["with three times the concurrency", { definition: { concurrency: 6 } }, 36],
   ["with finer keys", { to: ALL, hasFineKeys: true }, 36],
-  ["ordered, with three times the concurrency", { definition: { order: "key", concurrency: 6 } }, 6],
-  ["ordered, with finer keys", { definition: { order: "key" }, to: ALL, hasFineKeys: true }, 36],
+  ["ordered, with three times the concurrency", { definition: { ...ORDERED, concurrency: 6 } }, 6],
+  ["ordered, with finer keys", { definition: ORDERED, to: ALL, hasFineKeys: true }, 36],
 ])("the work of a hot key goes at the pace that the advice promises: %s", (_, load, ended) => {
   expect(endedIn30Seconds(load)).toBe(ended);
 });

@@ -47,6 +47,7 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
     ...schema,
     topic: FIRST_TOPIC,
     onUnknown: "park",
+    onError: "retry",
     execute: trouble.isBatched ? batched(([task], { contexts }) => execute(task!, contexts[0]!), { size: 1 }) : execute,
     ...(hasCheck && { check }),
     ...trouble.options,

@@ -91,17 +91,20 @@ test.each(["readable", "hashed"] as const)(
     const execute = (_: unknown, { signal }: TaskContext) =>
       new Promise((resolve) => signal.addEventListener("abort", resolve));
     const prepare = (cell: Simulation): void => cell.names.forEach((name) => cell.configure(name, { journalIds }));
-    inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", execute }], nodes: 3, prepare }, (cell) => {
-      cell.produce(cell.owner.indexOf("a"), ID, 1);
-      cell.advance(1_000);
-      cell.drain("a");
-      cell.advance(2_000);
-      vouch(cell, "abort", FIRST_TOPIC, ID, "--by", "anna", "--why", WHY);
-      cell.until(() => !cell.isAlive("a"), 60_000);
-      cell.start("a");
-      cell.advance(10_000);
-      expect(vouch(cell, "history").text).toContain(`aborted by ${SHOWN}`);
-    });
+    inDefaultCell(
+      { definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute }], nodes: 3, prepare },
+      (cell) => {
+        cell.produce(cell.owner.indexOf("a"), ID, 1);
+        cell.advance(1_000);
+        cell.drain("a");
+        cell.advance(2_000);
+        vouch(cell, "abort", FIRST_TOPIC, ID, "--by", "anna", "--why", WHY);
+        cell.until(() => !cell.isAlive("a"), 60_000);
+        cell.start("a");
+        cell.advance(10_000);
+        expect(vouch(cell, "history").text).toContain(`aborted by ${SHOWN}`);
+      },
+    );
   },
 );
 

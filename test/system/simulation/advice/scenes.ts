@@ -7,6 +7,7 @@ import { LONG_WAIT_MS } from "../../../../src/admin/api/long-waits.ts";
 import type { WaitReason } from "../../../../src/node/inspect/wait-reasons.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { ORDERED } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { DAY_MS, hitBug, ID, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
@@ -121,8 +122,7 @@ const busy = (options: object = {}): Scene => ({
   options: { handlerTimeoutMs: 3_600_000, ...options },
 });
 
-const ORDER = { order: "key" };
-const SLOW_RETRY = { retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 };
+const SLOW_RETRY = { retry: { attempts: 5, delaysMs: [3_600_000] } };
 const UNDECIDED: Scene = { work: loseAnswer, check: () => "unknown" };
 const HOPELESS: Scene = { work: failForGood };
 const SLOW_CHECK: Scene = { work: hitBug, check: () => Bun.sleep(5_000).then(() => "not-executed"), hasCheck: true };
@@ -149,20 +149,20 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   settling: { work: loseAnswer },
   "settling-before-move": { work: throttleForADay, hasCheck: true },
   "run-at": { begin: delayed(25_000) },
-  snooze: { work: snooze, options: ORDER },
-  "inherited-time": { work: snooze, options: ORDER, begin: inTurn(send, restart) },
-  "retry-delay": { work: failCleanly, options: { ...ORDER, onError: "unknown", retry: { delaysMs: [3_600_000] } } },
-  "back-off": { work: failCleanly, options: { ...ORDER, ...SLOW_RETRY } },
-  "back-off-in-doubt": { work: loseAnswer, options: { ...ORDER, ...SLOW_RETRY } },
-  "service-down": { work: askForPause, options: ORDER },
+  snooze: { work: snooze, options: ORDERED },
+  "inherited-time": { work: snooze, options: ORDERED, begin: inTurn(send, restart) },
+  "retry-delay": { work: failCleanly, options: { ...ORDERED, onError: "unknown", retry: { delaysMs: [3_600_000] } } },
+  "back-off": { work: failCleanly, options: { ...ORDERED, ...SLOW_RETRY } },
+  "back-off-in-doubt": { work: loseAnswer, options: { ...ORDERED, ...SLOW_RETRY } },
+  "service-down": { work: askForPause, options: ORDERED },
   "check-undecided": { ...UNDECIDED, hasCheck: true },
   "check-unanswered": { work: loseAnswer, check: refuseConnection, hasCheck: true },
   "key-rate": { options: { limits: { perKey: { perSecond: 0.05 } } }, begin: behind(1, "acme") },
   "key-concurrency": { ...busy({ limits: { perKey: { concurrency: 1 } } }), begin: behind(1, "acme") },
-  "key-predecessor": { work: throttleForADay, options: ORDER, begin: behind(1, "acme") },
+  "key-predecessor": { work: throttleForADay, options: ORDERED, begin: behind(1, "acme") },
   duplicate: { ...busy(), begin: inTurn(send, send) },
   "read-ahead": { work: takes(10_000), begin: inTurn(restartWith(SHORT_READ_AHEAD), behind(16)) },
-  key: { ...busy(ORDER), begin: behind(1, "acme") },
+  key: { ...busy(ORDERED), begin: behind(1, "acme") },
   "call-refused": { work: askForPause, isBatched: true, begin: inTurn(others(3), send) },
   "key-breaker": {
     work: (_, { key }) => String(key) === "acme" && refuseConnection(),
@@ -170,7 +170,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
     begin: inTurn(others(100, "acme"), sendHealthy, send),
   },
   "key-rival": {
-    ...busy(ORDER),
+    ...busy(ORDERED),
     work: ({ signal }, _, callsBefore) => (callsBefore === 0 ? failForGood() : rejectOnAbort(signal)),
     begin: inTurn(others(1, "acme"), command("rerun", "t0"), send),
   },
@@ -180,7 +180,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
     begin: after(inTurn(restartWith(SHORT_READ_AHEAD), others(40, "acme")), send),
     isBrief: true,
   },
-  outage: { work: hitBug, options: ORDER, begin: inTurn(behind(120), linger), hasCheck: false },
+  outage: { work: hitBug, options: ORDERED, begin: inTurn(behind(120), linger), hasCheck: false },
   "retry-slots": {
     ...busy({ concurrency: 10 }),
     work: ({ attempt, signal }) => (attempt === 1 ? failCleanly() : rejectOnAbort(signal)),
@@ -251,11 +251,11 @@ export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
   checked: { work: loseAnswer, check: () => "executed", hasCheck: true },
   duplicate: { begin: inTurn(send, send) },
   dropped: { ...UNDECIDED, options: { onUnknown: "drop" } },
-  dead: { work: hitBug, options: { attemptsMax: 1 } },
+  dead: { work: hitBug, options: { retry: { delaysMs: [] } } },
   deadUnclear: {
     ...UNDECIDED,
     work: ({ attempt }) => (attempt === 1 ? loseAnswer() : failCleanly()),
-    options: { onUnknown: "execute", attemptsMax: 2 },
+    options: { onUnknown: "execute", retry: { delaysMs: [200] } },
   },
   parked: UNDECIDED,
   conflict: { begin: inTurn(send, sendAnother) },

@@ -15,7 +15,7 @@ interface Scene {
   readonly other: string;
 }
 
-const DEFINITION = { topic: TOPIC, onUnknown: "park", execute: () => Bun.sleep(50) };
+const DEFINITION = { topic: TOPIC, onUnknown: "park", onError: "retry", execute: () => Bun.sleep(50) };
 const SLOWLY = "slowly, which delays the tasks of all nodes";
 
 function atWork(nodes: number, perSecond: number, use: (scene: Scene) => void): void {

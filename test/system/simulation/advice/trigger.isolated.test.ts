@@ -79,11 +79,14 @@ function afterOutage(use: (reports: Reports) => void, onUnknown = "park"): void 
     cell.configure("a", { remember: REMEMBER });
     cell.schedules.set("a", { nightly: { cron: "0 4 * * *", timeZone: "Europe/Berlin", overlap: "skip" } });
   };
-  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown, execute }], partitions: 1, prepare }, () => {
-    reports.skipDays(3);
-    expect(reports.days).toEqual([17]);
-    use(reports);
-  });
+  inDefaultCell(
+    { definitions: [{ topic: FIRST_TOPIC, onUnknown, onError: "retry", execute }], partitions: 1, prepare },
+    () => {
+      reports.skipDays(3);
+      expect(reports.days).toEqual([17]);
+      use(reports);
+    },
+  );
 }
 
 const snooze = (ms: number) => () => Promise.reject(new Snooze(ms));

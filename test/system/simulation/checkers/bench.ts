@@ -51,7 +51,6 @@ export class Bench implements World {
     recordBytes: 0,
     topicConcurrency: 100_000,
     cellLimits: [],
-    outageMaxMs: 60_000,
     minInSync: 2,
     hasCheck: true,
     checkIsTruthful: true,

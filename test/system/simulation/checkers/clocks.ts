@@ -23,11 +23,7 @@ class Clocks implements Observer {
   latenessMs(taskIds: Iterable<string>): number {
     const { settings, runsByTask } = this.#world;
     if (!settings.isOrdered || this.jumpsMs === 0) return 0;
-    for (const id of taskIds) {
-      const last = runsByTask.get(id)?.at(-1);
-      if (last?.key != null && (last.snoozeMs ?? last.retryAfterMs ?? settings.retryDelaysMs) !== undefined)
-        return this.jumpsMs;
-    }
+    for (const id of taskIds) if (runsByTask.get(id)?.at(-1)?.key != null) return this.jumpsMs;
     return 0;
   }
 }

@@ -1,11 +1,11 @@
 /**
  * I36: guessed failures and snoozes. Without a check, a node assumes that a handler which threw an ordinary error had
- * no effect (R23d). That guess can be wrong, so the number of such runs must be limited.
+ * no effect, if its definition has `onError: "retry"` (R23b). That guess can be wrong, so the number of such runs
+ * must be limited.
  */
 import type { FaultKind } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { recordsOf, describeRun, violated } from "./checker.ts";
-import { failingTopicsOf } from "./failing.ts";
 
 /** In these faults no node loses its state, and no task gets two requeued records. */
 export const HARMLESS: ReadonlySet<FaultKind> = new Set([
@@ -17,8 +17,8 @@ export const HARMLESS: ReadonlySet<FaultKind> = new Set([
   "nothing-succeeds",
   "slow-watches",
 ]);
-/** Clocks drift, and the start time of an outage loses a little precision on each trip through `<topic>.later`. */
-const OUTAGE_SHARE = 0.9;
+/** Clocks drift, and a due time loses a little precision on its trip through `<topic>.later`. */
+const SNOOZE_SHARE = 0.9;
 /** R23i: a wait up to this length need not be stored before its partition moves. */
 const UNSTORED_WAIT_MS_MAX = 5_000;
 /** A start takes this long from the core to the handler, and a result back. */
@@ -68,50 +68,31 @@ export class Moves {
   }
 }
 
-/** Whether an outage stretches the wait after this run, instead of adding runs. */
-export function hasBoundedRetries({ settings }: World, { isUnverified, key }: Run): boolean {
-  return isUnverified === true && !(settings.isOrdered && key !== null);
-}
-
 /**
- * I36: unless a node crashes, a task has at most `attemptsMax` guessed failures for each time that it was produced.
- * After such a failure in an outage, the task saves its last attempt until another task has succeeded, or `outageMaxMs`
- * is over. A snooze uses no attempt, and lasts as long as it asked for. While its partition stays, a task whose
- * retries are all bounded runs at most twice `attemptsMax` times.
+ * I36: unless a node crashes, a task has at most `retry.attempts` guessed failures for each time that it was produced.
+ * A snooze uses no attempt, and lasts as long as it asked for.
  */
 export function guessesUseAttempts(world: World): Observer {
   const records = recordsOf(world);
-  const failing = failingTopicsOf(world);
   const decided = new Set<string>();
-  const inOutage = new Set<Run>();
   const moves = new Moves(world);
   let isDisturbed = false;
-  let hasMoved = false;
-  let succeededAt = -Infinity;
   const judge = (run: Run): void => {
-    const { attemptsMax, outageMaxMs, onUnknown } = world.settings;
+    const { attempts, onUnknown } = world.settings;
     if (isDisturbed || decided.has(run.taskId)) return;
     const sent = Math.max(1, records.of(run.taskId).length);
     const runs = world.runsByTask.get(run.taskId)!;
     const last = runs.at(-2);
     // A run that died with its process never threw the snooze that was planned for it.
     if (last?.snoozeMs !== undefined && last.outcome !== "died" && sent === 1) {
-      const isEarly = world.now < last.endedAt + OUTAGE_SHARE * last.snoozeMs && !moves.mayCutShort(last, run);
+      const isEarly = world.now < last.endedAt + SNOOZE_SHARE * last.snoozeMs && !moves.mayCutShort(last, run);
       if (isEarly || run.attempt > last.attempt)
         violated("I36", `after a snooze of ${last.snoozeMs} ms in ${describeRun(last)} comes ${describeRun(run)}`);
     }
-    const earlier = runs.slice(0, -1);
-    const isBounded = earlier.every((each) => hasBoundedRetries(world, each)) && !moves.hasRevokedSince(runs[0]!);
-    if (isBounded && earlier.length >= 2 * sent * attemptsMax)
-      violated("I36", `${run.taskId} has failed ${earlier.length} times, and runs again: ${describeRun(run)}`);
     if (onUnknown === "execute") return;
     const guessed = runs.filter(({ isGuessed }) => isGuessed);
-    if (guessed.length >= sent * attemptsMax)
+    if (guessed.length >= sent * attempts)
       violated("I36", `${run.taskId} may have had ${guessed.length} effects, and runs again: ${describeRun(run)}`);
-    const since = runs[0]!.startedAt;
-    const waits = inOutage.has(runs.at(-2)!) && succeededAt < since && world.now < since + OUTAGE_SHARE * outageMaxMs;
-    if (waits && sent === 1 && !hasMoved && run.attempt === attemptsMax)
-      violated("I36", `${run.taskId} uses its last attempt in an outage: ${describeRun(run)}`);
   };
   return {
     quietSteps: ["revoked", "group-left"],
@@ -119,18 +100,11 @@ export function guessesUseAttempts(world: World): Observer {
       if (type === "revoked" || type === "group-left") moves.revoked(process.pid);
     },
     onHistory(event) {
-      if (event.type === "fault") {
-        isDisturbed ||= !HARMLESS.has(event.kind);
-        hasMoved ||= event.kind !== "nothing-succeeds";
-      } else if (event.type === "process") isDisturbed ||= event.what === "killed";
+      if (event.type === "fault") isDisturbed ||= !HARMLESS.has(event.kind);
+      else if (event.type === "process") isDisturbed ||= event.what === "killed";
       else if (event.type === "decision") decided.add(event.taskId);
       else if (event.type === "set-aside" && event.kind === "later") moves.stored(event.taskId);
       else if (event.type === "handler-start") judge(world.runs[event.run - 1]!);
-      else if (event.type === "handler-end") {
-        const run = world.runs[event.run - 1]!;
-        if (run.outcome === "success") succeededAt = event.at;
-        else if (run.isGuessed === true && failing.has(run)) inOutage.add(run);
-      }
     },
   };
 }

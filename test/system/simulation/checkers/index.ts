@@ -31,7 +31,7 @@ import { withinCellLimits } from "./cell-limits.ts";
 import { sessionsOutlastTheirUse, staleStepsAreVoid } from "./cell-steps.ts";
 import { coveredTasksHaveARun } from "./coalescing.ts";
 import { coldStartIsSafe, commitsAreOwned, watermarkFollowsCommits } from "./commits.ts";
-import { hopelessTasksDie, outagesKillNothing } from "./dead-letters.ts";
+import { hopelessTasksDie } from "./dead-letters.ts";
 import { deadlinesHold } from "./deadlines.ts";
 import { answersAreTrue, noCheckWithoutEvidence, noNeedlessDoubt } from "./doubts.ts";
 import {
@@ -117,11 +117,6 @@ export const invariants: readonly Row[] = [
   ],
   ["I29", "no task starts or is checked before its time, and none is given up long before it", nothingBeforeItsTime],
   [
-    "I30",
-    "an outage of the handlers' service that is shorter than `outageMaxMs` makes no dead letter",
-    outagesKillNothing,
-  ],
-  [
     "I31",
     "a commit reserves no more tasks than can start soon, because a total loss puts them in doubt",
     fewAreReserved,
@@ -129,7 +124,7 @@ export const invariants: readonly Row[] = [
   ["I32", "a pause or a resume takes effect once, and the journal gets its entry", pausesCountOnce],
   ["I33", "a cancelled task has had no effect, and never starts again", cancelledNeverRuns],
   ["I34", "a task kills at most four processes, and makes no other task poison", onlyKillersArePoison],
-  ["I36", "a failure that may have had an effect uses an attempt, and an outage spares the last", guessesUseAttempts],
+  ["I36", "a failure that may have had an effect uses an attempt, and a snooze none", guessesUseAttempts],
   ["I37", "a cancel takes what was asked for, and its response is true", cancelsAreTrue],
   ["I38", "after a reschedule only the new time holds", newTimeHolds],
   ["I39", "a node reports that a topic is failing only if its handlers do", outagesAreReal],
@@ -198,7 +193,7 @@ export const invariants: readonly Row[] = [
   ["R20", "a task whose run ended unknown is checked before it runs again", checkedBeforeAnotherRun],
   ["R23", "an uncertain end is not a failure, and a task is dead only when its record is written", endsAreCertain],
   ["R23h", 'a task that was answered "aborted" is parked, and does not start by itself', abortedStaysParked],
-  ["R23i", "with `retry`, no retry is early, and no task is dead before its last attempt", retriesFollowTheirPolicy],
+  ["R23i", "no retry is early, and no task is dead before its last attempt", retriesFollowTheirPolicy],
   ["R24", "a former owner is given nothing", formerOwnersGetNothing],
   ["R25", "nothing of a topic starts while its pause is confirmed", nothingStartsInAPause],
   ["R27", "a topic stays within its concurrency and its rate in the whole cell", withinCellLimits],

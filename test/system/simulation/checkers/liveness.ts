@@ -126,7 +126,7 @@ function isGrantedBehindBreaker(world: World, records: readonly RecordPosition[]
 /**
  * Failing tasks share the slots for retries in a round-robin (R21), so it can be that none ends before all have used
  * most of their attempts. Returns for how long after `since` the topic ran such attempts. Each of a task's
- * `attemptsMax` attempts counts once, so endless retries do not extend the limit.
+ * attempts counts once, so endless retries do not extend the limit.
  */
 function usedAttemptsMs({ runs, settings }: World, partition: number, since: number): number {
   const counted = new Set<string>();
@@ -136,7 +136,7 @@ function usedAttemptsMs({ runs, settings }: World, partition: number, since: num
     const attempt = `${run.attempt} ${run.taskId}`;
     const isCompeting = topicOf(run.partition, settings) === topicOf(partition, settings);
     if (!isCompeting || run.trouble === null || run.outcome !== "failure") continue;
-    if (run.attempt > settings.attemptsMax || counted.has(attempt)) continue;
+    if (run.attempt > settings.attempts || counted.has(attempt)) continue;
     counted.add(attempt);
     ms += Math.max(0, run.endedAt - Math.max(run.startedAt, busyUntil));
     busyUntil = Math.max(busyUntil, run.endedAt);

@@ -5,14 +5,17 @@ import { clocksOf } from "./clocks.ts";
 import { HARMLESS, Moves } from "./guesses.ts";
 import { DRIFT } from "./run-at.ts";
 
-/** The delay that follows this attempt. 0 without `retry`. */
-export function delayAfter({ retryDelaysMs = [] }: SimulationSettings, attempt: number): number {
+/** The delay that follows this attempt. */
+export function delayAfter({ retryDelaysMs }: SimulationSettings, attempt: number): number {
   return retryDelaysMs[attempt - 1] ?? retryDelaysMs.at(-1) ?? 0;
 }
 
-/** With `retry`, the error of a whole batch is free. */
-export function mayBeFreeRepeat({ retryDelaysMs }: SimulationSettings, { call = [] }: Run): boolean {
-  return retryDelaysMs !== undefined && call.length > 1;
+/** R23i: the back-off of a repeat that uses no attempt. It doubles each time. */
+export const FREE_BACKOFF = { firstMs: 200, maxMs: 10_000 } as const;
+
+/** The error of a whole batch is free. */
+export function mayBeFreeRepeat({ call = [] }: Run): boolean {
+  return call.length > 1;
 }
 
 /**
@@ -32,7 +35,7 @@ export function retriesFollowTheirPolicy(world: World): Observer {
     const { settings } = world;
     const before = earlier.filter(({ attempt }) => attempt === run.attempt - 1);
     // R23i: a rebalance can add one attempt after the last.
-    if (before.length === 0 || rescheduled.has(run.taskId) || run.attempt > settings.attemptsMax) return;
+    if (before.length === 0 || rescheduled.has(run.taskId) || run.attempt > settings.attempts) return;
     // The same page: an ordered task can come early if its handler ends after its partition has moved.
     if (settings.isOrdered && before.some((each) => moves.hasRevokedDuring(each))) return;
     // The delay of a hang begins at its time limit, of which the wait for a batch can have taken a tenth.
@@ -46,14 +49,14 @@ export function retriesFollowTheirPolicy(world: World): Observer {
   const judgeCount = (run: Run, last: Run | undefined): void => {
     if (last === undefined || isDisturbed || decided.has(run.taskId) || records.of(run.taskId).length > 1) return;
     const hasFailed = last.outcome === "failure" || (last.outcome === "unknown" && !moves.hasRevokedSince(last));
-    const counts = hasFailed && last.snoozeMs === undefined && !mayBeFreeRepeat(world.settings, last);
+    const counts = hasFailed && last.snoozeMs === undefined && !mayBeFreeRepeat(last);
     if (counts && run.attempt !== last.attempt + 1)
       violated("R23i", `attempt ${run.attempt} follows attempt ${last.attempt}: ${describeRun(run)}`);
   };
 
   const judgeDeath = (taskId: string): void => {
     const made = new Set(world.runsByTask.get(taskId)?.map(({ attempt }) => attempt));
-    for (let attempt = 1; attempt <= world.settings.attemptsMax; attempt++)
+    for (let attempt = 1; attempt <= world.settings.attempts; attempt++)
       if (!made.has(attempt)) violated("R23i", `${taskId} is dead at ${world.now}, without attempt ${attempt}`);
   };
 
@@ -63,7 +66,6 @@ export function retriesFollowTheirPolicy(world: World): Observer {
       if (type === "revoked" || type === "group-left") moves.revoked(process.pid);
     },
     onHistory(event) {
-      if (world.settings.retryDelaysMs === undefined) return;
       if (event.type === "fault") isDisturbed ||= !HARMLESS.has(event.kind);
       else if (event.type === "process") isDisturbed ||= event.what === "killed";
       else if (event.type === "decision") {

@@ -2,8 +2,8 @@
 import type { Bench, BenchNode } from "./bench.ts";
 import type { Scene } from "./rule-scenes.ts";
 
-function failOnce(bench: Bench, attemptsMax: number): BenchNode {
-  bench.configure({ retryDelaysMs: [10_000], attemptsMax });
+function failOnce(bench: Bench, attempts: number): BenchNode {
+  bench.configure({ retryDelaysMs: [10_000], attempts });
   const a = bench.node("a");
   bench.produce("");
   bench.finish(bench.run(a, 0), "failure");

@@ -135,57 +135,8 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produceOne({ runAt: isBad ? 70_000 : 50_000 });
     bench.moveToSideTopic();
   },
-  "I30: a task is dead because its service refused connections for less than `outageMaxMs`": (bench, isBad) => {
-    bench.configure({ attemptsMax: 1 });
-    const a = bench.node("a");
-    bench.produce("");
-    fails(bench, a, "refused");
-    bench.pass(isBad ? 50_000 : 60_000);
-    fails(bench, a, "refused");
-    bench.moveToSideTopic(0, "dead", "attempts");
-  },
-  "I30: a refused task is dead, and no task has succeeded since it joined its batch": (bench, isBad) => {
-    bench.configure({ attemptsMax: 1 });
-    const a = bench.node("a");
-    bench.produce("x", "y");
-    if (isBad) bench.executed(a, 1);
-    bench.pass(100);
-    bench.emit({ type: "batch-join", taskId: "x", node: a.name, pid: a.process.pid, partition: 0, offset: 0 });
-    if (!isBad) bench.executed(a, 1);
-    bench.pass(100);
-    fails(bench, a, "refused");
-    bench.moveToSideTopic(0, "dead", "attempts");
-  },
-  "I30: a task is dead because of `Retry-After`, while other tasks succeed": (bench, isBad) => {
-    bench.configure({ attemptsMax: 1 });
-    const a = bench.node("a");
-    bench.produce("", "");
-    fails(bench, a, "throttled");
-    bench.executed(a, 1);
-    fails(bench, a, isBad ? "throttled" : "refused");
-    bench.moveToSideTopic(0, "dead", "attempts");
-  },
-  "I30: a task is dead although another one of its key was refused too, while other keys succeed": (bench, isBad) => {
-    bench.configure({ attemptsMax: 1 });
-    const a = bench.node("a");
-    bench.produce("", "", "");
-    bench.finish(Object.assign(bench.run(a, 1), { key: isBad ? "shop" : "bank", trouble: "refused" }), "failure");
-    const run = Object.assign(bench.run(a, 0), { key: "shop", trouble: "refused" });
-    bench.pass(1_000);
-    bench.executed(a, 2);
-    bench.finish(run, "failure");
-    bench.moveToSideTopic(0, "dead", "attempts");
-  },
-  "I30: a task is dead because of an ordinary error that came while all tasks failed": (bench, isBad) => {
-    bench.configure({ attemptsMax: 1 });
-    const a = bench.node("a");
-    bench.produce("");
-    bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: !isBad });
-    fails(bench, a, "error");
-    bench.moveToSideTopic(0, "dead", "attempts");
-  },
-  "I36: a task runs again after `attemptsMax` failures that may have had an effect": (bench, isBad) => {
-    bench.configure({ attemptsMax: isBad ? 1 : 2, hasCheck: false });
+  "I36: a task runs again after `retry.attempts` failures that may have had an effect": (bench, isBad) => {
+    bench.configure({ attempts: isBad ? 1 : 2, hasCheck: false });
     const a = bench.node("a");
     bench.produce("");
     bench.finish(Object.assign(bench.run(a, 0), { isGuessed: true }), "failure");
@@ -533,11 +484,5 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.emit({ type: "decision", ...task, action: isBad ? "rerun" : "happened", by: "person" });
     bench.emit({ type: "dropped", ...task, reason: "duplicate", node: "a", pid: 100 });
     bench.rest();
-  },
-  "V8: a task that always fails still gets uncounted retries after `outageMaxMs`": (bench, isBad) => {
-    bench.configure({ trouble: TROUBLE, outageMaxMs: isBad ? 1_000 : 60_000 });
-    const a = bench.node("a");
-    bench.produceOne({ isTroubled: true });
-    for (let i = 0; i < 10; i++) fails(bench, a, "error");
   },
 };

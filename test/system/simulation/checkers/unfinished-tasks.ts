@@ -7,16 +7,13 @@ import type { Run, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import type { RecordPosition } from "./checker.ts";
-import { hasBoundedRetries } from "./guesses.ts";
-import { delayAfter } from "./retry-policy.ts";
+import { delayAfter, FREE_BACKOFF, mayBeFreeRepeat } from "./retry-policy.ts";
 
 /** R23d: so many failures in a row are an outage. */
 const OUTAGE_FAILURES = 20;
 const PROBE_PAUSE_MS = 10_000;
 const JITTER_MAX = 1.5;
 const DELAY_JITTER_MAX = 1.25;
-/** R23d, stretched waits: the first retry, the only one under `attemptsMax: 1`, and the jitter of the last. */
-const STRETCHED = { firstMs: 1_000, onlyMs: 55_000, lastFactor: 1.1 } as const;
 
 interface KeyedPosition extends RecordPosition {
   readonly key: string | null;
@@ -47,7 +44,7 @@ export interface UnfinishedTask {
   isInDoubt: boolean;
 }
 
-/** A handler, a check or a deferral. */
+/** A handler or a check. */
 export interface SlotUse extends KeyedPosition {
   readonly taskId: string;
   readonly node: string;
@@ -68,8 +65,8 @@ export class UnfinishedTasks {
   readonly #known = new Set<string>();
   /** By task id: all its records, also the finished ones. */
   readonly #records = new Map<string, KeyedPosition[]>();
-  /** By the number of the run, the negative number of the check, or the id of the deferred task. */
-  readonly #uses = new Map<number | string, SlotUse>();
+  /** By the number of the run, or the negative number of the check. */
+  readonly #uses = new Map<number, SlotUse>();
   /** By process and topic: the failures since the last success. */
   readonly #failures = new Map<string, number>();
   /** By topic and key, and by process: the failures since the last success, and until when they make the key wait. */
@@ -113,18 +110,18 @@ export class UnfinishedTasks {
   }
 
   backoffMs({ id }: UnfinishedTask): number {
-    const { retryBackoffMs, retryBackoffMaxMs } = this.#world.settings.timing;
     const runs = this.#world.runsByTask.get(id) ?? [];
     if (runs.length === 0) return 0;
     const delayMs = DELAY_JITTER_MAX * delayAfter(this.#world.settings, runs.at(-1)!.attempt);
-    return Math.max(delayMs, JITTER_MAX * Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (runs.length - 1)));
+    if (!runs.some(mayBeFreeRepeat)) return delayMs;
+    return Math.max(delayMs, JITTER_MAX * Math.min(FREE_BACKOFF.maxMs, FREE_BACKOFF.firstMs * 2 ** (runs.length - 1)));
   }
 
-  /** R23d, R23e: where a failure can cost a task, retries wait for a probe in an outage. Behind a circuit breaker all tasks do. */
-  mayAwaitProbe({ id, topic }: UnfinishedTask): boolean {
-    const { settings, runsByTask } = this.#world;
+  /** R23e: behind a circuit breaker, all tasks wait for a probe. */
+  mayAwaitProbe({ topic }: UnfinishedTask): boolean {
+    const { settings } = this.#world;
     if (!this.#hadOutage.has(topic) || settings.hasCheck || settings.onUnknown === "execute") return false;
-    return runsByTask.has(id) || this.#unknownRuns >= OUTAGE_FAILURES;
+    return this.#unknownRuns >= OUTAGE_FAILURES;
   }
 
   /**
@@ -220,22 +217,9 @@ export class UnfinishedTasks {
     const pauseMs = Math.max(
       run.retryAfterMs ?? run.snoozeMs ?? 0,
       this.backoffMs(task),
-      this.#stretchedWaitMs(run, task),
       hasHung ? settings.retryInPlaceMs : 0,
     );
     task.dueAt = now + pauseMs + (run.outcome === "failure" ? 0 : settings.effectSettleMs);
-  }
-
-  /** The longest wait that R23d allows after this run, if it has failed in an outage and its retries are bounded. */
-  #stretchedWaitMs(run: Run, { id, topic }: UnfinishedTask): number {
-    const { attemptsMax, outageMaxMs, onUnknown } = this.#world.settings;
-    const isUnavailable = run.trouble === "refused" || run.trouble === "timeout";
-    const isOutage = isUnavailable || (onUnknown === "execute" && this.#hadOutage.has(topic));
-    if (!isOutage || !hasBoundedRetries(this.#world, run)) return 0;
-    const lastMs = STRETCHED.lastFactor * outageMaxMs;
-    if (attemptsMax === 1) return Math.min(lastMs, STRETCHED.onlyMs);
-    const share = (this.#world.runsByTask.get(id)!.length - 1) / (2 * attemptsMax - 2);
-    return Math.min(lastMs, STRETCHED.firstMs * (lastMs / STRETCHED.firstMs) ** share);
   }
 
   get #doAllDrain(): boolean {
@@ -257,19 +241,11 @@ export class UnfinishedTasks {
     use.until = Math.max(this.#world.now, this.#hadOutage.has(use.topic) ? use.at + FAILING_PACE_MS : 0);
   }
 
-  /** R23d: a retry that is deferred again counts as a start in the pace of a failing topic. */
-  #deferred(event: HistoryEventOf<"set-aside">, { topic }: UnfinishedTask): void {
-    if ((this.#failures.get(`${event.pid}|${topic}`) ?? 0) < OUTAGE_FAILURES) return;
-    const use = { ...event, key: null, topic, isCheck: false, generation: this.#world.groupGeneration };
-    this.#uses.set(event.taskId, { ...use, until: event.at + FAILING_PACE_MS });
-  }
-
   #onSideTopicWrite(event: HistoryEventOf<"set-aside">): void {
     const { taskId, kind } = event;
     const task = this.byId.get(taskId);
     if (kind === "later") this.moves++;
     if (task === undefined) return;
-    if (kind === "later" && task.hasMoved && !task.isBack && this.mayAwaitProbe(task)) this.#deferred(event, task);
     if (kind === "later") [task.hasMoved, task.isBack] = [true, false];
     else this.byId.delete(taskId);
     if (kind === "dead" && task.positions.length === 1) this.#known.delete(taskId); // its dead letter can be redriven

@@ -182,8 +182,8 @@ test.each([{}, { retry: { attempts: 5, delaysMs: [1_000] } }])("a debounce index
 });
 
 test.each<[string, object]>([
-  ["a back-off", { retryBackoffMs: 20_000 }],
-  ["a short delay of `retry`", { retry: { attempts: 5, delaysMs: [4_000] } }],
+  ["a long delay", { retry: { attempts: 5, delaysMs: [20_000] } }],
+  ["a short delay", { retry: { attempts: 5, delaysMs: [4_000] } }],
 ])(
   "after a restart, no retry covers a later edit, although no commit could list them all: %s",
   (_, more) => {

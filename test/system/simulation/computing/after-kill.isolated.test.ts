@@ -32,7 +32,12 @@ function underLoad<T>(load: Load, isKilled: boolean, use: (cell: Simulation, end
     await Bun.sleep(Math.round(least + Math.random() * (most - least)));
     ends.push(cell.now);
   }
-  const definitions = [FIRST_TOPIC, NEW_TOPIC].map((topic) => ({ topic, onUnknown: "park", execute }));
+  const definitions = [FIRST_TOPIC, NEW_TOPIC].map((topic) => ({
+    topic,
+    onUnknown: "park",
+    onError: "retry",
+    execute,
+  }));
   return inDefaultCell({ definitions, hasHttp: true }, (started) => {
     cell = started;
     // In the topic of the calls, a report has a partition to itself, so that it does not wait behind them.

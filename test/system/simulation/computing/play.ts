@@ -59,6 +59,7 @@ export function play(scene: Play): Played {
   const computing = defineTasks<number>({
     topic: FIRST_TOPIC,
     onUnknown: "park",
+    onError: "retry",
     ...(isMixed && { retry: RETRY }),
     ...(hasCheck && { check: ({ payload }) => (effects.includes(payload) ? "executed" : "not-executed") }),
     async execute({ payload }, { signal, attempt, yieldTurn }) {

@@ -107,9 +107,12 @@ test("onFailed can yield its turn", () => {
   const execute = (): Promise<never> => Promise.reject(new FailedForGood("no such template"));
   const onFailed = ({ id }: { id: string }, { yieldTurn }: YieldingContext): Promise<void> =>
     yieldTurn().then(() => void marked.push(id));
-  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", execute, onFailed }] }, (cell) => {
-    cell.produce(0, "a", 1);
-    cell.until(() => marked.length > 0, 30_000);
-  });
+  inDefaultCell(
+    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute, onFailed }] },
+    (cell) => {
+      cell.produce(0, "a", 1);
+      cell.until(() => marked.length > 0, 30_000);
+    },
+  );
   expect(marked).toEqual(["a"]);
 });

@@ -10,7 +10,9 @@ beforeAll(loadKeyHash);
 
 function inCell(laterPartitions, define, use) {
   let simulation;
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", ...define(() => simulation.time.current.name) }];
+  const definitions = [
+    { topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", ...define(() => simulation.time.current.name) },
+  ];
   const prepare = (cell) => {
     simulation = cell;
     cell.kafka.brokers.topics.create("tasks.later", laterPartitions);

@@ -7,7 +7,7 @@ const NODES = [3, 12, 30];
 const PARTITIONS = 30;
 
 function inCell(plan, execute, use) {
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute }];
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute }];
   return inDefaultCell({ ...plan, partitions: PARTITIONS, definitions }, use);
 }
 

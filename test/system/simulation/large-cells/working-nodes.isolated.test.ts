@@ -22,6 +22,7 @@ class Bank {
       topic,
       retry: { attempts: 5, delaysMs: [DELAY_MS] },
       onUnknown: "park",
+      onError: "retry",
       execute: async ({ id }) => {
         const node = this.cell.time.current.name;
         const isFirst = !this.#seen.has(id);

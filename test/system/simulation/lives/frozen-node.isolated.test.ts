@@ -15,6 +15,7 @@ const [RUNS, SUCCEEDS, DIES, SNOOZES] = [0, 1, 2, 3];
 const definition = {
   topic: FIRST_TOPIC,
   onUnknown: "park",
+  onError: "retry",
   limits: { perKey: { concurrency: 1 } },
   async execute({ payload }: Task<number>) {
     if (payload === DIES) throw new FailedForGood("sold out");

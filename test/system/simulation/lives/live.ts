@@ -6,7 +6,7 @@ import type { Action, ActionProgress } from "../../../../src/admin/api/actions.t
 import { readHeaderText } from "../../../../src/tasks/records/headers.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell } from "../receivers/default-cell.ts";
+import { inDefaultCell, ORDERED } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import type { FollowUp } from "./follow-ups.ts";
 import { DELAY_MS, Payment, SEND_HEADER, type Shop } from "./payment.ts";
@@ -18,10 +18,10 @@ const FOR_ALL_EVERY_MS = 20_000;
 const OPTIONS: Readonly<Record<Setting["keys" | "retries"], Partial<TaskDefinition<number>>>> = {
   plain: {},
   spread: {},
-  ordered: { order: "key" },
+  ordered: ORDERED,
   limited: { limits: { perKey: { concurrency: 1 } } },
   default: {},
-  "two attempts": { attemptsMax: 2 },
+  "two attempts": { retry: { delaysMs: [200] } },
   retry: { retry: { delaysMs: [500, 3_000, 15_000] } },
 };
 

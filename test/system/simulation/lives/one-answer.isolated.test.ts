@@ -8,7 +8,7 @@ import type { Action } from "../../../../src/admin/api/actions.ts";
 import { throttleForADay } from "../advice/incident.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, readLetters } from "../receivers/default-cell.ts";
+import { inDefaultCell, ORDERED, readLetters } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 
 beforeAll(loadKeyHash);
@@ -72,6 +72,7 @@ function inShop({ runs, nodes = 3, ...options }: Plan, ...steps: ((shop: Shop) =
   const definition = {
     topic: TOPIC,
     onUnknown: "park",
+    onError: "retry",
     execute: ({ id }: Task<unknown>) => runsLeft.getOrInsert(id, [...runs]).shift()?.(),
     async onFailed({ outcome, error }, { attempt }) {
       shop.calls.push(`${outcome} ${error.name}${attempt > 1 ? ` at attempt ${attempt}` : ""}`);
@@ -301,7 +302,7 @@ test("a parked id stays parked when a delayed record with another payload has be
 });
 
 test.each([[[ID, "other", ID]], [["other", ID, ID]]])("an ordered id that was sent twice is cancelled: %j", (ids) => {
-  inShop({ runs: [throttleForADay], order: "key", check: () => "not-executed" }, async (shop) => {
+  inShop({ runs: [throttleForADay], ...ORDERED, check: () => "not-executed" }, async (shop) => {
     for (const id of ids) await shop.send({ id });
     expect((await shop.client.cancel(TOPIC, ID)).outcome).toBe("cancelled");
     expect(await shop.answers()).toEqual(all("cancelled"));

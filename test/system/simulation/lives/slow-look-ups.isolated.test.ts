@@ -19,6 +19,7 @@ test.each([
     const definition = {
       topic: FIRST_TOPIC,
       onUnknown: "park",
+      onError: "retry",
       async execute({ id }: Task<unknown>) {
         if (id === "once") throw new FailedForGood("sold out");
         if (id === "twice") throw runs.shift();

@@ -1,6 +1,5 @@
 /** Seeded bugs that the simulation must find. An id begins with the rule that the bug breaks. */
 import { DIES_BEFORE_REQUEUE_ROW } from "../aimed-faults.ts";
-import type { SimulationSettings } from "../observer.ts";
 import { PAIR } from "../pairs.ts";
 import type { SeedOptions } from "../seed-result.ts";
 import { DEFAULTS, SHORT, SHORT_REPLACEABLE, timesOnKafka } from "../swarm.ts";
@@ -30,7 +29,6 @@ const CALM = {
   cellLimits: [],
   checkConcurrency: 10,
   recordBytes: 0,
-  outageMaxMs: 0,
   faultMs: 30_000,
 } as const;
 
@@ -44,10 +42,10 @@ const COALESCING = {
   gatherMs: 0,
   keys: 1,
   headerIds: 1,
-  attemptsMax: 5,
+  attempts: 5,
 } as const;
 
-/** Tasks that are always refused, in a topic with `retry`. */
+/** Tasks that are always refused. */
 const RETRIES = {
   ...CALM,
   timing: SHORT,
@@ -56,7 +54,7 @@ const RETRIES = {
   checkIsTruthful: true,
   onError: "retry",
   isOrdered: false,
-  attemptsMax: 3,
+  attempts: 3,
   retryDelaysMs: [3_000],
 } as const;
 
@@ -129,24 +127,13 @@ const ONE_TENANT = {
 } as const;
 
 /** An operator acts in a cell whose tasks fail or are delayed. */
-const REPAIRS = { operator: ["rerun", "close"], attemptsMax: 1, trouble: null, faults: ["check-trouble"] } as const;
+const REPAIRS = { operator: ["rerun", "close"], attempts: 1, trouble: null, faults: ["check-trouble"] } as const;
 const CANCELS = { operator: ["pause", "cancel"], delayed: 0.4, retryInPlaceMs: 100, trouble: null } as const;
 
 const ORDERED = { isOrdered: true, keys: 3, trouble: null, checkIsTruthful: true } as const;
 
 /** The dedup window forgets a tick at once. */
 const TICKS = { ...CALM, hasSchedules: true, remember: 2, trouble: null, faultMs: 62_500, timing: SHORT } as const;
-
-const BAD_DEPLOY: Partial<SimulationSettings> = {
-  ...CALM,
-  trouble: { scope: "key", kind: "error", ms: 2, tasks: 150 },
-  tasks: 1,
-  hasCheck: false,
-  onUnknown: "park",
-  onError: "retry",
-  attemptsMax: 3,
-  outageMaxMs: 25_000,
-};
 
 const KILLERS = {
   killers: { tasks: 1, afterMs: 0, checksKill: false },
@@ -263,7 +250,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a dead letter of an earlier dedup epoch is never compared with its replayed original record",
     find: "isSame ? OriginalRecordMatch.same : OriginalRecordMatch.unproven",
     replace: "OriginalRecordMatch.unproven",
-    overrides: { ...CALM, faults: ["replay"], onUnknown: "execute", hasCheck: false, headerIds: 0, attemptsMax: 1 },
+    overrides: { ...CALM, faults: ["replay"], onUnknown: "execute", hasCheck: false, headerIds: 0, attempts: 1 },
   },
   {
     id: "j6-untold-copies",
@@ -304,7 +291,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a dead task counts as executed when its partition has moved",
     find: "[GrantPhase.dead]: ClaimVerdict.failed,",
     replace: "[GrantPhase.dead]: ClaimVerdict.executed,",
-    overrides: { faults: ["move", "commit-trouble"], headerIds: 1, attemptsMax: 1 },
+    overrides: { faults: ["move", "commit-trouble"], headerIds: 1, attempts: 1 },
   },
   {
     id: "j2-always-executed",
@@ -362,13 +349,14 @@ export const seededBugs: readonly SeededBug[] = [
     replace: "",
     overrides: {
       faults: [DIES_BEFORE_REQUEUE_ROW],
-      timing: { ...SHORT, retryBackoffMs: 10_000, retryBackoffMaxMs: 10_000 },
+      timing: SHORT,
+      retryDelaysMs: [10_000],
       effectSettleMs: 400,
       trouble: null,
       tasks: 400,
       remember: 2,
       retryInPlaceMs: 100,
-      attemptsMax: 5,
+      attempts: 5,
       hasCheck: true,
       checkIsTruthful: true,
       delayed: 0,
@@ -416,7 +404,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a redriven dead letter counts as a task that may have run",
     find: "phase === GrantPhase.dead || phase === GrantPhase.recorded || (",
     replace: "phase === GrantPhase.recorded || (",
-    overrides: { headerIds: 1, attemptsMax: 1, hasCheck: false, onUnknown: "park" },
+    overrides: { headerIds: 1, attempts: 1, hasCheck: false, onUnknown: "park" },
   },
   {
     id: "r23-later-unsettled",
@@ -1133,7 +1121,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "retries start before untried tasks",
     find: "this.#serveSideLanes(true, start);",
     replace: "for (const queue of this.sideLanes) this.#serve(queue, this.#unpromised, start);",
-    overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 1_500, tasks: 150 }, attemptsMax: 5 },
+    overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 1_500, tasks: 150 }, attempts: 5 },
   },
   {
     id: "c3-by-offset",
@@ -1159,8 +1147,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-outage-unseen",
     bug: "a node does not notice that all tasks fail",
-    find: "if (this.#failures.length < FAILURES_MIN || this.#failedCalls < FAILED_CALLS_MIN) return;",
-    replace: "if (this.#failures.length >= 0) return;",
+    find: "if (this.#failures < FAILURES_MIN || this.#failedCalls < FAILED_CALLS_MIN) return;",
+    replace: "if (this.#failures >= 0) return;",
     overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 2, tasks: 150 } },
   },
   {
@@ -1178,52 +1166,6 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 2, tasks: 150, hasOneKey: true } },
   },
   {
-    id: "r23-never-excused",
-    bug: "a refused connection uses an attempt",
-    find: "return isWithoutSuccess && (errorHint !== undefined || isOutage);",
-    replace: "return isWithoutSuccess && isOutage;",
-    overrides: { ...CALM, trouble: { scope: "key", kind: "refused", ms: 2, tasks: 5 }, outageMaxMs: 25_000 },
-  },
-  {
-    id: "r23-key-outage-counts",
-    bug: "the outage of one key uses attempts while other keys succeed",
-    find: "const isKeyDown = showsKeyOutage(state, partition, offset, failure);",
-    replace: "const isKeyDown = false;",
-    overrides: {
-      ...CALM,
-      trouble: { scope: "key", kind: "refused", ms: 300, tasks: 5, hasOneKey: true },
-      outageMaxMs: 25_000,
-    },
-  },
-  {
-    id: "r23-guess-excused",
-    bug: "in an outage, a failure that may have had an effect uses no attempt",
-    find: "if (failure.isGuess) return false;",
-    replace: "",
-    overrides: BAD_DEPLOY,
-  },
-  {
-    id: "r23-unbounded-effects",
-    bug: "an outage adds runs without a bound, although each may repeat an effect",
-    find: "const isBounded = hasBoundedRetries(partition, offset, failure);",
-    replace: "const isBounded = false;",
-    overrides: { ...BAD_DEPLOY, trouble: { scope: "key", kind: "refused", ms: 2, tasks: 5, hasOneKey: true } },
-  },
-  {
-    id: "r23-retries-go-on",
-    bug: "retries use up their attempts in an outage",
-    find: "return isFailing || (uncounted?.count === 0 && succeededAt < uncounted.since);",
-    replace: "return false;",
-    overrides: BAD_DEPLOY,
-  },
-  {
-    id: "r23-always-excused",
-    bug: "retries stay uncounted for longer than `outageMaxMs`",
-    find: "if (parksOrDrops(state, partition, failure) || timeInOutageMs(state, partition, offset) >= topic.outageMaxMs)",
-    replace: "if (parksOrDrops(state, partition, failure))",
-    overrides: { ...CALM, trouble: { scope: "key", kind: "throttled", ms: 2, tasks: 5 }, outageMaxMs: 3_000 },
-  },
-  {
     id: "r23-adoption-early",
     bug: "an adopted task is checked and started before its `run-at`",
     find: "    if (at > 0) {\n      this.#partition.lanes.delay(offset, at);",
@@ -1234,15 +1176,15 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-unknown",
     bug: "a run that ended unknown counts as a failure",
-    find: "  state.doubt(partition, offset, { openRun: LastRunEnd.unknown });",
-    replace: "partition.waits.retry(offset, 0);",
+    find: "return state.doubt(partition, offset, { openRun: LastRunEnd.unknown });",
+    replace: "return partition.waits.retry(offset, 0);",
   },
   {
     id: "r23-acknowledged",
     bug: "a task is dead although its record could not be written",
     find: "    if (!acknowledged)",
     replace: "    if (false)",
-    overrides: { faults: ["set-aside-trouble"], attemptsMax: 1 },
+    overrides: { faults: ["set-aside-trouble"], attempts: 1 },
   },
   {
     id: "zk-epoch-number",
@@ -1303,8 +1245,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r25-unconfirmed",
     bug: "a pause is reported as done before all nodes have confirmed it",
-    find: "awaited.filter((node) => !old.includes(node))",
-    replace: "[]",
+    find: "change?.number ?? 0, needed, awaited);",
+    replace: "change?.number ?? 0, needed, []);",
     overrides: { operator: ["pause"], trouble: null },
   },
   {
@@ -1411,7 +1353,7 @@ export const seededBugs: readonly SeededBug[] = [
       headerIds: 1,
       recordBytes: 100_000,
       recordBytesMax: 4_000_000,
-      attemptsMax: 5,
+      attempts: 5,
       trouble: { scope: "tasks", kind: "error", ms: 2, tasks: 30 },
     },
   },
@@ -1490,7 +1432,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "each task that moves comes back a minute late",
     find: "{ waitMs: Math.max(0, at - state.ctx.now) }",
     replace: "{ waitMs: Math.max(0, at - state.ctx.now) + 60_000 }",
-    overrides: { ...CALM, trouble: null, faults: ["failing-handlers"], delayed: 0, attemptsMax: 5, retryInPlaceMs: 1 },
+    overrides: { ...CALM, trouble: null, faults: ["failing-handlers"], delayed: 0, attempts: 5, retryInPlaceMs: 1 },
   },
   {
     id: "r21-missed-wake-up",
@@ -1504,7 +1446,7 @@ export const seededBugs: readonly SeededBug[] = [
       timing: SHORT,
       hasCheck: false,
       onError: "retry",
-      attemptsMax: 5,
+      attempts: 5,
       retryInPlaceMs: 30_000,
     },
   },
@@ -1600,13 +1542,13 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a failure uses two attempts of `retry`",
     find: "const { at, checksEarly } = planRetry(",
     replace: "waits.attemptFailed(offset); const { at, checksEarly } = planRetry(",
-    overrides: { ...RETRIES, attemptsMax: 2 },
+    overrides: { ...RETRIES, attempts: 2 },
   },
   {
     id: "r23i-refusal",
     bug: "a refusal uses no attempt of `retry`",
-    find: 'const mayRepeat = retryHint === "free"',
-    replace: "const mayRepeat = errorHint !== undefined",
+    find: 'const isFree = retryHint === "free"',
+    replace: "const isFree = errorHint !== undefined",
     overrides: RETRIES,
   },
   {
@@ -1628,14 +1570,14 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a key goes on after a dead task before a commit marks that task as final",
     find: 'if (uncommitted > 0) return "commit";',
     replace: "",
-    overrides: { ...CALM, ...ORDERED, faults: ["slow-handlers"], keys: 1, attemptsMax: 1 },
+    overrides: { ...CALM, ...ORDERED, faults: ["slow-handlers"], keys: 1, attempts: 1 },
   },
   {
     id: "r26-moves",
     bug: "an ordered task waits for its retry in `<topic>.later`",
     find: "const moves = (asksToMove || isFar(state, at)) && !staysInPlace(partition, offset);",
     replace: "const moves = asksToMove || isFar(state, at);",
-    overrides: { ...CALM, ...ORDERED, faults: ["slow-handlers"], attemptsMax: 5, retryInPlaceMs: 1 },
+    overrides: { ...CALM, ...ORDERED, faults: ["slow-handlers"], attempts: 5, retryInPlaceMs: 1 },
   },
   {
     id: "r29-from-the-start",

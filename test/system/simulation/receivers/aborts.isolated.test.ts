@@ -9,7 +9,7 @@ import { rejectOnAbort } from "../../../../src/util/waiting.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
-import { inDefaultCell, readLetters } from "./default-cell.ts";
+import { inDefaultCell, ORDERED, readLetters } from "./default-cell.ts";
 
 beforeAll(loadKeyHash);
 
@@ -43,15 +43,18 @@ function play({ work = ({ signal }) => rejectOnAbort(signal), options, nodes }: 
     runs.push({ id, node: currentNode() });
     if (payload === EXPORT) await work(context);
   };
-  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", execute, ...options }], nodes }, (cell) => {
-    currentNode = () => cell.time.current!.name;
-    const start = (id: string | null = "t"): void => {
-      cell.produce(0, id, EXPORT, { key: "k" });
-      cell.advance(1_000);
-    };
-    const abort = (id = "t") => act(cell, runs.at(-1)?.node ?? cell.names[0]!, { action: "abort", id });
-    use({ cell, runs, start, abort });
-  });
+  inDefaultCell(
+    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", onError: "retry", execute, ...options }], nodes },
+    (cell) => {
+      currentNode = () => cell.time.current!.name;
+      const start = (id: string | null = "t"): void => {
+        cell.produce(0, id, EXPORT, { key: "k" });
+        cell.advance(1_000);
+      };
+      const abort = (id = "t") => act(cell, runs.at(-1)?.node ?? cell.names[0]!, { action: "abort", id });
+      use({ cell, runs, start, abort });
+    },
+  );
 }
 
 const throwsOnAbort = (error: Error): Plan => ({
@@ -219,7 +222,7 @@ test("25 aborts in a row open no circuit breaker, and count as no failures", () 
   }));
 
 test("with order, the key goes on, and the answer says so", () =>
-  play({ options: { order: "key" } }, ({ cell, runs, start, abort }) => {
+  play({ options: ORDERED }, ({ cell, runs, start, abort }) => {
     start();
     cell.produce(0, "next", QUICK, { key: "k" });
     expect(abort()().text).toStartWith("1 aborted; its key goes on");

@@ -8,10 +8,17 @@ import type { SimulationSettings } from "../observer.ts";
 import { BEFORE_NEW, FIRST_TOPIC } from "../partition-numbers.ts";
 import { Random } from "../random.ts";
 import { Simulation } from "../simulation.ts";
-import { type TimingSettings, withCoordinator } from "../swarm.ts";
+import { DELAYS_MS, type TimingSettings, withCoordinator } from "../swarm.ts";
 import { createBehaviour, createSettings } from "../traffic.ts";
 
 export const PARTITIONS: number = BEFORE_NEW;
+
+/** The default, for a definition that must state it. */
+export const DEFAULT_RETRY = { attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] } as const;
+/** A task that always fails is dead within seconds. */
+export const QUICK_RETRY = { attempts: 5, delaysMs: DELAYS_MS } as const;
+/** An order requires a `retry`. */
+export const ORDERED = { order: "key", retry: QUICK_RETRY } as const;
 
 export interface CellPlan {
   /** One for `FIRST_TOPIC`, and perhaps a second for `NEW_TOPIC`. */

@@ -65,7 +65,12 @@ test.each([
   ["with a key for each event", true],
 ])("%s, all 3,000 events are parked, and healthy ones wait about 300 s [long]", (_, hasKeys) => {
   const define: Define = (deliver) => [
-    { topic: FIRST_TOPIC, onUnknown: "park", execute: ({ payload }: Task<Webhook>) => deliver(payload) },
+    {
+      topic: FIRST_TOPIC,
+      onUnknown: "park",
+      onError: "retry",
+      execute: ({ payload }: Task<Webhook>) => deliver(payload),
+    },
   ];
   const { parked, healthyWaits } = play(define, 400, hasKeys);
   expect(parked).toBe(3_000);

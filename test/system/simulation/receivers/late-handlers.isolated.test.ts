@@ -3,7 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, type Letter, readLetters } from "./default-cell.ts";
+import { inDefaultCell, type Letter, ORDERED, QUICK_RETRY, readLetters } from "./default-cell.ts";
 
 beforeAll(loadKeyHash);
 
@@ -31,7 +31,9 @@ function play(late: Late): { runs: number; dead: Letter[]; parked: Letter[] } {
     await Bun.sleep(runsMs[runs++ % runsMs.length]!);
     if (throws) throw new Error("canceled");
   };
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "execute", execute, ...options }];
+  const definitions = [
+    { topic: FIRST_TOPIC, onUnknown: "execute", onError: "retry", retry: QUICK_RETRY, execute, ...options },
+  ];
   return inDefaultCell({ definitions, nodes }, (cell) => {
     cell.produce(0, id, 1, { key: "slow" });
     while (cell.now < 600_000 && readLetters(cell, "dead").length + readLetters(cell, "parked").length === 0) {
@@ -48,7 +50,7 @@ test.each<readonly [string, Late]>([
   ["returns within abortGraceMs [long]", { runsMs: [WITHIN_GRACE] }],
   ["throws its own error within abortGraceMs [long]", { runsMs: [WITHIN_GRACE], throws: true }],
   ["hangs on three nodes, without a task id [long]", { nodes: 3, id: null }],
-  ["hangs in an ordered topic [long]", { options: { order: "key" } }],
+  ["hangs in an ordered topic [long]", { options: ORDERED }],
   ["hangs in a busy topic with a check [long]", { options: CHECKED, isBusy: true }],
 ])("a handler %s: its task is parked after three runs, and the error names the limit", (_, late) => {
   expect(play(late)).toEqual({ runs: 3, dead: [], parked: [{ reason: "poison", error: ERROR }] });

@@ -13,7 +13,7 @@ test("five orders that die in a failover of 12 s are all marked", () => {
     if (isReadOnly) throw new Error("cannot execute UPDATE in a read-only transaction");
     marked.push(id);
   };
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute: write, onFailed: write }];
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute: write, onFailed: write }];
   inDefaultCell({ definitions }, (cell) => {
     const ids = ["a", "b", "c", "d", "e"];
     for (const id of ids) cell.produce(0, id, 1);

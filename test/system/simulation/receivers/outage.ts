@@ -7,12 +7,13 @@ import { batched } from "../../../../src/tasks/batches/batched.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
 import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import type { Simulation } from "../simulation.ts";
-import { inDefaultCell, PARTITIONS } from "./default-cell.ts";
+import { DEFAULT_RETRY, inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { type Cost, Tally } from "./tally.ts";
 
 const RECEIVERS = 1_000;
 const BROKEN_RECEIVERS = { "one key": 1, "three keys": 3, "all keys": RECEIVERS } as const;
+const TASKS = 200;
+const OUTAGE_MS = 40_000;
 const REQUEST_MS = 20;
 const CLIENT_TIMEOUT_MS = 10_000;
 const HEALTHY_EVERY_MS = 50;
@@ -35,17 +36,8 @@ export interface Outage {
   readonly hasCheck: boolean;
   /** The handler has its effect, such as a charge, before the request that fails. */
   readonly actsFirst?: boolean;
-  readonly nodes?: number;
-  readonly tasks?: number;
-  readonly outageMs?: number;
-  /** Replaces `RECOVERY_MS`. */
-  readonly recoveryMs?: number;
-  /** The tasks of the broken receivers are due this long after the outage has begun. */
-  readonly delayMs?: number;
   /** Further keys of the task definition. */
   readonly options?: object;
-  /** Called in each second of the outage. */
-  readonly meanwhile?: (cell: Simulation, second: number) => void;
 }
 
 /** The other side of the handlers. A task's payload is the number of its receiver. */
@@ -80,23 +72,29 @@ function define({ topic, hasCheck, options }: Outage, receivers: Receivers): obj
   const { check } = receivers.tally;
   const handlers = {
     plain: { execute },
-    ordered: { execute, order: "key" },
+    ordered: { execute, order: "key", retry: DEFAULT_RETRY },
     batched: { execute: batched<number>((tasks) => Promise.allSettled(tasks.map(execute))) },
     bulk: { execute: batched<number>((tasks) => receivers.request(tasks)) },
   };
-  return { topic: FIRST_TOPIC, onUnknown: "park", ...handlers[topic], ...(hasCheck && { check }), ...options };
+  return {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    onError: "retry",
+    ...handlers[topic],
+    ...(hasCheck && { check }),
+    ...options,
+  };
 }
 
 export function playOutage(outage: Outage): Cost {
-  const { tasks = 200, outageMs = 40_000, recoveryMs = RECOVERY_MS, nodes } = outage;
   const brokenCount = BROKEN_RECEIVERS[outage.broken];
   const receivers = new Receivers(outage);
-  return inDefaultCell({ definitions: [define(outage, receivers)], nodes }, (cell) => {
+  return inDefaultCell({ definitions: [define(outage, receivers)] }, (cell) => {
     const healthySentAt = new Map<string, number>();
     const requestedAt = new Map<string, number>();
     receivers.onRequest = (id) => void requestedAt.getOrInsert(id, cell.now);
-    const send = (id: string, receiver: number, delayMs?: number): number =>
-      cell.produce(receiver % PARTITIONS, id, receiver, { key: `receiver-${receiver}`, delayMs });
+    const send = (id: string, receiver: number): number =>
+      cell.produce(receiver % PARTITIONS, id, receiver, { key: `receiver-${receiver}` });
     const sendHealthy = (ms: number): void => {
       for (let passed = 0; passed < ms; passed += HEALTHY_EVERY_MS) {
         const { size } = healthySentAt;
@@ -109,17 +107,14 @@ export function playOutage(outage: Outage): Cost {
     sendHealthy(2_000);
     cell.until(() => receivers.tally.confirmed.size === healthySentAt.size, RECOVERY_MS);
     receivers.isDown = true;
-    for (let i = 0; i < tasks; i++) send(`broken-${i}`, i % brokenCount, outage.delayMs);
-    for (let second = 0; second < outageMs / 1_000; second++) {
-      outage.meanwhile?.(cell, second);
-      if (brokenCount === RECEIVERS) cell.advance(1_000);
-      else sendHealthy(1_000);
-    }
+    for (let i = 0; i < TASKS; i++) send(`broken-${i}`, i % brokenCount);
+    if (brokenCount === RECEIVERS) cell.advance(OUTAGE_MS);
+    else sendHealthy(OUTAGE_MS);
     receivers.isDown = false;
     const recoveredAt = cell.now;
     sendHealthy(5_000);
 
-    const cost = receivers.tally.finish(cell, tasks + healthySentAt.size, recoveredAt, recoveryMs);
+    const cost = receivers.tally.finish(cell, TASKS + healthySentAt.size, recoveredAt, RECOVERY_MS);
     if (cost.effects > 1 && outage.actsFirst !== true) throw new Error("a task has had two effects");
     const waits = [...healthySentAt].map(([id, at]) => (requestedAt.get(id) ?? Infinity) - at);
     const healthyWait = Math.round(Math.max(...waits) / 100) / 10;

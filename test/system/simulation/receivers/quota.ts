@@ -42,7 +42,13 @@ export function playQuota(quota: Quota): Cost {
     tally.addEffects(call, { isConfirmed: true });
   };
   const execute = isBulk ? batched(request) : (task: Task<unknown>) => request([task]);
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", execute, ...(hasCheck && { check: tally.check }) };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    onError: "retry",
+    execute,
+    ...(hasCheck && { check: tally.check }),
+  };
   return inDefaultCell({ definitions: [{ ...definition, ...options }], nodes }, (cell) => {
     const sentAt = cell.now;
     readClock = () => cell.now - sentAt;

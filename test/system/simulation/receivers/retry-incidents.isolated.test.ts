@@ -1,18 +1,17 @@
-/** R23i: ordinary incidents that the README's `retry` must outlast. Each task is executed, once. */
+/** R23i: ordinary incidents that the default `retry` must outlast. Each task is executed, once. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
 import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, PARTITIONS } from "./default-cell.ts";
+import { DEFAULT_RETRY, inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { ERRORS } from "./outage.ts";
 import { type Cost, Tally } from "./tally.ts";
 
 beforeAll(loadKeyHash);
 
 const MINUTE = 60_000;
-const RETRY = { attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] };
 /** The longest delay with its jitter, and some time for the attempts. */
 const RECOVERY_MS = 7 * MINUTE;
 
@@ -77,7 +76,7 @@ function play(incident: Incident, hasCheck: boolean): Omit<Cost, "healthyWait"> 
     return tally.check(task);
   };
   const decider = hasCheck ? { check } : { onError: "unknown" };
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", retry: RETRY, execute, ...decider }];
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", retry: DEFAULT_RETRY, execute, ...decider }];
   const partitions = Math.max(PARTITIONS, nodes);
   return inDefaultCell({ definitions, nodes, partitions }, (cell) => {
     for (let i = 0; i < tasks; i++) {

@@ -5,13 +5,12 @@ import type { Task } from "../../../../src/tasks/definition/define.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
-import { inDefaultCell, PARTITIONS } from "./default-cell.ts";
+import { DEFAULT_RETRY, inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { ERRORS } from "./outage.ts";
 
 beforeAll(loadKeyHash);
 
 const SLOTS = 10;
-const RETRY = { attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] };
 
 /** Counts the requests that each node has open at once. */
 class Receiver {
@@ -49,7 +48,7 @@ for (const [refusedMs, othersAtMs, handlerTimeoutMs, tag] of [
       await receiver.request(simulation, 30_000);
       throw ERRORS.timeout();
     };
-    inCell({ execute, retry: RETRY, handlerTimeoutMs }, 3, (cell) => {
+    inCell({ execute, retry: DEFAULT_RETRY, handlerTimeoutMs }, 3, (cell) => {
       simulation = cell;
       for (let n = 0; n < 200; n++) cell.produce(0, `down-${n}`, 1, { key: "down" });
       cell.advance(refusedMs);

@@ -9,7 +9,6 @@ setDefaultTimeout(900_000);
 const delaysMs = [1_000, 10_000, 60_000, 300_000];
 
 test.each([
-  ["the automatic rules", {}, false],
   ["30 attempts", { retry: { delaysMs, attempts: 30 } }, false],
   ["5 attempts", { retry: { delaysMs } }, true],
   ["5 attempts and a limit", { retry: { delaysMs }, limits: { perSecond: 16 } }, false],

@@ -8,7 +8,7 @@ import { type Outage, playOutage } from "./outage.ts";
 import { playQuota } from "./quota.ts";
 import type { Cost } from "./tally.ts";
 
-export type Range = readonly [least: number, most: number];
+type Range = readonly [least: number, most: number];
 
 /** What is left out is as in `HARMLESS`. */
 interface Bounds {
@@ -51,17 +51,16 @@ const PLAIN: readonly Line[] = [
   ["one key", "timeout", { parked: [20, 125], healthyWait: 14 }, { healthyWait: 14 }],
   // Each throttled key may take half of the slots, so the second hundred fills them again.
   ["three keys", "timeout", { parked: [60, 175], healthyWait: 14 }, { healthyWait: 24 }],
-  ["one key", "bug", { dead: ALL }],
-  ["three keys", "bug", { dead: ALL }],
+  ["one key", "bug", {}],
+  ["three keys", "bug", {}],
   ...ALL_KEYS,
 ];
 
 const ORDERED: readonly Line[] = [
-  // One task of a key after the other uses its attempts: in 1.5 to 4.5 s, or in 10 s with `effectSettleMs`.
-  ["one key", "refused", { dead: [8, 27] }, { dead: [3, 4] }],
-  ["three keys", "refused", { dead: [24, 81] }, { dead: [9, 12] }],
-  ["one key", "bug", { dead: [8, 27] }, { dead: [3, 4] }],
-  ["three keys", "bug", { dead: [24, 81] }, { dead: [9, 12] }],
+  ["one key", "refused", {}],
+  ["three keys", "refused", {}],
+  ["one key", "bug", {}],
+  ["three keys", "bug", {}],
   ["one key", "429", { waiting: ALL }],
   ["three keys", "429", { waiting: ALL }],
   // An attempt and `effectSettleMs` take 12 s, so four begin within the outage.
@@ -84,16 +83,15 @@ const BULK: readonly Line[] = [
   ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 24 }],
   ["three keys", "timeout", { parked: [60, 240], healthyWait: 24 }, { healthyWait: 24 }],
   ["all keys", "timeout", { parked: [20, 165], healthyWait: 21 }, { healthyWait: 11 }],
-  // A task that happens to be alone in its call uses its attempts, as in a plain topic.
-  ["one key", "bug", { parked: [20, 210], dead: [0, 20] }, { dead: ALL }],
-  ["three keys", "bug", { parked: [20, 240], dead: [0, 20] }, { dead: ALL }],
+  ["one key", "bug", { parked: [20, 210] }, {}],
+  ["three keys", "bug", { parked: [20, 240] }, {}],
   ["all keys", "bug", { parked: [20, 200], healthyWait: 11 }, {}],
 ];
 
-/** The handler has its effect before it fails. The retries come after about 1, 3, 8, 22 and 60 s. */
+/** The handler has its effect before it fails. The retries come after about 1, 11 and 71 s. */
 const ACTS_FIRST: readonly Line[] = [
-  ["one key", "refused", { effects: 6 }, {}],
-  ["all keys", "refused", { effects: 6 }, {}],
+  ["one key", "refused", { effects: 4 }, {}],
+  ["all keys", "refused", { effects: 4 }, {}],
 ];
 
 export interface Row extends Required<Bounds> {
@@ -114,14 +112,14 @@ function toRows(topic: Outage["topic"], lines: readonly Line[], actsFirst = fals
   );
 }
 
-/** The receiver does the work, but answers after the client's timeout. Four attempts begin within the outage. */
+/** The receiver does the work, but answers after the client's timeout. Three attempts begin within the outage. */
 function lateAnswerRow(broken: Outage["broken"]): Row {
   const options = { onUnknown: "execute" };
   return {
     title: `plain, ${broken}, effect and timeout, "execute"`,
     play: () => playOutage({ topic: "plain", broken, failure: "timeout", hasCheck: false, actsFirst: true, options }),
     ...HARMLESS,
-    effects: 5,
+    effects: 4,
     healthyWait: 14,
   };
 }

@@ -114,7 +114,7 @@ test("a key keeps its limit if it runs out of tasks, and gets new ones, while it
     running--;
   };
   const limits = { concurrency: 5, perKey: { concurrency: 1 } };
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute, limits }];
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute, limits }];
   inDefaultCell({ definitions, hasOperator: true }, (cell) => {
     for (let i = 0; i < 20; i++) cell.produce(0, `old-${i}`, 1, { key: "tenant" });
     for (let i = 0; i < 150; i++) cell.produce(0, `small-${i}`, 1, { key: `small-${i}` });

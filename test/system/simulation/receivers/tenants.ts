@@ -42,7 +42,7 @@ export function playTenants(plan: Tenants): Turns {
     return Bun.sleep(handlerMs * (plan.isUneven ? 0.5 + ((calls * 0.618) % 1) : 1));
   };
   const execute = plan.isBatched ? batched<number>(run) : (task: { payload: number }): Promise<void> => run([task]);
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute, ...options }];
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute, ...options }];
   return inDefaultCell({ definitions, nodes, partitions: 6, hasOperator: true, seed }, (cell) => {
     simulation = cell;
     plan.prepare?.(cell);

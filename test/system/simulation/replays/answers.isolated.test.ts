@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { countNotAsAsked } from "../../../../src/cli/operate/act/outcome-text.ts";
 import { FailedForGood } from "../../../../src/definitions.ts";
 import { reportText } from "../../../../src/admin/text/task-text.ts";
+import { ORDERED } from "../receivers/default-cell.ts";
 import { idsOf, inShop, now } from "./shop.ts";
 
 beforeAll(loadKeyHash);
@@ -74,7 +75,7 @@ test("the dry run of --again says that it repeats the good tasks too", () => {
 });
 
 test("in an ordered topic, the dry run and the answer warn that a replay can undo newer tasks", () => {
-  inShop({ definition: () => ({ order: "key" }) }, async (shop) => {
+  inShop({ definition: () => ORDERED }, async (shop) => {
     const period = await shop.badDeploy(() => shop.send(["active"], { key: "ann" }));
     await shop.send(["cancelled"], { key: "ann" });
     for (const dryRun of [true, false])

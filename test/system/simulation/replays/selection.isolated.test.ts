@@ -5,6 +5,7 @@ import { Successes } from "../../../../src/node/operations/actions/replay/succes
 import { batched, FailedForGood, OutcomeUnknown, Snooze, type Task } from "../../../../src/definitions.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { JOURNAL } from "../task-log/kafka.ts";
+import { ORDERED } from "../receivers/default-cell.ts";
 import { idsOf, inShop, textsOf } from "./shop.ts";
 
 beforeAll(loadKeyHash);
@@ -106,7 +107,7 @@ test("a batched handler gets its replays in batches", () => {
 });
 
 test("two operators replay the tasks of ordered keys on three nodes: each runs once, in order, and both succeed", () => {
-  inShop({ nodes: 3, definition: () => ({ order: "key" }) }, async (shop) => {
+  inShop({ nodes: 3, definition: () => ORDERED }, async (shop) => {
     const period = await shop.badDeploy(async () => {
       for (const key of ["ann", "bob"]) await shop.send(idsOf(key, 20), { key });
     });

@@ -122,6 +122,7 @@ export function inShop(
   const payments = {
     topic: FIRST_TOPIC,
     onUnknown: "park",
+    onError: "retry",
     execute: shop.execute,
     check: shop.check,
     onFailed: ({ id }: { id: string }) => void shop.refunds.push(id),
@@ -130,6 +131,7 @@ export function inShop(
   const receipts = {
     topic: NEW_TOPIC,
     onUnknown: "park",
+    onError: "retry",
     execute: ({ id, payload }: Task<number>) => void (payload > 0 && shop.receipts.push(id)),
     ...plan.receipts,
   };
