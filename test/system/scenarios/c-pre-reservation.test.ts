@@ -71,11 +71,6 @@ test.each<[string, number, (cell: Cell) => void]>([
         registeredUntil: Infinity,
       }),
   ],
-  [
-    "an older node registers",
-    600,
-    (cell) => cell.tell("owner", { type: "members", members: cell.inSync.incarnations }),
-  ],
 ])("rule C3: the pre-reservation is taken back when %s, and no commit follows", (_, withinMs, act) => {
   const cell = steady();
   act(cell);

@@ -100,7 +100,7 @@ test("F16: a handler fails at every attempt: the task is committed only when its
 });
 
 test("F16: the partition moves between two attempts: the next owner makes the second, unchecked", () => {
-  const cell = stage({ topic: { retryDelaysMs: [5_000] } });
+  const cell = stage({ topic: { retryDelaysMs: [2_000] } });
   cell.handler = (run) => ({ ms: 5, outcome: run.attempt < 2 ? "failure" : "success" });
   cell.produce(0);
   cell.until("failed once", () => cell.runs[0]?.outcome === "failure");

@@ -655,7 +655,6 @@ function configOf(settings: SimulationSettings): Partial<NodeConfig> {
     dataDir: settings.hasDataDir === true ? "/data" : "",
     minInSync: settings.minInSync,
     singleNode: settings.nodes === 1,
-    effectSettleMs: settings.effectSettleMs,
     retryInPlaceMs: settings.retryInPlaceMs,
     hangMaxMs: 3 * settings.timing.handlerTimeoutMs,
     remember: settings.remember,

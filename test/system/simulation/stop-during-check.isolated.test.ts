@@ -38,7 +38,14 @@ test.each<readonly [string, number, number, number]>([
     await Bun.sleep(checkMs);
     return "executed";
   };
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", limits: { concurrency: LIMIT }, execute, check };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    effectSettleMs: 2_000,
+    limits: { concurrency: LIMIT },
+    execute,
+    check,
+  };
   // On one host, the other nodes would see that the process has ended.
   inDefaultCell({ definitions: [definition], nodes, world: { oneHost: false } }, (cell) => {
     now = () => ({ ms: cell.now, node: cell.time.current!.name });

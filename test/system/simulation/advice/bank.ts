@@ -57,6 +57,7 @@ export function withBank(
   const definition = {
     topic: TOPIC,
     onUnknown: "park",
+    effectSettleMs: 2_000,
     retry: { delaysMs: [30_000, 30_000] },
     execute: batch ? batched(pay, batch) : (task: Task<unknown>) => pay([task]),
     check({ id }: Task<unknown>) {

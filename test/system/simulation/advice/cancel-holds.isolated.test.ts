@@ -134,7 +134,13 @@ test("--waiting is not advised for a task that it would spare", () => {
 });
 
 test("a client's cancel right after a 429 waits until the attempt has settled, and succeeds", () => {
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", execute: throttleForADay, check: () => "not-executed" };
+  const definition = {
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    effectSettleMs: 2_000,
+    execute: throttleForADay,
+    check: () => "not-executed",
+  };
   inDefaultCell({ definitions: [definition], hasHttp: true }, (cell) => {
     cell.produce(0, ID, 1);
     cell.advance(500);

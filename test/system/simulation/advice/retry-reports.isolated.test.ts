@@ -13,6 +13,7 @@ const HOUR_MS = 3_600_000;
 const FAILING = {
   topic: TOPIC,
   onUnknown: "park",
+  effectSettleMs: 2_000,
   execute: hitBug,
   check: () => "not-executed",
   retry: { delaysMs: [HOUR_MS, 3 * HOUR_MS, 7 * HOUR_MS] },

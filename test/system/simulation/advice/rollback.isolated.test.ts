@@ -8,7 +8,7 @@ import { vouch } from "./terminal.ts";
 
 beforeAll(loadKeyHash);
 
-const CHECKED = { check: () => "not-executed", retry: { delaysMs: [] } };
+const CHECKED = { check: () => "not-executed", effectSettleMs: 2_000, retry: { delaysMs: [] } };
 
 test.each([
   ["one by one, with a check [long]", [["a"], ["b"], ["c"]], CHECKED, 50],

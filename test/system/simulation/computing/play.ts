@@ -60,6 +60,7 @@ export function play(scene: Play): Played {
     topic: FIRST_TOPIC,
     onUnknown: "park",
     onError: "retry",
+    effectSettleMs: 2_000,
     ...(isMixed && { retry: RETRY }),
     ...(hasCheck && { check: ({ payload }) => (effects.includes(payload) ? "executed" : "not-executed") }),
     async execute({ payload }, { signal, attempt, yieldTurn }) {

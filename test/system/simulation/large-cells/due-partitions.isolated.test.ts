@@ -34,6 +34,7 @@ test("a node that cannot reach the service does not use up three attempts", () =
   const define = (node) => ({
     retry: { attempts: 3, delaysMs: [6_000] },
     check: () => "not-executed",
+    effectSettleMs: 2_000,
     execute() {
       if (node() === "a") throw new Error("no route");
       done++;

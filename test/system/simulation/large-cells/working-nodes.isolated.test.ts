@@ -23,6 +23,7 @@ class Bank {
       retry: { attempts: 5, delaysMs: [DELAY_MS] },
       onUnknown: "park",
       onError: "retry",
+      effectSettleMs: 2_000,
       execute: async ({ id }) => {
         const node = this.cell.time.current.name;
         const isFirst = !this.#seen.has(id);

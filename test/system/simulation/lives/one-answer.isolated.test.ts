@@ -73,6 +73,7 @@ function inShop({ runs, nodes = 3, ...options }: Plan, ...steps: ((shop: Shop) =
     topic: TOPIC,
     onUnknown: "park",
     onError: "retry",
+    effectSettleMs: 2_000,
     execute: ({ id }: Task<unknown>) => runsLeft.getOrInsert(id, [...runs]).shift()?.(),
     async onFailed({ outcome, error }, { attempt }) {
       shop.calls.push(`${outcome} ${error.name}${attempt > 1 ? ` at attempt ${attempt}` : ""}`);

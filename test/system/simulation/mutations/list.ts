@@ -543,7 +543,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r6-own-settles",
     bug: "the claimant's own run that ended unknown is checked before its effect settled",
-    find: "if (!grants.hasSettled(partitionId, offset)) return ClaimVerdict.wait;",
+    find: "if (!leader.settling.mayTakeBack(partitionId, offset)) return ClaimVerdict.wait;",
     replace: "",
   },
   {
@@ -668,7 +668,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r11-release-from-unknown",
     bug: '"unknown" is taken for a release',
-    find: 'if (!grants.hasSettled(partitionId, offset)) return;\n        grants.free(partitionId, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });',
+    find: 'if (!settling.mayTakeBack(partitionId, offset)) return;\n        grants.free(partitionId, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });',
     replace: "grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });",
   },
   {
@@ -1468,8 +1468,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-batch-returned",
     bug: "an error that a batch returns for a task counts as a success",
-    find: "else if (isError(outcome.value)) reject(interpretReturnedError(outcome.value, context.hasCheck === true));",
-    replace: "else if (isError(outcome.value)) resolve();",
+    find: "else if (returnedError !== null) reject(returnedError);",
+    replace: "else if (returnedError !== null) resolve();",
     overrides: BATCHED,
   },
   {
@@ -1554,7 +1554,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23i-early-check",
     bug: "a task runs again right after its early check",
-    find: "if (endEarlyCheck(state, partition, offset)) return;",
+    find: "if (endEarlyCheck(state, partition, doubt)) return;",
     replace: "",
     overrides: { ...RETRIES, retryDelaysMs: [61_000, 500] },
   },

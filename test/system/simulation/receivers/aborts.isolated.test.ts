@@ -44,7 +44,12 @@ function play({ work = ({ signal }) => rejectOnAbort(signal), options, nodes }: 
     if (payload === EXPORT) await work(context);
   };
   inDefaultCell(
-    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", onError: "retry", execute, ...options }], nodes },
+    {
+      definitions: [
+        { topic: FIRST_TOPIC, onUnknown: "execute", onError: "retry", effectSettleMs: 2_000, execute, ...options },
+      ],
+      nodes,
+    },
     (cell) => {
       currentNode = () => cell.time.current!.name;
       const start = (id: string | null = "t"): void => {

@@ -17,7 +17,7 @@ beforeAll(loadKeyHash);
 const MINUTE = 60_000;
 const DAY = 1_440 * MINUTE;
 const EARLIER = -1;
-const TOPIC = { topic: FIRST_TOPIC, onUnknown: "park" };
+const TOPIC = { topic: FIRST_TOPIC, onUnknown: "park", effectSettleMs: 2_000 };
 const check = (): string => "not-executed";
 
 function send(cell: Simulation, count: number): void {

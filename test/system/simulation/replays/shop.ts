@@ -9,7 +9,7 @@ import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, PARTITIONS } from "../receivers/default-cell.ts";
+import { inDefaultCell, QUICK_RETRY, PARTITIONS } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 
 export type Replay = Omit<Extract<Action, { action: "replay" }>, "action"> & { dryRun?: boolean; why?: string };
@@ -123,6 +123,8 @@ export function inShop(
     topic: FIRST_TOPIC,
     onUnknown: "park",
     onError: "retry",
+    retry: QUICK_RETRY,
+    effectSettleMs: 2_000,
     execute: shop.execute,
     check: shop.check,
     onFailed: ({ id }: { id: string }) => void shop.refunds.push(id),
