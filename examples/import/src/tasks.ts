@@ -18,7 +18,6 @@ export const store = new Store(process.env["IMPORT_DB"] ?? "import.sqlite");
 const files = defineTasks<{ path: string }, "imports">({
   topic: "imports",
   startAt: "earliest",
-  onError: "retry",
   onUnknown: "execute", // a second run sends the same ids, and those are duplicates
   retry: RETRY,
 
@@ -44,7 +43,6 @@ const rows = defineTasks({
   topic: "import-rows",
   startAt: "earliest",
   schema: z.object({ email: z.email(), name: z.string().min(1) }),
-  onError: "retry",
   onUnknown: "execute", // a second run writes the same again
   retry: RETRY,
 

@@ -7,7 +7,6 @@ export default postgresTasks({
   schema: Deposit,
   concurrency: 10,
   handlerTimeoutMs: 30_000,
-  retry: { attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] },
   setup: () => NestFactory.createApplicationContext(LedgerModule, { abortOnError: false }),
   close: (app) => app.close(),
   pool: (app) => app.get(Database).pool,

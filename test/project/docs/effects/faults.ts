@@ -34,7 +34,7 @@ export function withFaults(definition: TaskDefinition, topic: string): TaskDefin
     ...definition,
     topic,
     effectSettleMs: 0,
-    ...(definition.retry && { retry: { attempts: 30, delaysMs: [50] } }),
+    retry: { attempts: 30, delaysMs: [50] },
   };
   if (process.env["LIFE"] !== "first") return copy;
   async function execute(task: Task<unknown>, context: TaskContext): Promise<unknown> {
