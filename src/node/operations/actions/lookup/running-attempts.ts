@@ -54,8 +54,8 @@ export type TooLate = Exclude<AttemptState, "no-effect">;
 export interface AttemptWatch {
   /** With 0, all tasks are too late at once. */
   readonly waitMs: number;
-  /** `onNoEffect` also gets the tasks that have moved to `<topic>.later` in doubt. */
-  readonly takesMovedDoubts?: boolean;
+  /** `onNoEffect` also gets the tasks that wait in doubt, in `<topic>.later` or in place. */
+  readonly takesDoubts?: boolean;
   readonly signal: AbortSignal;
   readonly onNoEffect: (ids: readonly string[]) => Promise<void>;
   /** `isRunning`: the attempt runs or settles, so that a repeat with a longer wait can succeed. */
@@ -138,8 +138,8 @@ export class RunningAttempts {
       cancels.catch(() => undefined); // thrown below
     }
     for (const [{ question, isSettling }, waitsSinceMs] of watched)
-      if (isSettling) watch.onTooLate(question.id, "in-doubt", watch.takesMovedDoubts);
-      else watch.onTooLate(question.id, waitsSinceMs === Infinity ? "running" : "in-doubt");
+      if (isSettling || waitsSinceMs < Infinity) watch.onTooLate(question.id, "in-doubt", watch.takesDoubts);
+      else watch.onTooLate(question.id, "running");
     await cancels;
   }
 
@@ -151,7 +151,7 @@ export class RunningAttempts {
   }
 
   /** One round. Removes the attempts that have ended, and returns the task ids of those that had no effect. */
-  async #lookUp(watched: Watched, { signal, onTooLate, takesMovedDoubts }: AttemptWatch): Promise<string[]> {
+  async #lookUp(watched: Watched, { signal, onTooLate, takesDoubts }: AttemptWatch): Promise<string[]> {
     const askedAtMs = performance.now();
     const withoutEffect: string[] = [];
     const lookUps = [...watched].map(async ([attempt, waitsSinceMs]) => {
@@ -161,10 +161,9 @@ export class RunningAttempts {
         watched.set(attempt, Math.min(waitsSinceMs, askedAtMs));
       else {
         watched.delete(attempt);
-        if (state === "no-effect" || (state === "moved-in-doubt" && takesMovedDoubts))
-          withoutEffect.push(attempt.question.id);
-        else
-          onTooLate(attempt.question.id, state === "verdict-wait" || state === "moved-in-doubt" ? "in-doubt" : state);
+        const waitsInDoubt = state === "verdict-wait" || state === "waits-in-doubt";
+        if (state === "no-effect" || (waitsInDoubt && takesDoubts)) withoutEffect.push(attempt.question.id);
+        else onTooLate(attempt.question.id, waitsInDoubt ? "in-doubt" : state);
       }
     });
     await Promise.all(lookUps);
@@ -190,7 +189,7 @@ function attemptState(
   attempt: RunningAttempt,
   { records, nodes }: TaskReport,
   askedAtMs: number,
-): AttemptState | "verdict-wait" | "moved-in-doubt" {
+): AttemptState | "verdict-wait" | "waits-in-doubt" {
   const record = records.find((each) => positionText(each) === attempt.position);
   // In the dedup index, each snooze of a task soon replaces the one before it. So after the next poll this attempt's
   // row is not found, and only the row of a newer record shows that the task has gone on.
@@ -202,10 +201,10 @@ function attemptState(
   if (record === undefined || (record.live === null && record.end === null))
     return records.some(isNewer) ? "no-effect" : "running";
   const { live, state } = record;
-  if (live === null) return record.end?.end === "postponedUnclear" ? "moved-in-doubt" : stateAfterEnd(record);
+  if (live === null) return record.end?.end === "postponedUnclear" ? "waits-in-doubt" : stateAfterEnd(record);
   if (movesAfterCheck(record, nodes)) return "running";
   // The task may have run: the leader has given it to a node for its check.
-  if (state === "adopted") return "in-doubt";
+  if (state === "adopted") return "waits-in-doubt";
   if (state === "doubtful" && live.verdict === "wait") return "verdict-wait";
   // Without a response of the node that ran it, or before the leader's verdict, an attempt that is over cannot be
   // distinguished from one that still runs.
