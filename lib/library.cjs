@@ -4048,8 +4048,8 @@ var CAUSES_MAX2 = 10;
 function withCode(...known) {
   return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
 }
-function createCommand(topic, brokers = "BROKER") {
-  return `kafka-topics.sh --bootstrap-server ${brokers} --create --topic ${topic} --partitions N`;
+function createCommand(topic) {
+  return `vouch produce ${topic} --count 0`;
 }
 function writeAdvice(topic, thrown) {
   const has = (...codes) => withCode(...codes)(thrown);
@@ -8446,7 +8446,9 @@ function definitionViolations(value) {
   }
   for (const [key, words] of Object.entries(CHOICES))
     found.push(...choiceViolations(key, definition[key], words));
-  const { schema } = definition;
+  const { schema, allowCompaction } = definition;
+  if (allowCompaction !== undefined && typeof allowCompaction !== "boolean")
+    found.push(`allowCompaction: expected true or false, got ${shownField(allowCompaction)}`);
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
   found.push(...retryViolations(definition), ...policyViolations(definition), ...scheduleViolations(definition["schedules"]));
@@ -8506,6 +8508,7 @@ function buildTaskType(definition, defaults, rank) {
     topic: definition.topic,
     group: defaults.kafkaGroupId,
     initialPartitions: definition.initialPartitions,
+    allowCompaction: definition.allowCompaction,
     deadTopic: definition.deadTopic ?? `${definition.topic}.dead`,
     parkedTopic: definition.parkedTopic ?? `${definition.topic}.parked`,
     laterTopic: definition.laterTopic ?? `${definition.topic}.later`,
@@ -8602,6 +8605,7 @@ var init_resolve = __esm(() => {
     "coalesce",
     "retry",
     "schedules",
+    "allowCompaction",
     ...SIDE_TOPIC_KEYS,
     ...Object.keys(FUNCTIONS),
     "schema",

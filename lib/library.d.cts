@@ -18,7 +18,7 @@ export declare interface Address {
  * The names of all alarms that a node can raise. Each is a series of the metric `vouch_alarm`, and a heading in
  * docs/reference/alarms.md. `src/node/operations/alarms` raises them.
  */
-export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
+export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "retention", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
@@ -2466,6 +2466,11 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * topic is never altered. Default: you create the topic.
      */
     readonly initialPartitions?: number;
+    /**
+     * Accepts a compacted topic, in which Kafka deletes a task that has not run when a later record has its key.
+     * Default: false. A compacted topic then waits if it is new to the cell, and raises an alarm otherwise.
+     */
+    readonly allowCompaction?: boolean;
     /** Where the records of dead tasks go. Default: `<topic>.dead`. Several topics can share one. */
     readonly deadTopic?: string;
     /** Where the records of parked tasks go. Default: `<topic>.parked`. Several topics can share one. */

@@ -85,6 +85,7 @@ function buildPostDefinition({
   post,
   check,
   onUnknown,
+  allowCompaction,
   postAuthorization,
   postHeadersFile,
 }: PostValues): TaskDefinition {
@@ -95,6 +96,7 @@ function buildPostDefinition({
     execute: post,
     check: check === "" ? undefined : check,
     onUnknown: onUnknown as OnUnknown,
+    ...(allowCompaction && { allowCompaction }),
     headers: fromFile === null ? fixed : () => ({ ...fixed, ...fromFile() }),
   });
 }

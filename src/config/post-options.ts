@@ -1,6 +1,6 @@
 /** The options with which a node needs no task module: it POSTs the tasks of one topic to a service (`--post`). */
 import type { OnUnknown } from "../core/protocol/settings.ts";
-import { option } from "./option.ts";
+import { offByDefault, option } from "./option.ts";
 import { choice, text } from "./option-types.ts";
 
 const group = "A service instead of task modules";
@@ -15,6 +15,7 @@ export const postOptions = {
     group,
     description: "what happens to a task of --post if nobody knows whether it ran",
   }),
+  allowCompaction: offByDefault(group, "the topic of --post may be compacted, which deletes tasks that share a key"),
   postAuthorization: option({
     type: text("TEXT"),
     default: "",

@@ -26,6 +26,7 @@ export const ALARM_NAMES = [
   "partition-unavailable",
   "position-below-from",
   "quota",
+  "retention",
   "rights",
   "schedule",
   "set-aside-refused",

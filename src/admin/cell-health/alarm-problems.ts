@@ -14,6 +14,7 @@ const UNNAMED = "other";
 const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
   "topic-fails",
   "no-handler",
+  "retention",
   "stalled",
   "order",
   "commit-fatal",

@@ -208,11 +208,20 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   },
   "start-at": {
     level: "error",
-    headline: "A topic has older records, and waits to be told where to begin",
-    advice: "Set startAt in its definition, and restart the nodes.",
+    headline: "A new topic is not read, because it has older records or is compacted",
+    advice: "Set startAt or allowCompaction in its definition, as the message says, and restart the nodes.",
     cause:
       "A topic has records from before this cell, and no [`startAt`](../operate/deploying.md#changing-a-cell). " +
-      "Another program may have done these tasks, so the topic waits.",
+      "Another program may have done these tasks, so the topic waits. So does a new topic that is " +
+      "[compacted](topics.md#compaction).",
+  },
+  retention: {
+    level: "error",
+    headline: "Kafka will delete unfinished tasks of {subjects}",
+    advice: "Raise the topic's retention with the command in the message. Then find out why its tasks wait.",
+    cause:
+      "The oldest unfinished record of a task topic has used half of the topic's [`retention.ms`](topics.md#retention). " +
+      "The leader looks at all topics of the cell, also at those that are paused, or have no handler.",
   },
   "topic-fails": {
     level: "error",
@@ -242,7 +251,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     advice: "Correct them, also in a topic operator that manages them. vouch doctor says how.",
     cause:
       "The [settings](topics.md#topics) of `<topic>.later` delete tasks that wait, those of `.dead` or `.parked` " +
-      "delete payloads, or no node would start with those of `<group>.cell`. Often a topic operator has reset them " +
+      "delete payloads, a task topic is [compacted](topics.md#compaction), or no node would start with those of " +
+      "`<group>.cell`. Often a topic operator has reset them " +
       "to the broker's defaults. A `retention.ms` that you set on `.dead` or `.parked` raises no alarm.",
   },
   file: {

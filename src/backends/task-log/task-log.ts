@@ -338,17 +338,17 @@ export interface TopicDurability {
   readonly allowsUncleanElection?: boolean | null;
 }
 
-/** The settings of a topic that keeps its records for as long as the cluster allows. */
+/** What a new topic needs. `replication.ts` decides its replicas. */
 export interface DurableTopic {
   /**
-   * The new topic gets the highest number of replicas and the highest `min.insync.replicas` of these topics. It accepts
-   * their largest records with some extra headers.
+   * The topics that its records come from. It is replicated at least as well as they are, if the cluster allows. It
+   * accepts their largest records with some extra headers.
    */
   readonly like: readonly string[];
+  /** The cell's journal. The topic is not created with fewer replicas than that has, up to three. */
+  readonly journal?: string | undefined;
   /** The option that sets the topic's name, for the message if this name cannot be used. */
   readonly namedBy?: string;
-  /** The topic gets at least this many replicas, if the cluster can give them. Default: 1. */
-  readonly replicasMin?: number;
   /** The fewest partitions with which the topic works, for a cluster that refuses the wanted number. Default: 1. */
   readonly partitionsMin?: number;
   /** Of all records with the same key, only the last one is kept. */
@@ -360,6 +360,9 @@ export interface DurableTopic {
   /** Records are deleted in segments of this size, so a partition can exceed its limit by that much. */
   readonly segmentBytes?: number;
 }
+
+/** A task topic keeps the cluster's retention, because it would otherwise grow for ever. */
+export const TASK_TOPIC: DurableTopic = { like: [], inheritsLimits: true };
 
 export interface GroupMembers {
   /** Their `cellTag`; "" if there are none, if they are no nodes of Vouch, or during a rebalance. */
@@ -384,7 +387,11 @@ export interface TaskAdmin {
   describeTopic(topic: string): Promise<TopicDescription | null>;
   /** The result has an entry for each topic, even if the topic does not exist. */
   describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>>;
-  /** Does nothing if the topic exists. Without `durable`, the topic gets the default settings of the log. */
+  /**
+   * Does nothing if the topic exists.
+   * @param durable default: `TASK_TOPIC`
+   * @throws TooFewReplicasError
+   */
   createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void>;
   groupOffsets(groupId: string, topic: string): Promise<readonly GroupOffset[]>;
   /** Returns each partition's high watermark, indexed by partition. */

@@ -4,7 +4,7 @@ import { ConfigurationError, describeError, TO_DO } from "../../util/errors.ts";
 /** "rights" has the findings about Kafka ACLs. These words are printed, so they are public. */
 export type Area = "files" | "kafka" | "rights" | "topics" | "group" | "zookeeper";
 
-/** With a "problem" a node does not start, or cannot do all its work. With a "warning" it works. */
+/** With a "problem" a node does not start, cannot do all its work, or can lose tasks. With a "warning" it works. */
 export type Level = "ok" | "unchecked" | "warning" | "problem";
 
 export interface Finding {

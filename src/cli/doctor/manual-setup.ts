@@ -44,7 +44,7 @@ export async function planManualSetup(target: DoctorTarget): Promise<ManualSetup
   const topics = await planWithKafka(target).catch((error: unknown): Topics => {
     const own = plannedTopics(target, () => 0).map((each) => ({
       ...each,
-      settings: settingsByHand(each.durable, [], 0),
+      settings: settingsByHand(each.durable),
       changes: "",
     }));
     return { topics: own, brokers: 0, unseen: describeError(error), lacksAcls: false };

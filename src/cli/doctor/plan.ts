@@ -58,9 +58,9 @@ export function planOwnTopics(
   const sources = tasks.filter(isUserDefined).map(({ topic }) => topic);
   const needs = { name, sources, bytesMin: computeJournalBytes(config.remember) };
   return [
-    ...sideTopics.map((each) => ({ ...each, durable: sideTopicDurability(each), needs: each })),
+    ...sideTopics.map((each) => ({ ...each, durable: sideTopicDurability(each, name), needs: each })),
     { name, partitions: 1, durable: durableJournal(sources, config.remember), needs },
-    ...(config.coordinator === "kafka" ? [planCellTopic(cellTopicOf(config), sources)] : []),
+    ...(config.coordinator === "kafka" ? [planCellTopic(cellTopicOf(config), sources, name)] : []),
   ];
 }
 
@@ -77,8 +77,8 @@ export function initialPartitionsOf({ tasks }: DoctorTarget, name: string): numb
   return tasks.find(({ topic }) => topic === name)?.initialPartitions ?? 0;
 }
 
-function planCellTopic(name: string, sources: readonly string[]): OwnTopic {
-  const durable = durableCellTopic(sources);
+function planCellTopic(name: string, sources: readonly string[], journal: string): OwnTopic {
+  const durable = durableCellTopic(sources, journal);
   return {
     name,
     partitions: 1,

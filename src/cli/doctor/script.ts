@@ -4,10 +4,10 @@ import type { ManualSetup, NewTopic } from "./manual-setup.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import type { Acl } from "../../backends/task-log/acls.ts";
+import { MIN_IN_SYNC_USUAL, REPLICAS_USUAL } from "../../backends/task-log/replication.ts";
 import { flagWith, shellWord } from "../operate/next-command.ts";
 
 const REPLICAS = "replication.factor";
-const REPLICAS_USUAL = 3;
 const SERVER = '--bootstrap-server "$BOOTSTRAP" "$@"';
 
 export function buildSetupScript(
@@ -56,7 +56,8 @@ export function buildSetupScript(
   return `${lines.join("\n")}\n`;
 }
 
-const MIN_IN_SYNC = '[ -n "${MIN_IN_SYNC:-}" ] || MIN_IN_SYNC=$((REPLICAS > 2 ? 2 : 1))';
+/** `minInSyncFor` in bash, because the operator can overrule REPLICAS. */
+const MIN_IN_SYNC = `[ -n "\${MIN_IN_SYNC:-}" ] || MIN_IN_SYNC=$((REPLICAS > ${MIN_IN_SYNC_USUAL} ? ${MIN_IN_SYNC_USUAL} : 1))`;
 const IF_SENDER = 'if [ -n "${SENDER:-}" ]; then';
 
 function comment(text: string): string {
@@ -81,7 +82,7 @@ function changesComment({ name, changes }: NewTopic): string[] {
   return changes === "" ? [] : [comment(`${name} is created ${changes}`)];
 }
 
-/** True if the script's variable REPLICAS applies: neither the task topics nor the cluster's policy set the factor. */
+/** True if the script's variable REPLICAS applies: neither the cluster nor an existing topic has shown the factor. */
 function asksForReplicas({ settings, changes }: NewTopic): boolean {
   return changes === "" && !settings.some(({ name }) => name === REPLICAS);
 }

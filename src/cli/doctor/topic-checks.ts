@@ -8,12 +8,13 @@ import { decodeTopic } from "../../backends/coordinator/records.ts";
 import type { GroupReport, KafkaInspection, TopicReport } from "../../backends/task-log/kafka/inspection/inspection.ts";
 import { createCommand } from "../../backends/task-log/kafka/client/kafka-errors.ts";
 import { missingAclText, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
-import { compactionWarning, checkDurability, LATER_PARTITIONS_MIN } from "../../node/topics/side-topics.ts";
+import { checkDurability, LATER_PARTITIONS_MIN } from "../../node/topics/side-topics.ts";
 import { laterViolations, partitionViolations } from "../../node/topics/open-topics.ts";
 import { fewPartitionsWarning, hasExisted, notCreatedAgainText } from "../../node/topics/initial-topic.ts";
 import { smallLaterWarning } from "../../node/topics/later-size.ts";
 import { counted } from "../../admin/text/words.ts";
 import type { CellFindings } from "./cell-checks.ts";
+import { checkCompaction, checkReplicas } from "./durability-checks.ts";
 import { runCheck, type Finding, finding, type Level } from "./finding.ts";
 import {
   initialPartitionsOf,
@@ -44,15 +45,15 @@ export async function checkTopics(
   const toCreate = planInitialTopics(target).filter(({ name }) => reports.get(name)!.state === "missing");
   const findings = withTasks
     .filter((name) => !toCreate.some((each) => each.name === name))
-    .flatMap((name) => checkUserTopic(name, reports.get(name)!, target));
+    .flatMap((name) => checkUserTopic(name, reports.get(name)!));
   const initial = toCreate.map((topic) =>
     runCheck("topics", `asking about ${topic.name} failed`, async () =>
       checkInitialTopic(topic, await stored, target, kafka),
     ),
   );
-  const compacted = runCheck("topics", "asking for the settings of the task topics failed", async () => {
-    const warnings = [...(await kafka.describeDurability(withTasks))].map((each) => compactionWarning(...each));
-    return warnings.flatMap((text) => (text === "" ? [] : [topicFinding("warning", text)]));
+  const durability = runCheck("topics", "asking for the settings of the topics failed", async () => {
+    const settings = await kafka.describeDurability([...reports.keys()]);
+    return [...checkReplicas(settings, kafka.size), ...checkCompaction(withTasks, settings, target.tasks)];
   });
   const planned = planOwnTopics(target, partitionsOf);
   const own = planned.map((topic) =>
@@ -63,7 +64,7 @@ export async function checkTopics(
         : checkAbsentTopic(topic, report.state, target, kafka);
     }),
   );
-  findings.push(...(await Promise.all([...initial, compacted, ...own])).flat());
+  findings.push(...(await Promise.all([...initial, durability, ...own])).flat());
   const subscriptions = (await group.catch(() => null))?.subscriptions ?? []; // the group's check reports the error
   for (const task of target.tasks) {
     const partitions = partitionsOf(task.topic);
@@ -115,12 +116,10 @@ function countPartitions(
 }
 
 /** Checks a topic that the user must create: a task topic, or one that tasks are sent to. */
-function checkUserTopic(name: string, report: TopicReport, { config }: DoctorTarget): readonly Finding[] {
+function checkUserTopic(name: string, report: TopicReport): readonly Finding[] {
   if (report.state === "hidden") return [topicFinding("unchecked", hiddenText(name))];
-  if (report.state === "missing") {
-    const command = createCommand(name, config.kafkaBrokers.join(","));
-    return [topicFinding("problem", `topic ${name} does not exist`, `create it with N partitions: ${command}`)];
-  }
+  if (report.state === "missing")
+    return [topicFinding("problem", `topic ${name} does not exist`, `create it: ${createCommand(name)}`)];
   return [leaderFinding(name, report) ?? topicFinding("ok", `topic ${name} has ${partitionsText(report)}`)];
 }
 
@@ -157,7 +156,8 @@ async function checkExistingTopic(
   if (notice !== "") findings.push(topicFinding("ok", notice));
   if (known.get(name)!.cleanupPolicy === null)
     findings.push(topicFinding("unchecked", `the settings of topic ${name}, because they cannot be read`));
-  return findings.length > 0
+  // `checkReplicas` reports too few replicas, so the settings are not called safe then.
+  return findings.length > 0 || checkReplicas(new Map([[name, known.get(name)!]]), kafka.size).length > 0
     ? findings
     : [topicFinding("ok", `topic ${name} has ${partitionsText(report)} and safe settings`)];
 }
@@ -181,7 +181,7 @@ async function checkAbsentTopic(
     const lack = topicFinding("problem", `topic ${name} does not exist, and ${missingAclText(create)}`);
     return [{ ...lack, remedy: `allow it, or ${byHand}` }];
   }
-  if (outcome === "refused") return [topicFinding("problem", `topic ${text}`, byHand)];
+  if (outcome === "refused") return [topicFinding("problem", text, byHand)];
   if (text === "") return [topicFinding("ok", `topic ${name} does not exist yet; a node can create it`)];
   if (!names.cell.includes(name)) return [topicFinding("warning", text)];
   const { violations, risks } = checkCellRetention(name, retentionMs ?? KAFKA_RETENTION_MS);

@@ -61,7 +61,7 @@ const KAFKA_REQUEST_MS = 20_000;
 export async function moveCell(options: MoveOptions): Promise<CellRecords | null> {
   const { zookeeper, taskLog, topic, journalTopic } = options;
   const { connectString, root, cell, onWarning } = zookeeper;
-  const target = { taskLog, topic, cell, onWarning, requestMs: KAFKA_REQUEST_MS, like: [journalTopic] };
+  const target = { taskLog, topic, cell, onWarning, requestMs: KAFKA_REQUEST_MS, like: [journalTopic], journalTopic };
   await using stack = new AsyncDisposableStack();
   const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
   const result = await exportFromZooKeeper(zookeeper, async (source) => ({

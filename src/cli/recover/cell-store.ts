@@ -76,7 +76,8 @@ function openInKafka({ config, taskLog, admin, onWarning }: Servers, stack: Asyn
   const { cell, sessionMs } = config;
   const topic = cellTopicOf(config);
   const shared = { taskLog, topic, cell, onWarning };
-  const target = { ...shared, requestMs: KAFKA_REQUEST_MS, like: [journalTopicOf(config)] };
+  const journalTopic = journalTopicOf(config);
+  const target = { ...shared, requestMs: KAFKA_REQUEST_MS, like: [journalTopic], journalTopic };
   const coordinator = stack.adopt(openKafkaCoordinator({ ...shared, sessionMs }), (opened) => opened.close());
   const visit = async <T>(use: (visited: VisitedCell & VisitedTopics) => Promise<T>): Promise<T | null> =>
     (await hasCellExpired(target)) ? null : coordinator.visit(use);

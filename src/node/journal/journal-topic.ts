@@ -15,7 +15,6 @@ import {
   readJournalRecord,
   type DecodedRecord,
 } from "./format/journal-record.ts";
-import { REPLICAS_MIN } from "../topics/side-topics.ts";
 
 type RecordStore = Pick<Coordinator, "ensureTopic" | "replaceTopic">;
 
@@ -64,7 +63,6 @@ export function durableJournal(like: readonly string[], remember: number): Durab
   return {
     like,
     namedBy: "--journal-topic",
-    replicasMin: REPLICAS_MIN,
     partitionBytesMax: computeJournalBytes(remember),
   };
 }

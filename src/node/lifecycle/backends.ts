@@ -89,6 +89,7 @@ export function openNodeBackends(
     ...kafkaCoordinatorOptions(config, { admin: () => taskLog.admin(), journal: beats.journal.bind(beats) }),
     leaseMs: config.leaseMs,
     like: config.taskTopics,
+    journalTopic: journalTopicOf(config),
     beforeCreate: () => refuseLostCell(newCellOf(config, taskLog, config.tasks)),
     onWarning,
   });

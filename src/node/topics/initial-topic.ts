@@ -4,14 +4,15 @@
  */
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { TopicRecord } from "../../backends/coordinator/coordinator.ts";
-import type { DurableTopic, TaskAdmin } from "../../backends/task-log/task-log.ts";
+import { type DurableTopic, TASK_TOPIC, type TaskAdmin } from "../../backends/task-log/task-log.ts";
 import { counted } from "../../admin/text/words.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { REPLICAS_MIN } from "./side-topics.ts";
+import type { BrokerWait } from "./broker-wait.ts";
 
 interface Options {
-  readonly admin: Pick<TaskAdmin, "createTopic" | "describeTopic">;
+  readonly admin: Pick<TaskAdmin, "describeTopic">;
+  readonly brokerWait: BrokerWait;
   readonly journal: { readonly name: string };
   readonly log: RuntimeLog;
 }
@@ -23,7 +24,7 @@ export function hasExisted({ topicId, partitions, startOffsets = [] }: TopicReco
 
 /** The topic is replicated like the journal. */
 export function initialDurability(journal: string): DurableTopic {
-  return { like: [journal], namedBy: "topic in its definition", replicasMin: REPLICAS_MIN, inheritsLimits: true };
+  return { ...TASK_TOPIC, like: [journal], journal, namedBy: "topic in its definition" };
 }
 
 /**
@@ -33,16 +34,16 @@ export function initialDurability(journal: string): DurableTopic {
 export async function createInitialTopic(
   { topic, initialPartitions }: TaskType,
   record: TopicRecord,
-  { admin, journal, log }: Options,
+  { admin, brokerWait, journal, log }: Options,
 ): Promise<number> {
   if (hasExisted(record)) {
     log("warn", notCreatedAgainText(topic), {});
     return 0;
   }
   try {
-    await admin.createTopic(topic, initialPartitions!, initialDurability(journal.name));
+    if (!(await brokerWait.createTopic(topic, initialPartitions!, initialDurability(journal.name)))) return 0;
   } catch (error) {
-    if (!(error instanceof VouchError) || error.retriable) throw error;
+    if (!(error instanceof VouchError) || error.retriable || error.code === "closed") throw error;
     log("warn", `topic ${topic} does not exist yet, and the cell waits for it: ${describeError(error)}`, {});
     return 0;
   }

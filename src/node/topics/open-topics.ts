@@ -5,7 +5,8 @@
  *
  * The side topics are `.dead`, `.parked` and `.later`. An operator raises the dedup epoch to make the cell forget all
  * task ids. The generation rises when the topic's offsets get another meaning. `startAt` "wait" means that nobody has
- * chosen where to begin: an empty topic is then read from its start, and one with records is not read.
+ * chosen where to begin: an empty topic is then read from its start, and one with records is not read. Nor is a
+ * compacted topic that is new to the cell, until its definition allows that.
  */
 import type { Coordinator, TopicRecord } from "../../backends/coordinator/coordinator.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
@@ -22,6 +23,8 @@ import {
   listSideTopics,
   checkDurability,
 } from "./side-topics.ts";
+import { BrokerWait } from "./broker-wait.ts";
+import { compactedWaitText, losesTasksToCompaction } from "./compaction.ts";
 import { createInitialTopic, fewPartitionsWarning } from "./initial-topic.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
@@ -42,13 +45,18 @@ export interface TopicsOptions {
   readonly signal: AbortSignal;
 }
 
+interface Opening extends TopicsOptions {
+  readonly brokerWait: BrokerWait;
+}
+
 const FIRST_GENERATION = 1;
 
 /**
  * Opens all topics. Keeps trying while a server does not answer.
  * @throws ConfigurationError if the configuration contradicts what the cell recorded
  */
-export async function openTopics(options: TopicsOptions): Promise<readonly OpenedTopic[]> {
+export async function openTopics(given: TopicsOptions): Promise<readonly OpenedTopic[]> {
+  const options: Opening = { ...given, brokerWait: new BrokerWait(given) };
   const { tasks, journal } = options;
   const topics = await openTogether(tasks.filter(isUserDefined), [journal], options);
   // The calls of `onFailed` come from side topics, which exist only now. Their ends are stored before any task runs.
@@ -59,9 +67,16 @@ export async function openTopics(options: TopicsOptions): Promise<readonly Opene
 async function openTogether(
   tasks: readonly TaskType[],
   alsoChecked: readonly JournalNeeds[],
-  options: TopicsOptions,
+  options: Opening,
 ): Promise<readonly OpenedTopic[]> {
-  const opened = await mapConcurrently(tasks, (task) => openTaskTopic(task, options));
+  // Only the task topics matter here. With the others in the same call, hidden settings get one warning, and not two.
+  const names = [...tasks.flatMap((task) => [task.topic, ...sideTopicNames(task)]), options.journal.name];
+  const settings = await retry(options, "the settings of the topics", () =>
+    options.admin.describeDurability([...new Set(names)]),
+  );
+  const opened = await mapConcurrently(tasks, (task) =>
+    openTaskTopic(task, losesTasksToCompaction(task, settings.get(task.topic)), options),
+  );
   const violations = opened.flatMap((each) => [
     ...dedupEpochViolations(each, options.dedupEpoch),
     ...partitionViolations(each.task.topic, each.partitions),
@@ -69,6 +84,7 @@ async function openTogether(
   if (violations.length > 0) throw new ConfigurationError(violations);
   const sideTopics = listSideTopics(opened);
   const created = await mapConcurrently(sideTopics, (each) => openSideTopic(each, options));
+  options.brokerWait.throwIfRefused();
   const found = new Map(sideTopics.map(({ name }, index) => [name, created[index]!]));
   const small = opened.flatMap(({ task }) => laterViolations(task.laterTopic, found.get(task.laterTopic)!.partitions));
   if (small.length > 0) throw new ConfigurationError(small);
@@ -96,17 +112,19 @@ type TaskTopic = Omit<OpenedTopic, "topicsWithTimeRetention" | "laterPartitions"
  * recorded before it is created, and each node looks for the topic before it reads the record: a node that finds the
  * topic of another node also finds its start.
  */
-async function openTaskTopic(task: TaskType, options: TopicsOptions): Promise<TaskTopic> {
+async function openTaskTopic(task: TaskType, isCompacted: boolean, options: Opening): Promise<TaskTopic> {
   const { topic } = task;
   const ask = <Answer>(attempt: () => Promise<Answer>): Promise<Answer> => retry(options, `topic ${topic}`, attempt);
   // Look at the log before the record: if several nodes start at once, each saw its ends before any node was ready.
   const start = await retry(options, `the end of topic ${topic}`, () => resolveStart(task, options));
   const creates =
     task.initialPartitions !== undefined && (await ask(() => options.admin.describeTopic(topic))) === null;
-  const record = await retry(options, `the record of topic ${topic}`, () => ensureTopicRecord(task, start, options));
+  const record = await retry(options, `the record of topic ${topic}`, () =>
+    ensureTopicRecord({ topic, start, isCompacted }, options),
+  );
   const found = creates ? 0 : await ask(() => countPartitions(topic, options));
   const begun = await retry(options, `where to begin in ${topic}`, () =>
-    decideStart({ topic, partitions: found, start }, record, options),
+    decideStart({ topic, partitions: found, start, isCompacted }, record, options),
   );
   const partitions = creates ? await ask(() => createInitialTopic(task, record, options)) : found;
   const warning = fewPartitionsWarning(task, partitions);
@@ -134,6 +152,13 @@ export function laterViolations(laterTopic: string, partitions: number): readonl
 
 type Start = Pick<TopicRecord, "startAt" | "startOffsets">;
 
+interface AskedStart {
+  readonly topic: string;
+  readonly start: Start;
+  /** The topic is compacted, and its definition does not allow that. */
+  readonly isCompacted: boolean;
+}
+
 /**
  * Returns where the definition asks to begin. "latest" is resolved to offsets now: the partitions are assigned later,
  * perhaps after this node is ready and tasks were sent.
@@ -153,10 +178,11 @@ async function resolveStart(
 
 /**
  * Decides where the cell begins to read. If a topic already has records when this cell first sees it, another program
- * may have done these tasks. So the cell does not read the topic until an operator has set `startAt`.
+ * may have done these tasks. So the cell does not read the topic until an operator has set `startAt`. A compacted
+ * topic waits in the same way, whatever `startAt` says.
  */
 async function decideStart(
-  { topic, partitions, start }: { readonly topic: string; readonly partitions: number; readonly start: Start },
+  { topic, partitions, start, isCompacted }: AskedStart & { readonly partitions: number },
   record: TopicRecord,
   { admin, coordinator, groupId, log }: TopicsOptions,
 ): Promise<Pick<OpenedTopic, "startAt" | "record" | "waiting">> {
@@ -168,18 +194,19 @@ async function decideStart(
       log("warn", `topic ${topic} begins at "${record.startAt}", as this cell recorded it at its first use`, {});
     return { startAt: record.startAt, record, waiting: "" };
   }
-  const offsets = asked === "wait" && partitions > 0 ? await admin.groupOffsets(groupId, topic) : [];
+  const offsets = (asked === "wait" || isCompacted) && partitions > 0 ? await admin.groupOffsets(groupId, topic) : [];
   const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
   // If the coordinator's data was lost, only the commits still say that this cell has begun with the topic.
   const hasBegun = offsets.some(
     ({ committed, metadata }) =>
       committed !== null && parseMetadata(metadata, committed)?.clusterUuid === coordinator.clusterUuid(),
   );
-  if (records > 0 && !hasBegun) {
-    const waiting =
-      `topic ${topic} waits: it has ${counted(records, "record")} from before this cell, and perhaps ` +
-      `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +
-      `of them, "committed" those after the committed offsets of group ${groupId}`;
+  const reasons = [
+    ...(isCompacted ? [compactedWaitText(topic, asked)] : []),
+    ...(asked === "wait" && records > 0 ? [olderRecordsText(topic, records, groupId)] : []),
+  ];
+  if (reasons.length > 0 && !hasBegun) {
+    const waiting = reasons.join(". Also, ");
     log("error", waiting, { alarm: "start-at" });
     return { startAt: "wait", record, waiting };
   }
@@ -188,13 +215,24 @@ async function decideStart(
   return { startAt: begun.startAt, record: begun, waiting: "" };
 }
 
+function olderRecordsText(topic: string, records: number, groupId: string): string {
+  return (
+    `topic ${topic} waits: it has ${counted(records, "record")} from before this cell, and perhaps ` +
+    `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +
+    `of them, "committed" those after the committed offsets of group ${groupId}`
+  );
+}
+
 /**
  * Returns the coordinator's record of the topic. Creates it, or updates it after a move or for a higher dedup epoch.
  */
-async function ensureTopicRecord(task: TaskType, start: Start, options: TopicsOptions): Promise<TopicRecord> {
+async function ensureTopicRecord(
+  { topic, start, isCompacted }: AskedStart,
+  options: TopicsOptions,
+): Promise<TopicRecord> {
   const { coordinator, dedupEpoch, hasMoved, log } = options;
-  const { topic } = task;
-  const record = await coordinator.ensureTopic(topic, { generation: FIRST_GENERATION, dedupEpoch, ...start });
+  const first: Start = isCompacted ? { startAt: "wait" } : start;
+  const record = await coordinator.ensureTopic(topic, { generation: FIRST_GENERATION, dedupEpoch, ...first });
   if (hasMoved && record.topicId !== undefined && (await coordinator.observe()).leader === null)
     return resetAfterMove(topic, record, options);
   if (record.dedupEpoch > dedupEpoch) return record;

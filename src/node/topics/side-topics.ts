@@ -5,14 +5,14 @@
  * A starting node and `vouch doctor` use this.
  */
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
+import { minInSyncFor } from "../../backends/task-log/replication.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../backends/task-log/task-log.ts";
 import { durationText } from "../../admin/text/words.ts";
 import { retry, type RetryOptions } from "../../util/retry.ts";
+import type { BrokerWait } from "./broker-wait.ts";
 import { laterPartitionsFor } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
-/** The journal's replication factor. While the journal has no living replica, no task of any topic can be committed. */
-export const REPLICAS_MIN = 3;
 /** In `<topic>.later`: one partition in which tasks wait, and one for those that are due. */
 export const LATER_PARTITIONS_MIN = 2;
 
@@ -24,8 +24,6 @@ export interface SideTopic {
   /** The topics whose records it takes. */
   readonly sources: readonly string[];
   readonly partitions: number;
-  /** Only if a node creates one of the sources, whose replicas a broker may not know yet. */
-  readonly replicasMin?: number;
 }
 
 /** The journal must be as durable as a side topic. But beyond `bytesMin`, it may delete its oldest rows. */
@@ -53,7 +51,6 @@ export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "parti
     sources: sourcesOf(task),
     partitions: laterPartitionsFor(task, partitions),
     isCompacted: true,
-    ...replicasMinOf([task]),
   }));
   const others = [...names].map((name) => {
     const sources = opened.filter(({ task }) => sideTopicNames(task).includes(name));
@@ -63,14 +60,9 @@ export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "parti
       namedBy: describeNaming(first.deadTopic === name ? "deadTopic" : "parkedTopic", first),
       sources: sources.flatMap(({ task }) => sourcesOf(task)),
       partitions: Math.max(1, ...sources.map(({ task, partitions }) => (isUserDefined(task) ? partitions : 1))),
-      ...replicasMinOf(sources.map(({ task }) => task)),
     };
   });
   return [...later, ...others];
-}
-
-function replicasMinOf(tasks: readonly TaskType[]): Pick<SideTopic, "replicasMin"> {
-  return tasks.some(({ initialPartitions }) => initialPartitions !== undefined) ? { replicasMin: REPLICAS_MIN } : {};
 }
 
 function describeNaming(key: string, { topic, failuresOf }: TaskType): string {
@@ -97,28 +89,32 @@ export function topicRolesOf(tasks: readonly TaskType[]): TopicRoles {
   );
 }
 
-export function sideTopicDurability({
-  sources,
-  namedBy,
-  isCompacted = false,
-  replicasMin = 1,
-}: SideTopic): DurableTopic {
-  return { like: sources, namedBy, isCompacted, replicasMin, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
+export function sideTopicDurability(
+  { sources, namedBy, isCompacted = false }: SideTopic,
+  journal: string,
+): DurableTopic {
+  return { like: sources, journal, namedBy, isCompacted, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
+}
+
+interface OpenOptions extends RetryOptions {
+  readonly admin: Pick<TaskAdmin, "describeTopic">;
+  readonly brokerWait: BrokerWait;
+  readonly journal: { readonly name: string };
 }
 
 /** Creates the topic if it is missing. Keeps trying while Kafka does not answer. */
 export async function openSideTopic(
   topic: SideTopic,
-  options: RetryOptions & { readonly admin: TaskAdmin },
+  options: OpenOptions,
 ): Promise<{ readonly partitions: number; readonly isNew: boolean }> {
   const { name } = topic;
-  const { admin } = options;
+  const { admin, brokerWait, journal } = options;
   let isNew = false; // outlives a failed attempt, which may still have created the topic
   const partitions = await retry(options, `topic ${name}`, async () => {
     const found = await admin.describeTopic(name);
     if (found !== null) return found.partitions;
     isNew = true;
-    await admin.createTopic(name, topic.partitions, sideTopicDurability(topic));
+    await brokerWait.createTopic(name, topic.partitions, sideTopicDurability(topic, journal.name));
     // A policy may have allowed fewer partitions, or somebody else may have created the topic a moment earlier.
     return ((await admin.describeTopic(name)) ?? topic).partitions;
   });
@@ -159,7 +155,7 @@ export async function checkDurability(
   const ofSources = [...names.difference(new Set(topics.map(({ name }) => name)))].map((name) => ({
     name,
     settings: known.get(name)!,
-    warning: compactionWarning(name, known.get(name)!),
+    warning: "",
     notice: "",
     hasTimeRetention: false,
   }));
@@ -176,16 +172,7 @@ function retentionNotice({ name, isCompacted = false }: SideTopic, own: TopicDur
   );
 }
 
-/** Returns "" unless this topic of tasks is known to be compacted. */
-export function compactionWarning(name: string, { cleanupPolicy }: TopicDurability): string {
-  if (!cleanupPolicy?.includes("compact")) return "";
-  return (
-    `topic ${name} is compacted (cleanup.policy is ${cleanupPolicy}), so a task can vanish before it has run if a ` +
-    `later record has its key; to do: if every record must run, ${alterCommand(name, "cleanup.policy=delete")}`
-  );
-}
-
-function alterCommand(name: string, changes: string): string {
+export function alterCommand(name: string, changes: string): string {
   return `kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name ${name} --add-config ${changes}`;
 }
 
@@ -197,7 +184,6 @@ interface WeakSetting {
 
 /** `bytes`: the least `retention.bytes`. Only the journal may have a limit there. */
 interface Needs {
-  readonly replicasMin: number;
   readonly bytes: number;
   readonly cleanup: "compact" | "delete";
   readonly acceptsTimeLimit: boolean;
@@ -206,13 +192,13 @@ interface Needs {
 function durabilityNeeds(topic: JournalNeeds | SideTopic, own: TopicDurability): Needs {
   if ("bytesMin" in topic) {
     const { bytesMin, holdsCell = false } = topic;
-    return { replicasMin: REPLICAS_MIN, bytes: bytesMin, cleanup: "delete", acceptsTimeLimit: holdsCell };
+    return { bytes: bytesMin, cleanup: "delete", acceptsTimeLimit: holdsCell };
   }
   // Kafka ignores the retention of a topic that is only compacted.
   if (topic.isCompacted === true)
-    return { replicasMin: 1, bytes: NO_LIMIT, cleanup: "compact", acceptsTimeLimit: own.cleanupPolicy === "compact" };
+    return { bytes: NO_LIMIT, cleanup: "compact", acceptsTimeLimit: own.cleanupPolicy === "compact" };
   // A broker's default is nobody's decision to let dead letters expire.
-  return { replicasMin: 1, bytes: NO_LIMIT, cleanup: "delete", acceptsTimeLimit: own.hasOwnTimeLimit === true };
+  return { bytes: NO_LIMIT, cleanup: "delete", acceptsTimeLimit: own.hasOwnTimeLimit === true };
 }
 
 /** Returns what is weak in the topic's settings and how to mend it, or "". A setting that is null is not known. */
@@ -225,12 +211,12 @@ function describeWeakness(
   const most = (of: (source: TopicDurability) => number | null): number =>
     Math.max(0, ...sources.map((source) => of(source) ?? 0));
   const replicas = most((source) => source.replicas);
-  // A topic with fewer replicas than wanted must still take writes while one broker is away.
-  const isShort = own.replicas !== null && own.replicas < Math.max(replicas, needs.replicasMin);
-  const minInSyncMax = Math.max(1, (own.replicas ?? replicas) - (isShort ? 1 : 0));
-  const minInSyncOfSources = most((source) => source.minInSyncReplicas);
+  const minInSync = minInSyncFor(
+    own.replicas ?? replicas,
+    most((source) => source.minInSyncReplicas),
+  );
   const recordBytes = needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES;
-  const weak = weakSettings(own, { ...needs, minInSync: Math.min(minInSyncOfSources, minInSyncMax), recordBytes });
+  const weak = weakSettings(own, { ...needs, minInSync, recordBytes });
   const texts = weak.map(({ setting, is, wanted }) => `${setting} is ${is}, should be ${wanted}`);
   if (needs.bytes !== NO_LIMIT && weak.some(({ setting }) => setting === "retention.ms"))
     texts.push(safeStopText(own.retentionMs!));
@@ -241,7 +227,7 @@ function describeWeakness(
   if (own.replicas !== null && own.replicas < replicas) {
     const reassign = "to do: a reassignment (kafka-reassign-partitions.sh)";
     texts.push(`the replication factor is ${own.replicas}, should be ${replicas}; ${reassign}`);
-    if (Number(own.minInSyncReplicas) > minInSyncMax)
+    if (Number(own.minInSyncReplicas) > Math.max(1, own.replicas - 1))
       texts.push(
         `until then it refuses writes while one broker is away (min.insync.replicas is ${own.minInSyncReplicas})`,
       );

@@ -258,6 +258,32 @@ test("a topic that has records at its first use waits until somebody says where 
   expect((await cell.open(0, undefined, "wait")).map(({ startAt }) => startAt)).toEqual(["latest", "earliest"]);
 });
 
+test("a new compacted topic waits whatever its startAt is, until it is no longer compacted", async () => {
+  const cell = make({}, { orders: 2, payments: 1 });
+  cell.durabilities["orders"] = { cleanupPolicy: "compact,delete" };
+  for (const asked of ["earliest", "wait", "latest"] as const) {
+    const [orders, payments] = await cell.open(0, undefined, asked);
+    expect([orders!.startAt, payments!.startAt]).toEqual(["wait", "earliest"]);
+    expect(orders!.waiting).toContain("topic orders waits: it is compacted");
+  }
+  delete cell.durabilities["orders"];
+  expect((await cell.open())[0]).toMatchObject({ startAt: "earliest", waiting: "" });
+});
+
+test("a new compacted topic with older records names allowCompaction and startAt at once", async () => {
+  const cell = make({}, { orders: 2, payments: 1 });
+  cell.durabilities["orders"] = { cleanupPolicy: "compact" };
+  cell.recordsIn["orders"] = 1;
+  expect((await cell.open(0, undefined, "wait"))[0]!.waiting).toMatch(/set allowCompaction.*set startAt/);
+});
+
+test("a compacted topic does not wait if the cell has a record of it, or commits in it", async () => {
+  const cell = make({ orders: { generation: 1, dedupEpoch: 0, startAt: "earliest" } }, { orders: 2, payments: 1 });
+  cell.durabilities["orders"] = cell.durabilities["payments"] = { cleanupPolicy: "compact" };
+  cell.commitsIn["payments"] = metadataOf({ position: 5 });
+  expect((await cell.open()).map(({ startAt }) => startAt)).toEqual(["earliest", "earliest"]);
+});
+
 test("the coordinator's records were lost: a topic does not wait if the group has commits of this cell", async () => {
   const cell = make({}, { orders: 2, payments: 1 });
   Object.assign(cell.recordsIn, { orders: 1_000, payments: 1_000 });

@@ -75,9 +75,9 @@ function serversWith(count: number, startAt: TopicRecord["startAt"] = "earliest"
 }
 
 test.each([
-  ["earliest", 6, 4],
-  ["wait", 8, 4],
-  ["latest", 9, 7],
+  ["earliest", 7, 5],
+  ["wait", 9, 5],
+  ["latest", 10, 8],
 ] as const)(
   "with startAt %s, 1 or 50 topics take %d round trips at first, and then %d",
   async (startAt, first, later) => {

@@ -131,5 +131,5 @@ test("the client sends from an ESM bundle of esbuild, to a node and to Kafka", a
     esbuild sender.mjs --bundle --minify --platform=node --format=esm --outfile=${far.path}/sender.mjs
     node ${far.path}/sender.mjs
     kill %1; wait`);
-  expect(log).toMatch(/sent to node[^]*sent to kafkaBrokers[^]*kafka-topics.sh .*--create --topic lost/);
+  expect(log).toMatch(/sent to node[^]*sent to kafkaBrokers[^]*vouch produce lost --count 0/);
 });

@@ -1,5 +1,6 @@
 /** The settings of the topic `<group>.cell`, in which the coordinator keeps its log. */
 import { mayLackTopic } from "../../task-log/error-codes.ts";
+import { REPLICAS_USUAL } from "../../task-log/replication.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
 import { ConfigurationError, describeError, TO_DO } from "../../../util/errors.ts";
 import { RECORD_BYTES_MAX } from "./steps.ts";
@@ -9,7 +10,6 @@ import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
 const RETENTION_BYTES = 64 * 1024 * 1024;
 /** Kafka deletes only whole segments, and by default a segment has 1 GiB. Some clusters refuse less than 50 MiB. */
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-const REPLICAS_MIN = 3;
 export const SNAPSHOT_EVERY_BYTES = 256 * 1024;
 /** The retention must have room for this many intervals between snapshots. */
 const INTERVALS_KEPT_MIN = 64;
@@ -20,11 +20,11 @@ const RETENTION_WANTED = `retention.ms=-1, or at least ${RETENTION_DAYS_MIN * DA
 export const SNAPSHOT_EVERY_MS = DAY_MS / 4;
 
 /** The settings with which the topic is created, with one partition: as durable as the topics `like`. */
-export function durableCellTopic(like: readonly string[]): DurableTopic {
+export function durableCellTopic(like: readonly string[], journal?: string): DurableTopic {
   return {
     like,
+    journal,
     namedBy: "--kafka-group-id",
-    replicasMin: REPLICAS_MIN,
     partitionBytesMax: RETENTION_BYTES,
     segmentBytes: SEGMENT_BYTES,
   };
@@ -71,7 +71,7 @@ export function checkCellTopic(
   const risks = [
     replicas === 1 &&
       "it has one replica, so no task starts while that broker is away, and the cell's records are lost with its disk; " +
-        `to do: give it ${REPLICAS_MIN} (kafka-reassign-partitions.sh)`,
+        `to do: give it ${REPLICAS_USUAL} (kafka-reassign-partitions.sh)`,
     replicas !== null &&
       replicas > 1 &&
       (minInSyncReplicas ?? 1) >= replicas &&
@@ -122,6 +122,8 @@ export interface CellTopicOptions {
   readonly cell?: string | undefined;
   /** The task topics. A new topic gets their durability. */
   readonly like?: readonly string[] | undefined;
+  /** The cell's journal. If it exists, a new topic needs its replicas. */
+  readonly journalTopic?: string | undefined;
   /** For tests, which cannot wait for the usual amount of steps. */
   readonly snapshotEveryBytes?: number | undefined;
 }
@@ -131,9 +133,9 @@ export interface CellTopicOptions {
  * @throws ConfigurationError if its settings can lose the cell's records
  */
 export async function ensureCellTopic(admin: TaskAdmin, options: CellTopicOptions): Promise<CellTopicCheck> {
-  const { topic, like = [], snapshotEveryBytes } = options;
+  const { topic, like = [], journalTopic, snapshotEveryBytes } = options;
   const found = await admin.describeTopic(topic);
-  if (found === null) await admin.createTopic(topic, 1, durableCellTopic(like));
+  if (found === null) await admin.createTopic(topic, 1, durableCellTopic(like, journalTopic));
   const durability = (await admin.describeDurability([topic])).get(topic)!;
   const check = checkCellTopic(topic, found?.partitions ?? 1, durability, snapshotEveryBytes);
   if (check.violations.length > 0) throw new ConfigurationError(check.violations);

@@ -15,6 +15,7 @@ import {
   type GroupMembers,
   type GroupOffset,
   type PartitionCommit,
+  TASK_TOPIC,
   type TaskAdmin,
   type TopicDescription,
   type TopicDurability,
@@ -51,7 +52,7 @@ import {
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { creationAdvice } from "./creation-advice.ts";
-import { createPlainTopic, TopicCreator } from "./durable-topics.ts";
+import { TopicCreator } from "./durable-topics.ts";
 import { beginInitialDelay } from "./group/initial-delay.ts";
 import { removeMembers } from "./group/remove-members.ts";
 import { cellTagIn } from "./group/sticky-assigner.ts";
@@ -148,11 +149,10 @@ export class KafkaAdmin implements TaskAdmin {
     return new Map(described.map(([name, { durability }]) => [name, durability]));
   }
 
-  async createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void> {
+  async createTopic(topic: string, partitions: number, durable: DurableTopic = TASK_TOPIC): Promise<void> {
     const wanted = { topic, numPartitions: partitions };
     await this.#request(`creating ${topic} failed`, async (cluster) => {
       try {
-        if (durable === undefined) return await createPlainTopic(cluster, wanted);
         const { warning } = await this.#creator.create(cluster, wanted, durable);
         if (warning !== "") this.#options.onWarning(warning);
       } catch (thrown) {

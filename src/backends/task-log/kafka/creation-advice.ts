@@ -1,8 +1,9 @@
 /**
  * Advice for an operator when Kafka refuses to create a topic. `admin.ts` and `vouch doctor` add it to their errors.
  */
+import { REPLICAS_USUAL } from "../replication.ts";
 import { type DurableTopic, TOPIC_NAME } from "../task-log.ts";
-import { createCommand, isNotOffered, withCode } from "./client/kafka-errors.ts";
+import { isNotOffered, withCode } from "./client/kafka-errors.ts";
 
 const isInvalidTopic = withCode("INVALID_TOPIC_EXCEPTION");
 const isTopicForbidden = withCode("TOPIC_AUTHORIZATION_FAILED");
@@ -26,7 +27,8 @@ export function creationAdvice(
     if (!isCompacted) return quota;
     return (
       `${quota}. If no compacted ones are left, create each missing .later topic without compaction, so that it ` +
-      `keeps all its records, with N of ${partitionsMin} or more: ${createCommand(topic)} ` +
+      `keeps all its records, with N of ${partitionsMin} or more: kafka-topics.sh --bootstrap-server BROKER ` +
+      `--create --topic ${topic} --partitions N --replication-factor ${REPLICAS_USUAL} ` +
       "--config cleanup.policy=delete --config retention.ms=-1 --config retention.bytes=-1"
     );
   }

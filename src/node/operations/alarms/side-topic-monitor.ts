@@ -1,7 +1,7 @@
 /**
  * Monitors the side topics (`.dead`, `.parked` and `.later`). It warns if their settings become weaker, and raises
- * `topic-settings` if they, or those of the cell's topic, are unsafe. It raises `copies-gone` if delayed tasks are
- * missing. `GET /task` also asks it whether one task was lost.
+ * `topic-settings` if they, or those of the cell's topic or a task topic, are unsafe. It raises `copies-gone` if
+ * delayed tasks are missing. `GET /task` also asks it whether one task was lost.
  */
 import type { UnresolvedTasksRecord } from "../../../backends/coordinator/coordinator.ts";
 import { countText } from "../../../admin/text/layout.ts";
@@ -11,6 +11,7 @@ import type { RuntimeLog } from "../../../util/log.ts";
 import { type Condition, toConditions } from "./alarms.ts";
 import type { TaskAdmin } from "../../../backends/task-log/task-log.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
+import { compactedText, losesTasksToCompaction } from "../../topics/compaction.ts";
 import { listSideTopics, checkDurability, type DurabilityReport } from "../../topics/side-topics.ts";
 import type { UnresolvedEntry } from "../../unresolved/entry-records.ts";
 import type { UnresolvedTaskReconciler } from "../../unresolved/reconciler.ts";
@@ -19,7 +20,7 @@ import { describeUnsafeSettings } from "./unsafe-settings.ts";
 type Admin = Pick<TaskAdmin, "describeDurability" | "describeTopic" | "close">;
 
 export interface SideTopicMonitorOptions {
-  readonly topics: readonly Pick<OpenedTopic, "task" | "partitions">[];
+  readonly topics: readonly Pick<OpenedTopic, "task" | "partitions" | "waiting">[];
   /** Only with Kafka as the coordinator: the settings of `<group>.cell` with which no node would start. */
   readonly findCellViolations?: (admin: Admin) => Promise<readonly string[]>;
   readonly unresolvedTasks: Pick<UnresolvedTaskReconciler, "indexes" | "stored">;
@@ -113,7 +114,13 @@ export class SideTopicMonitor {
     }
     const settings = new Map(found.map((report) => [report.name, report.settings]));
     const cellViolations = (await findCellViolations?.(admin)) ?? [];
-    this.#unsafeSettings = describeUnsafeSettings(sideTopics, settings, cellViolations);
+    // A topic that waits has the alarm `start-at`.
+    const compacted = topics
+      .filter(({ task, waiting }) => waiting === "" && losesTasksToCompaction(task, settings.get(task.topic)))
+      .map(({ task }) => compactedText(task.topic));
+    this.#unsafeSettings = [describeUnsafeSettings(sideTopics, settings, cellViolations), ...compacted]
+      .filter((text) => text !== "")
+      .join("; ");
   }
 }
 

@@ -19,7 +19,7 @@ test("topics that are created while one of 3 brokers is away take writes while a
   await third!.kill("SIGTERM");
 
   const topics = ["journal", "payments.dead"];
-  await admin.createTopic("journal", 1, { like: ["payments"], replicasMin: 3 });
+  await admin.createTopic("journal", 1, { like: ["payments"] });
   await admin.createTopic("payments.dead", 3, { like: ["payments"] });
   for (const durability of (await admin.describeDurability(topics)).values())
     expect(durability).toMatchObject({ replicas: 3, minInSyncReplicas: 2 });
@@ -41,4 +41,17 @@ test("topics that are created while one of 3 brokers is away take writes while a
       );
     await waitUntil(`a write to ${topic}`, write, WAIT_MS);
   }
+}, 600_000);
+
+test("a cluster whose defaults are 4 replicas with 3 in sync gives a new topic those", async () => {
+  await using cluster = await startKafkaCluster({ brokers: 4 });
+  const log = openKafkaTaskLog({ brokers: cluster.brokers.split(","), clientId: "test", onWarning: () => undefined });
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => log.close());
+  const admin = log.admin();
+  await admin.createTopic("payments", 1);
+  expect((await admin.describeDurability(["payments"])).get("payments")).toMatchObject({
+    replicas: 4,
+    minInSyncReplicas: 3,
+  });
 }, 600_000);

@@ -11,6 +11,7 @@ import { compilePlugin } from "../../../support/servers/kafka-plugin.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
 import { installKafkaTools } from "../../../support/servers/kafka-tools.ts";
 import { temporaryFolder, waitUntil } from "../../../support/servers/processes.ts";
+import { unregisterBroker } from "../../../support/servers/broker-changes.ts";
 import { olderBroker } from "./older-broker.ts";
 
 const stack = new AsyncDisposableStack();
@@ -78,7 +79,7 @@ test("a durable topic has the replicas of its source topics, and deletes nothing
   await admin.createTopic("payments.dead", 3, { like: ["wide", "payments"] });
   expect(await newTopic("payments.dead")).toEqual({
     replicas: 2,
-    minInSyncReplicas: 2,
+    minInSyncReplicas: 1,
     retentionMs: -1,
     retentionBytes: -1,
     cleanupPolicy: "delete",
@@ -86,19 +87,43 @@ test("a durable topic has the replicas of its source topics, and deletes nothing
     allowsUncleanElection: false,
   });
   await admin.createTopic("journal", 1, { like: ["payments"], partitionBytesMax: 5_000_000 });
-  const journal = { replicas: 2, minInSyncReplicas: 2, retentionMs: -1, retentionBytes: 5_000_000 };
+  const journal = { replicas: 2, minInSyncReplicas: 1, retentionMs: -1, retentionBytes: 5_000_000 };
   expect(await newTopic("journal")).toMatchObject(journal);
   expect(warnings).toEqual([]);
 });
 
+const doctorOf = async (definition: string, group: string, ...more: string[]) => {
+  await using folder = await temporaryFolder("vouch-doctor");
+  const module = join(folder.path, "tasks.ts");
+  await Bun.write(module, `export default { ${definition}, onUnknown: "execute", execute() {} };`);
+  const flags = ["--kafka-brokers", first.brokers, "--kafka-group-id", group, "--coordinator", "kafka"];
+  return await runHere(["doctor", module, ...flags, "--timeout-ms", "60000", ...more]);
+};
+
+test("vouch produce gives a new topic a replica on each of two brokers, and the cluster's retention", async () => {
+  expect(await runHere(["produce", "reports", "--count", "0", "--kafka-brokers", first.brokers])).toMatchObject({
+    code: 0,
+  });
+  expect(await newTopic("reports")).toMatchObject({ replicas: 2, minInSyncReplicas: 1, retentionMs: 604_800_000 });
+  expect(await doctorOf('topic: "reports"', "reports")).toMatchObject({ code: 0 });
+});
+
+test("doctor fails for a topic with one replica, and its script does not copy that", async () => {
+  await createSource("single", {}, 1);
+  const { code, out } = await doctorOf('topic: "single"', "single");
+  expect([code, out]).toEqual([1, expect.stringMatching(/^PROBLEM .* single has 1 replica on 2 brokers/m)]);
+  const script = (await doctorOf('topic: "single"', "single", "--print")).out;
+  expect(script.match(/--replication-factor \S+/g)).toEqual(Array(5).fill("--replication-factor 2"));
+});
+
 test("a journal takes large records and has replicas on several brokers, also if the source topics do not", async () => {
   await createSource("small", { "max.message.bytes": "100000" }, 1);
-  await admin.createTopic("small.journal", 1, { like: ["small"], replicasMin: 3, partitionBytesMax: 5_000_000 });
+  await admin.createTopic("small.journal", 1, { like: ["small"], partitionBytesMax: 5_000_000 });
   expect(await newTopic("small.journal")).toMatchObject({ replicas: 2, recordBytesMax: 1_048_588 });
 });
 
 test("a topic that gets fewer replicas than wanted does not need all of them for a write", async () => {
-  await admin.createTopic("short.journal", 1, { like: ["payments"], replicasMin: 3 });
+  await admin.createTopic("short.journal", 1, { like: ["payments"] });
   expect(await newTopic("short.journal")).toMatchObject({ replicas: 2, minInSyncReplicas: 1 });
 });
 
@@ -113,7 +138,7 @@ test("a max.message.bytes that the cluster's policy refuses is lowered to the mo
 
 test("a policy that demands any time limit gets 100 years, with a warning", async () => {
   await admin.createTopic("strict.dead", 1, { like: ["payments"] });
-  const kept = { replicas: 2, minInSyncReplicas: 2, retentionBytes: -1, retentionMs: 36_500 * 86_400_000 };
+  const kept = { replicas: 2, minInSyncReplicas: 1, retentionBytes: -1, retentionMs: 36_500 * 86_400_000 };
   expect(await newTopic("strict.dead")).toMatchObject(kept);
   expect(warnings.splice(0)).toEqual([
     expect.stringContaining("topic strict.dead was created without retention.ms=-1, which the cluster refuses: "),
@@ -121,7 +146,7 @@ test("a policy that demands any time limit gets 100 years, with a warning", asyn
 });
 
 test("under a policy too, a topic gets as many replicas as there are brokers", async () => {
-  await admin.createTopic("strict.journal", 1, { like: ["payments"], replicasMin: 3 });
+  await admin.createTopic("strict.journal", 1, { like: ["payments"] });
   expect(await newTopic("strict.journal")).toMatchObject({ replicas: 2, minInSyncReplicas: 1 });
   expect(warnings.splice(0)).toEqual([expect.stringContaining("without retention.ms=-1, which")]);
 });
@@ -133,8 +158,8 @@ test("a cluster that takes few settings is asked once about each, and the next t
   await admin.createTopic("managed.dead", 1, { like: ["payments"] });
   expect(await newTopic("managed.later")).toMatchObject({ replicas: 2, retentionMs: -1, cleanupPolicy: "compact" });
   expect(warnings.splice(0)).toEqual([
-    expect.stringContaining("without min.insync.replicas=2, unclean.leader.election.enable=false, segment.bytes="),
-    expect.stringContaining("without min.insync.replicas=2, unclean.leader.election.enable=false, which"),
+    expect.stringContaining("without min.insync.replicas=1, unclean.leader.election.enable=false, segment.bytes="),
+    expect.stringContaining("without min.insync.replicas=1, unclean.leader.election.enable=false, which"),
   ]);
   expect(requestsAbout("managed.later")).toBeWithin(1, 13);
   expect(requestsAbout("managed.dead")).toBeLessThanOrEqual(3);
@@ -143,7 +168,7 @@ test("a cluster that takes few settings is asked once about each, and the next t
 test("a policy that demands some settings and refuses others is met", async () => {
   await log.admin().createTopic("managed-explicit", 1, { like: ["payments"] });
   expect(warnings.splice(0)).toEqual([
-    expect.stringContaining("without min.insync.replicas=2, unclean.leader.election.enable=false, which"),
+    expect.stringContaining("without min.insync.replicas=1, unclean.leader.election.enable=false, which"),
   ]);
 });
 
@@ -210,4 +235,21 @@ test("a broker that is away gets its replica of a new topic", async () => {
   const starting = log.admin();
   await starting.createTopic("calm.dead", 2, { like: ["calm"] });
   expect((await starting.describeDurability(["calm.dead"])).get("calm.dead")).toMatchObject({ replicas: 2 });
+});
+
+test("without that broker, no topic is created with fewer replicas than the journal, and doctor says so", async () => {
+  await unregisterBroker(second, first);
+  const starting = log.admin();
+  const refused = await starting.createTopic("late.dead", 2, { like: [], journal: "small.journal" }).catch(String);
+  expect(refused).toContain("expected 2 replicas, like the journal small.journal, but the cluster gives only 1");
+  expect(refused).toContain("--topic late.dead --partitions 2 --replication-factor 1 --config min.insync.replicas=1");
+  expect(await starting.describeTopic("late.dead")).toBeNull();
+
+  const late = 'topic: "late", initialPartitions: 1';
+  const { findings } = JSON.parse((await doctorOf(late, "small", "--json")).out);
+  for (const name of ["late", "late.later", "late.dead", "late.parked", "small.cell"])
+    expect(findings).toContainEqual(
+      expect.objectContaining({ level: "problem", message: expect.stringContaining(`${name} cannot be created`) }),
+    );
+  expect((await doctorOf(late, "small", "--print")).out).not.toContain("--replication-factor 1");
 });

@@ -33,14 +33,8 @@ beforeAll(async () => {
 afterAll(() => stack.disposeAsync());
 
 /** Runs a node of a new cell until it has opened its topics, or has ended. */
-async function start(
-  topic: string,
-  brokers = kafka.brokers,
-  cleanup = "delete",
-): Promise<{ lines: string[]; hasEnded: boolean }> {
-  await createTopics(company, [
-    { topic, numPartitions: 1, configEntries: [{ name: "cleanup.policy", value: cleanup }] },
-  ]);
+async function start(topic: string, brokers = kafka.brokers): Promise<{ lines: string[]; hasEnded: boolean }> {
+  await createTopics(company, [{ topic, numPartitions: 1 }]);
   const module = join(folder, `${topic}.ts`);
   await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", onError: "retry", execute() {} };`);
   const flags = {
@@ -70,9 +64,7 @@ const having = (lines: string[], text: string) => lines.filter((line) => line.in
 
 let mails: ReturnType<typeof start> | undefined;
 const plainStart = () =>
-  (mails ??= createTopics(company, [{ topic: "mails.parked", numPartitions: 1 }]).then(() =>
-    start("mails", kafka.brokers, "delete,compact"),
-  ));
+  (mails ??= createTopics(company, [{ topic: "mails.parked", numPartitions: 1 }]).then(() => start("mails")));
 
 test("own topics forbid unclean elections against the cluster's default, and a weaker one is reported", async () => {
   const { lines } = await plainStart();
@@ -124,17 +116,7 @@ test("doctor gives the command that creates a missing task topic", async () => {
     join(folder, "absent.ts"),
     'export default { topic: "absent", onUnknown: "park", onError: "retry", execute() {} };',
   );
-  expect((await doctor("absent")).join("\n")).toContain(
-    `kafka-topics.sh --bootstrap-server ${kafka.brokers} --create --topic absent --partitions N`,
-  );
-});
-
-test("a node and doctor warn of a compacted task topic", async () => {
-  const { lines } = await plainStart();
-  for (const said of [lines, await doctor("mails")])
-    expect(having(said, "), so a task can vanish before it has run if a ")).toEqual([
-      expect.stringMatching(/warn.*topic mails is compacted \(cleanup.policy is delete,compact/),
-    ]);
+  expect((await doctor("absent")).join("\n")).toContain("vouch produce absent --count 0");
 });
 
 test("a broker that allows too little commit metadata is named at the start", async () => {

@@ -54,9 +54,9 @@ defineCase({
     await cell.start(2);
     await cell.joined();
     world.did(`topics with ${brokers} replicas, 2 of them in sync; ${WEAK} has one replica and deletes old records`);
+    // The minimum stays below the replicas, so that one broker can be away.
     for (const topic of ["orders.dead", "orders.parked", "payments.dead"])
-      world.expectEqual(topic, await durabilityOf(admin, topic), `${brokers} 2 -1`);
-    // The journal wants three replicas. If it gets fewer, its minimum stays below their number.
+      world.expectEqual(topic, await durabilityOf(admin, topic), `${brokers} ${brokers - 1} -1`);
     const journal = await durabilityOf(admin, `${cell.name}.journal`);
     world.expectEqual("group.journal", journal, `${brokers} ${brokers - 1} -1`);
     const warnings = logEntries(cell.logLines()).filter(({ message }) =>

@@ -107,8 +107,9 @@ export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 /** Apache Kafka describes a group that has never existed as an empty one. Some other brokers return this error. */
 export const isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
 
-export function createCommand(topic: string, brokers: string = "BROKER"): string {
-  return `kafka-topics.sh --bootstrap-server ${brokers} --create --topic ${topic} --partitions N`;
+/** Not `kafka-topics.sh`, which gives a topic one replica unless the brokers or its flags ask for more. */
+export function createCommand(topic: string): string {
+  return `vouch produce ${topic} --count 0`;
 }
 
 function writeAdvice(topic: string, thrown: unknown): string {

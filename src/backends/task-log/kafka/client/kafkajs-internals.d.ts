@@ -213,6 +213,7 @@ declare module "kafkajs/src/protocol/encoder" {
   export default class Encoder {
     writeUVarInt(value: number): this;
     writeInt8(value: number): this;
+    writeInt16(value: number): this;
     writeInt32(value: number): this;
     writeString(value: string): this;
     writeBuffer(value: Buffer): this;

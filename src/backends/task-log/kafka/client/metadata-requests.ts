@@ -102,7 +102,7 @@ function decodeMetadata(payload: Buffer): { readonly byTopic: ReadonlyMap<string
 }
 
 /** kafkajs's own function skips one byte too few per tag. */
-function skipTags(decoder: Decoder): void {
+export function skipTags(decoder: Decoder): void {
   for (let left = decoder.readUVarInt(); left > 0; left--) {
     decoder.readUVarInt();
     decoder.forward(decoder.readUVarInt());

@@ -9,6 +9,7 @@ import { formatAddress } from "../../../../util/address.ts";
 import { describeError } from "../../../../util/errors.ts";
 import { answerWithin } from "../../../../util/waiting.ts";
 import type { Acl } from "../../acls.ts";
+import { TooFewReplicasError } from "../../replication.ts";
 import type { DurableTopic, PartitionCommit, TopicDurability } from "../../task-log.ts";
 import { creationAdvice } from "../creation-advice.ts";
 import { type Brokers, describeGroup, requestPartitions } from "../admin-requests.ts";
@@ -148,9 +149,13 @@ export class KafkaInspection implements Disposable {
       return { outcome: "allowed", text: warning, retentionMs };
     } catch (thrown) {
       if (isAccessDenied(thrown)) return { outcome: "forbidden", text: "" };
+      if (thrown instanceof TooFewReplicasError) return { outcome: "refused", text: thrown.message };
       const advice = creationAdvice(topic, thrown, durable);
       if (advice === "" && !isNonRetriable(thrown)) throw thrown;
-      return { outcome: "refused", text: describeError(toVouchError(`${topic} cannot be created`, thrown, advice)) };
+      return {
+        outcome: "refused",
+        text: describeError(toVouchError(`topic ${topic} cannot be created`, thrown, advice)),
+      };
     }
   }
 
