@@ -17,6 +17,7 @@ import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.t
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
 import { type RunningNode, runtimeOptions, startWithApps } from "../../node/lifecycle/node.ts";
+import type { AdminServices } from "../../node/operations/admin-services.ts";
 import { describeError, TaskModuleError } from "../../util/errors.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localUrl } from "../../util/address.ts";
@@ -25,6 +26,7 @@ import { runStoppable } from "../run.ts";
 import { loadTasks, type TaskSource } from "../task-source.ts";
 import type { DevLog } from "./dev-log.ts";
 import { DEV_FOLDER, readDeadNodes } from "../dev-folder.ts";
+import { makeRetriesDue } from "./due-retries.ts";
 import { hideInspectorFromChildren, type Inspector } from "./inspector.ts";
 import { withPausingClock } from "./pausing-clock.ts";
 import { findSourceFiles, type Versions } from "./source-files.ts";
@@ -94,9 +96,11 @@ function work(
       const dead = readDeadNodes(config.dataDir);
       const admin = options.taskLog.admin();
       for (const { topic, initialPartitions = 1 } of tasks) await admin.createTopic(topic, initialPartitions);
-      const node = await startWithApps(config, lines.instrument({ ...options, isDev: true }), ({ node: started }) => {
-        lines.attach(started);
-        for (const incarnation of dead) started.post({ type: "death-proven", incarnation });
+      const core: typeof options.core = (settings, ...rest) => options.core({ ...settings, skipsStoredDelays: true }, ...rest);
+      const node = await startWithApps(config, lines.instrument({ ...options, core, isDev: true }), (services) => {
+        lines.attach(services.node);
+        for (const incarnation of dead) services.node.post({ type: "death-proven", incarnation });
+        for (const { topic } of tasks) void retryNow(services, topic, stopping, log);
       });
       exit.node = node;
       stopping.addEventListener("abort", () => setTimeout(() => logRunningTasks(node, log), SLOW_MS));
@@ -113,6 +117,15 @@ function work(
       return ExitCode.done;
     }
   });
+}
+
+async function retryNow(services: AdminServices, topic: string, stopping: AbortSignal, log: DevLog): Promise<void> {
+  try {
+    const count = await makeRetriesDue(services, topic, stopping);
+    if (count > 0) log.print(`${count} waiting ${count === 1 ? "retry" : "retries"} of ${topic} made due`, "dim");
+  } catch (error) {
+    if (!stopping.aborted) log.print(`the retries of ${topic} keep their times: ${describeError(error)}`, "warning");
+  }
 }
 
 /** The other commands find the node by themselves only in the default folder. */

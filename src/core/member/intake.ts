@@ -313,7 +313,8 @@ function restoreReservations(state: MemberState, partition: PartitionState, begi
   for (const [offset, at] of lastCommit.dueTimes ?? [])
     if (offset >= begin && partition.stateOf(offset) === LocalTaskState.held) {
       partition.waits.markRetryPlanned(offset);
-      partition.waits.startAt(offset, at > cellMs ? now + at - cellMs : 0);
+      const isSkipped = state.ctx.settings.skipsStoredDelays === true && partition.attemptsOf(offset) > 0;
+      partition.waits.startAt(offset, at > cellMs && !isSkipped ? now + at - cellMs : 0);
     }
 }
 

@@ -180,7 +180,7 @@ export class Service<T> {
       headers = await this.#headers(task, context);
     } catch (cause) {
       if (isFailedForGood(cause)) throw cause;
-      throw new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 });
+      throw freeRepeat(new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }));
     }
     const violations = headerViolations("what `headers` returned", headers);
     if (violations.length > 0) throw new NothingHappened(`no request was sent: ${violations.join("; ")}`);

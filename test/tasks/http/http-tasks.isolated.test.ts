@@ -42,7 +42,7 @@ function callOf(exported: TaskDefinition, given: Given = {}): [Task<unknown>, Ta
   return [task, { signal, token: given.token ?? TOKEN, attempt: 1, isLastAttempt: false, log: console }];
 }
 
-/** How a node understands the attempt. `pauseMs`: the failure uses no attempt, and this is the pause. */
+/** How a node understands the attempt. `pauseMs`: the service is down or busy, and this is the pause. */
 async function attempt(
   tasks: TaskDefinition,
   given?: Given,
