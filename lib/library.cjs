@@ -2146,7 +2146,7 @@ function classifyFetchError(thrown, request) {
   const error = outer.cause instanceof Error ? outer.cause : outer;
   const code = typeof error.code === "string" ? error.code : error.name;
   if (neverConnected(error))
-    return new NothingHappened(`${request} got no connection: ${code}`, { retryAfterMs: 0 });
+    return freeRepeat(new NothingHappened(`${request} got no connection: ${code}`, { retryAfterMs: 0 }));
   return Object.assign(new OutcomeUnknown(`${request} got no answer: ${code}`), { code });
 }
 function neverConnected(error) {
@@ -2374,7 +2374,7 @@ class Service {
     } catch (cause) {
       if (isFailedForGood(cause))
         throw cause;
-      throw new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 });
+      throw freeRepeat(new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }));
     }
     const violations = headerViolations("what `headers` returned", headers);
     if (violations.length > 0)

@@ -32,13 +32,13 @@ const embedded = ["--data-dir", "/nowhere"];
 
 describe("precedence", () => {
   test("a flag wins over the environment, the environment over the file, and the file over the default", () => {
-    const config = file("all.json", JSON.stringify({ concurrency: 3, attemptsMax: 3, unknownMax: 4 }));
+    const config = file("all.json", JSON.stringify({ concurrency: 3, checkAttemptsMax: 5, unknownMax: 4 }));
     const loaded = loadNodeConfig({
       argv: [...embedded, "--concurrency", "1", "--config", config],
-      environment: { VOUCH_CONCURRENCY: "2", VOUCH_ATTEMPTS_MAX: "2" },
+      environment: { VOUCH_CONCURRENCY: "2", VOUCH_CHECK_ATTEMPTS_MAX: "2" },
     });
     expect(loaded.config.concurrency).toBe(1);
-    expect(loaded.config.attemptsMax).toBe(2);
+    expect(loaded.config.checkAttemptsMax).toBe(2);
     expect(loaded.config.unknownMax).toBe(4);
     expect(loaded.config.checkConcurrency).toBe(10);
   });

@@ -29,7 +29,6 @@ describe("timing relations (R12, R17)", () => {
     ["--check-quorum-ms", { checkQuorumMs: 3_000 }, { checkQuorumMs: 2_999 }],
     ["--kafka-heartbeat-ms", { kafkaHeartbeatMs: 6_000 }, { kafkaHeartbeatMs: 6_001 }],
     ["--kafka-rebalance-ms", { kafkaRebalanceMs: 18_000 }, { kafkaRebalanceMs: 17_999 }],
-    ["--retry-backoff-max-ms", { retryBackoffMaxMs: 200 }, { retryBackoffMaxMs: 199 }],
     ["--table-slots-max", { tableSlotsMax: 20_000 }, { tableSlotsMax: 19_999 }],
     ["--claim-batch-max", { uncommittedSpanMax: 1_024 }, { uncommittedSpanMax: 1_023 }],
     ["--doubt-page-max", { doubtfulMax: 1_024 }, { doubtfulMax: 1_023 }],
@@ -79,8 +78,6 @@ describe("an option that is not given", () => {
     [{ leaseMs: 1_000 }, { heartbeatMs: 333, isolationGraceMs: 12_500 }],
     [{ kafkaSessionMs: 90_000 }, { kafkaRebalanceMs: 90_000 }],
     [{ kafkaRebalanceMs: 15_000 }, { kafkaSessionMs: 15_000, leaseMs: 2_999 }],
-    [{ retryBackoffMs: 60_000 }, { retryBackoffMaxMs: 60_000 }],
-    [{ retryBackoffMaxMs: 50 }, { retryBackoffMs: 50 }],
     [{ tableSlotsMax: 500 }, { uncommittedSpanMax: 500, claimBatchMax: 500 }],
     [{ doubtfulMax: 10 }, { doubtPageMax: 10 }],
   ])("follows from %j only where its default would be refused", (given, derived) => {

@@ -96,7 +96,8 @@ function work(
       const dead = readDeadNodes(config.dataDir);
       const admin = options.taskLog.admin();
       for (const { topic, initialPartitions = 1 } of tasks) await admin.createTopic(topic, initialPartitions);
-      const core: typeof options.core = (settings, ...rest) => options.core({ ...settings, skipsStoredDelays: true }, ...rest);
+      const core: typeof options.core = (settings, ...rest) =>
+        options.core({ ...settings, skipsStoredDelays: true }, ...rest);
       const node = await startWithApps(config, lines.instrument({ ...options, core, isDev: true }), (services) => {
         lines.attach(services.node);
         for (const incarnation of dead) services.node.post({ type: "death-proven", incarnation });

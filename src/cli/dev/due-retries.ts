@@ -35,7 +35,7 @@ async function listRetrying(
   const viewOf = (name: string): ReturnType<typeof decisions.viewOf> => decisions.viewOf(name);
   const sources = { node, viewOf, turns: shareTurns, members: monitor.members(), signal };
   const pages: ListedTask[][] = [];
-  for (let from: string | null = ""; from !== null; ) {
+  for (let from: string | null = ""; from !== null;) {
     signal.throwIfAborted();
     const page = await unfinishedTasks(sources, { topic, state: "retrying", prefix: "", from, limit: LIST_LIMIT_MAX });
     if (page.troubles.length > 0) return null;

@@ -99,7 +99,6 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
     return `${next}: its last attempt may have had an effect`;
   },
   "service-down": (context) => `${attemptText(context)}, after a back-off: its service is down or busy`,
-  outage: (context) => `${attemptText(context)}, after a success of another task: all fail`,
   "check-undecided": nextCheckText,
   "check-unanswered": nextCheckText,
 

@@ -70,7 +70,6 @@ export const WAIT_KINDS = {
   "back-off": "back-off",
   "back-off-in-doubt": "back-off",
   "service-down": "back-off",
-  outage: "back-off",
   "check-undecided": "back-off",
   "check-unanswered": "overdue",
 
@@ -125,7 +124,6 @@ export const LACKS_CAPACITY: ReadonlySet<WaitReason | null> = new Set([
 /** A task whose service is down or busy passes through these between two attempts. A lack of slots is not among them. */
 export const FOLLOWS_FAILURE: ReadonlySet<WaitReason> = new Set([
   "service-down",
-  "outage",
   "back-off-in-doubt",
   "call-refused",
   "circuit-breaker",

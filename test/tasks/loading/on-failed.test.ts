@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { openApps } from "../../../src/tasks/definition/apps.ts";
 import { resourceNames } from "../../../src/node/topics/acl-monitor.ts";
 import { listRequiredAcls } from "../../../src/backends/task-log/acls.ts";
-import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
+import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 
 const ORDERS = { topic: "orders", onUnknown: "park", onError: "retry", execute() {} };
 const REPORTING = { ...ORDERS, onFailed() {} };
@@ -24,8 +24,16 @@ test("only onFailed makes the ACL Read on the dead letters necessary", () => {
 });
 
 test('the calls run under "execute", and inherit no check, limit, order or attempts', () => {
-  const exported = { ...REPORTING, check: () => "executed", order: "key", limits: { perSecond: 1 }, concurrency: 1 };
-  const [, calls] = resolveTasks([{ name: "test", exported }], { ...TASK_DEFAULTS, attemptsMax: 1 });
+  const retry = { delaysMs: [] };
+  const exported = {
+    ...REPORTING,
+    retry,
+    check: () => "executed",
+    order: "key",
+    limits: { perSecond: 1 },
+    concurrency: 1,
+  };
+  const [, calls] = resolveTasks([{ name: "test", exported }]);
   expect(calls).toMatchObject({
     onUnknown: "execute",
     check: null,
@@ -36,19 +44,9 @@ test('the calls run under "execute", and inherit no check, limit, order or attem
   });
 });
 
-const [HOUR, DAY] = [3_600_000, 86_400_000];
-
-test.each([
-  [{ outageMaxMs: 0, attemptsMax: 1 }, HOUR],
-  [{ outageMaxMs: 3 * DAY }, 3 * DAY],
-  [{ attemptsMax: 100 }, HOUR],
-  [{ retryBackoffMs: HOUR, retryBackoffMaxMs: DAY }, 15 * HOUR],
-  [{ attemptsMax: 255, retryBackoffMs: DAY, retryBackoffMaxMs: DAY, outageMaxMs: 24 * DAY }, 278 * DAY],
-])("with the options %j, a call gives up no sooner than a task", (options, totalMs) => {
-  const node = { ...TASK_DEFAULTS, ...options };
-  const { attemptsMax, retryDelaysMs } = resolveTasks([{ name: "test", exported: REPORTING }], node)[1]!;
-  expect(attemptsMax).toBeWithin(node.attemptsMax, 256);
-  expect(retryDelaysMs!.reduce((sum, ms) => sum + ms)).toBeGreaterThanOrEqual(totalMs);
+test("a call is retried for over an hour", () => {
+  const { retryDelaysMs } = resolveTasks([{ name: "test", exported: REPORTING }])[1]!;
+  expect(retryDelaysMs.reduce((sum, ms) => sum + ms)).toBeGreaterThan(3_600_000);
 });
 
 test.each<[string, object[]]>([

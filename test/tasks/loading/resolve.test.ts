@@ -37,18 +37,13 @@ describe("a definition is refused", () => {
     [{ ...good, topic: ".." }, `${aName} ".."`],
     [{ ...good, deadTopic: "a b" }, `${aName.replace("topic", "deadTopic").replace("242", "249")} "a b"`],
     [{ ...good, taskId: { headers: "x" } }, 'taskId: expected "key", { header: "name" } or a function, got an object'],
-    [{ ...good, attemptsMax: 1.5 }, "attemptsMax: expected a whole number from 1 to 255, got 1.5"],
-    [{ ...good, outageMaxMs: -1 }, "outageMaxMs: expected a whole number from 0 to 2147483647, got -1"],
-    [{ ...good, attemptsMax: 256 }, "attemptsMax: expected a whole number from 1 to 255, got 256"],
+    [{ ...good, concurrency: 1.5 }, "concurrency: expected a whole number from 1 to 100000, got 1.5"],
+    [{ ...good, concurrency: 100_001 }, "concurrency: expected a whole number from 1 to 100000, got 100001"],
     [
       { ...good, handlerTimeoutMs: endless },
       "handlerTimeoutMs: expected a whole number from 1 to 86400000, got Infinity",
     ],
     [{ ...good, effectSettleMs: "2000" }, 'effectSettleMs: expected a whole number from 0 to 86400000, got "2000"'],
-    [
-      { ...good, retryBackoffMs: 500, retryBackoffMaxMs: 100 },
-      "retryBackoffMaxMs (100) must not be below retryBackoffMs (500)",
-    ],
   ];
   for (const [exported, expected] of refused) {
     test(expected, () => expect(violationsOf(exported)).toEqual([`m0: ${expected}`]));
@@ -70,13 +65,13 @@ describe("a definition is refused", () => {
   });
 
   test("with all violations of all modules in one error", () => {
-    const found = violationsOf([good, { topic: 7, timeout: 5 }], { ...good, topic: "orders", attemptsMax: 0 }, good);
+    const found = violationsOf([good, { topic: 7, timeout: 5 }], { ...good, topic: "orders", concurrency: 0 }, good);
     expect(found.map((line) => line.split(":").slice(0, 2).join(":"))).toEqual([
-      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onError, onConflict, startAt, order, limits, coalesce, retry, schedules, deadTopic, parkedTopic, laterTopic, execute, check, onFailed, decode, filter, setup, close, schema, concurrency, attemptsMax, retryBackoffMs, retryBackoffMaxMs, outageMaxMs, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs, dedupWindowMs, initialPartitions',
+      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onError, onConflict, startAt, order, limits, coalesce, retry, schedules, deadTopic, parkedTopic, laterTopic, execute, check, onFailed, decode, filter, setup, close, schema, concurrency, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs, dedupWindowMs, initialPartitions',
       "m0[1]: topic",
       "m0[1]: execute",
       "m0[1]: onUnknown",
-      "m1: attemptsMax",
+      "m1: concurrency",
       'm2: topic "payments" is already defined by m0[0]',
     ]);
   });
@@ -94,7 +89,7 @@ describe("a definition is refused", () => {
 
 describe("a definition that is accepted", () => {
   test("gets defaults for the options that it does not set", () => {
-    const [type] = resolveTasks([{ name: "m", exported: { ...good, handlerTimeoutMs: 5, attemptsMax: 1 } }]);
+    const [type] = resolveTasks([{ name: "m", exported: { ...good, handlerTimeoutMs: 5 } }]);
     expect(type).toMatchObject({
       ...TASK_DEFAULTS,
       topic: "payments",
@@ -103,16 +98,12 @@ describe("a definition that is accepted", () => {
       onUnknown: "park",
       onError: "retry",
       handlerTimeoutMs: 5,
-      attemptsMax: 1,
+      attemptsMax: 30,
+      retryDelaysMs: [1_000, 10_000, 60_000, 300_000],
       check: null,
     });
     expect(Object.values(TASK_DEFAULTS).every(Number.isFinite)).toBe(true);
     expect(TASK_DEFAULTS.effectSettleMs).toBe(2_000);
-  });
-
-  test("may set a first back-off above the default maximum", () => {
-    const [type] = resolveTasks([{ name: "m", exported: { ...good, retryBackoffMs: 60_000 } }]);
-    expect(type!.retryBackoffMaxMs).toBe(60_000);
   });
 
   test("R19: gets its index by its topic's name, so that all nodes use the same index", () => {

@@ -1,20 +1,18 @@
 import { expect, test } from "bun:test";
 import type { TaskType } from "../../../src/tasks/definition/task-type.ts";
-import { resolveTasks, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
+import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 
 const DAY = 86_400_000;
 const BARE = { topic: "payments", onUnknown: "park", onError: "retry", execute() {} } as const;
 const CHECKED = { ...BARE, check: () => "unknown" };
 const retry = { delaysMs: [DAY, 3 * DAY, 30 * DAY] };
 
-function resolve(exported: object, defaults = TASK_DEFAULTS): TaskType {
-  return resolveTasks([{ name: "tasks.ts", exported }], defaults)[0]!;
+function resolve(exported: object): TaskType {
+  return resolveTasks([{ name: "tasks.ts", exported }])[0]!;
 }
 
-test("`retry` has one attempt more than delays, whatever the node's options say", () => {
-  const node = { ...TASK_DEFAULTS, attemptsMax: 1, retryBackoffMs: DAY, retryBackoffMaxMs: DAY };
-  const expected = { attemptsMax: 4, retryDelaysMs: retry.delaysMs, retryBackoffMs: 200, outageMaxMs: 0 };
-  expect(resolve({ ...CHECKED, retry }, node)).toMatchObject(expected);
+test("`retry` has one attempt more than delays", () => {
+  expect(resolve({ ...CHECKED, retry })).toMatchObject({ attemptsMax: 4, retryDelaysMs: retry.delaysMs });
   expect(resolve({ ...CHECKED, retry: { ...retry, attempts: 30 } }).attemptsMax).toBe(30);
   expect(resolve({ ...CHECKED, retry: { delaysMs: [] } }).attemptsMax).toBe(1);
 });
@@ -31,11 +29,19 @@ test.each([
   [{ retry: { delaysMs: Array(2) } }, "retry.delaysMs[0]: expected a whole number"],
   [{ retry: { ...retry, attempts: Infinity } }, "retry.attempts: expected a whole number from 1 to 255"],
   [{ retry: { ...retry, factor: 2 } }, 'retry: unknown key "factor"'],
-  [{ retry, attemptsMax: 3 }, "attemptsMax: expected none beside retry, which replaces it, got 3"],
-  [{ retry, outageMaxMs: 0 }, "outageMaxMs: expected none beside retry"],
+  [{ order: "key" }, "retry: expected one beside order, got none. A failing task holds up its key"],
   [{ retry: { attempts: 26, delaysMs: [3_600_000] }, order: "key" }, "(a day) in all beside order, got 90000000"],
 ])("a wrong `retry` is refused: case %#", (keys, message) => {
   expect(() => resolve({ ...CHECKED, ...keys })).toThrow(message);
+});
+
+test("each key that `retry` has replaced is refused, all at once, with what to write", () => {
+  const keys = { attemptsMax: 3, retryBackoffMs: 100, retryBackoffMaxMs: 1_000, outageMaxMs: 0 };
+  const violations = Object.keys(keys).map((key) =>
+    expect.stringMatching(`^tasks.ts: ${key}: was removed; .* as in retry: \\{`),
+  );
+  for (const definition of [CHECKED, { ...CHECKED, retry }])
+    expect(() => resolve({ ...definition, ...keys })).toThrow(expect.objectContaining({ violations }));
 });
 
 test("a class's method named `retry` is no policy", () => {
@@ -46,5 +52,5 @@ test("a class's method named `retry` is no policy", () => {
     execute(): void {}
     retry(): void {}
   }
-  expect(resolve(new Payments())).toMatchObject(TASK_DEFAULTS);
+  expect(resolve(new Payments())).toMatchObject({ attemptsMax: 30 });
 });
