@@ -92,7 +92,7 @@ test("variables name the same service as flags, and other readers of options ign
   expect(JSON.stringify(config)).not.toContain(SECRET);
 });
 
-test("without a check: a refused token uses no attempt and is read again, and a 500 parks its task", async () => {
+test("without a check: a refused token is read again, and a 500 parks its task", async () => {
   const dataDir = join(folder.path, "statuses");
   await produce(
     dataDir,
@@ -105,10 +105,10 @@ test("without a check: a refused token uses no attempt and is read again, and a 
     taken.push(String(body));
     return reply(Number(String(body)));
   });
-  const retries = ["--attempts-max", "1", "--retry-backoff-ms", "20", "--effect-settle-ms", "0"];
+  const settle = ["--effect-settle-ms", "0"];
   let log: Promise<string>;
   {
-    await using node = startNode(dataDir, ["--post", service.url, "--post-headers-file", headers, ...retries]);
+    await using node = startNode(dataDir, ["--post", service.url, "--post-headers-file", headers, ...settle]);
     log = node.log;
     await until(() => service.requests.length > 3);
     fileWith("headers", "Authorization: Bearer new\n");

@@ -17,7 +17,7 @@ const TOPICS: Readonly<Record<string, Partial<TaskDefinition>>> = {
   ordered: { order: "key" },
   limited: { limits: { concurrency: 1 } },
   keyed: { limits: { perKey: { concurrency: 1 } } },
-  retried: { retry: { attempts: 5, delaysMs: [19_000] } },
+  retried: { order: "key", retry: { attempts: 5, delaysMs: [19_000] } },
   deep: {},
   bulk: { schedules: NEVER, retry: { attempts: 5, delaysMs: [HOUR_MS] } },
   tenants: { limits: { perKey: { concurrency: 1 } } },
@@ -123,7 +123,7 @@ test.concurrent.each(["ordered", "limited", "keyed"])(
 );
 
 test.concurrent("a retry that waits in place is cancelled, also by the id of its position", async () => {
-  await cell.produce("retried", [{ value: '"fail"' }]);
+  await cell.produce("retried", [{ key: "k", value: '"fail"' }]);
   await waitUntil(
     "the failure",
     async () => (await client.task("retried:0:0")).records[0]?.live?.attempts === 1,

@@ -207,9 +207,9 @@ const withArktype = defineTasks({
   // @ts-expect-error
   execute: ({ payload }) => payload.n satisfies string,
 });
-// @ts-expect-error
 defineTasks<{ n: string }>({
   topic: "t",
+  // @ts-expect-error
   schema: z.object({ n: z.number() }),
   onUnknown: "park",
   onError: "retry",

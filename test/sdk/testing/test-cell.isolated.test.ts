@@ -137,13 +137,13 @@ describe("one cell", () => {
     expect(await cell.run("mails", {}, { id: "i" })).toMatchObject({ result: "parked", attempts: 1 });
   });
 
-  test("a pause that the service asks for uses no attempt", async () => {
+  test("a pause that the service asks for wins over a shorter delay", async () => {
     const attempts: number[] = [];
     handlers.set("j", (_, { attempt }) => {
-      if (attempts.push(attempt) < 3) throw new NothingHappened("busy", { retryAfterMs: 600_000 });
+      if (attempts.push(attempt) < 3) throw new NothingHappened("busy", { retryAfterMs: 2 * DAY });
     });
     const { result, elapsedMs } = await cell.run("mails", {}, { id: "j" });
-    expect([result, attempts, Math.round(elapsedMs / 600_000)]).toEqual(["executed", [1, 1, 1], 2]);
+    expect([result, attempts, Math.round(elapsedMs / DAY)]).toEqual(["executed", [1, 2, 3], 4]);
   });
 
   test("delayed tasks run in the order of their times, none before skip reaches it, and a duplicate once", async () => {
