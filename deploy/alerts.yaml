@@ -1,28 +1,17 @@
 # Prometheus alerting rules for Vouch. Name this file in `rule_files`, and change the thresholds to fit your tasks.
 # Two services can have cells of one name, so the rules also group by `group_id`, `job` and `namespace`.
-# They take `cell` and `group_id` from vouch_cell_info. Nodes of 0.5.0 and older have only vouch_node_info.
+# They take `cell` and `group_id` from vouch_cell_info.
 groups:
   - name: vouch
     rules:
       - alert: VouchNoLeader
         expr: |
           max by (cell, group_id, job, namespace) (
-            (
-              max_over_time(vouch_cell_info{cell_uuid!=""}[1d])
-              # Its leader may be a target of another job.
-              unless on (cell_uuid) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
-              # It may have been made anew, with another UUID.
-              unless on (cell, group_id, job, namespace) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
-              # A cell that has had only older nodes.
-              or on (cell, job, namespace) (
-                max_over_time(vouch_node_info[1d])
-                unless on (cell, job, namespace) max_over_time(vouch_cell_info{cell_uuid!=""}[1d])
-              )
-            )
-            # Its leader may be an older node.
-            unless on (cell, job, namespace) (
-              vouch_node_info and on (job, instance) vouch_in_sync_size unless on (job, instance) vouch_cell_info
-            )
+            max_over_time(vouch_cell_info{cell_uuid!=""}[1d])
+            # Its leader may be a target of another job.
+            unless on (cell_uuid) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
+            # It may have been made anew, with another UUID.
+            unless on (cell, group_id, job, namespace) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
           )
         for: 2m
         labels:
@@ -73,7 +62,7 @@ groups:
           max by (cell, group_id, job, namespace) (
             max_over_time(vouch_recent_crashes[2m])
             * on (job, instance) group_left (cell, group_id) max by (cell, group_id, job, instance) (
-              max_over_time(vouch_cell_info[2m]) or on (job, instance) max_over_time(vouch_node_info[2m])
+              max_over_time(vouch_cell_info[2m])
             )
           ) > 3
         labels:
@@ -102,11 +91,11 @@ groups:
         expr: |
           max by (cell, group_id, job, namespace, topic) (
             vouch_topic_standstill_seconds
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) >= 60
           unless on (cell, group_id, job, namespace, topic) (
             (vouch_topic_running > 0 or increase(vouch_topic_run_seconds_count[2m]) > 0)
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           )
         for: 1m
         labels:
@@ -120,11 +109,11 @@ groups:
         expr: |
           max by (cell, group_id, job, namespace, topic) (
             vouch_topic_oldest_unfinished_seconds
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) > 900
           unless on (cell, group_id, job, namespace, topic) (
             vouch_topic_paused
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) == 1
         for: 5m
         labels:
@@ -138,12 +127,12 @@ groups:
         expr: |
           sum by (cell, group_id, job, namespace, topic) (
             rate(vouch_topic_attempts_failed_total[5m])
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           )
           /
           sum by (cell, group_id, job, namespace, topic) (
             rate(vouch_topic_attempts_total[5m])
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) > 0.5
         for: 10m
         labels:
@@ -158,7 +147,7 @@ groups:
         expr: |
           max by (cell, group_id, job, namespace, topic, kind) (
             max_over_time(vouch_letters_oldest_seconds[5m])
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) > 3600
         labels:
           severity: warning
@@ -171,7 +160,7 @@ groups:
         expr: |
           max by (cell, group_id, job, namespace, topic) (
             vouch_topic_paused
-            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+            * on (job, instance) group_left (cell, group_id) vouch_cell_info
           ) == 1
         for: 12h
         labels:

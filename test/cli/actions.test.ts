@@ -86,7 +86,7 @@ test.each([
 test.each([
   ["limit", "--concurrency=2"],
   ["abort", "a"],
-])("vouch %s says to upgrade a node of 0.4.0", async (action, argument) => {
+])("vouch %s says to upgrade a node that does not know the action", async (action, argument) => {
   const respond = (): never => {
     throw new HttpError(
       400,

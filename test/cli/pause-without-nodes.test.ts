@@ -4,7 +4,6 @@ import { changeDirectly } from "../../src/cli/stored/direct-pause.ts";
 import type { VisitedCell } from "../../src/backends/coordinator/coordinator.ts";
 import type { PausesRecord } from "../../src/backends/coordinator/pauses-record.ts";
 import { INITIAL_PAUSES, INITIAL_TOPIC_LIST } from "../../src/backends/coordinator/records.ts";
-import { PROTOCOL_REVISION } from "../../src/node/peers/wire/limits.ts";
 import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
@@ -45,7 +44,7 @@ test("R25: while no node runs, pause and resume write to the coordinator, and th
 });
 
 test("R25: without a leader but with a registered node, a pause waits until the last in-sync set's leases have expired", async () => {
-  const old = { ...memberInfo("old"), protocolRevision: PROTOCOL_REVISION };
+  const old = memberInfo("old");
   // The replaced leader obeys at once, but may just have given a lease to a node that has lost its registration.
   let record: PausesRecord = { ...INITIAL_PAUSES, confirmed: [[`old/${old.bootId}`, 1]] };
   const cell: VisitedCell = {

@@ -19,7 +19,7 @@ function serve(nodeId: string, asked: string[], answer?: () => Response | Promis
     port: 0,
     fetch: (request) => {
       const { pathname, searchParams } = new URL(request.url);
-      // As a node of an older release.
+      // This node tells no story, so the command merges the answers itself.
       if (pathname !== "/task") return Response.json({ error: "not found" }, { status: 404 });
       const [id, topic] = ["id", "topic"].map((name) => searchParams.get(name) ?? "") as [string, string];
       asked.push(topic === "" ? id : `${id} in ${topic}`);

@@ -37,7 +37,7 @@ export interface HistoryPage {
   /** Missing if there are none, or if the request filters by outcome. */
   readonly pauses?: readonly PauseEntry[];
   readonly next: HistoryCursor | null;
-  /** Set if the request had `newest`. Nodes of release 0.1.0 ignore that parameter, and page forwards. */
+  /** Set if the request had `newest`. A command of 0.10.0 looks for it. */
   readonly backwards?: true;
 }
 

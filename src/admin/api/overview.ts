@@ -59,7 +59,7 @@ export interface TopicOverview {
   > | null;
   /**
    * The unfinished tasks that have failed or are in doubt, and go on by themselves. This field and the next two are
-   * missing if they are unknown, as beside a node of 0.9.0.
+   * missing if they are unknown.
    */
   readonly retrying?: number;
   /** How many of them wait for their time among `open.delayed`. The others are among `left` and `keyBacklog`. */
@@ -76,8 +76,7 @@ export interface TopicOverview {
    * Throughput over up to an hour, the oldest point first: tasks that `ended` and attempts that `failed`, per minute.
    */
   readonly curve: { readonly stepMs: number; readonly ended: readonly number[]; readonly failed: readonly number[] };
-  /** Missing in the overview of a node of an older release. */
-  readonly times?: TopicTimes;
+  readonly times: TopicTimes;
 }
 
 /** How long a topic's tasks took in the whole cell, in the last `periodMs`. That is at most an hour. */
@@ -87,8 +86,8 @@ export interface TopicTimes {
   readonly waits: Percentiles | null;
   /** The attempts, however they ended; null if none has. */
   readonly runs: Percentiles | null;
-  /** The nodes whose tasks are left out, because they are of an older release. */
-  readonly withoutNodes: readonly string[];
+  /** The dashboard of 0.10.0 fails without this field. */
+  readonly withoutNodes: readonly [];
 }
 
 export interface Percentiles {

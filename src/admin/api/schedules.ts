@@ -12,7 +12,7 @@ export interface ScheduleStatus {
   readonly isCurrent: boolean;
   /** Only while ticks are skipped. `by`: the id of the unfinished tick. `skipped`: how many in a row. */
   readonly blocked?: { readonly by: string; readonly skipped: number };
-  /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
+  /** How many ticks this node has skipped since its start. Not in the overview. */
   readonly skippedTotal?: number;
   /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
   readonly runs?: readonly ScheduleRun[];
@@ -26,8 +26,7 @@ export interface ScheduleRun {
   /** The scheduled time, in ISO 8601. */
   readonly at: string;
   /**
-   * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or a node of an older
-   * release has left it out.
+   * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or has no note of it.
    */
   readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
 }
@@ -52,10 +51,10 @@ export interface TopicSchedule extends ScheduleStatus {
 }
 
 interface Reporter {
-  readonly topicStatus?: readonly { readonly topic: string; readonly schedules?: readonly ScheduleStatus[] }[];
+  readonly topicStatus: readonly { readonly topic: string; readonly schedules?: readonly ScheduleStatus[] }[];
 }
 
-export function schedulesOfNode({ topicStatus = [] }: Reporter): readonly TopicSchedule[] {
+export function schedulesOfNode({ topicStatus }: Reporter): readonly TopicSchedule[] {
   return topicStatus.flatMap(({ topic, schedules = [] }) => schedules.map((schedule) => ({ topic, ...schedule })));
 }
 

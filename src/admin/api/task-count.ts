@@ -6,7 +6,7 @@ export const COUNT_PATH = "/list/count";
 export const COUNT_HEARTBEAT_MS = 1_000;
 /**
  * The command asks for this type in `Accept`. Each heartbeat is then a line with a JSON string that says how far the
- * count is. A node of 0.9.0 sends its empty lines all the same.
+ * count is.
  */
 export const COUNT_WITH_PROGRESS = "application/x-vouch-progress";
 

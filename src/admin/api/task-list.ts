@@ -9,7 +9,6 @@ export type ListState = (typeof LIST_STATES)[number];
 
 /**
  * "retrying" is a list, but no state of its own. Each of its tasks is also on the list of its state, with `isRetrying`.
- * A node of 0.9.0 refuses it.
  */
 export const LIST_NAMES = ["running", "waiting", "retrying", "delayed", "in-doubt", "finished"] as const;
 export type ListName = (typeof LIST_NAMES)[number];
@@ -21,7 +20,7 @@ export interface ListRequest {
   /** "" for all topics. */
   readonly topic: string;
   readonly state: ListName;
-  /** Leaves the retrying tasks out of the list of a state. A node of 0.9.0 ignores it. */
+  /** Leaves the retrying tasks out of the list of a state. */
   readonly without?: "retrying";
   /** What the task ids begin with. */
   readonly prefix: string;

@@ -42,7 +42,7 @@ export interface SearchPage extends Omit<ListPage, "tasks"> {
   readonly tasks: readonly FoundTask[];
   /** How many records this page has looked at. */
   readonly records: number;
-  /** Only if nothing has matched: a few keys of each topic that was read. A node of 0.4.0 sends none. */
+  /** Only if nothing has matched: a few keys of each topic that was read. */
   readonly sampleKeys?: readonly SampleKey[];
 }
 

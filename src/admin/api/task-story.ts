@@ -6,7 +6,6 @@ import type { DisplayOutcome } from "./task-end.ts";
 import type { ListState } from "./task-list.ts";
 import type { RelatedTask, TaskDetails } from "./task-runs.ts";
 
-/** Nodes of older releases report neither the details nor `sent`. */
 export interface TaskStory extends TaskReport, Partial<TaskDetails> {
   /** The task's original records in its topic, as far as Kafka still has them. The oldest first. */
   readonly sent?: readonly SentRecord[];

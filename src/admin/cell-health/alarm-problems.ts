@@ -6,7 +6,7 @@ import { listText } from "../text/words.ts";
 import { ALARMS, type AlarmSummary } from "./alarm-table.ts";
 import type { ProblemWithCost } from "./problem.ts";
 
-/** For an alarm from a node of another release, whose name is unknown here or is not reported. */
+/** For an alarm from a node of a later release, whose name is unknown here. */
 const OTHER: AlarmSummary = { level: "warning", headline: "An alarm is raised on {nodes}", advice: "" };
 const UNNAMED = "other";
 
@@ -34,12 +34,7 @@ export function alarmProblems(
   tasksIn: (topics: readonly string[]) => number,
   errorsOf: (messageByTopic: ReadonlyMap<string, string>) => string,
 ): ProblemWithCost[] {
-  const all = answered.flatMap(({ nodeId, alarms, raised }) =>
-    (raised ?? alarms.map((message) => ({ alarm: UNNAMED, subject: "", message }))).map((each) => ({
-      ...each,
-      nodeId,
-    })),
-  );
+  const all = answered.flatMap(({ nodeId, raised }) => raised.map((each) => ({ ...each, nodeId })));
   const byName = Map.groupBy(all, ({ alarm }): string => (Object.hasOwn(ALARMS, alarm) ? alarm : UNNAMED));
   return [...Object.entries(ALARMS), [UNNAMED, OTHER] as const].flatMap(([name, { level, headline, advice }]) => {
     const raised = byName.get(name);
@@ -68,7 +63,7 @@ export function alarmProblems(
 /** Whether a partition of the topic has an owner without the alarm `topic-fails`. */
 function worksElsewhere(topic: string, answered: readonly NodeStatus[]): boolean {
   return answered.some(
-    ({ core, topics, raised = [] }) =>
+    ({ core, topics, raised }) =>
       core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic) &&
       !raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic),
   );

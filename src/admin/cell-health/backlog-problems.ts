@@ -51,7 +51,7 @@ export function backlogProblems(overview: TopicOverview, facts: CellFacts, censu
 /** Null unless tasks wait on a node that uses all the slots that slow start has allowed so far. */
 function slowStartText(topic: string, { answered }: Census): string | null {
   const held = answered.flatMap(({ nodeId, topicStatus }) => {
-    const status = topicStatus?.find((each) => each.topic === topic);
+    const status = topicStatus.find((each) => each.topic === topic);
     if (status === undefined) return [];
     const { slots, currentSlots = slots, running, runnable } = status;
     const isHeld = currentSlots < slots && running >= BUSY_SHARE * currentSlots && runnable > currentSlots;

@@ -16,11 +16,10 @@ export interface NodeSamples extends History {
   readonly incarnation: string;
   /** The tasks that keep partitions from being committed further. */
   readonly holdUps: NodeBlockers;
-  /** 0.4.0 and older report none. */
   readonly errors?: readonly CommonError[] | undefined;
-  /** Of the topics whose last check gave no answer. 0.6.0 and older report none. */
+  /** Of the topics whose last check gave no answer. */
   readonly checkErrors?: readonly Omit<CommonError, "share">[] | undefined;
-  /** The last two of each topic that has `retry`. 0.6.0 and older lack this field and the next. */
+  /** The last two of each topic that has `retry`. */
   readonly failedTasks?: readonly { readonly topic: string; readonly task: string; readonly agoMs: number }[];
   /** Of the partitions in which tasks wait. */
   readonly backlogs?: readonly PartitionBacklog[];
@@ -124,7 +123,7 @@ function findUnowned(answered: readonly NodeStatus[]): ReadonlyMap<string, reado
   return unowned;
 }
 
-/** undefined for a node of an older release, which keeps no samples. */
+/** undefined if only the node's status is known. */
 export function historyOf({ histories }: CellFacts, { core }: NodeStatus): NodeHistory | undefined {
   return histories.find(({ status }) => status.core.incarnation === core.incarnation);
 }

@@ -1,7 +1,4 @@
-/**
- * Computes the `Overview` of a cell from the statuses and samples of its nodes. Nodes of older releases lack some
- * fields, and contribute what they have.
- */
+/** Computes the `Overview` of a cell from the statuses and samples of its nodes. */
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { CellView } from "../requests/cell-status.ts";
 import { ownEntry, type NodeStatus } from "../api/node-status.ts";
@@ -50,8 +47,8 @@ function assessCell(facts: CellFacts, census: Census, rates: Rates): Summary & P
 
 /** Whether a topic is no longer in use: no node has had its handler in the last hour, and it was deleted in Kafka. */
 function isRetired(topic: string, { histories }: CellFacts, { answered, absent }: Census): boolean {
-  const uses = ({ topicStatus }: NodeStatus): boolean => topicStatus?.some((each) => each.topic === topic) ?? true;
-  const finds = ({ unhandledTopics }: NodeStatus): boolean => unhandledTopics?.includes(topic) ?? true;
+  const uses = ({ topicStatus }: NodeStatus): boolean => topicStatus.some((each) => each.topic === topic);
+  const finds = ({ unhandledTopics }: NodeStatus): boolean => unhandledTopics.includes(topic);
   return (
     absent.length === 0 &&
     !answered.some((node) => uses(node) || finds(node)) &&
@@ -59,10 +56,10 @@ function isRetired(topic: string, { histories }: CellFacts, { answered, absent }
   );
 }
 
-function topicOverview(topic: string, facts: CellFacts, census: Census, rates: Rates): TopicOverview {
+function topicOverview(topic: string, facts: CellFacts, census: Census, rates: Rates): Omit<TopicOverview, "times"> {
   const { answered } = census;
   // Each node's own numbers for the topic.
-  const shares = answered.flatMap(({ topicStatus = [] }) => topicStatus.filter((share) => share.topic === topic));
+  const shares = answered.flatMap(({ topicStatus }) => topicStatus.filter((share) => share.topic === topic));
   const sum = (field: "backlog" | "running" | "slots"): number => shares.reduce((all, each) => all + each[field], 0);
   const [oldest = null] = shares.flatMap((share) => share.oldest ?? []).sort((a, b) => b.ageMs - a.ageMs);
   const left = sum("backlog") + unreportedBacklog(topic, facts, census);
@@ -100,26 +97,22 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
 }
 
 /**
- * Returns the part of a topic's backlog that no `TopicStatus` includes: the lag of partitions whose owner is of an
- * older release, and the last known lag of those whose owner does not respond.
+ * Returns the part of a topic's backlog that no `TopicStatus` includes: the last known lag of the partitions whose
+ * owner does not respond.
  */
 function unreportedBacklog(topic: string, { histories }: CellFacts, { answered, absent, unowned }: Census): number {
   const lags = new Map<PartitionId, number>();
-  const note = ({ topics, core }: NodeStatus, counts: (partitionId: PartitionId) => boolean): void => {
-    for (const { pid: partitionId, position, logEnd } of core.partitions) {
-      if (topics[topicIndexOf(partitionId)] === topic && counts(partitionId))
-        lags.set(partitionId, Math.max(0, logEnd - position));
-    }
-  };
   // A node outside of the consumer group still reports the backlog of its former partitions, which must not be counted
   // twice.
   if ((unowned.has(topic) || absent.length > 0) && answered.every(({ groupJoined }) => groupJoined)) {
     const owned = ownedBy(answered);
     // A history's `uptimeMs` goes on after its node is gone, so the difference is the age of its last status.
     const stalestFirst = histories.toSorted((a, b) => b.uptimeMs - b.status.uptimeMs - a.uptimeMs + a.status.uptimeMs);
-    for (const { status } of stalestFirst) note(status, (partitionId) => !owned.has(partitionId));
+    for (const { status } of stalestFirst)
+      for (const { pid: partitionId, position, logEnd } of status.core.partitions)
+        if (status.topics[topicIndexOf(partitionId)] === topic && !owned.has(partitionId))
+          lags.set(partitionId, Math.max(0, logEnd - position));
   }
-  for (const status of answered) if (status.topicStatus === undefined) note(status, () => true);
   return [...lags.values()].reduce((sum, lag) => sum + lag, 0);
 }
 

@@ -37,8 +37,8 @@ export function longWaitProblems(overview: TopicOverview, facts: CellFacts, cens
     const [why, repair] = DESCRIPTIONS[cause] ?? DOUBT;
     const time = durationText(Math.max(...same.map(({ forMs }) => forMs)));
     const withinMs = Math.min(...same.map((each) => each.withinMs));
-    // Without a check, a task in doubt is not retrying. And a node of 0.9.0 has no such list.
-    const areRetrying = cause !== "doubt" && overview.retrying !== undefined;
+    // Without a check, a task in doubt is not retrying.
+    const areRetrying = cause !== "doubt";
     const lists = areRetrying ? "retrying" : [...new Set(same.map(({ list }) => list))].sort().join();
     return {
       level: "warning",

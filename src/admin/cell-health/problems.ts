@@ -122,7 +122,7 @@ function cellTopicProblems({ missingTopic, members }: CellFacts): Problem[] {
 /** The nodes that do not hear their leader, although both run. The moment after an ordinary election does not count. */
 function findUnlinked({ answered }: Census): NodeStatus[] {
   const leaders = answered.flatMap(({ core }) => (core.leaderStatus === null ? [] : core.incarnation));
-  const suspicions = answered.flatMap(({ core }) => core.suspicions ?? []).filter(({ agoMs }) => agoMs < AFTERMATH_MS);
+  const suspicions = answered.flatMap(({ core }) => core.suspicions).filter(({ agoMs }) => agoMs < AFTERMATH_MS);
   return answered.filter(({ nodeId, core, uptimeMs }) => {
     const hasLasted = core.leaseRemainingMs <= 0 || suspicions.some((each) => each.nodeId === nodeId);
     return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && LACKS_LINK.test(core.waitingFor);
@@ -145,7 +145,7 @@ function leaderProblems(census: Census): Problem[] {
   const { answered } = census;
   if (answered.length === 0)
     return [problem("error", "No node answers", "Look whether the nodes run, and at their logs.")];
-  if (hasLeader(census) || answered.some(({ raised }) => raised?.some(({ alarm }) => alarm === "too-few-nodes")))
+  if (hasLeader(census) || answered.some(({ raised }) => raised.some(({ alarm }) => alarm === "too-few-nodes")))
     return [];
   if (answered.every(waitsForCoordinator))
     return [problem("error", "No task starts: the coordinator cannot be reached", COORDINATOR_ADVICE)];
@@ -162,15 +162,15 @@ function journalReadProblems({ answered }: Census): Problem[] {
   const leader = answered.find(({ core }) => core.leaderStatus?.active === true);
   if (leader?.journalReadPercent === undefined) return [];
   // A read that fails does not end by itself, and its alarm says what to do.
-  if (leader.raised?.some(({ alarm }) => alarm === "journal") === true) return [];
+  if (leader.raised.some(({ alarm }) => alarm === "journal")) return [];
   const text = `Tasks with an id wait: the leader ${leader.nodeId} has read ${leader.journalReadPercent} % of the journal`;
   return [problem("warning", text, "This ends by itself. In a deploy, wait for each node's /readyz.")];
 }
 
-/** Reports the stopped partitions that have no alarm, as on a node of an older release. */
+/** Reports the stopped partitions that have no alarm yet. */
 function stoppedProblems({ answered }: Census): Problem[] {
   const stopped = answered.flatMap((node) =>
-    stoppedPartitions(node).filter(({ name }) => !node.raised?.some(({ subject }) => subject === name)),
+    stoppedPartitions(node).filter(({ name }) => !node.raised.some(({ subject }) => subject === name)),
   );
   if (stopped.length === 0) return [];
   const text = `${listText(stopped.map(({ name }) => name))} stopped`;
@@ -193,10 +193,10 @@ function absenceProblems({ absent, gone }: Census): Problem[] {
 }
 
 function crashProblem({ lost, members }: CellFacts, { answered }: Census): Problem | undefined {
-  // Each source can lack crashes: `lost` has only what this node has seen, and `crashes` omits nodes of older releases.
+  // Each source can lack crashes: `lost` has only what this node has seen, and `crashes` only what is stored already.
   // So for each node, the source with the most crashes is used.
   const byNode = new Map<string, readonly Crash[]>();
-  for (const source of [lost, ...answered.map(({ crashes = [] }) => crashes)])
+  for (const source of [lost, ...answered.map(({ crashes }) => crashes)])
     for (const [nodeId, own] of Map.groupBy<string, Crash>(source, (each) => each.nodeId))
       if (own.length > (byNode.get(nodeId)?.length ?? 0)) byNode.set(nodeId, own);
   const all = [...byNode.values()].flat();

@@ -144,7 +144,7 @@ function sumsByAge(histories: readonly History[], stepMs: number, steps: number)
       for (let step = Math.floor(newestMs / stepMs); step < steps && step * stepMs < oldestMs; step++) {
         const overlapMs = Math.min(oldestMs, (step + 1) * stepMs) - Math.max(newestMs, step * stepMs);
         const share = overlapMs / (oldestMs - newestMs);
-        for (const { topic, ended, executed, dead = 0, parked = 0, failed, fall } of topics) {
+        for (const { topic, ended, executed, dead, parked, failed, fall } of topics) {
           let series = byTopic.get(topic);
           if (series === undefined) byTopic.set(topic, (series = emptySeries(steps)));
           series.ended[step]! += share * ended;

@@ -55,7 +55,7 @@ export function readinessNotes(node: NodeStatus | null): readonly string[] {
   return [...standby, ...reading, ...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
 }
 
-function messagesOf({ raised = [] }: NodeStatus, name: AlarmName): readonly string[] {
+function messagesOf({ raised }: NodeStatus, name: AlarmName): readonly string[] {
   return raised.filter(({ alarm }) => alarm === name).map(({ message }) => message);
 }
 

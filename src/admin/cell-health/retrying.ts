@@ -7,8 +7,7 @@ type RetryingFields = Pick<TopicOverview, "retrying" | "retryingDelayed" | "retr
 /** Returns no field if a part is unknown. A part is never shown as the whole. */
 export function countRetrying(topic: string, { answered, absent }: Census): RetryingFields {
   if (absent.some(({ kind }) => kind === "hidden")) return {};
-  if (answered.some(({ retrying, topics }) => retrying === undefined && topics.includes(topic))) return {};
-  const shares = answered.flatMap(({ retrying = [] }) => retrying.filter((each) => each.topic === topic));
+  const shares = answered.flatMap(({ retrying }) => retrying.filter((each) => each.topic === topic));
   // While the partition moves, two nodes can report it.
   const delayed = shares.find(({ isDelayed }) => isDelayed)?.count ?? null;
   if (delayed === null) return {};

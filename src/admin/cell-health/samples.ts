@@ -16,18 +16,17 @@ export interface TopicSample {
    */
   readonly ended: number;
   readonly executed: number;
-  /** Nodes of older releases report neither `dead` nor `parked`. */
-  readonly dead?: number;
-  readonly parked?: number;
+  readonly dead: number;
+  readonly parked: number;
   /** Failed attempts, not tasks. */
   readonly failed: number;
   /**
    * By how much the backlog fell; negative if it rose. 0 after a rebalance, which only moves a backlog between nodes.
    */
   readonly fall: number;
-  /** What the histograms of waits and of runs have gained. Nodes of older releases report neither. */
-  readonly waits?: BucketCounts;
-  readonly runs?: BucketCounts;
+  /** What the histograms of waits and of runs have gained. */
+  readonly waits: BucketCounts;
+  readonly runs: BucketCounts;
 }
 
 /** The buckets of a histogram that are not empty. */
@@ -60,7 +59,7 @@ export interface Reading {
   readonly topics: ReadonlyMap<string, TopicReading>;
 }
 
-interface TopicReading extends Omit<Required<TopicSample>, "topic" | "fall" | "waits" | "runs"> {
+interface TopicReading extends Omit<TopicSample, "topic" | "fall" | "waits" | "runs"> {
   /** The counts of the histograms. */
   readonly waits: readonly number[];
   readonly runs: readonly number[];
@@ -71,12 +70,12 @@ interface TopicReading extends Omit<Required<TopicSample>, "topic" | "fall" | "w
 }
 
 export function takeReading(
-  { uptimeMs, topics, topicStatus = [], keyBacklogs, core, raised }: NodeStatus,
+  { uptimeMs, topics, topicStatus, keyBacklogs, core, raised }: NodeStatus,
   cpuMs: number,
 ): Reading {
   const owned = Map.groupBy(core.partitions, ({ pid: partitionId }) => topics[topicIndexOf(partitionId)]);
   const readings = topicStatus.map((status) => {
-    const { topic, executed, dropped, redelivered = 0, dead, parked, failedAttempts } = status;
+    const { topic, executed, dropped, redelivered, dead, parked, failedAttempts } = status;
     const share = (owned.get(topic) ?? []).map(({ pid: partitionId }) => partitionId).sort((a, b) => a - b);
     const ended = executed + dropped - redelivered + dead + parked;
     // The tasks that wait in `<topic>.later` for the limits of their keys. The node that reports them can change, and

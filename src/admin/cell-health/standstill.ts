@@ -39,21 +39,20 @@ export function standstillProblem(
   };
 }
 
-/** Whether the topic's whole backlog waits for limits or snoozes. A node of 0.4.0 or older does not say so. */
+/** Whether the topic's whole backlog waits for limits or snoozes. */
 export function waitsAsPlanned(topic: string, { answered }: Census): boolean {
   const shares = answered.flatMap((node) => shareOf(node, topic) ?? []).filter(({ backlog }) => backlog > 0);
   return shares.length > 0 && shares.every((share) => share.waitsAsPlanned === true);
 }
 
 function shareOf({ topicStatus }: NodeStatus, topic: string): TopicStatus | undefined {
-  return topicStatus?.find((share) => share.topic === topic);
+  return topicStatus.find((share) => share.topic === topic);
 }
 
-/** It goes by the node's samples, which 0.4.0 has too. */
 function mayHaveWorked(node: NodeStatus, topic: string, facts: CellFacts): boolean {
   const history = historyOf(facts, node);
   if (history === undefined) return true;
   return recentSamples(history, topic, STANDSTILL_MS).some(
-    ({ executed, failed, dead = 0, parked = 0, runs = [] }) => executed + failed + dead + parked + runs.length > 0,
+    ({ executed, failed, dead, parked, runs }) => executed + failed + dead + parked + runs.length > 0,
   );
 }

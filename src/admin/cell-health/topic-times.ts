@@ -10,41 +10,39 @@ import { type BucketCounts, KEPT_MS } from "./samples.ts";
 interface Sums {
   readonly waits: Float64Array;
   readonly runs: Float64Array;
-  readonly withoutNodes: Set<string>;
 }
 
 /** Adds up the samples once, and returns a function that gives the times of any topic. */
 export function topicTimes(histories: readonly NodeHistory[]): (topic: string) => TopicTimes {
   const byTopic = new Map<string, Sums>();
   let periodMs = 0;
-  for (const { uptimeMs, samples, status } of histories)
+  for (const { uptimeMs, samples } of histories)
     for (const { fromMs, toMs, topics } of samples) {
       if (uptimeMs - toMs >= KEPT_MS) continue;
       periodMs = Math.min(KEPT_MS, Math.max(periodMs, Math.round(uptimeMs - fromMs)));
       for (const { topic, waits, runs } of topics) {
         const sums = byTopic.getOrInsertComputed(topic, emptySums);
-        if (runs === undefined) sums.withoutNodes.add(status.nodeId);
         add(sums.waits, waits);
         add(sums.runs, runs);
       }
     }
   return (topic) => {
-    const { waits, runs, withoutNodes } = byTopic.get(topic) ?? emptySums();
+    const { waits, runs } = byTopic.get(topic) ?? emptySums();
     return {
       periodMs,
       waits: percentiles(waits, WAIT_BOUNDS_MS),
       runs: percentiles(runs, RUN_BOUNDS_MS),
-      withoutNodes: [...withoutNodes].sort(),
+      withoutNodes: [],
     };
   };
 }
 
 function emptySums(): Sums {
   const waits = new Float64Array(WAIT_BOUNDS_MS.length + 1);
-  return { waits, runs: new Float64Array(RUN_BOUNDS_MS.length + 1), withoutNodes: new Set() };
+  return { waits, runs: new Float64Array(RUN_BOUNDS_MS.length + 1) };
 }
 
-function add(sums: Float64Array, counts: BucketCounts = []): void {
+function add(sums: Float64Array, counts: BucketCounts): void {
   for (const [bucket, count] of counts) sums[bucket]! += count;
 }
 

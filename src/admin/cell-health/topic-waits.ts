@@ -80,7 +80,7 @@ function blockerTexts(topic: string, facts: CellFacts, { answered }: Census): st
 
 /** Nodes whose reasons differ only in numbers share a line. */
 function schedulerTexts(topic: string, { answered }: Census): string[] {
-  const waits = answered.flatMap(({ nodeId, topics, core: { topicWaits = [] } }) =>
+  const waits = answered.flatMap(({ nodeId, topics, core: { topicWaits } }) =>
     topicWaits
       .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && wait.waitsFor !== TURN_WAIT)
       .map(({ waitsFor }) => ({ nodeId, waitsFor })),

@@ -10,7 +10,7 @@ import { isLoopback } from "../../util/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import { ANSWERED, CONNECTION_CLOSED_TEXT, NO_ANSWER } from "../../util/released-texts.ts";
 
-/** Values of `NodeReply.refusal`. A node of an older release responds so to a parameter or a route that it lacks. */
+/** Values of `NodeReply.refusal`. */
 export const BAD_REQUEST = 400;
 export const NOT_FOUND = 404;
 

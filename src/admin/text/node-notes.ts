@@ -5,13 +5,13 @@ import { limitedText } from "./operator-limits.ts";
 import { ageText } from "./words.ts";
 import type { NodeStatus } from "../api/node-status.ts";
 
-export function pauseTexts({ pauses = {} }: NodeStatus): readonly string[] {
+export function pauseTexts({ pauses }: NodeStatus): readonly string[] {
   return Object.entries(pauses).map(([topic, { by, why, at }]) =>
     escapeText(`${topic}: paused by ${by} at ${at.slice(0, 19)}Z: ${why}`),
   );
 }
 
-export function limitTexts({ operatorLimits = {} }: NodeStatus): readonly string[] {
+export function limitTexts({ operatorLimits }: NodeStatus): readonly string[] {
   return Object.entries(operatorLimits).map(([topic, limit]) =>
     escapeText(`${topic}: ${limitedText(limit)} by ${limit.by} at ${limit.at.slice(0, 19)}Z`),
   );
@@ -24,7 +24,7 @@ export function topicWaitTexts(status: NodeStatus): readonly string[] {
 
 /** The same for several nodes: one sentence for each topic and reason. */
 export function cellWaitTexts(nodes: readonly NodeStatus[]): readonly string[] {
-  const waits = nodes.flatMap(({ topics, core: { topicWaits = [] } }) =>
+  const waits = nodes.flatMap(({ topics, core: { topicWaits } }) =>
     topicWaits.filter(({ waiting }) => waiting > 0).map((wait) => ({ ...wait, topic: topics[wait.topic] ?? "?" })),
   );
   return [...Map.groupBy(waits, ({ topic, waitsFor }) => `${topic} ${waitsFor}`).values()].map((same) => {
@@ -34,7 +34,7 @@ export function cellWaitTexts(nodes: readonly NodeStatus[]): readonly string[] {
   });
 }
 
-export function dedupWindowTexts({ dedupWindows = [] }: NodeStatus): readonly string[] {
+export function dedupWindowTexts({ dedupWindows }: NodeStatus): readonly string[] {
   return dedupWindows.map(({ topic, ids, ageMs, isFull }) => {
     const text = `${topic}: remembers ${countText(ids)} task ${ids === 1 ? "id" : "ids"} of the last ${ageText(ageMs)}`;
     return isFull ? `${text}, and forgets older ones` : text;

@@ -42,7 +42,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
   const nodes = view.members.filter(({ nodeId }) => (only ?? nodeId) === nodeId);
   const parts = [summary(view, leader, answered), table(NODE_HEADINGS, nodes.map(nodeRow), TERMINAL_COLUMNS)];
   const rows = partitionRows(view, leader, answered);
-  const shares = answered.flatMap(({ topicStatus = [] }) => topicStatus);
+  const shares = answered.flatMap(({ topicStatus }) => topicStatus);
   const callTopics = new Set(shares.flatMap(({ topic, failuresOf }) => (failuresOf ? topic : [])));
   const hasOnlyFinishedCalls = ({ topics, partitionId, lag, state }: PartitionRow): boolean =>
     callTopics.has(topics[topicIndexOf(partitionId)]!) && lag === 0 && state === "";
@@ -86,7 +86,7 @@ export function notesText({ members }: CellView, problems: readonly Problem[]): 
 
 /** A problem quotes one message of its alarm. These are the messages about the alarm's other subjects. */
 function furtherAlarmNotes(answered: readonly NodeStatus[], problems: readonly Problem[]): string[] {
-  const alarms = answered.flatMap(({ raised = [] }) => raised);
+  const alarms = answered.flatMap(({ raised }) => raised);
   const bySubject = Map.groupBy(alarms, ({ alarm, subject, message }) =>
     alarm === "later" ? withoutLaterTopic(message) : `${alarm} ${subject}`,
   );
@@ -162,7 +162,7 @@ function memberNotes({ nodeId, url, status, error }: MemberStatus): string[] {
   if (checksWaiting > 0) {
     notes.push(`${nodeId}: ${checksWaiting} tasks in doubt wait for their check; ${checksRunning} checks run`);
   }
-  for (const suspicion of status.core.suspicions ?? [])
+  for (const suspicion of status.core.suspicions)
     notes.push(`${nodeId}: ${ageText(suspicion.agoMs)} ago, it ${suspicionText(suspicion)}`);
   if (status.core.waitingFor !== "") notes.push(`${nodeId}: ${status.core.waitingFor}`);
   else if (!groupJoined && groupTrouble !== "") notes.push(`${nodeId}: not in the consumer group: ${groupTrouble}`);
@@ -183,7 +183,7 @@ function sharedAlarmNotes({ members }: CellView): string[] {
 
 /** One note for each cause. A broker that is down raises the alarm `later` for every topic. */
 function laterAlarmNotes(answered: readonly NodeStatus[]): string[] {
-  const alarms = answered.flatMap(({ nodeId, raised = [] }) =>
+  const alarms = answered.flatMap(({ nodeId, raised }) =>
     raised.flatMap(({ alarm, message }) => (alarm === "later" ? { nodeId, message } : [])),
   );
   return [...Map.groupBy(alarms, ({ message }) => withoutLaterTopic(message)).values()].map((same) => {
@@ -195,7 +195,6 @@ function laterAlarmNotes(answered: readonly NodeStatus[]): string[] {
 
 /** Stopped partitions and the alarm `later` have notes of their own. */
 function alarmNotes(status: NodeStatus): readonly string[] {
-  if (status.raised === undefined) return status.alarms;
   const stopped = stoppedPartitions(status);
   const shown = status.raised.filter(
     ({ alarm, subject, message }) =>
@@ -225,7 +224,7 @@ function partitionRows(
   leader: NodeStatus | null,
   answered: readonly NodeStatus[],
 ): PartitionRow[] {
-  const rows = answered.flatMap(({ nodeId, topics, core, pauses = {} }) =>
+  const rows = answered.flatMap(({ nodeId, topics, core, pauses }) =>
     core.partitions.map(({ pid: partitionId, fetchPosition, position, logEnd, stopped, paused }): PartitionRow => ({
       partitionId,
       topics,
@@ -316,8 +315,8 @@ function unownedNotes(rows: readonly PartitionRow[], answered: readonly NodeStat
 
 /** Names the topics without a handler. One that has unfinished records is left out, because it has an alarm. */
 function unhandledNotes(answered: readonly NodeStatus[]): string[] {
-  const alarms = answered.flatMap(({ raised = [] }) => raised).filter(({ alarm }) => alarm === "no-handler");
-  return [...new Set(answered.flatMap(({ unhandledTopics = [] }) => unhandledTopics))]
+  const alarms = answered.flatMap(({ raised }) => raised).filter(({ alarm }) => alarm === "no-handler");
+  return [...new Set(answered.flatMap(({ unhandledTopics }) => unhandledTopics))]
     .filter((topic) => !alarms.some(({ subject }) => subject === topic))
     .map((topic) => `${topic}: no node has a handler for this topic`);
 }
@@ -336,8 +335,7 @@ function waitingNotes(answered: readonly NodeStatus[]): string[] {
 function dropNotes(answered: readonly NodeStatus[]): string[] {
   const reasons = Object.keys(NO_RUN_REASONS) as NoRunReason[];
   return reasons.flatMap((reason) => {
-    // Nodes of older releases lack some reasons.
-    const count = answered.reduce((sum, { core }) => sum + (core.tasksDropped[reason] || 0), 0);
+    const count = answered.reduce((sum, { core }) => sum + core.tasksDropped[reason], 0);
     if (count === 0 || reason === "redelivered") return [];
     return [`since the nodes started: ${tasksNotRun(count, reason)}`];
   });

@@ -92,7 +92,7 @@ export function missingRunsText({ records, runs }: TaskStory): string {
   );
   const missing = Math.max(0, ...counts) - runs.filter(({ kind }) => kind === "run").length;
   if (missing <= 0) return "";
-  return `${counted(missing, "more run")} cannot be shown: details are missing from the middle of a long series, after a restart, and from nodes of an older release`;
+  return `${counted(missing, "more run")} cannot be shown: details are missing from the middle of a long series, and after a restart`;
 }
 
 /**

@@ -194,7 +194,7 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
 
 /**
  * The texts in JSON begin with the outcome "later" for every task that has moved to `<topic>.later`. People read
- * "retrying", "hanging" or "delayed". It works on the text, because that can come from a node of any release.
+ * "retrying", "hanging" or "delayed". It works on the text, because that can come from another node.
  */
 export function plainOutcome(text: string): string {
   // The text of a record has the time of its row before the outcome.

@@ -23,7 +23,7 @@ export interface Headline {
   readonly tone: "good" | "warning" | "error" | "busy" | "plain";
 }
 
-/** A node of an older release gives only the report. */
+/** If no node tells the story, there is only the report. */
 export type ToldTask = TaskReport & Partial<TaskStory>;
 
 const NOTHING_TO_DO = "there is nothing to do";
@@ -71,7 +71,6 @@ function ofLive({ nodes }: ToldTask, record: TaskRecordReport): Headline {
     return { word: "in doubt", rest: `, because ${holder} has it and does not answer: ${waits}.`, tone: "warning" };
   if (record.stopped) return { word: "stopped", rest: `, with no further attempt: ${waits}.`, tone: "warning" };
   const isInDoubt = record.state !== "in-flight";
-  // A node of an older release does not say whether a task is retrying.
   const views = nodes.flatMap(({ answer }) => answer?.records ?? []).filter(({ topic }) => topic === record.topic);
   if (views.some(({ own }) => own?.isRetrying) || (!isInDoubt && attempts > 0)) {
     const why = attempts === 0 && isInDoubt ? ", since an earlier run may exist" : afterAttempts(attempts);

@@ -32,7 +32,7 @@ export interface MemberInfo {
   readonly protocolVersion: number;
   /** Counts the compatible additions within one `protocolVersion`. */
   readonly protocolRevision?: number; // 0 if missing
-  /** A promise: the node's isolation grace while it meets no partner (R12). 0.4.0 neither writes nor reads it. */
+  /** A promise: the node's isolation grace while it meets no partner (R12). */
   readonly aloneGraceMs?: number;
   /** Missing if the node has no cell secret. "if-possible": it also accepts peers without one. */
   readonly seals?: "always" | "if-possible";
@@ -82,7 +82,7 @@ export interface LeaderInfo {
 export interface LeaderRecord extends LeaderInfo {
   /** The leader stops within `leaseMs` of a later election (R17). Without this promise, no node may replace it. */
   readonly replaceable?: { readonly leaseMs: number };
-  /** In ZooKeeper, for a leader that is not replaceable: the session that it was granted. 0.6.0 leaves it out. */
+  /** In ZooKeeper, for a leader that is not replaceable: the session that it was granted. */
   readonly sessionMs?: number;
 }
 
@@ -110,7 +110,7 @@ export interface WatermarksRecord {
   readonly idleEpoch?: number | undefined;
   /** Keyed by `topic#partition`. */
   readonly partitions: Readonly<Record<string, WatermarkRecord>>;
-  /** Not a part of the rows, because 0.4.0 refuses a longer row. */
+  /** Stored beside the rows, not in them. */
   readonly grantEnds?: GrantEndsRecord | undefined;
 }
 
@@ -235,7 +235,7 @@ export interface TopicList {
    * coordinator, so it keeps its name.
    */
   readonly letterTopics?: readonly DeadLetterTopicRecord[];
-  /** In the order of their starts. Releases before 0.4.0 preserve the field, but do not add their own processes. */
+  /** In the order of their starts. */
   readonly processes?: readonly ProcessRecord[];
   /** The dead-letter topics with calls of `onFailed` that were created again: Kafka's ids of each, the oldest first. */
   readonly recreated?: readonly (readonly [topic: string, ids: readonly string[]])[];
@@ -248,7 +248,7 @@ export interface ProcessRecord {
   readonly incarnation: string;
   /** By the cell's clock: when a node found that the process is no longer registered. */
   readonly lostAtMs?: number;
-  /** The process that has started in its place. Releases before 0.8.0 do not set this, and may drop it. */
+  /** The process that has started in its place. */
   readonly successor?: string;
 }
 
@@ -280,7 +280,7 @@ export interface ScheduleRecord {
   readonly throughMs: number;
   /** The scheduled time of the last tick that a node has begun to send. */
   readonly lastMs?: number;
-  /** Since when the schedule has this cron text and zone. Release 0.9.0 neither sets this nor updates it. */
+  /** Since when the schedule has this cron text and zone. Releases before 0.10.0 did not write it. */
   readonly sinceMs?: number;
   /** The times of the last ticks that were not sent: after an outage or a pause, and for `overlap: "skip"`. */
   readonly missedMs?: readonly number[];
@@ -291,7 +291,7 @@ export interface ScheduleRecord {
   readonly epochStart?: { readonly dedupEpoch: number; readonly atMs: number };
   /**
    * With `overlap: "skip"`: `count` ticks in a row were skipped, because the tick at `openMs` is unfinished. It holds
-   * only while `lastMs` equals `afterMs`, because a sender of an older release keeps the field when it sends a tick.
+   * only while `lastMs` equals `afterMs`, so a tick that is sent voids it.
    */
   readonly skipped?: { readonly count: number; readonly openMs: number; readonly afterMs: number };
   /**

@@ -38,17 +38,17 @@ export interface CancelMarker {
   readonly delayed?: true;
   /**
    * It covers the reruns whose stamps are at most `rerunsUntilMs`, and nothing else: all, or those whose task ids
-   * have these digests. Its `below` is empty, so for a release before 0.8.0 it covers nothing.
+   * have these digests. Its `below` is empty.
    */
   readonly reruns?: "all" | readonly string[];
   readonly rerunsUntilMs?: number;
-  /** A covered task that ends as dead or parked is marked as cancelled. Releases before 0.10.0 ignore it. */
+  /** A covered task that ends as dead or parked is marked as cancelled. */
   readonly closesDead?: true;
   /** The positions of single tasks. The key is stored in the coordinator, so it keeps its name. */
   readonly places?: readonly (readonly [partition: number, offset: number])[];
   /**
    * `below` or `places` in the topic of this `renewal`, which has been created again since. Such a marker covers only
-   * records in `<topic>.later`. Its own `below` is empty, so for a release before 0.10.0 it covers nothing.
+   * records in `<topic>.later`. Its own `below` is empty.
    */
   readonly earlier?: Pick<CancelMarker, "below" | "places">;
   /** The nodes that apply the marker so far. Absent once it is confirmed. */

@@ -25,7 +25,6 @@ import { hashedTaskId } from "../../tasks/records/task-id.ts";
 const REMEMBERED = 100_000;
 /** At most this many rows are held back while a full row is awaited. It never comes if its node has died. */
 const HELD_MAX = 20_000;
-const NEWEST_MS = 60_000;
 
 type PageSource = (question: HistoryQuery) => Promise<HistoryPage>;
 
@@ -72,7 +71,6 @@ export class HistoryReader {
     let tasks: readonly TaskEnd[] = [];
     for (let page: HistoryCursor | null = question.page; page !== null && tasks.length < limit;) {
       const answer = await this.#ask({ ...question, page, newest: limit });
-      if (answer.backwards !== true) return this.#newestByTime(question, limit);
       this.topics = answer.topics;
       rows = [...answer.tasks, ...rows];
       page = answer.next;
@@ -82,19 +80,6 @@ export class HistoryReader {
       tasks = deduplicator.take();
     }
     return tasks.toSorted(byTime).slice(-limit);
-  }
-
-  /**
-   * For a node that cannot read backwards: reads the last minute, and then longer and longer periods, until it has
-   * enough.
-   */
-  async #newestByTime(question: HistoryQuery, limit: number): Promise<readonly TaskEnd[]> {
-    for (let periodMs = NEWEST_MS; ; periodMs *= 8) {
-      const sinceMs = Math.max(question.sinceMs, question.untilMs - periodMs);
-      let tasks: readonly TaskEnd[] = [];
-      for await (const page of this.read({ ...question, sinceMs })) tasks = [...tasks, ...page].slice(-limit);
-      if (tasks.length === limit || sinceMs === question.sinceMs) return tasks;
-    }
   }
 
   async #ask(question: HistoryQuery): Promise<HistoryPage> {

@@ -94,15 +94,9 @@ function relatedTaskLines(story: TaskStory, next: NextCommand): string[] {
       return parent === null ? [] : [step("sent by", parent)];
     }),
     ...mainRecords(story).flatMap(({ failedTask }) => (failedTask ? [step("onFailed of", failedTask)] : [])),
-    // From a node of an older release, which does not say what became of them.
-    ...(story.followUpStates === undefined ? (story.followUps ?? []) : []).map((task) => step("follow-up", task)),
   ];
   if (steps.length === 0) return [];
-  return [
-    "related tasks",
-    ...stepLines(steps),
-    ...(story.hasMoreFollowUps === true && story.followUpStates === undefined ? ["  it has sent more follow-ups"] : []),
-  ];
+  return ["related tasks", ...stepLines(steps)];
 }
 
 /** `rootLabel` names the tasks of depth 1. All deeper ones are follow-ups. */

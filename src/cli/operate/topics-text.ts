@@ -20,7 +20,7 @@ export function topicsText(view: CellView, topics: readonly TopicOverview[]): st
   const { answered, absent, unowned } = takeCensus(factsOf(view));
   const isAnyHidden = absent.some(({ kind }) => kind === "hidden");
   const missing = missingTopics(answered);
-  const unhandled = answered.flatMap(({ unhandledTopics = [] }) => unhandledTopics);
+  const unhandled = answered.flatMap(({ unhandledTopics }) => unhandledTopics);
   const stateOf = ({ topic, pause, limit }: TopicOverview): string => {
     if (missing.includes(topic)) return "missing";
     if (unhandled.includes(topic)) return "no handler";

@@ -1,7 +1,6 @@
 /** Who has ordered an action, and why. Both are the operator's own words: they are only stored and shown. */
 export interface Operator {
   readonly by: string;
-  /** Releases before 0.8.0 ignore it. */
   readonly why?: string;
 }
 

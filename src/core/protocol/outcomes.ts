@@ -38,7 +38,7 @@ export const JournalOutcome = {
   tooLate: 27, // the cancel does nothing, because the task has ended or may have run
   filtered: 28, // the definition's `filter` returned false for its record
   rescheduled: 29, // like `cancelled`, and the record of the decision becomes the task's original record
-  doubtKept: 30, // follows a decision's result, and means nothing here. Releases before 0.7.0 read it as a doubt
+  doubtKept: 30, // means nothing. 0.7.0 to 0.10.0 have written it after the results of some decisions
 } as const;
 export type JournalOutcome = (typeof JournalOutcome)[keyof typeof JournalOutcome];
 

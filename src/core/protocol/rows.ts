@@ -28,7 +28,7 @@ export interface JournalRows {
   readonly firsts: Float64Array;
   /** The counts of runs and checks, `RUNS_WORDS` numbers for each task that did not succeed at once (`runs.ts`). */
   readonly runs?: Uint32Array | undefined;
-  /** 1 for each row about a hanging handler that an operator has aborted (R23h). 0.4.0 ignores this column. */
+  /** 1 for each row about a hanging handler that an operator has aborted (R23h). */
   readonly aborted?: Uint8Array | undefined;
   /**
    * The indexes of the rows whose tasks may have run twice (R20). It is a column, and no note, because a full record

@@ -36,7 +36,7 @@ const OFFER_MS_MAX = 60_000;
 const OFFER_MS_PER_KEY = 100;
 
 /**
- * `key` is the hash of the tasks' key. The record has no value, so compaction deletes it, and older releases skip it.
+ * `key` is the hash of the tasks' key. The record has no value, so compaction deletes it.
  */
 export function buildPullRecord(group: string, key: number, count: number): OutgoingRecord {
   return {

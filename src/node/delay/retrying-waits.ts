@@ -2,7 +2,7 @@
  * The records in partition 0 of `<topic>.later` whose tasks are retrying, and since when. The table is empty in a
  * healthy topic, however many tasks are delayed.
  *
- * Its columns come last in a snapshot, where 0.9.0 ignores them. A snapshot of 0.9.0 lacks them. Then every record
+ * Its columns come last in a snapshot. A snapshot of 0.9.0 lacks them. Then every record
  * that could be a retry gets an *unread* row, and `readSome` looks at these records while tasks already move. For
  * example, with delays of at most 10 s, that leaves out a million reminders that are due tomorrow.
  */

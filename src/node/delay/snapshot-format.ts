@@ -11,7 +11,7 @@
  *     pointer  beginAt       from                             endAt
  *
  * The columns describe the partition below `from`. All of these records are tombstones with their content in headers,
- * like pulls. So other readers and older releases skip them, and compaction removes them in time.
+ * like pulls. So other readers skip them, and compaction removes them in time.
  *
  * Invariant: Kafka removes tombstones in the order of their offsets. So while the record "begin" exists, a reader that
  * starts at `from` misses no deletion.

@@ -228,7 +228,7 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     return typeof taskId === "string" ? { task, taskId } : { task };
   }
 
-  /** A field `taskId` of the caller is kept, as in 0.4.0, which had none of its own. */
+  /** A field `taskId` of the caller is kept. */
   get log(): TaskLogger {
     const { task, ...id } = this.logFields();
     const at =

@@ -46,7 +46,7 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   key: oldestQueuedText,
   "circuit-breaker": () => "a turn: the topic is failing with unknown outcomes, so one task runs at a time",
   failing: (context) => `a turn: the topic is failing, so this node starts ${paceText(context)} per second`,
-  "limits-unknown": () => "this node's share of the topic's limits: a leader of an older release assigns none",
+  "limits-unknown": () => "this node's share of the topic's limits: the leader has not assigned it yet",
   "cell-slots": cellSlotsText,
   "cell-slots-withheld": (context) => `${cellSlotsText(context)}: a silent node may still use a part of it`,
   "cell-rate": cellRateText,

@@ -2,8 +2,8 @@
  * Decides whether the stored grant ends are still true, and keeps them between a leader's writes (R15f). A partition's
  * grant end is the offset from which no task can have had an effect.
  *
- * A leader erases an end before it grants a task there. But a leader of 0.4.0 does not know the ends, and can grant for
- * seconds before its first write drops them. What every leader does before it grants is to write the in-sync set. So the
+ * A leader erases an end before it grants a task there. But a leader of 0.4.0 did not know the ends, and may have
+ * granted for seconds without dropping them. What every leader does before it grants is to write the in-sync set. So the
  * ends count only if the writer of that set has stored them itself, or says that it keeps them. For example:
  *
  *     the leader of epoch 7 stops                  ends of epoch 7, set of epoch 7     they count

@@ -1,7 +1,6 @@
 /**
  * This node's view of the limits that operators have set (R27a). They are in the coordinator's record of pauses, which
- * `PauseManager` reads. They have numbers and acknowledgements of their own, because a node before 0.5.0 acknowledges
- * each pause, but obeys no limit.
+ * `PauseManager` reads. They have numbers and acknowledgements of their own.
  */
 import type { LimitChange, PausesRecord } from "../../backends/coordinator/pauses-record.ts";
 import type { Incarnation } from "../../core/protocol/identity.ts";

@@ -3,7 +3,7 @@
  *
  * The cron text gives their times, and the journal their states. But a tick without a row was not necessarily missed:
  * the cell may have forgotten it. So the sender notes the times that it leaves out, in the write that moves past them.
- * A sender of release 0.9.0 keeps these notes and adds none, so a tick that it leaves out is unknown.
+ * Releases before 0.10.0 wrote no notes, so a tick that they left out is unknown.
  */
 import type { Cron } from "../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";

@@ -92,8 +92,7 @@ function withEpochStart(record: ScheduleRecord, { journal: { dedupEpoch }, nowMs
 }
 
 /**
- * The ticks that were skipped since the last one was sent. An older release keeps `skipped` when it sends a tick, so
- * the field counts only while `afterMs` equals `lastMs`.
+ * The ticks that were skipped since the last one was sent. The field counts only while `afterMs` equals `lastMs`.
  */
 export function skippedTicks(record: ScheduleRecord | undefined): ScheduleRecord["skipped"] {
   return record?.skipped?.afterMs === (record?.lastMs ?? 0) ? record?.skipped : undefined;

@@ -93,10 +93,9 @@ export class CellTopics {
     }
   }
 
-  /** How many of these nodes have a handler for the topic with this number. A node of an older release may have all. */
+  /** How many of these nodes have a handler for the topic with this number. */
   #countHandlers(at: number, nodes: readonly Incarnation[]): number {
-    return this.#list.known.filter(([node, , , handled]) => nodes.includes(node) && (handled?.includes(at) ?? true))
-      .length;
+    return this.#list.known.filter(([node, , , handled]) => nodes.includes(node) && handled?.includes(at)).length;
   }
 
   /**

@@ -58,8 +58,8 @@ export class CoPartitionMonitor {
       messages.set(
         topic,
         `this node owns ${topic}:${alone}, but not its co-partition ${laterTopic}:${coPartitionNumber(alone, laterPartitions)}. So tasks ` +
-          `of one key can run on two nodes, each within the key's limits. Either a node of an older release assigns the ` +
-          `partitions, or ${laterTopic} has gained partitions: restart all nodes with this release`,
+          `of one key can run on two nodes, each within the key's limits. The cause is that ${laterTopic} has gained ` +
+          "partitions: restart all nodes",
       );
     }
     return messages;

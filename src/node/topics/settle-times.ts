@@ -30,8 +30,7 @@ export class SettleTimes {
   }
 
   /**
-   * Returns the list with each value raised to what any node needs. Call this at every read of the list: a node of an
-   * older release writes its own value when it starts.
+   * Returns the list with each value raised to what any node needs. Call this at every read of the list.
    */
   raise(list: TopicList): TopicList {
     const all = [this.needs(list), ...list.known.map(([, , needs = []]) => needs)];

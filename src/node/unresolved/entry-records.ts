@@ -22,11 +22,11 @@ import { type EntryKind, KEEPS_CHECKED, SETTLED, TOO_LATE, UNKNOWN } from "./ent
 
 /** This header is only in the entry of a dead or parked task. Its value is "dead" or "parked". */
 const KIND_HEADER = "vouch-letter";
-/** See `readFirstPark`. Releases before 0.7.0 neither write nor read it. */
+/** See `readFirstPark`. Releases before 0.7.0 did not write it. */
 const FIRST_PARK_HEADER = "vouch-first-park";
-/** See `readCancelled`. Releases before 0.10.0 neither write nor read it. */
+/** See `readCancelled`. Releases before 0.10.0 did not write it. */
 const CANCELLED_HEADER = "vouch-cancelled";
-/** See `readLetterBatch`. Releases before 0.10.0 neither write nor read it. */
+/** See `readLetterBatch`. Releases before 0.10.0 did not write it. */
 const LETTER_BATCH_HEADER = "vouch-letter-batch";
 /** A delayed task whose id was executed meanwhile gets this due time, so that the leader can drop it at once. */
 const STALE_DUE_MS = 0;

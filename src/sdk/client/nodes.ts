@@ -31,9 +31,6 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   429: "unavailable",
 };
 
-/** The node is of a release that does not have the route yet. */
-export class UnknownRouteError extends SendError {}
-
 export interface NodeRequest<Answer> {
   /** Without the first slash. */
   readonly path: string;
@@ -191,10 +188,7 @@ function errorForResponse(
 ): SendError {
   const { error, mayBeStored, paths } = fields;
   if (paths !== undefined)
-    return new UnknownRouteError(
-      hasOthers ? "unavailable" : "protocol",
-      `${url.host} lacks this route: is it an older Vouch?`,
-    );
+    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
   const code = status >= 500 ? "unavailable" : (CODES[status] ?? "protocol");
   const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
   const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";

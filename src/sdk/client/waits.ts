@@ -44,7 +44,7 @@ interface Wait {
 interface ResultsAnswer {
   readonly results: readonly (TaskResult | null)[];
   readonly knownEnds?: readonly (TaskResult | null)[];
-  /** For how long each known end will stand, unless someone acts. Nodes before 0.8.0 do not say. */
+  /** For how long each known end will stand, unless someone acts. */
   readonly dueInMs?: readonly number[];
 }
 

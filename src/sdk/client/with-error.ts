@@ -22,7 +22,7 @@ export function asAsked<Answer extends { readonly error?: string }>(answer: Answ
   return rest as Answer;
 }
 
-/** The part of a request's body. Nodes before 0.10.0 ignore it. */
+/** The part of a request's body. */
 export function errorRequest(calls: readonly { readonly withError: boolean }[]): { readonly withError?: true } {
   return calls.some(({ withError }) => withError) ? { withError: true } : {};
 }

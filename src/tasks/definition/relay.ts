@@ -21,8 +21,7 @@ export interface RelayCell {
 
 /** What a node lends to a relay. `Type` is `TaskType`, whose file imports this one. */
 export interface RelayHost<Type> {
-  /** A node of 0.4.0 gives none to a newer copy of the package. Its relay then heeds no owner. */
-  readonly cell?: RelayCell | undefined;
+  readonly cell: RelayCell;
   /** The topics of the cell, also those for which only other nodes have a definition. */
   cellTopics(): readonly string[];
   /** The definitions whose topics this node has begun to read. */

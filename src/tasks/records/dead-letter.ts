@@ -60,7 +60,7 @@ export const DeadLetterHeader = {
 /** Kafka Connect's names for the same facts. Tools that show dead letters look for these headers. */
 export const CONNECT_PREFIX = "__connect.errors.";
 export const STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
-/** See `rerun-stamp.ts`. With this prefix, releases before 0.8.0 also know that the header is not the user's. */
+/** See `rerun-stamp.ts`. With this prefix, every release knows that the header is not the user's. */
 export const RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
 /** Only in `<topic>.later`: see `DueRecord.renewal`. It has the prefix for the same reason. */
 export const RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
@@ -122,7 +122,7 @@ export interface DeadLetterContent {
   readonly group: string;
   /** The time of the failure, if the definition has an `onFailed`. */
   readonly onFailedAtMs?: number | undefined;
-  /** False while the cell has a node of 0.6.0 or older, which would give the call's follow-ups other ids. */
+  /** False in `<topic>.later`. The follow-ups of a dead letter without this header, as of 0.6.0, get other ids. */
   readonly hasFollowUpsByTask?: boolean;
   /** The position of the parked record, and whether an operator has decided that its task runs (J8). */
   readonly parked: { readonly at: string; readonly isDecided: boolean } | null;

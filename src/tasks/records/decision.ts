@@ -4,8 +4,7 @@
  *
  * - A rerun carries the task: it is the dead letter, turned into a requeued record that is due now.
  * - A reschedule carries the task too: it is the waiting record, with another `run-at`.
- * - A close carries no task, and a cancel only for its check. They have no header `vouch-due`, so an older release
- *   that does not know decisions ignores them and runs nothing.
+ * - A close carries no task, and a cancel only for its check. They have no header `vouch-due`.
  *
  * The decision itself is in the record's key: see `decision-key.ts`.
  */

@@ -44,8 +44,8 @@ const FIBONACCI_FACTOR = 0x9e3779b9;
 
 /**
  * Spreads offsets evenly, by Fibonacci hashing. With steady traffic, waiting records alternate with tombstones, so
- * `offset % 12` would reach only six partitions. Up to three get the remainder, because 0.6.0 looks there for a move
- * that a crash has interrupted.
+ * `offset % 12` would reach only six partitions. Up to three get the remainder, because a move of 0.6.0 that a
+ * crash has interrupted lies there.
  */
 function scatter(offset: number, partitions: number): number {
   if (partitions <= DUE_PARTITIONS_MIN) return offset % partitions;

@@ -4,7 +4,7 @@ import { FakeNode, overview, silent } from "./cell-fixture.ts";
 
 const SENTENCE = "payments has stood still for 70 s: its oldest task, p-1, waits for the leader's verdict";
 
-/** n1 stands still. n2 has just worked, and reports no standstill, like a node of 0.4.0. */
+/** n1 stands still. n2 has just worked, and reports no standstill. */
 function cell(): [FakeNode, FakeNode] {
   const topic = { standstill: { forMs: 70_000, id: "p-1", waitsFor: "the leader's verdict" } };
   return [

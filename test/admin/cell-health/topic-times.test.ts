@@ -13,15 +13,14 @@ function history(nodeId: string, minutes: number, times: Pick<TopicSample, "wait
   return { uptimeMs: minutes * MINUTE_MS, samples, status: { nodeId } } as unknown as NodeHistory;
 }
 
-test("percentiles are those of all nodes' tasks in the last hour, and a node of an older release is named", () => {
+test("percentiles are those of all nodes' tasks in the last hour", () => {
   const timesOf = topicTimes([
     history("fast", 10, { waits: [[0, 980]], runs: [[3, 1]] }),
     history("slow", 20, { waits: [[17, 20]], runs: [[8, 3]] }),
     history("long gone", 61, { waits: [[5, 10_000]], runs: [] }),
-    history("old", 5, {}),
   ]);
-  const { periodMs, waits, runs, withoutNodes } = timesOf("mails");
-  expect([periodMs, waits!.count, withoutNodes]).toEqual([20 * MINUTE_MS, 1_000, ["old"]]);
+  const { periodMs, waits, runs } = timesOf("mails");
+  expect([periodMs, waits!.count]).toEqual([20 * MINUTE_MS, 1_000]);
   expect([waits!.median, waits!.p99, runs!.median].map(timeRange)).toEqual([
     "under 10 ms",
     "over 24 h",

@@ -3,6 +3,7 @@
  * JSON.
  */
 import type { Coordinator, MemberInfo } from "../../../src/backends/coordinator/coordinator.ts";
+import { PROTOCOL_REVISION } from "../../../src/node/peers/wire/limits.ts";
 import { openEmbeddedCoordinator } from "../../../src/backends/coordinator/embedded/embedded-coordinator.ts";
 import { openKafkaCoordinator } from "../../../src/backends/coordinator/kafka/kafka-coordinator.ts";
 import { openZooKeeperCoordinator } from "../../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
@@ -66,6 +67,7 @@ export function memberInfo(nodeId: string): MemberInfo {
     peerAddress: "127.0.0.1:7400",
     httpAddress: "",
     protocolVersion: 1,
+    protocolRevision: PROTOCOL_REVISION,
     process: { kernelBootId: "kernel", pidNamespace: "pid:[1]", pid: process.pid, startTime: "1" },
   };
 }

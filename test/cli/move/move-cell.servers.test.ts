@@ -148,7 +148,7 @@ test("after a restore of ZooKeeper, the nodes of one coordinator keep out those 
   await cell.stop(old);
   const paths = ["uuid", "epoch"].map((record) => `/vouch/${name}/${record}`);
   const backup = await Promise.all(paths.map(async (path) => (await readNode(address, path)).text));
-  /** A member of the group as a node with ZooKeeper is, of any release. */
+  /** A member of the group as a node with ZooKeeper is. */
   const joinAsOldNode = async () => {
     const consumer = cell.log.consumer({ ...quickOptions(name, [name]), cellTag: backup[0]! });
     const recorder = new Recorder();

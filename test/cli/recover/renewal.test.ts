@@ -65,7 +65,7 @@ test.each([
 ])("through two recoveries, the marker %j covers the same requeued records, and no new one", (which, covered) => {
   const once = withKeptMarkers({ ...INITIAL_PAUSES, marks: [{ ...MARKER, ...which }] }, "pay", 2, 3);
   const { marks } = withKeptMarkers(once, "pay", 3, 4);
-  // An older release reads only these two.
+  // The marker covers nothing in the new topic.
   expect(marks!.map(({ generation, below, places }) => [generation, below, places])).toEqual([[4, [], undefined]]);
   const markers = new CancelMarkers(marks!);
   expect(coveredRenewals(markers)).toStrictEqual(covered);

@@ -43,18 +43,3 @@ test("2,000 dead orders, a tenth of them sent twice, are each refunded once thro
   await expectRefundedOnce(cell, names);
   expect(await countSentRefunds(cell)).toBeGreaterThanOrEqual(2_200);
 }, 600_000);
-
-test("calls that move between nodes of 0.6.0 and of today repeat no refund", async () => {
-  await using cell = await openRefundCell();
-  const old = cell.start("n1", { module: REFUND_MODULE, root: await cell.checkOut("97e5ecfb") });
-  await startReady(cell, ["n2"]);
-  await cell.waitFor("the older node", () => cell.isReady(old));
-  const orders = ordersNamed("call-repeats", 12);
-  await cell.send(orders);
-  await cell.waitFor("three runs of each call", async () => (await countSentRefunds(cell)) >= 36);
-  old.kill("SIGTERM");
-  await old.exited;
-  await Bun.write(`${cell.ledger}.repaired`, "");
-  await startReady(cell, ["n1"]);
-  await expectRefundedOnce(cell, namesOf(orders));
-});

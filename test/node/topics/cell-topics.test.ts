@@ -45,14 +45,6 @@ class Cell {
     return { topics, learnt, begun, look };
   }
 
-  /** Starts a node of release b037386. It writes its own value, and does not say what it needs. */
-  startOlderRelease(nodeId: string, effectSettleMs: number): void {
-    this.#members.push({ nodeId, bootId: "1" });
-    const version = this.list.topics[0]!.version + 1;
-    const known = [...this.list.known, [`${nodeId}/1`, version] as const];
-    this.list = { topics: [{ ...this.list.topics[0]!, effectSettleMs, version }], known };
-  }
-
   get settleMs(): number {
     return this.list.topics[0]!.effectSettleMs;
   }
@@ -150,16 +142,6 @@ test("a node that was away raises effectSettleMs again", async () => {
   expect(cell.settleMs).toBe(60_000);
 });
 
-test("a node of an older release can raise effectSettleMs, but not lower it", async () => {
-  const { cell, old } = await afterRestartOfOldNode();
-  cell.startOlderRelease("low", 1_000);
-  await old.look();
-  expect(old.learnt).toMatchObject([{ effectSettleMs: 60_000 }]);
-  cell.startOlderRelease("high", 70_000);
-  await old.look(12);
-  expect(cell.settleMs).toBe(70_000);
-});
-
 test("a rollout raises effectSettleMs and an old node starts last: no check is asked before its payment is booked", async () => {
   await using cell = await EmbeddedCell.open();
   const [bookedAtMs, runners, answered] = [new Map<string, number>(), new Set<string>(), new Set<string>()];
@@ -203,18 +185,16 @@ test("a node with another laterTopic is refused: its tasks would have the same p
   expect(String(error)).toContain('laterTopic: expected "orders.later", as this cell uses it, got "elsewhere"');
 });
 
-test("a topic has a handler while a node with one is registered, or a node of an older release", async () => {
+test("a topic has a handler while a node with one is registered", async () => {
   const cell = new Cell();
   const [a, b] = [cell.node("a", { topic: "orders" }), cell.node("b", { topic: "mails" })];
   await a.topics.open();
   await b.topics.open();
-  cell.list = { ...cell.list, known: [...cell.list.known, ["old/1", 2]] };
   await a.look();
   const unhandled = (...nodes: string[]): string[] =>
     a.topics.handlers(nodes).flatMap(({ topic, isHandled }) => (isHandled ? [] : [topic]));
   expect(unhandled("a/1", "b/1")).toEqual([]);
   expect(unhandled("a/1")).toEqual(["mails"]);
-  expect(unhandled("a/1", "old/1")).toEqual([]);
 });
 
 test("a node knows at its start, before any poll, where an earlier deploy wrote dead letters", async () => {

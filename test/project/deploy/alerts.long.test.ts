@@ -19,13 +19,11 @@ interface Target {
   readonly pod?: string;
   readonly group?: string;
   readonly uuid?: string;
-  /** A node of 0.5.0. */
-  readonly isOld?: boolean;
   readonly gauges?: Readonly<Record<string, number>>;
 }
 
 function samplesOf(target: Target): [series: string, value: number][] {
-  const { is, instance, job = "vouch", namespace, pod, group = "vouch", uuid = "1", isOld, gauges = {} } = target;
+  const { is, instance, job = "vouch", namespace, pod, group = "vouch", uuid = "1", gauges = {} } = target;
   const sample = (name: string, value: number, own = {}): [string, number] => {
     const labels = Object.entries({ job, instance, namespace, pod, ...own }).filter(([, text]) => text);
     return [`${name}{${labels.map(([label, text]) => `${label}="${text}"`).join()}}`, value];
@@ -34,7 +32,7 @@ function samplesOf(target: Target): [series: string, value: number][] {
   if (is === "down" || is === "another program") return samples;
   samples.push(sample("vouch_heap_bytes", 1));
   const cell = { cell: "default", group_id: group, cell_uuid: is === "starting" ? "" : uuid };
-  if (!isOld) samples.push(sample("vouch_cell_info", 1, cell));
+  samples.push(sample("vouch_cell_info", 1, cell));
   if (is !== "starting") samples.push(sample("vouch_node_info", 1, { cell: "default", node: pod ?? instance }));
   if (is === "leader") samples.push(sample("vouch_in_sync_size", 2));
   return [...samples, ...Object.entries(gauges).map(([name, value]) => sample(name, value, { topic: "mails" }))];
@@ -89,7 +87,6 @@ describe("a pod's successor has a new address", () => {
     ["crashes, in a job with other programs", [{ ...successor, is: "down", pod: "vouch-1" }, NEIGHBOUR]],
     ["crashes under a new name", [{ ...successor, is: "down", pod: "vouch-x7" }]],
     ["stays in its start", [{ ...successor, is: "starting" }, NEIGHBOUR]],
-    ["stays in its start on 0.5.0", [{ ...successor, is: "starting", isOld: true }]],
   ])("VouchNodeDown fires if it %s", (_, after) => expectOnly("VouchNodeDown", 'instance="c"', [...before, ...after]));
 
   test("the alert ends when it has started", () =>
@@ -125,19 +122,13 @@ describe.each([
   });
 });
 
-test("VouchNoLeader tells two cells of 0.5.0 apart by their jobs", () =>
-  expectOnly("VouchNoLeader", 'job="billing"', [
-    { ...LEADER, isOld: true },
-    { is: "leader", instance: "b", job: "billing", isOld: true, to: 10 },
-  ]));
-
 /** Replaces three pods, the leader last. Each needs two minutes to open its port, and two more to start. */
-function rollingDeploy(wasOld: boolean, isOld: boolean): Target[] {
+function rollingDeploy(): Target[] {
   return [0, 1, 2].flatMap((number): Target[] => {
     const [pod, at] = [`vouch-${number}`, 10 + 5 * number];
-    const successor = { pod, instance: `new-${number}`, isOld };
+    const successor = { pod, instance: `new-${number}` };
     return [
-      { is: number === 2 ? "leader" : "member", pod, instance: `old-${number}`, isOld: wasOld, to: at },
+      { is: number === 2 ? "leader" : "member", pod, instance: `old-${number}`, to: at },
       { ...successor, is: "down", instance: `new-${number}:7400`, from: at },
       { ...successor, is: "down", from: at, to: at + 2 },
       { ...successor, is: "starting", from: at + 2, to: at + 4 },
@@ -148,9 +139,7 @@ function rollingDeploy(wasOld: boolean, isOld: boolean): Target[] {
 }
 
 test.each<[string, Target[]]>([
-  ["a rolling deploy", rollingDeploy(false, false)],
-  ["an upgrade from 0.5.0", rollingDeploy(true, false)],
-  ["a rollback to 0.5.0", rollingDeploy(false, true)],
+  ["a rolling deploy", rollingDeploy()],
   ["a scale-down", [LEADER, { is: "member", instance: "b", to: 10 }, { is: "down", instance: "b", from: 10, to: 12 }]],
   ["a cell that two jobs scrape", [LEADER, { is: "member", instance: "b", job: "zone-b" }]],
   [

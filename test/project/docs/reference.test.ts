@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { Glob } from "bun";
 import { DeadLetterHeader } from "../../../src/tasks/records/dead-letter.ts";
 import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
-import { commandSurface, librarySurface } from "../../system/releases/surface.ts";
+import { commandSurface, librarySurface } from "./surface.ts";
 
 const ROOT = resolve(import.meta.dir, "../../..");
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");

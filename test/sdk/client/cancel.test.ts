@@ -415,26 +415,3 @@ test("when the stored cancel markers reach their limit, those of ended tasks of 
   const { marks = [] } = (await coordinator.visit((records) => records.readPauses()))!;
   expect(marks.map(({ id }) => id).filter((id) => id.includes(" "))).toEqual(["needed ends", "needed place"]);
 });
-
-test("beside a node of release d1532716, the new actions are refused, and a delayed task is still cancelled", async () => {
-  await pause("paused");
-  await client.sendMany("paused", [
-    { id: "waits", payload: 1 },
-    { id: "delayed", payload: 1, runAt: Date.now() + HOUR_MS },
-  ]);
-  await becomes("paused", "delayed", "later");
-  const older = openEmbeddedCoordinator({ directory: cell.path, cell: "default", sessionMs: 60_000 });
-  await using _ = { [Symbol.asyncDispose]: () => older.close() };
-  await older.start({ ...memberInfo("old"), httpAddress: "", peerAddress: "", protocolRevision: 4 }, () => undefined);
-  for (const line of [
-    "cancel paused waits",
-    "cancel paused --waiting",
-    "reschedule paused delayed --now",
-    "trigger bulk yearly",
-  ])
-    expect(await act(...line.split(" "))).toMatchObject({
-      sent: 0,
-      text: expect.stringContaining("upgrade old first"),
-    });
-  expect(await cancel("paused", "delayed")).toBe("cancelled");
-});

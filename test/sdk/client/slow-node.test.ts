@@ -118,7 +118,7 @@ test.concurrent("timeoutMs ends a call although it shares its request with a you
   expect(new Set(await Promise.all([...first, younger]))).toEqual(new Set(["unavailable"]));
 });
 
-// A client of 0.4.0 repeats each request that takes 10 s, while the decisions of the first one take effect.
+// A caller may repeat each request that takes 10 s, while the decisions of the first one take effect.
 test.concurrent("the repeat of a reschedule is never too late, and does not move its tasks again", async () => {
   const ids = await sendDelayed(50);
   const reschedule = (): Promise<ActionProgress> => rescheduleAll(ids);

@@ -208,16 +208,6 @@ test("2,500 calls share three requests, and one more after a 429", async () => {
   expect(requests).toBe(4);
 });
 
-test("a node without the route is passed over, and is an error if all nodes lack it", async () => {
-  await using port = new TestPort();
-  const older = `http://${LOCAL.host}:${port.port}`;
-  const ask = (...node: string[]) => createClient({ node, clientToken }).status("orders", "none");
-  const error = { code: "protocol", message: expect.stringContaining("status() needs a node of 0.6.0 or later") };
-  for (const node of [[older], [older, older]])
-    expect(await ask(...node).catch((thrown) => thrown)).toMatchObject(error);
-  expect((await ask(older, older, older, urls[0]!)).state).toBe("unknown");
-});
-
 test("bad input is refused", async () => {
   expect(await client.status("other", 1).catch(String)).toContain("no topic other");
   expect(await client.status("orders", "").catch(String)).toContain("id: expected");

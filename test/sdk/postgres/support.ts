@@ -35,7 +35,7 @@ export function ask(tasks: TaskDefinition, given?: Given): Promise<string> {
   return Promise.resolve(tasks.check!(...callOf(tasks, given))).catch(String);
 }
 
-/** The POST of a node before version 0.3.0, which has no header `Vouch-Run`. */
+/** A POST without the header `Vouch-Run`. */
 export function postAsRelease(url: string, secret: string): Promise<Response> {
   const headers = {
     authorization: `Bearer ${secret}`,

@@ -25,7 +25,11 @@ const failing = defineTasks<Payment>({
 
 export default [
   defineTasks<Payment>({ ...payments, topic: `${topic}-coalesced`, coalesce: true }),
-  defineTasks<Payment>({ ...payments, topic: `${topic}-marked` }),
+  defineTasks<Payment>({
+    ...payments,
+    topic: `${topic}-marked`,
+    check: (task, context) => (stage === "release" ? payments.check!(task, context) : "not-executed"),
+  }),
   defineTasks<Payment>({ ...failing, topic: `${topic}-failing` }),
   defineTasks<Payment>({ ...failing, topic: `${topic}-failing-ordered`, order: "key" }),
 ];

@@ -5,6 +5,7 @@ import type { ClusterServers } from "../../support/cluster-servers.ts";
 import { readTopicOf } from "../../support/read-topic.ts";
 import { hasFormat4, namesOf, type PaymentCell, RELEASES } from "./cell.ts";
 import { expectFormat10GoesOn } from "./opens-format-10.ts";
+import { expectFormat11GoesOn } from "./opens-format-11.ts";
 import {
   ABORTED,
   ABORTED_HANGING,
@@ -266,12 +267,13 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   if (cell.hasFormat8) names.push(...(await expectRetriesGoOn(cell)));
   if (cell.hasFormat9) names.push(...(await expectOperatorsActionsHold(cell)));
   if (cell.hasFormat10) names.push(...(await expectFormat10GoesOn(cell, fixture)));
+  if (cell.hasFormat11) names.push(...(await expectFormat11GoesOn(cell)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {
       return (
         (await cell.metrics("vouch_letters_open"))
-          .filter((line) => !/-(refunded|stopped)"/.test(line))
+          .filter((line) => !/-(refunded|stopped|marked)"/.test(line))
           .map((line) => line.split(" ")[1])
           .filter((count) => count !== "0")
           .join() === "2,2"

@@ -1,9 +1,9 @@
-/** Snapshots of waiting tasks beside 0.8.0, which skips them, and 0.9.0, which shares them. Needs the history of the repository. */
+/** Snapshots of waiting tasks beside the last release. Needs the history of the repository. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { NodeStatus } from "../../../src/admin/api/node-status.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
 import type { ChildProcess } from "../../support/servers/processes.ts";
-import { addressOf, headersOf, PARTITIONS, PaymentCell, TODAY } from "./cell.ts";
+import { addressOf, headersOf, LAST_RELEASE, PARTITIONS, PaymentCell, TODAY } from "./cell.ts";
 import { expectPaidOnce } from "./opens-whole.ts";
 
 setDefaultTimeout(600_000);
@@ -12,20 +12,14 @@ setDefaultTimeout(600_000);
 const [LARGE_TASKS, LARGE_BYTES] = [44, 800_000];
 const idsOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, n) => `${prefix}-${n}`);
 
-const COMMITS = { "0.8.0": "adf35ac9", "0.9.0": "61217003" } as const;
 
-test.each([
-  ["embedded", "0.8.0"],
-  ["zookeeper", "0.8.0"],
-  ["kafka", "0.8.0"],
-  ["embedded", "0.9.0"],
-] as const)(
-  "%s: each waiting task runs once through a snapshot, a mixed cell, a rollback to %s and a second upgrade",
-  async (kind, release) => {
+test.each(["embedded", "zookeeper", "kafka"] as const)(
+  "%s: each waiting task runs once through a snapshot, a mixed cell, a rollback and a second upgrade",
+  async (kind) => {
     await using cell = await PaymentCell.open(`snapshots-${kind}`, kind === "embedded" ? null : await sharedServers());
     if (kind === "kafka") cell.coordinator = kind;
     await cell.admin.createTopic(cell.name, PARTITIONS);
-    const old = await cell.checkOut(COMMITS[release]);
+    const old = await cell.checkOut(LAST_RELEASE);
     const waiting: string[] = [];
     const paid: string[] = [];
 
@@ -66,7 +60,7 @@ test.each([
     const wholeReads = async () =>
       (await cell.metrics("vouch_later_whole_reads_total")).map((line) => line.split(" ")[1]);
 
-    await start("n1", release === "0.9.0" ? old : TODAY);
+    await start("n1", old);
     await delay(idsOf("large", LARGE_TASKS), LARGE_BYTES);
     await work(3);
     await work(3);
@@ -84,7 +78,7 @@ test.each([
     await start("n3", old);
     await delay(idsOf("after-rollback", 5));
     await work(10);
-    if (release === "0.9.0") expect(await wholeReads()).toEqual(["0", "0"]);
+    expect(await wholeReads()).toEqual(["0", "0"]);
     await start("n4", TODAY);
     await work(3);
     await cell.stop("SIGTERM");

@@ -28,7 +28,7 @@ function isAmiss(outcome: ActionOutcome): boolean {
   return OUTCOMES[outcome][1] === "error" || OUTCOMES[outcome][1] === "warning";
 }
 
-/** The result of a trigger's dry run. The page works out the tick's age, which a node of 0.8.0 does not give. */
+/** The result of a trigger's dry run. */
 export function TickPreview({ at, result }: { readonly at: string; readonly result: ActionProgress }): VNode {
   const [tick] = result.tasks;
   if (tick === undefined)

@@ -41,7 +41,7 @@ interface Found extends ListPage {
 
 export function StateList({ states, topic, prefix, from }: Props): VNode {
   const hasCalls = useHasCalls();
-  // While a topic's retries are not counted, as beside 0.9.0, the tabs count them as waiting or delayed.
+  // While a topic's retries are not counted, the tabs count them as waiting or delayed.
   const countsRetries = useCell().overview.topics.every(
     (each) => each.retrying !== undefined || (topic !== "" && each.topic !== topic),
   );

@@ -9,16 +9,9 @@ import { Related, Text } from "./text.tsx";
 
 /** Deeper follow-ups are not indented further, so that a long chain fits a phone. */
 const DEPTH_MAX = 4;
-const NOT_TOLD = {
-  depth: 1,
-  state: "unknown",
-  text: "the node is of an older release",
-  hasMoreFollowUps: false,
-} as const;
 
 export function FollowUps({ of }: { readonly of: TaskStory }): VNode | null {
-  // Behind a load balancer, another node can respond than the one that served the page.
-  const { followUps = [], followUpStates = followUps.map((task) => ({ ...task, ...NOT_TOLD })), hasMoreFollowUps } = of;
+  const { followUpStates = [], hasMoreFollowUps } = of;
   if (followUpStates.length === 0) return null;
   const own = followUpStates.filter(({ depth }) => depth === 1).length;
   return (

@@ -5,14 +5,9 @@ import { counted, durationText, listText } from "../../text/words.ts";
 import { timeRange } from "../format.ts";
 import { Fact, Notices, Section } from "./layout.tsx";
 
-export function Times({ of: { periodMs, waits, runs, withoutNodes } }: { readonly of: TopicTimes }): VNode {
-  const left =
-    withoutNodes.length === 0
-      ? ""
-      : `The tasks of ${listText(withoutNodes)} are left out: an older release does not report these times.`;
+export function Times({ of: { periodMs, waits, runs } }: { readonly of: TopicTimes }): VNode {
   return (
     <Section title="How long it takes" aside={<span class="muted">Whole cell, last {durationText(periodMs)}</span>}>
-      <Notices tone="plain" of={[left]} />
       <div class="times">
         <Card name="Wait" meaning="until the first start" noun="task" of={waits} />
         <Card name="Run" meaning="of one attempt" noun="attempt" of={runs} />

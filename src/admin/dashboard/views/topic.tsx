@@ -72,7 +72,7 @@ export function TopicView({ query }: ViewProps): VNode {
           </ul>
         </Section>
       )}
-      {topic.times !== undefined && <Times of={topic.times} />}
+      <Times of={topic.times} />
       <Section title="What failed">
         {failureLinks.length > 0 ? (
           <div class="cards">{failureLinks}</div>

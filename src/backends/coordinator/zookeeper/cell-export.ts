@@ -8,8 +8,8 @@
  * - It seals `uuid`. Every release reads that record before it registers, and stops unless it is a UUID.
  * - It seals `epoch`, if there was no election since this was read. So no node can be elected any more, not even one
  *   that had read `uuid` just before.
- * - It seals `pauses`, if they have not changed since they were read. `vouch pause` of 0.3.0 does not look at the text
- *   of `uuid`, and would otherwise report a pause that no node applies.
+ * - It seals `pauses`, if they have not changed since they were read. A `vouch pause` that has read `uuid` just
+ *   before would otherwise report a pause that no node applies.
  *
  * No election is held here. It would raise the epoch, and the first leader after the move would then not believe that
  * all nodes had drained (`idleEpoch`).

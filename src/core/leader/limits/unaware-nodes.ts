@@ -22,7 +22,7 @@ type Needs = Pick<SharedState, "peers"> & QuarantineNeeds;
 
 export class UnawareNodes {
   readonly #leader: Needs;
-  /** The newest change that each node has reported. Nodes before 0.5.0 never report one, so nobody waits for them. */
+  /** The newest change that each node has reported. */
   readonly #numbers = new Map<Incarnation, number>();
 
   constructor(leader: Needs) {

@@ -46,7 +46,6 @@ export class Peer {
   outcomesComplete = false;
   draining = false;
   runsNothing = false;
-  /** Stays false for a node of 0.9.0 or older, which does not report it. */
   hasReadJournal = false;
   /**
    * The topics that have cell-wide limits (R27), and a handler or a check running on that node. A handler that hangs

@@ -101,7 +101,7 @@ function readRequeuedFrom(
   original: RecordPosition | null,
 ): RecordPosition | null {
   if (requeued !== undefined) return readPosition(requeued.origins, i, partitionId, offset);
-  // A node of an older release sends no origins. A redriven record has an original too, but is not a requeued record.
+  // A page has no origins if its node holds no due record. A redriven record has an original too, but is not a requeued record.
   return isLater(partitionId) ? original : null;
 }
 

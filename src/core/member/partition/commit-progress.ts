@@ -57,10 +57,7 @@ export class CommitProgress {
     else this.hasChanges = true;
   }
 
-  /**
-   * Stores the leader's count for a task. It never falls, because a leader of an older release ignores committed
-   * counts.
-   */
+  /** Stores the leader's count for a task. It never falls. */
   setUnknownRuns(offset: number, count: number): void {
     const committed = this.unknownRuns.get(offset) ?? 0;
     if (count < committed) return;

@@ -12,11 +12,10 @@
  * 1. How far the log was read.
  * 2. The number of reserved ranges, and their bounds.
  * 3. The number of **hints**, and each as an offset and a value. The value is the task's attempts, plus 256 for each
- *    run with an unknown outcome, plus 65,536 for each second from 1970 to its due time. Older releases keep only the
- *    lowest byte. Two more hints can give the bounds of the pre-reservation. Their value is a zero that takes two
- *    bytes, which older releases read as a task without an attempt.
+ *    run with an unknown outcome, plus 65,536 for each second from 1970 to its due time. Two more hints can give the
+ *    bounds of the pre-reservation. Their value is a zero that takes two bytes.
  * 4. The bitmap of final offsets.
- * 5. A zero byte, if `hasUnlistedSideRecords`. Older releases read it as a part of the bitmap.
+ * 5. A zero byte, if `hasUnlistedSideRecords`.
  * 6. A second zero byte, if the times in the hints are `emptyTimes`, and not due times.
  *
  * Invariant: the reserved ranges and the bitmap always fit, because safety rests on them. Hints get the room that is
@@ -156,7 +155,7 @@ function pack(metadata: FullCommitMetadata): Uint8Array {
     // Hints with unknown runs always go in. Any other hint must leave room for those of them that are still to come.
     if (attempts[i + 1]! % DUE_SECOND >= UNKNOWN_RUN) left--;
     else if (hints.length + HINT_BYTES_MAX + left * (HINT_BYTES_MAX + 1) > room) continue;
-    pushBoundsUpTo(attempts[i]!); // an older release keeps the last hint of an offset, so the bound comes first
+    pushBoundsUpTo(attempts[i]!);
     pushNumber(hints, attempts[i]! - at);
     pushNumber(hints, attempts[i + 1]!);
     at = attempts[i]!;

@@ -133,7 +133,7 @@ export class LimitedTopics {
     return usages;
   }
 
-  /** Each report needs room for all usages, because an older leader gets them all. */
+  /** The room in a report, in which every usage can have changed. */
   get bytesMax(): number {
     return this.#reported.size * USAGE_BYTES + (this.#isNumberReported ? 0 : NUMBER_BYTES);
   }

@@ -70,7 +70,7 @@ export class CellShare {
     this.#changed?.add(this);
   }
 
-  /** Whether the present leader has sent a share. One of an older release never does. */
+  /** Whether the present leader has sent a share. */
   get isKnown(): boolean {
     return this.#number > 0;
   }

@@ -178,8 +178,8 @@ export class PendingClaims {
       const due: Doubt[] = [];
       for (const doubt of partition.doubts.values())
         if (doubt.askAt <= ctx.now && this.#isAskable(partition, doubt)) due.push(doubt);
-      // The decisions of operators get their own pages, because a leader of an older release must not answer them
-      // (J14).
+      // The decisions of operators get their own pages, because a page's columns `actions` and `answers` have a
+      // value for each of its records, or for none (J14).
       const isDecision = ({ offset }: Doubt): boolean => partition.requeued.decisionAt(offset) !== undefined;
       for (const some of partition.requeued.dueRecords.size === 0 ? [due] : Map.groupBy(due, isDecision).values())
         if (some.length > 0) perPartition.push({ partition, due: some.sort(longestDue) });

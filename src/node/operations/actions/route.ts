@@ -41,7 +41,6 @@ export const actionsRoute: Route<RouteContext> = {
     const { topics } = node.names;
     if (!topics.includes(request.topic))
       throw new HttpError(400, `no topic ${escapedJson(request.topic)} in this cell (it has ${topics.join(", ")})`);
-    // This is a query parameter, because an older node refuses a body with a field that it does not know.
     const waitMs = numberParameter(call.query, "waitMs", [0, CANCEL_WAIT_MS_MAX]);
     return call.stream("application/x-ndjson", lines(act(request, call.signal, waitMs)));
   },

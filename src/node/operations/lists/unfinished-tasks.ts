@@ -5,7 +5,7 @@
  */
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { LATER_FROM, partitionOf, toPartitionId } from "../../../core/protocol/identity.ts";
-import { getFromMember, BAD_REQUEST, NOT_FOUND } from "../../../admin/requests/node-request.ts";
+import { getFromMember } from "../../../admin/requests/node-request.ts";
 import { rangesText } from "../../../admin/text/layout.ts";
 import { listQuery, type ListRequest } from "../../../admin/api/task-list.ts";
 import { describeError } from "../../../util/errors.ts";
@@ -69,15 +69,8 @@ async function fetchShare(sources: Sources, member: MemberInfo, question: ListRe
       missing(describeError(error)),
     );
   const path = `${SHARE_PATH}?${listQuery(question)}`;
-  const { body, error, refusal } = await getFromMember(
-    member,
-    path,
-    REQUEST_TIMEOUT_MS,
-    peerRequestOptions(options, signal),
-  );
-  if (refusal === BAD_REQUEST && question.state === "retrying")
-    return missing("it is of an older release, which lists them as waiting, delayed or in doubt");
-  if (error !== "") return missing(refusal === NOT_FOUND ? "it is of an older release, which has no lists" : error);
+  const { body, error } = await getFromMember(member, path, REQUEST_TIMEOUT_MS, peerRequestOptions(options, signal));
+  if (error !== "") return missing(error);
   const share = body as Share & { readonly bootId: string };
   return share.bootId === member.bootId ? share : missing("another process answers at its address");
 }

@@ -119,7 +119,7 @@ export function metricRows(node: NodeStatus): MetricRow[] {
     gauge(
       "vouch_recent_crashes",
       "Crashes of all nodes of the cell in the last 10 minutes; the same on each node",
-      node.crashes?.length ?? 0,
+      node.crashes.length,
     ),
     gauge("vouch_running", "Handlers that run", core.running),
     gauge("vouch_in_flight", "Tasks delivered and not final", core.inFlight),
@@ -152,13 +152,13 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   ];
   for (const [topic, count] of Object.entries(node.waitingTasks))
     rows.push(gauge("vouch_tasks_waiting", "Tasks that wait in <topic>.later until they are due", count, { topic }));
-  for (const [topic, counts] of Object.entries(node.openLetters ?? {}))
+  for (const [topic, counts] of Object.entries(node.openLetters))
     for (const [kind, count] of Object.entries(counts))
       rows.push(gauge("vouch_letters_open", "Dead and parked tasks that have not run since", count, { topic, kind }));
-  for (const { topic, ageMs } of node.dedupWindows ?? [])
+  for (const { topic, ageMs } of node.dedupWindows)
     rows.push(gauge("vouch_dedup_window_seconds", "How far back a topic remembers task ids", ageMs / 1_000, { topic }));
   for (const topic of node.topics) {
-    const isPaused = Object.hasOwn(node.pauses ?? {}, topic);
+    const isPaused = Object.hasOwn(node.pauses, topic);
     rows.push(gauge("vouch_topic_paused", "1 while an operator has paused the topic", isPaused, { topic }));
   }
   for (const role of keysOf(ROLES))

@@ -8,7 +8,7 @@ import { counter, gauge, type MetricRow } from "./metric-rows.ts";
 const OUTCOMES = ["executed", "dropped", "dead", "parked"] as const;
 
 export function topicRows(node: NodeStatus): MetricRow[] {
-  return (node.topicStatus ?? []).flatMap((status) => {
+  return node.topicStatus.flatMap((status) => {
     const { topic } = status;
     const labels = { topic };
     return [
@@ -18,7 +18,7 @@ export function topicRows(node: NodeStatus): MetricRow[] {
       counter(
         "vouch_topic_redelivered_total",
         "Finished records that Kafka delivered again. They count as dropped: subtract them from a throughput",
-        status.redelivered ?? 0,
+        status.redelivered,
         labels,
       ),
       counter("vouch_topic_attempts_total", "Attempts that started", status.started, labels),
@@ -46,7 +46,7 @@ export function topicRows(node: NodeStatus): MetricRow[] {
       gauge(
         "vouch_topic_current_slots",
         "How many handlers of the topic may run at present: fewer after a start, a crash or a blocked event loop",
-        status.currentSlots ?? status.slots,
+        status.currentSlots,
         labels,
       ),
       gauge(
@@ -84,7 +84,7 @@ export function topicRows(node: NodeStatus): MetricRow[] {
 }
 
 /** Each node reports its share, also 0, but nothing while it is still reading `<topic>.later`. */
-export function retryingRows({ topicStatus = [], retrying = [] }: NodeStatus): MetricRow[] {
+export function retryingRows({ topicStatus, retrying }: NodeStatus): MetricRow[] {
   return topicStatus.flatMap(({ topic }) => {
     const shares = retrying.filter((share) => share.topic === topic);
     if (shares.some(({ count }) => count === null)) return [];
@@ -108,7 +108,7 @@ export function retryingRows({ topicStatus = [], retrying = [] }: NodeStatus): M
 }
 
 /** Only the node that owns partition 0 of `<topic>.later` reports these series. */
-export function unresolvedTaskRows({ delayedTasks = {}, oldestOpenMs = {} }: NodeStatus): MetricRow[] {
+export function unresolvedTaskRows({ delayedTasks, oldestOpenMs }: NodeStatus): MetricRow[] {
   return Object.entries(oldestOpenMs).flatMap(([topic, ages]) => [
     gauge("vouch_topic_delayed", "Tasks of the topic that wait in <topic>.later", delayedTasks[topic] ?? 0, { topic }),
     ...(["dead", "parked"] as const).map((kind) =>
@@ -133,7 +133,7 @@ export function wholeReadRows(byTopic: ReadonlyMap<string, number>): MetricRow[]
   );
 }
 
-export function topicHistograms({ topicStatus = [] }: NodeStatus): string[] {
+export function topicHistograms({ topicStatus }: NodeStatus): string[] {
   return [
     histogramText(
       "vouch_topic_wait_seconds",

@@ -37,7 +37,7 @@ export class TopicSampler {
   readonly #cellMs: () => number;
   /** By topic number: the last sample from inside the group. */
   readonly #held = new Map<number, Backlog & { readonly at: number }>();
-  #waits: Waits = {};
+  #waits: Waits = { retrying: [] };
   #waitsAt = -Infinity;
 
   constructor(cellMs: () => number) {

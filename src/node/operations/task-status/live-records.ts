@@ -2,7 +2,7 @@
 import type { TaskType } from "../../../tasks/definition/task-type.ts";
 import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { formatTaskPosition } from "../../handlers/attempt.ts";
-import { getFromMember, NOT_FOUND } from "../../../admin/requests/node-request.ts";
+import { getFromMember } from "../../../admin/requests/node-request.ts";
 import type { PolledStatus } from "../../../admin/api/polled-status.ts";
 import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
@@ -21,7 +21,7 @@ export interface LiveRecord extends Pick<PolledStatus, "progress"> {
   /** "" for an entry in the index of unresolved tasks. */
   readonly position: string;
   readonly state: SeenRecord["state"];
-  /** See `node/inspect/unstarted-in-queue.ts`. Nodes before 0.7.0 do not report it. */
+  /** See `node/inspect/unstarted-in-queue.ts`. */
   readonly isUnstartedInQueue?: true | undefined;
 }
 
@@ -64,8 +64,7 @@ export function askForRecords(
     const options = { ...peerRequestOptions(node.options, signal), body };
     const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
     if (reply.error === "") return { records: (reply.body as Partial<FoundRecords>).records ?? [], troubles: [] };
-    const why = reply.refusal === NOT_FOUND ? "it is of an older release" : reply.error;
-    return { records: [], troubles: [`node ${member.nodeId} may have the task, and gave no answer: ${why}`] };
+    return { records: [], troubles: [`node ${member.nodeId} may have the task, and gave no answer: ${reply.error}`] };
   });
 }
 

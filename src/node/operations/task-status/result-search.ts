@@ -36,8 +36,8 @@ export class ResultSearch {
   }
 
   /**
-   * Returns an answer for each id, in their order. A client before 0.7.0 does not take known ends, and would throw at
-   * its timeout. It gets them as results, as it did from its own release.
+   * Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as
+   * results.
    */
   async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node } = this.#sources;

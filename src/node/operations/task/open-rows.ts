@@ -1,6 +1,6 @@
 /**
  * Sets `isOpen` in one node's response to `GET /task`. A cancel ends one record, so an id that was sent twice can outlive
- * it. Without the mark, a reader of that response would call such an id cancelled, as a node or command of 0.6.0 does.
+ * it. Without the mark, a reader of that response would call such an id cancelled.
  */
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
 import { type NamedPosition, positionText, type TaskEnd } from "../../../admin/api/task-end.ts";

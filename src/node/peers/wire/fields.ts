@@ -222,7 +222,7 @@ export function record<T extends object>(fields: Fields<T>, check?: Check<T>): F
 
 /**
  * An optional field that a later protocol revision has added at the end of a record. Absent values at the end are left
- * out, so that older nodes can read the record. An absent value before a present one is sent as `false`.
+ * out, so that a node without that revision can read the record. An absent value before a present one is sent as `false`.
  */
 export function addition<T>(field: Field<T>): Field<T | undefined> {
   return {

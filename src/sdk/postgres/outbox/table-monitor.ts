@@ -43,11 +43,11 @@ export class TableMonitor {
 
   /** Whether the rows are another cell's, or may turn out to be when a restore has ended. */
   get isForeign(): boolean {
-    return this.#node.cell !== undefined && (this.#otherOwner !== undefined || this.#ownership.restoreSign !== null);
+    return this.#otherOwner !== undefined || this.#ownership.restoreSign !== null;
   }
 
   get #otherOwner(): Owner | undefined {
-    return this.#ownership.owners.find(({ uuid }) => uuid !== this.#node.cell?.uuid);
+    return this.#ownership.owners.find(({ uuid }) => uuid !== this.#node.cell.uuid);
   }
 
   get hasRowSecurity(): boolean {
@@ -79,7 +79,7 @@ export class TableMonitor {
     // A claim and a batch look for a restore themselves. So an idle relay saves those queries until one is found.
     if (this.isForeign) this.#ownership = await readOwnership(client, layout);
     else this.#ownership = { owners: await readOwners(client, layout), restoreSign: null };
-    if (isUnclaimed(this.#ownership) && cell?.isOnKafka === true && layout.ownerTable?.mayClaim === true)
+    if (isUnclaimed(this.#ownership) && cell.isOnKafka && layout.ownerTable?.mayClaim === true)
       this.#ownership = await claim(client, layout, cell);
     this.#layout = layout;
     this.#dueAtMs = performance.now() + REFRESH_MS;
@@ -103,10 +103,10 @@ export class TableMonitor {
     const { cell } = this.#node;
     const table = `${layout.schema}.${OUTBOX}`;
     // A cell on the embedded log is mostly a developer's, so no warning urges anybody to make it the owner.
-    const newOwner = isUnclaimed(this.#ownership) && cell?.isOnKafka === true ? cell : undefined;
+    const newOwner = isUnclaimed(this.#ownership) && cell.isOnKafka ? cell : undefined;
     let ownership = "";
-    if (this.#ownership.owners.length > 0 && cell !== undefined) ownership = `this cell owns ${table}`;
-    else if (cell?.isOnKafka === false)
+    if (this.#ownership.owners.length > 0) ownership = `this cell owns ${table}`;
+    else if (!cell.isOnKafka)
       ownership = `${table} has no owner. To keep other cells out, run: ${firstOwnerSql(layout, cell)}`;
     return [
       ["info", ownership],

@@ -27,12 +27,5 @@ test("a node lists tasks that died at once, after a delay, and without an id", a
   expect(page.tasks.map(({ id }) => id.split("@")[0]!).toSorted()).toEqual(["early", "late", "orders"]);
   for (const path of ["?topic=x", "/tasks", "/tasks?topic=orders&limit=0", "/tasks?topic=orders&from=-1"])
     expect([path, (await get(`/failed${path}`)).status]).toEqual([path, 400]);
-
-  const troubles = async () => ((await (await get("/failed")).json()) as FailedReport).troubles;
-  expect(await troubles()).toEqual([]);
-  const older = openEmbeddedCoordinator({ directory: cell.path, cell: "default", sessionMs: 60_000 });
-  await using _ = { [Symbol.asyncDispose]: () => older.close() };
-  await older.start({ ...memberInfo("old"), protocolRevision: 0 }, () => undefined);
-  await until(async () => (await Bun.sleep(100), (await troubles()).length > 0));
-  expect(await troubles()).toEqual([expect.stringMatching(/^tasks may be missing .* upgrade old$/)]);
+  expect(((await (await get("/failed")).json()) as FailedReport).troubles).toEqual([]);
 });

@@ -157,35 +157,3 @@ test("a search of 200,000 compressed records finds each task once, while the nod
   expect(pages.flatMap(({ troubles }) => troubles)).toEqual([]);
   expect((await overviewOf(node!)).topics[0]!.times!.runs!.count).toBe(200_000);
 });
-
-test("beside a node of 61f8ac31, its tasks are found by key, and their keys and follow-ups are shown [long]", async () => {
-  await using cell = await openShop({ nodes: 0, topics: ["mails"], partitions: 4, defaultTiming: true });
-  const program = await checkOut("61f8ac31", join(cell.folder, "old"));
-  const [[today], [old]] = await Promise.all([cell.addNodes(1), cell.addNodes(1, { program })]);
-  await cell.waitFor("partitions on both nodes", async () => {
-    const generations = await Promise.all(
-      cell.nodes.map(async (node) => (await node.status())?.core.partitions[0]?.generation),
-    );
-    return generations[0] !== undefined && generations[0] === generations[1];
-  });
-  const mail = { to: "jo", error: "no such mailbox" };
-  const inEach = (name: string, work: object): Message[] =>
-    [0, 1, 2, 3].map((partition) => ({ ...message(`${name}-${partition}`, INES, work), partition }));
-  await produce(cell, [...inEach("order", { mail }), ...inEach("slow", { ms: 25_000 })]);
-  const count = (text: string, word: string): number => text.split(word).length - 1;
-  await cell.waitFor("the states", async () => {
-    const states = await statesOf(cell, today);
-    return count(states, "executed") === 4 && count(states, "running") === 4;
-  });
-  const toCell = ["--zookeeper", cell.servers.zookeeper.address, "--cell", cell.name];
-  const { out } = await runHere(["list", "--state", "running", "--node", today!.url]);
-  expect([count(out, `key ${INES}`), out]).toEqual([4, expect.stringContaining(`runs on ${old!.name}`)]);
-  expect((await runHere(["list", "--key", INES, ...toCell])).err).toStartWith("8 tasks");
-  expect((await runHere(["list", "--key", INES, "--node", old!.url])).err).toContain("older release");
-  for (const partition of [0, 1, 2, 3])
-    await cell.waitFor("the dead mail", async () =>
-      (await runHere(["task", `order-${partition}`, ...toCell])).out.includes("follow-ups: 1 dead"),
-    );
-  expect((await overviewOf(today!)).topics[0]!.times!.withoutNodes).toEqual([old!.name]);
-  expect((await overviewOf(old!)).nodes).toHaveLength(2);
-});

@@ -48,12 +48,6 @@ test("tasks wait for their topic's concurrency: status and /readyz give this rea
   expect((await readyz(node)).notes).toEqual([]);
 });
 
-test("status shows the alarms of a node of an older release, which gives no reasons", () => {
-  const status = nodeStatus({ alarms: ["the event loop stood still"] });
-  expect(status.core).not.toContainKey("topicWaits");
-  expect(textOf(status)).toContain("a: the event loop stood still");
-});
-
 test("while the core reports a stalled topic, the alarm is raised and the node is not ready", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", []);

@@ -219,7 +219,7 @@ const ATTESTATIONS: readonly Attestation[] = [
 const number = counter;
 const some = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 3 });
 
-/** A sample report has no `usages`, which older nodes cannot read. codec.test.ts adds them. */
+/** A sample report has no `usages`. codec.test.ts adds them. */
 type Fields<M> = { readonly [F in Exclude<keyof M, "kind" | "epoch" | "usages">]: fc.Arbitrary<M[F]> };
 
 const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {

@@ -228,27 +228,3 @@ defineCase({
     await expectAllDone(world, cell, { limitMs: 600_000 });
   },
 });
-
-/** The last version without a journal. */
-const FORMER = "9b234ca";
-
-defineCase({
-  name: "upgrade",
-  title: `a cell that version ${FORMER} drained starts on this version`,
-  full: { tasks: 12_000, runMs: 5_000 },
-  small: { tasks: 1_000, runMs: 1_000 },
-  async run(world, { tasks, runMs }) {
-    const program = await checkOut(FORMER, join(world.folder, FORMER));
-    const cell = await world.cell({ options: { concurrency: 10 } });
-    await cell.load(tasks, () => ({ ms: 100 }));
-    await cell.start(3, { program });
-    await cell.started(10);
-    await Bun.sleep(runMs);
-    const codes = await cell.drainAll();
-    const done = cell.record.effects.size;
-    world.did(`3 nodes of ${FORMER}, ${tasks} tasks of 100 ms; SIGTERM to all after ${done}; 3 nodes of this version`);
-    world.expectEqual("exit codes", codes.join(" "), "0 0 0");
-    await cell.start(3, { tasks: { handlerMs: 0 } });
-    await expectAllDone(world, cell);
-  },
-});

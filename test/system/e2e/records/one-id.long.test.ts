@@ -169,25 +169,3 @@ for (const kills of [false, true]) {
     TIMEOUT_MS,
   );
 }
-
-test(
-  "a rolling upgrade from 0.6.0 and a rollback keep each doubt that 0.6.0 keeps",
-  async () => {
-    await using cell = await openCell();
-    const old = await cell.checkOut("97e5ecfb");
-    const shop = await new Shop(cell).start(old);
-    // A repeated send is parked again, and so renews the doubt. Therefore each id is probed only once.
-    const [before, during, hidden] = [idsOf("before", 6), idsOf("during", 6), idsOf("hidden", 2)];
-    await shop.park([...before, ...hidden]);
-    await shop.takeBackWrongPayload(hidden);
-    for (const [step, root] of [TODAY, TODAY, TODAY, old, old, old].entries()) {
-      await shop.replace(NODES[step % 3]!, root);
-      await shop.expectNoSecondPayment([before[step]!]);
-      await shop.park([during[step]!]);
-      // The index of 0.6.0 had lost these doubts, but the journal has them.
-      if (step === 2) await shop.expectNoSecondPayment(hidden);
-    }
-    await shop.expectNoSecondPayment(during);
-  },
-  TIMEOUT_MS,
-);

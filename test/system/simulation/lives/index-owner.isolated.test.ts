@@ -63,15 +63,3 @@ test("the owner of a large partition is frozen: its snapshot makes the first sto
       { state: "cancelled", open: [], troubles: [] },
     ]);
   }));
-
-test("the owner is of a release that cannot list failures: it is asked once, and the first list is complete", () =>
-  inShop({ nodes: 2 }, async (shop) => {
-    const { url } = await fill(shop);
-    const before = countRequests("&failures");
-    const send = network().getMockImplementation()!;
-    // Such a node ignores the parameter, and misses `hashes`.
-    network().mockImplementation((asked, init) => send(String(asked).replace("&failures", ""), init));
-    const report = await readJson<FailedReport>(fetch(`${url}/failed?topic=${FIRST_TOPIC}`, {}));
-    expect(report).toMatchObject({ complete: true, groups: [{ count: 1 }] });
-    expect(countRequests("&failures") - before).toBe(1);
-  }));

@@ -25,7 +25,7 @@ import type { KeyGate } from "./key-gate.ts";
  */
 const QUICK_PART = 1 / 5;
 const MEASURED_MS = 1_000;
-/** The due time in a backlog. It counts only for a node that has an order for the topic, or of an older release. */
+/** The due time in a backlog. It counts only for a node that has an order for the topic. */
 const DUE_MS = 10_000;
 
 export class Overflow {

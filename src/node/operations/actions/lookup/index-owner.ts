@@ -5,7 +5,7 @@
  * If a node is silent, it may be the owner. The partition's snapshot then gives the answer in its place.
  */
 import type { MemberInfo } from "../../../../backends/coordinator/coordinator.ts";
-import { getFromMember, BAD_REQUEST } from "../../../../admin/requests/node-request.ts";
+import { getFromMember } from "../../../../admin/requests/node-request.ts";
 import { loadSnapshotIndex, type SnapshotIndex } from "../../../delay/snapshot-index.ts";
 import { type EntryLocations, findEntries, type WantedEntries } from "../../../unresolved/unresolved-task-index.ts";
 import { VouchError } from "../../../../util/errors.ts";
@@ -53,7 +53,7 @@ function parseHashes(text: string): WantedEntries {
   return text.split(".").map((pair) => pair.split("-").map(Number) as [number, number]);
 }
 
-/** Returns the parameter of each request. A node before 0.10.0 refuses `failures`. */
+/** Returns the parameter of each request. */
 function toParameters(wanted: WantedEntries): string[] {
   if (wanted === "failures") return [wanted];
   return Array.from({ length: Math.ceil(wanted.length / HASHES_MAX) || 1 }, (_, i) => {
@@ -85,8 +85,8 @@ interface LocateOptions {
 interface Inquiry extends LocateOptions {
   readonly wanted: WantedEntries;
   /**
-   * By boot id: the questions that are not repeated. Those without a response: a dead machine's takes long, and must not
-   * hold up the others. And those that a node of an older release has refused.
+   * By boot id: the questions without a response. They are not repeated: a dead machine's takes long, and must not hold
+   * up the others.
    */
   readonly open: Map<string, Promise<OwnerAnswer>>;
   /** By boot id and `performance.now`: when a node was asked that has given no response since. */
@@ -211,7 +211,7 @@ export class IndexOwner {
     );
   }
 
-  /** A question fails if the node is not the owner, is still reading, is unreachable, or is of an older release. */
+  /** A question fails if the node is not the owner, is still reading, or is unreachable. */
   #askOthers(inquiry: Inquiry): Promise<OwnerAnswer>[] {
     const { coordination, self } = this.#node.parts;
     return coordination.lastView.members
@@ -232,8 +232,8 @@ export class IndexOwner {
       const isSilent = answer === null && refusal === undefined;
       if (!isSilent) inquiry.unansweredSinceMs.delete(member.bootId);
       if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version) {
-        inquiry.isInVain ||= refusal === BAD_REQUEST || (isSmall && isSilent);
-        if (refusal !== BAD_REQUEST) inquiry.open.delete(member.bootId);
+        inquiry.isInVain ||= isSmall && isSilent;
+        inquiry.open.delete(member.bootId);
         throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);
       }
       answers.push(answer);

@@ -85,21 +85,21 @@ test("a pause that is asked for twice takes effect once, outlasts a restart, and
   expect(await journalled(second)).toEqual([`pause ann ${status.pauses!["orders"]!.why}`, "resume bob "]);
 });
 
-test("a pause names the nodes that do not confirm it, and those that are too old", async () => {
+test("a pause names the nodes that do not confirm it", async () => {
   await using cell = await EmbeddedCell.open();
   await using stack = new AsyncDisposableStack();
-  const register = async (nodeId: string, protocolRevision: number) => {
+  const register = async (nodeId: string) => {
     const coordinator = openEmbeddedCoordinator({ directory: cell.path, cell: "c", sessionMs: 60_000 });
     stack.defer(() => coordinator.close());
     const process = { kernelBootId: "", pidNamespace: "", pid: 0, startTime: "" };
     const addresses = { peerAddress: "", httpAddress: "" };
     await coordinator.start(
-      { nodeId, bootId: "1", ...addresses, protocolVersion: 5, protocolRevision, process },
+      { nodeId, bootId: "1", ...addresses, protocolVersion: 5, process },
       () => {},
     );
     return coordinator;
   };
-  const [coordinator] = [await register("silent", 1), await register("old", 0)];
+  const coordinator = await register("silent");
   const clocks = { now: () => performance.now(), cellMs: Date.now };
   const options = {
     coordinator,
@@ -112,11 +112,10 @@ test("a pause names the nodes that do not confirm it, and those that are too old
   const lines = await Array.fromAsync(runPause(options, PAUSE, new AbortController().signal));
   expect(lines.at(-1)).toMatchObject({
     state: "failed",
-    total: 2,
+    total: 1,
     sent: 0,
     text:
-      "The pause of orders is stored, but silent did not confirm it, and may still start its tasks; " +
-      "nodes of an older release know no pause, and go on until they are upgraded: old.",
+      "The pause of orders is stored, but silent did not confirm it, and may still start its tasks.",
   });
   expect((await coordinator.readPauses()).topics).toMatchObject([{ topic: "orders", action: "pause", number: 1 }]);
 });

@@ -1,0 +1,43 @@
+/** What must be true after today's code has worked on the topics of `format-11-tasks.ts`. */
+import { expect } from "bun:test";
+import { namesOf, type PaymentCell } from "./cell.ts";
+import { CANCELLED_LATE, COALESCED, FAILING, FAILING_ORDERED, MARKED } from "./stored.ts";
+
+/** Returns the names that these topics must have paid. */
+export async function expectFormat11GoesOn(cell: PaymentCell): Promise<string[]> {
+  const names = await Promise.all([expectCoalescingGoesOn(cell), expectMarksHold(cell), expectWaitingRetriesRun(cell)]);
+  return names.flat();
+}
+
+/** One run covers the three tasks that the release's client has sent in the pause. */
+async function expectCoalescingGoesOn(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-coalesced`;
+  await cell.command(["resume", topic]);
+  await cell.settled([], topic);
+  return ["not-coalesced", COALESCED.name, COALESCED.name];
+}
+
+/** A rerun by selection leaves out the marked task, and a replay of the period the one that was cancelled too late. */
+async function expectMarksHold(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-marked`;
+  const [marked, unmarked] = namesOf(MARKED);
+  const [cancelled, notCancelled] = namesOf(CANCELLED_LATE);
+  const until = new Date(Date.now() - 1_000).toISOString();
+  await cell.command(["rerun", topic, "--all"]).nothrow();
+  await cell.waitForPayments([{ name: unmarked! }]);
+  expect(await cell.stateOf(topic, marked!)).toBe("parked");
+
+  // The period ends before the rerun.
+  await cell.command(["replay", topic, "--since", "2027-01-01", "--until", until]).nothrow();
+  await cell.waitForState(topic, `${notCancelled}~vouch-replay-1`, "executed");
+  expect(await cell.stateOf(topic, `${cancelled}~vouch-replay-1`)).toBe("unknown");
+  return [unmarked!, cancelled!, notCancelled!, notCancelled!];
+}
+
+/** 0.10.0 has left these tasks to its automatic retries. They run once, and the ordered ones in their order. */
+async function expectWaitingRetriesRun(cell: PaymentCell): Promise<string[]> {
+  await cell.waitForPayments([...FAILING, ...FAILING_ORDERED]);
+  const ordered = namesOf(FAILING_ORDERED);
+  expect(namesOf(cell.paid()).filter((name) => ordered.includes(name))).toEqual(ordered);
+  return [...namesOf(FAILING), ...ordered];
+}
