@@ -21,6 +21,7 @@ export const REMOVED_OPTIONS: ReadonlyMap<string, string> = new Map([
     ([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`] as const,
   ),
   ...["filterCapacity", "filterGenerations"].map(
-    (key) => [key, "was removed, and had no effect; leave it out. --remember sets how many task ids a node keeps"] as const,
+    (key) =>
+      [key, "was removed, and had no effect; leave it out. --remember sets how many task ids a node keeps"] as const,
   ),
 ]);

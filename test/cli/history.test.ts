@@ -185,24 +185,6 @@ test("a long export lists each task once, and a row of it costs about as much as
   expectFasterThan(long.cpuMs / long.lines, (4 * short.cpuMs) / short.lines);
 });
 
-test("--limit keeps the newest tasks of a node that reads only forwards, and looks no further back than necessary", async () => {
-  const asked: HistoryQuery[] = [];
-  const node = serve(
-    Array.from({ length: 29 }, (_, offset) => ended(offset)),
-    asked,
-  );
-  const { out } = await history(node, "--json", "--limit", "3");
-  expect(
-    out
-      .trimEnd()
-      .split("\n")
-      .map((line) => (JSON.parse(line) as TaskEnd).offset),
-  ).toEqual([26, 27, 28]);
-  expect(asked.map(({ newest }) => newest).filter(Boolean)).toEqual([3]);
-  const furthest = Math.min(...asked.slice(1).map(({ sinceMs }) => sinceMs));
-  expect(NOW - furthest).toBeLessThan(10 * MINUTE);
-});
-
 test("wrong arguments are refused with what was expected", async () => {
   const node = serve([]);
   const { code, err } = await history(

@@ -46,7 +46,9 @@ for (const release of ["5c06555", "b037386"])
       };
       for (const [id, state] of Object.entries(states))
         expect(await storyOf(folder, id)).toMatchObject({ id, state, folder });
-      expect((await storyOf(folder, "invoice-10")).records).toMatchObject([{ end: null, committed: false }]);
+      expect((await storyOf(folder, "invoice-10")).records).toMatchObject([
+        { end: null, text: expect.stringContaining("not finished") },
+      ]);
       expect(await storyOf(folder, "invoice-99")).toMatchObject({ state: "unknown", records: [], seen: false });
       expect((await runHere(["task", "invoice-5", "--data-dir", folder])).out).toMatch(/no\s+such\s+account/);
 

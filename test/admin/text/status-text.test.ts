@@ -240,7 +240,11 @@ test("the first ten stopped partitions, alarms and a wrong node at an address ar
     pid: toPartitionId(0, p),
     stopped: p < 12 ? "truncated" : "",
   }));
-  const status = nodeStatus({ nodeId: "n1", core: coreStatus({ partitions }), alarms: ["the event loop stood still"] });
+  const status = nodeStatus({
+    nodeId: "n1",
+    core: coreStatus({ partitions }),
+    raised: [{ alarm: "event-loop", subject: "", message: "the event loop stood still" }],
+  });
   const text = cellText({ leader: null, members: [{ nodeId: "n7", url: "", status, error: "" }] });
   expect(text.match(/payments\/\d+: stopped: truncated/g)).toHaveLength(10);
   expect(text).toContain("and 2 more partitions are stopped");

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { namesOf, type PaymentCell } from "../../system/releases/cell.ts";
-import { openRefundCell, ordersNamed, REFUND_MODULE, startReady } from "./refund-cell.ts";
+import { openRefundCell, ordersNamed, startReady } from "./refund-cell.ts";
 
 const NODE_IDS = ["n1", "n2", "n3"];
 const STOPS = ["SIGKILL", "SIGKILL", "SIGTERM", "SIGTERM", "SIGTERM"] as const;

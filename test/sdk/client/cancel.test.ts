@@ -7,7 +7,6 @@ import { runHere } from "../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { openEmbeddedCoordinator } from "../../../src/backends/coordinator/embedded/embedded-coordinator.ts";
-import { memberInfo } from "../../backends/conformance/coordinator-spec.ts";
 
 const HOUR_MS = 3_600_000;
 const SPAN = 1_024;

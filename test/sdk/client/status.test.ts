@@ -15,7 +15,6 @@ import {
   OutcomeUnknown,
   Snooze,
 } from "../../../src/definitions.ts";
-import { TestPort } from "../../node/operations/http/port.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 

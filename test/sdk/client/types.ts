@@ -77,14 +77,13 @@ export async function sends(): Promise<void> {
   await createClient({}).send("any", new Date());
 }
 
-export async function polls(own: Omit<Client<typeof list>, "status">): Promise<Client<typeof list>[]> {
-  const client: Required<Client<typeof list>> = createClient<typeof list>({});
+export async function polls(): Promise<void> {
+  const client: Client<typeof list> = createClient<typeof list>({});
   await client.status("payments", 1);
   (await client.status("payments", 1, { withError: true })).error satisfies string | undefined;
   await Promise.all(["a"].map(client.status.bind(null, "payments")));
   // @ts-expect-error
   await client.status("payment", 1);
-  return [client, own];
 }
 
 export function ownContext(task: Task<{ cents: number }>, parts: Pick<TaskContext, "signal" | "token" | "log">): void {

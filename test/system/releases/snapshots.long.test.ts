@@ -12,7 +12,6 @@ setDefaultTimeout(600_000);
 const [LARGE_TASKS, LARGE_BYTES] = [44, 800_000];
 const idsOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, n) => `${prefix}-${n}`);
 
-
 test.each(["embedded", "zookeeper", "kafka"] as const)(
   "%s: each waiting task runs once through a snapshot, a mixed cell, a rollback and a second upgrade",
   async (kind) => {

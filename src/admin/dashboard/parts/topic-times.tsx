@@ -1,9 +1,9 @@
 /** The section of a topic's view with the median and the slow end of its waits and runs. */
 import type { VNode } from "preact";
 import type { Percentiles, TopicTimes } from "../../api/overview.ts";
-import { counted, durationText, listText } from "../../text/words.ts";
+import { counted, durationText } from "../../text/words.ts";
 import { timeRange } from "../format.ts";
-import { Fact, Notices, Section } from "./layout.tsx";
+import { Fact, Section } from "./layout.tsx";
 
 export function Times({ of: { periodMs, waits, runs } }: { readonly of: TopicTimes }): VNode {
   return (

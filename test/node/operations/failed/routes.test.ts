@@ -1,8 +1,6 @@
 import { expect, test } from "bun:test";
-import { openEmbeddedCoordinator } from "../../../../src/backends/coordinator/embedded/embedded-coordinator.ts";
 import { FailedForGood } from "../../../../src/definitions.ts";
 import type { FailedPage, FailedReport } from "../../../../src/admin/api/failures.ts";
-import { memberInfo } from "../../../backends/conformance/coordinator-spec.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 import { until } from "../../../support/until.ts";
 

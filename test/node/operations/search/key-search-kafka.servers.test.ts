@@ -1,6 +1,5 @@
 /** The search by key on Kafka, with records of another client: its partitions, its compression, and the retention. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { join } from "node:path";
 import { CompressionTypes, type Message, Partitioners, type Transaction } from "kafkajs";
 import type { FoundTask, SearchPage } from "../../../../src/admin/api/task-search.ts";
 import { statusWord } from "../../../../src/admin/text/story-events.ts";
@@ -8,7 +7,6 @@ import { timeText } from "../../../../src/admin/text/words.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { openShop, overviewOf } from "../../../admin/dashboard/shop.ts";
 import type { LiveCell } from "../../../system/e2e/harness/cell.ts";
-import { checkOut } from "../../../support/check-out.ts";
 import { adminOf, clientOf, deleteRecordsBelow } from "../../../support/foreign-client.ts";
 
 setDefaultTimeout(300_000);

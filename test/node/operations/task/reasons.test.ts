@@ -6,7 +6,6 @@ import type { NodeStatus } from "../../../../src/admin/api/node-status.ts";
 import type { ReadinessCheck } from "../../../../src/admin/cell-health/readiness.ts";
 import { runtimeOptions } from "../../../../src/node/lifecycle/node.ts";
 import { type RunningNode, startRuntime } from "../../../../src/node/lifecycle/running-node.ts";
-import { nodeStatus } from "../../../admin/api/node-fixture.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 
 async function readyz(node: RunningNode): Promise<{ code: number; checks: ReadinessCheck[]; notes: string[] }> {

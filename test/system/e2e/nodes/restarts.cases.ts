@@ -1,5 +1,3 @@
-import { join } from "node:path";
-import { checkOut } from "../../../support/check-out.ts";
 import { defineCase } from "../harness/case.ts";
 import type { LiveCell } from "../harness/cell.ts";
 import { expectAllDone, IN_DOUBT_MAX, IN_DOUBT_PER_HANDLER } from "../harness/expectations.ts";

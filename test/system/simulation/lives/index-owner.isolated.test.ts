@@ -2,7 +2,6 @@
 import { beforeAll, expect, type Mock, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FailedForGood } from "../../../../src/tasks/errors/outcome-errors.ts";
-import type { FailedReport } from "../../../../src/admin/api/failures.ts";
 import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
 import { readJson } from "../../../support/typed.ts";
 import { nodeUrls } from "../http.ts";

@@ -93,10 +93,7 @@ test("a pause names the nodes that do not confirm it", async () => {
     stack.defer(() => coordinator.close());
     const process = { kernelBootId: "", pidNamespace: "", pid: 0, startTime: "" };
     const addresses = { peerAddress: "", httpAddress: "" };
-    await coordinator.start(
-      { nodeId, bootId: "1", ...addresses, protocolVersion: 5, process },
-      () => {},
-    );
+    await coordinator.start({ nodeId, bootId: "1", ...addresses, protocolVersion: 5, process }, () => {});
     return coordinator;
   };
   const coordinator = await register("silent");
@@ -114,8 +111,7 @@ test("a pause names the nodes that do not confirm it", async () => {
     state: "failed",
     total: 1,
     sent: 0,
-    text:
-      "The pause of orders is stored, but silent did not confirm it, and may still start its tasks.",
+    text: "The pause of orders is stored, but silent did not confirm it, and may still start its tasks.",
   });
   expect((await coordinator.readPauses()).topics).toMatchObject([{ topic: "orders", action: "pause", number: 1 }]);
 });
