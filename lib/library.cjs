@@ -6172,7 +6172,7 @@ async function readLastLine({ body }, onChunk) {
 function errorForResponse(url, status, fields, hasOthers) {
   const { error, mayBeStored, paths } = fields;
   if (paths !== undefined)
-    return new UnknownRouteError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
+    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
   const code = status >= 500 ? "unavailable" : CODES[status] ?? "protocol";
   const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
   const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";
@@ -6187,7 +6187,7 @@ function errorForNoResponse(url, why, thrown) {
   const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
   return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
 }
-var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES, UnknownRouteError;
+var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
 var init_nodes = __esm(() => {
   init_node_request();
   init_node_trust();
@@ -6207,8 +6207,6 @@ var init_nodes = __esm(() => {
     413: "usage",
     422: "usage",
     429: "unavailable"
-  };
-  UnknownRouteError = class UnknownRouteError extends SendError {
   };
 });
 
@@ -6480,7 +6478,7 @@ class StatusCalls {
   }
   ask({ topic, id }, withError) {
     const { timeoutMs } = this.#settings;
-    const open = this.#topics.get(topic) ?? { calls: new Set, errors: [] };
+    const open = this.#topics.get(topic) ?? { calls: new Set, error: null };
     if (!this.#topics.has(topic))
       this.#serve(topic, open);
     return new Promise((resolve, reject) => {
@@ -6493,7 +6491,7 @@ class StatusCalls {
           resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => {
-        const why = open.errors.at(-1)?.message ?? "no answer yet";
+        const why = open.error?.message ?? "no answer yet";
         end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
       }, timeoutMs);
       const call = { id: idForUrl(id), withError, end };
@@ -6510,11 +6508,11 @@ class StatusCalls {
     while (open.calls.size > 0) {
       for (const calls of split([...open.calls], ({ id }) => Buffer.byteLength(JSON.stringify(id)) + 1, LIMITS2)) {
         await this.#request(topic, calls, open);
-        if (open.errors.length > 0)
+        if (open.error !== null)
           break;
       }
-      pauseMs = open.errors.length === 0 ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
-      await (open.errors.length === 0 ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
+      pauseMs = open.error === null ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
+      await (open.error === null ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
     }
     this.#topics.delete(topic);
   }
@@ -6525,12 +6523,12 @@ class StatusCalls {
         body: { topic, ids: calls.map(({ id }) => id), ...errorRequest(calls) },
         read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
       });
-      open.errors = [];
+      open.error = null;
       for (const [index, status] of found.entries())
         calls[index].end(status);
     } catch (thrown) {
       const { code, message, retriable } = thrown;
-      open.errors = [thrown];
+      open.error = thrown;
       if (!retriable)
         for (const { end } of calls)
           end(new VouchError(code, message));
@@ -6953,7 +6951,8 @@ var init_removed_options = __esm(() => {
     ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")]
   ]);
   REMOVED_OPTIONS = new Map([
-    ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`])
+    ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`]),
+    ...["filterCapacity", "filterGenerations"].map((key) => [key, "was removed, and had no effect; leave it out. --remember sets how many task ids a node keeps"])
   ]);
 });
 
@@ -9872,7 +9871,7 @@ function poolCheck(pool) {
       return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
     if (connectionTimeoutMsOf(found) === 0 && !warnedOf.has(found)) {
       warnedOf.add(found);
-      warn?.(`the pool ${NO_CONNECTION_TIMEOUT}`);
+      warn(`the pool ${NO_CONNECTION_TIMEOUT}`);
     }
     return null;
   };
@@ -10297,10 +10296,10 @@ class TableMonitor {
     this.#node = node;
   }
   get isForeign() {
-    return this.#node.cell !== undefined && (this.#otherOwner !== undefined || this.#ownership.restoreSign !== null);
+    return this.#otherOwner !== undefined || this.#ownership.restoreSign !== null;
   }
   get #otherOwner() {
-    return this.#ownership.owners.find(({ uuid }) => uuid !== this.#node.cell?.uuid);
+    return this.#ownership.owners.find(({ uuid }) => uuid !== this.#node.cell.uuid);
   }
   get hasRowSecurity() {
     return this.#layout !== null && this.#layout.rowSecurity !== "off";
@@ -10330,7 +10329,7 @@ class TableMonitor {
       this.#ownership = await readOwnership(client, layout);
     else
       this.#ownership = { owners: await readOwners(client, layout), restoreSign: null };
-    if (isUnclaimed(this.#ownership) && cell?.isOnKafka === true && layout.ownerTable?.mayClaim === true)
+    if (isUnclaimed(this.#ownership) && cell.isOnKafka && layout.ownerTable?.mayClaim === true)
       this.#ownership = await claim(client, layout, cell);
     this.#layout = layout;
     this.#dueAtMs = performance.now() + REFRESH_MS;
@@ -10351,11 +10350,11 @@ class TableMonitor {
   #describe(layout) {
     const { cell } = this.#node;
     const table = `${layout.schema}.${OUTBOX}`;
-    const newOwner = isUnclaimed(this.#ownership) && cell?.isOnKafka === true ? cell : undefined;
+    const newOwner = isUnclaimed(this.#ownership) && cell.isOnKafka ? cell : undefined;
     let ownership = "";
-    if (this.#ownership.owners.length > 0 && cell !== undefined)
+    if (this.#ownership.owners.length > 0)
       ownership = `this cell owns ${table}`;
-    else if (cell?.isOnKafka === false)
+    else if (!cell.isOnKafka)
       ownership = `${table} has no owner. To keep other cells out, run: ${firstOwnerSql(layout, cell)}`;
     return [
       ["info", ownership],
@@ -10793,7 +10792,7 @@ function findViolations2(definition) {
 var TABLE2 = "vouch_tasks", ISOLATION_LEVELS, TABLE_SQL, INSERT2, WATCH_CLIENT = `SELECT set_config('client_connection_check_interval', '1s', true)
   WHERE current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'`, PROBE_CLIENT = `SELECT set_config('tcp_keepalives_idle', '3', true),
   set_config('tcp_keepalives_interval', '1', true), set_config('tcp_user_timeout', '9000', true)
-  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: upgrade the node to 0.3.0, or set service", REASONS3;
+  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: let a node send the task, or set service", REASONS3;
 var init_postgres = __esm(() => {
   init_outcome_errors();
   init_violations();

@@ -206,9 +206,7 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
     readonly task: (id: TextOrInteger, options?: {
         readonly topic?: TopicOf<Tasks>;
     }) => Promise<TaskStory>;
-    /**
-     * The task's state and progress, for a page that polls. Needs `node`.
-     */
+    /** The task's state and progress, for a page that polls. Needs `node`. */
     readonly status: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
     /** Gives a delayed task another time, in one step. Needs `node`. */
     readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
@@ -288,18 +286,16 @@ export declare interface CoreStatus {
     readonly filterFill: number;
     readonly filterFalsePositiveRate: number;
     readonly partitions: readonly PartitionStatus[];
-    /** Nodes of older releases lack this field. */
     readonly topicWaits: readonly TopicWait[];
-    /** True while this node's commits wait for a record that the journal lost. Older releases lack this field. */
-    readonly lacksRows?: boolean;
-    /** This node's suspicions of the last ten minutes, the oldest first. Nodes of older releases lack this field. */
+    /** True while this node's commits wait for a record that the journal lost. */
+    readonly lacksRows: boolean;
+    /** This node's suspicions of the last ten minutes, the oldest first. */
     readonly suspicions: readonly SuspicionStatus[];
     /** null unless this node leads */
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;
-    /** Nodes before 0.10.0 lack `coalesced`. */
-    readonly tasksDropped: Readonly<Omit<NoRuns, "coalesced"> & Partial<Pick<NoRuns, "coalesced">>>;
+    readonly tasksDropped: Readonly<NoRuns>;
 }
 
 /** A process that has left the cell without a clean stop. */
@@ -666,7 +662,7 @@ export declare interface HistoryPage {
     /** Missing if there are none, or if the request filters by outcome. */
     readonly pauses?: readonly PauseEntry[];
     readonly next: HistoryCursor | null;
-    /** Set if the request had `newest`. Nodes of release 0.1.0 ignore that parameter, and page forwards. */
+    /** Set if the request had `newest`. A command of 0.10.0 looks for it. */
     readonly backwards?: true;
 }
 
@@ -1485,12 +1481,11 @@ export declare interface NodeStatus {
     readonly delayedTasks: Readonly<Record<string, number>>;
     /** The part of `delayedTasks` that is due, and waits only for the limit of its key. */
     readonly keyBacklogs: Readonly<Record<string, number>>;
-    /** Missing if there are none. 0.5.0 and older lack this field and the next. */
+    /** Missing if there are none. */
     readonly longWaits?: readonly LongWait[];
     /** The part of `core.doubtful` that only waits for another record with the same task id. Missing if it is 0. */
     readonly waitingDuplicates?: number;
-    /** 0.9.0 and older lack this field. */
-    readonly retrying?: readonly RetryingShare[];
+    readonly retrying: readonly RetryingShare[];
     /** For the topics of `openLetters`: the age of the oldest unresolved task of each kind. */
     readonly oldestOpenMs: Readonly<Record<string, OpenAges>>;
     /** The topics of the cell. A partition id refers to its topic by the index in this list. */
@@ -1520,7 +1515,7 @@ export declare interface NodeStatus {
     readonly dedupWindows: readonly DedupWindow[];
     /** The topics that an operator has paused. Every node reports all of them. */
     readonly pauses: Readonly<Record<string, Pause>>;
-    /** The topics that an operator has limited. 0.4.0 and older lack this field, and obey no such limit. */
+    /** The topics that an operator has limited. */
     readonly operatorLimits: Readonly<Record<string, OperatorLimit>>;
     /** The crashes of all nodes of the cell within `CRASH_SHOWN_MS`, the newest first. */
     readonly crashes: readonly Crash[];
@@ -1552,7 +1547,7 @@ export declare interface NodeTaskAnswer extends TaskQuestion {
     readonly records: readonly NodeRecord[];
     readonly journal: JournalAnswer;
     readonly idsRemembered: number;
-    /** The alarms about a lack of nodes or handlers, which keeps tasks from starting. Older releases lack this field. */
+    /** The alarms about a lack of nodes or handlers, which keeps tasks from starting. */
     readonly shortages?: readonly RaisedAlarm[];
     /** Only if the id in the request is the name of a schedule, or the id of one of its ticks. */
     readonly schedules?: readonly TopicSchedule[];
@@ -1614,7 +1609,6 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key" | "pre
 /** Who has ordered an action, and why. Both are the operator's own words: they are only stored and shown. */
 export declare interface Operator {
     readonly by: string;
-    /** Releases before 0.8.0 ignore it. */
     readonly why?: string;
 }
 
@@ -1622,7 +1616,7 @@ export declare interface Operator {
 export declare interface OperatorLimit {
     readonly concurrency?: number | undefined;
     readonly perSecond?: number | undefined;
-    /** The values of the topic's definition that are lower, and so hold instead. 0.5.0 and older lack this field. */
+    /** The values of the topic's definition that are lower, and so hold instead. */
     readonly defined?: {
         readonly concurrency?: number | undefined;
         readonly perSecond?: number | undefined;
@@ -2115,8 +2109,7 @@ export declare interface ScheduleRun {
     /** The scheduled time, in ISO 8601. */
     readonly at: string;
     /**
-     * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or a node of an older
-     * release has left it out.
+     * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or has no note of it.
      */
     readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
 }
@@ -2141,7 +2134,7 @@ export declare interface ScheduleStatus {
         readonly by: string;
         readonly skipped: number;
     };
-    /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
+    /** How many ticks this node has skipped since its start. Not in the overview. */
     readonly skippedTotal?: number;
     /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
     readonly runs?: readonly ScheduleRun[];
@@ -2789,7 +2782,6 @@ export declare interface TaskStatus {
     readonly text: string;
 }
 
-/** Nodes of older releases report neither the details nor `sent`. */
 export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
     /** The task's original records in its topic, as far as Kafka still has them. The oldest first. */
     readonly sent?: readonly SentRecord[];
@@ -2917,16 +2909,14 @@ export declare interface TopicStatus {
     readonly failedAttempts: number;
     readonly executed: number;
     readonly dropped: number;
-    /**
-     * The part of `dropped` that had ended before, and that Kafka has delivered again. Older releases lack this field.
-     */
+    /** The part of `dropped` that had ended before, and that Kafka has delivered again. */
     readonly redelivered: number;
     readonly dead: number;
     readonly parked: number;
     readonly running: number;
     /** How many handlers of the topic may run on this node. */
     readonly slots: number;
-    /** How many of them slow start allows at present. Absent before 0.9.0. */
+    /** How many of them slow start allows at present. */
     readonly currentSlots: number;
     /** How many may run in the whole cell. Only with `limits.concurrency`, or an operator's limit of it. */
     readonly cellSlots?: number;
@@ -2941,7 +2931,7 @@ export declare interface TopicStatus {
     } | null;
     /**
      * Only while a due task waits for something that the user has not asked for, and no task of the topic runs or ends on
-     * this node. `id` is "" if it is not known. 0.4.0 and older lack this field and the next.
+     * this node. `id` is "" if it is not known.
      */
     readonly standstill?: {
         readonly forMs: number;

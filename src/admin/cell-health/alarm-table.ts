@@ -299,11 +299,11 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "twins-apart": {
     level: "warning",
     headline: "Tasks of one key of {subjects} can run on two nodes",
-    advice: "Restart all nodes with this release.",
+    advice: "Restart all nodes.",
     cause:
       "In a topic with `order` or `limits.perKey`, a partition and its counterpart in `<topic>.later` have been on " +
       "different nodes for 30 s. So a key's delayed tasks and reruns do not count together with its other tasks. " +
-      "Either an upgrade is unfinished, or `<topic>.later` has gained partitions.",
+      "The cause is that `<topic>.later` has gained partitions.",
   },
   coalesce: {
     level: "warning",

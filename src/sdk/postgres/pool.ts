@@ -55,10 +55,10 @@ export function resolvePool(
 /** Several definitions can share a pool, which gets one warning. */
 const warnedOf = new WeakSet<PostgresPool>();
 
-/** Returns the definition's `appViolation`, which looks at the pool at the start. A node of 0.4.0 passes no `warn`. */
+/** Returns the definition's `appViolation`, which looks at the pool at the start. */
 export function poolCheck(
   pool: PostgresPool | ((app: unknown) => unknown),
-): (app: unknown, warn?: (message: string) => void) => string | null {
+): (app: unknown, warn: (message: string) => void) => string | null {
   // `() => pool` can read a variable that the program sets after the start.
   const mayComeLater = typeof pool === "function" && pool.length === 0;
   return (app, warn) => {
@@ -74,7 +74,7 @@ export function poolCheck(
     if (!isPool(found)) return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
     if (connectionTimeoutMsOf(found) === 0 && !warnedOf.has(found)) {
       warnedOf.add(found);
-      warn?.(`the pool ${NO_CONNECTION_TIMEOUT}`);
+      warn(`the pool ${NO_CONNECTION_TIMEOUT}`);
     }
     return null;
   };

@@ -245,7 +245,7 @@ function replacements(service: () => CoordinatorService): void {
   });
 
   test.each([
-    ["made no promise, as in older releases", 0],
+    ["made no promise", 0],
     ["has a session of more than two leases", LONG_SESSION_MS / 2 - 100],
     ["has a longer lease than the candidate", LONG_SESSION_MS],
   ])("R17: nobody replaces a leader that %s", async (_, leaseMs) => {

@@ -188,7 +188,7 @@ test.concurrent(
   },
 );
 
-test("close and cancel are no tasks to older releases, and no header of a task makes a decision", () => {
+test("close and cancel are no tasks, and no header of a task makes a decision", () => {
   const entry = { taskId: "mail", reason: "dead", origin: "orders.later:2:5", checkedTo: 3 };
   const { decision, record } = closeRecord(entry, { ...SENDER, happened: true });
   expect(decision.answers).toEqual([LATER_FROM + 2, 5]);

@@ -7,9 +7,15 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x20 stale
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x20 stale
       - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
         values: 1x20 stale
+      - series: 'vouch_cell_info{job="vouch", instance="b", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x20 stale
       - series: 'vouch_node_info{job="vouch", instance="c", cell="other", node="c"}'
+        values: 1x40
+      - series: 'vouch_cell_info{job="vouch", instance="c", cell="other", group_id="vouch", cell_uuid="other"}'
         values: 1x40
       - series: 'vouch_in_sync_size{job="vouch", instance="a"}'
         values: 2x9 stale
@@ -27,7 +33,7 @@ tests:
       - alertname: VouchNoLeader
         eval_time: 30m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop, job: vouch }
+          - exp_labels: { severity: critical, cell: shop, group_id: vouch, job: vouch }
             exp_annotations:
               summary: "No node leads the cell shop, so no task starts."
               action: "Check that the nodes run and reach their coordinator: ZooKeeper, or Kafka. /readyz of each node says what it waits for."
@@ -38,13 +44,19 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x30
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x30
       - series: 'up{job="vouch", instance="a"}'
         values: 1x30
       - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
         values: 1x9 stale
+      - series: 'vouch_cell_info{job="vouch", instance="b", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x9 stale
       - series: 'up{job="vouch", instance="b"}'
         values: 1x9 0x20
       - series: 'vouch_node_info{job="vouch", instance="c", cell="shop", node="c"}'
+        values: 1x9 stale
+      - series: 'vouch_cell_info{job="vouch", instance="c", cell="shop", group_id="vouch", cell_uuid="shop"}'
         values: 1x9 stale
       - series: 'up{job="vouch", instance="c"}'
         values: 1x9 stale
@@ -67,6 +79,8 @@ tests:
     interval: 1m
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
+        values: 1x20
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
         values: 1x20
       - series: 'vouch_alarm{job="vouch", instance="a", alarm="verdicts"}'
         values: 0 1 0x18
@@ -97,9 +111,15 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x20
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x20
       - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
         values: 1x20
+      - series: 'vouch_cell_info{job="vouch", instance="b", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x20
       - series: 'vouch_node_info{job="vouch", instance="c", cell="other", node="c"}'
+        values: 1x20
+      - series: 'vouch_cell_info{job="vouch", instance="c", cell="other", group_id="vouch", cell_uuid="other"}'
         values: 1x20
       - series: 'vouch_topic_standstill_seconds{job="vouch", instance="a", topic="orders"}'
         values: 0+60x10 0x9
@@ -124,7 +144,7 @@ tests:
       - alertname: VouchTopicStandsStill
         eval_time: 2m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop, job: vouch, topic: orders }
+          - exp_labels: { severity: critical, cell: shop, group_id: vouch, job: vouch, topic: orders }
             exp_annotations:
               summary: "orders in the cell shop has due tasks, but none runs."
               action: "Run `vouch status`. It says what the oldest task waits for."
@@ -138,7 +158,11 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x30
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x30
       - series: 'vouch_node_info{job="vouch", instance="c", cell="other", node="c"}'
+        values: 1x30
+      - series: 'vouch_cell_info{job="vouch", instance="c", cell="other", group_id="vouch", cell_uuid="other"}'
         values: 1x30
       - series: 'vouch_topic_oldest_unfinished_seconds{job="vouch", instance="a", topic="orders"}'
         values: 0+60x30
@@ -157,7 +181,7 @@ tests:
       - alertname: VouchTasksLate
         eval_time: 25m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop, job: vouch, topic: orders }
+          - exp_labels: { severity: critical, cell: shop, group_id: vouch, job: vouch, topic: orders }
             exp_annotations:
               summary: "A task of orders in the cell shop has been unfinished for 25m 0s."
               action: "Run `vouch status`. It says where the tasks wait, and for what. More nodes help only if the backlog is in more partitions than there are nodes."
@@ -168,7 +192,11 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x30
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x30
       - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
+        values: 1x30
+      - series: 'vouch_cell_info{job="vouch", instance="b", cell="shop", group_id="vouch", cell_uuid="shop"}'
         values: 1x30
       - series: 'vouch_topic_attempts_total{job="vouch", instance="a", topic="webhooks"}'
         values: 0+100x30
@@ -193,7 +221,7 @@ tests:
       - alertname: VouchTopicFailing
         eval_time: 20m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: webhooks }
+          - exp_labels: { severity: warning, cell: shop, group_id: vouch, job: vouch, topic: webhooks }
             exp_annotations:
               summary: "More than half of the attempts of webhooks in the cell shop fail."
               action: "`vouch failed` shows the errors of dead tasks, and the nodes' logs those of retries. Repair the handler or its service, and pause the topic if that takes long."
@@ -204,7 +232,11 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x100
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x100
       - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
+        values: 1x100
+      - series: 'vouch_cell_info{job="vouch", instance="b", cell="shop", group_id="vouch", cell_uuid="shop"}'
         values: 1x100
       - series: 'vouch_letters_oldest_seconds{job="vouch", instance="a", topic="orders", kind="dead"}'
         values: 0x70 stale
@@ -219,7 +251,7 @@ tests:
       - alertname: VouchFailedTasksOpen
         eval_time: 72m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: orders, kind: parked }
+          - exp_labels: { severity: warning, cell: shop, group_id: vouch, job: vouch, topic: orders, kind: parked }
             exp_annotations:
               summary: "A parked task of orders in the cell shop has waited for a person for 1h 10m 0s."
               action: "`vouch failed orders` shows the errors. Then run the tasks again, or close them."
@@ -233,6 +265,8 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x200
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x200
       - series: 'vouch_topic_paused{job="vouch", instance="a", topic="orders"}'
         values: 1x100 0x100
       - series: 'vouch_topic_paused{job="vouch", instance="a", topic="mails"}'
@@ -244,7 +278,7 @@ tests:
       - alertname: VouchTopicPaused
         eval_time: 13h
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: mails }
+          - exp_labels: { severity: warning, cell: shop, group_id: vouch, job: vouch, topic: mails }
             exp_annotations:
               summary: "mails in the cell shop has been paused for 12 hours or more."
               action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
@@ -255,6 +289,8 @@ tests:
     input_series:
       - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
         values: 1x9 stale
+      - series: 'vouch_cell_info{job="vouch", instance="a", cell="shop", group_id="vouch", cell_uuid="shop"}'
+        values: 1x9 stale
       - series: 'vouch_recent_crashes{job="vouch", instance="a"}'
         values: 3x5 55x3 stale
     alert_rule_test:
@@ -264,7 +300,7 @@ tests:
       - alertname: VouchNodesCrashing
         eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, job: vouch }
+          - exp_labels: { severity: warning, cell: shop, group_id: vouch, job: vouch }
             exp_annotations:
               summary: "The nodes of the cell shop have crashed 55 times in 10 minutes."
               action: "Read the end of their logs, and look at the memory limit. A task may kill its process."
