@@ -47,8 +47,10 @@ export class NodeClient {
     this.#statuses = new StatusCalls(this.#settings);
   }
 
-  change(change: Change, isStored: boolean): Promise<ChangeResult> {
-    return this.#changes.make(change, isStored, performance.now() + this.#settings.timeoutMs);
+  /** `settleMs`: how long the change may have to wait for late effects, beside the time of any call. */
+  change(change: Change, isStored: boolean, settleMs: number): Promise<ChangeResult> {
+    const timeoutMs = Math.min(this.#settings.timeoutMs + settleMs, TIMEOUT_MS_MAX);
+    return this.#changes.make(change, isStored, performance.now() + timeoutMs);
   }
 
   /** The outcome is "triggered", or "checked" if the tick has succeeded before. @throws VouchError if it is refused */

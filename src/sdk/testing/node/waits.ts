@@ -4,7 +4,8 @@ import type { PartitionState } from "../../../core/member/partition/partition-st
 import { whyNodeWaits } from "../../../core/member/scheduler/reasons.ts";
 import type { MemberState } from "../../../core/member/state/state.ts";
 import type { NodeCore } from "../../../core/node.ts";
-import { partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
+import { type PartitionId, partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { lookUpTask } from "../../../node/inspect/find-task.ts";
 import { describeWaitWith } from "../../../node/inspect/task-waits.ts";
 import type { WaitReason } from "../../../node/inspect/wait-reasons.ts";
@@ -94,6 +95,27 @@ function waitInNode(
   }
   if (partition.stateOf(offset) !== LocalTaskState.doubtful || withinMs === 0) return { waitsFor, ms: withinMs };
   // The node would ask the leader again and again until `effectSettleMs` is over.
-  const [record] = lookUpTask(core, { ids: [], record: { partitionId, offset } }, now).records;
-  return { waitsFor, ms: Math.max(withinMs, record?.leader?.settlesInMs ?? 0) };
+  return { waitsFor, ms: Math.max(withinMs, settlesInMs(core, partitionId, offset)) };
+}
+
+/**
+ * For each cancel that only waits for late effects, how long that lasts. Such a cancel is announced, or has its marker,
+ * so its task cannot start when the time is skipped.
+ */
+export function listSettlingCancels(core: NodeCore): number[] {
+  const waits: number[] = [];
+  for (const {
+    partitionId,
+    doubts,
+    waits: { cancelMarkers },
+  } of core.member.state.partitions.values())
+    for (const { offset, writtenOutcome } of doubts.values())
+      if (writtenOutcome === JournalOutcome.cancelling || cancelMarkers.isConfirmed(offset))
+        waits.push(settlesInMs(core, partitionId, offset));
+  return waits.filter((ms) => ms > 0);
+}
+
+function settlesInMs(core: NodeCore, partitionId: PartitionId, offset: number): number {
+  const [record] = lookUpTask(core, { ids: [], record: { partitionId, offset } }, performance.now()).records;
+  return record?.leader?.settlesInMs ?? 0;
 }
