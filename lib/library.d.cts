@@ -1592,7 +1592,7 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key" | "pre
     readonly stack: string;
     /** The task runs when the limit of its key allows it, and not at `dueAt`. */
     readonly waitsForKey?: true;
-    /** How many attempts the task gets in all. Only if its definition on the asked node has `retry`. */
+    /** How many attempts the task gets in all. Only if the asked node has its definition. */
     readonly attemptsMax?: number | undefined;
     /** Only for a delayed task that an operator has triggered. */
     readonly trigger?: Trigger;

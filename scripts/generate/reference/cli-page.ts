@@ -306,7 +306,7 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
 - \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`runAt\` if it has one, \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
   A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's result is its answer, \`none\` or \`invalid\`.
-- \`open[].attemptsMax\`: how many attempts the task gets in all. Only with \`retry\`.
+- \`open[].attemptsMax\`: how many attempts the task gets in all.
 - \`sent[].failedTask\`: for a call of \`onFailed\`, the topic and id of the task that has failed. Lists and searches have it too.
 - \`records[].end.moved\`: why a task has moved to \`<topic>.later\`, with [\`reason\`](journal-format.md#notes) and \`dueAt\`. A plain delay has none.
 - \`followUps\`: the \`topic\` and \`id\` of each. \`hasMoreFollowUps\` is true if the list is cut.

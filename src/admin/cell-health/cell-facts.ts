@@ -19,7 +19,7 @@ export interface NodeSamples extends History {
   readonly errors?: readonly CommonError[] | undefined;
   /** Of the topics whose last check gave no answer. */
   readonly checkErrors?: readonly Omit<CommonError, "share">[] | undefined;
-  /** The last two of each topic that has `retry`. */
+  /** The last two of each topic. */
   readonly failedTasks?: readonly { readonly topic: string; readonly task: string; readonly agoMs: number }[];
   /** Of the partitions in which tasks wait. */
   readonly backlogs?: readonly PartitionBacklog[];

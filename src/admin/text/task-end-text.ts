@@ -157,8 +157,6 @@ function decisionText(task: TaskEnd): string {
 }
 
 const ELSEWHERE = " before this time, by a node that left no details";
-/** An outage can hold a task back for much longer than its back-off, so the due time alone would mislead (R23d). */
-const OUTAGE_HINT = "; while all tasks of the topic fail, its next attempt may wait until one succeeds";
 
 /** For a row with the outcome "later": whether the task has moved because it failed, or is in doubt. */
 export function movedToRetry({ moved, attempts }: TaskEnd): boolean {
@@ -179,7 +177,7 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
       if (attempts > 0) return `later, after ${tries}, because its service is down or busy: ${wait}`;
       return `later, after a failure on ${node} that used no attempt, because its service is down or busy: ${wait}`;
     case "outage":
-      return `later, because all tasks of the topic fail: ${wait}; its next attempt may wait until one succeeds`;
+      return `later, because all tasks of the topic fail: ${wait}`;
     case "no-check-answer":
       return `later, because its check on ${node} could not tell whether it ran: ${wait}`;
     case "key":
@@ -188,7 +186,7 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
       return `later, after a reschedule: ${wait}`;
     default:
       // The row has no reason, so the text is based on the number of attempts alone.
-      return attempts > 0 ? `later, after ${tries}: ${wait}${OUTAGE_HINT}` : `later: ${wait}`;
+      return attempts > 0 ? `later, after ${tries}: ${wait}` : `later: ${wait}`;
   }
 }
 

@@ -93,7 +93,7 @@ export function isWaitingDuplicate({ text }: { readonly text: string }): boolean
   return text.includes(`waits for ${DUPLICATE_WAIT}`);
 }
 
-/** "attempt 2 of 4, next on …". "" unless the task has failed under `retry`, which gives it `attemptsMax`, and has more. */
+/** "attempt 2 of 4, next on …". "" unless the task has failed, and is known to have more attempts. */
 export function retryText(
   { attempts, attemptsMax = 0 }: { readonly attempts: number; readonly attemptsMax?: number | undefined },
   dueAt: string | number,

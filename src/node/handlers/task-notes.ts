@@ -277,19 +277,15 @@ function inferMoveReason(
 ): MoveReason | undefined {
   if (isBacklog === true) return "key";
   if (last === undefined && isReschedule) return "reschedule";
-  if (uncountedRetries?.count === 0) return "outage";
   // The last call can be the early check, and the failure can be a former owner's.
   if (followsPolicy && uncountedRetries === undefined && last?.[3] !== "snoozed") return "failure";
   if (last === undefined) return undefined;
   const [, , attempt, result] = last;
   if (result === "snoozed") return "snooze";
   if (attempt === 0) return result === "none" || result === "unknown" ? "no-check-answer" : undefined;
-  // Late in an outage, a run can use an attempt. The outage still explains why the next one is minutes away.
-  if (isServiceDown && uncountedRetries !== undefined) return "service-down";
   // `attempt` is the number of this run, and `attempts` is how many runs have counted. If this run has not counted, it
-  // was an uncounted retry: its service was down, or its topic has an outage (R23d).
-  if (attempt <= attempts) return "failure";
-  return isServiceDown ? "service-down" : "outage";
+  // was a free repeat (R23i).
+  return attempt > attempts || (isServiceDown && uncountedRetries !== undefined) ? "service-down" : "failure";
 }
 
 /**

@@ -47,7 +47,7 @@ export const DeadLetterHeader = {
   backlog: "vouch-backlog", // if it equals `vouch-due`, the task waits for its key and not for that time (R28)
   key: "vouch-key", // the key that the record had in the user's topic
   noValue: "vouch-no-value", // the record had no value in the user's topic
-  uncountedRetries: "vouch-excuses", // the number of uncounted retries: failures that used no attempt (R23d)
+  uncountedRetries: "vouch-excuses", // the number of uncounted retries: failures that used no attempt (R23i)
   uncountedSince: "vouch-excused-since", // the time of the first of them
   runs: "vouch-runs", // numbers with commas between them; see `formatRuns`
   turn: "vouch-turn", // chooses the due partition of a task with uncounted retries; each requeue adds 1

@@ -13,8 +13,7 @@ import { parsePosition } from "./redrive.ts";
  * - The tasks of a key share one, as in the user's topic. On several nodes, each would look like a lone task while its
  *   receiver is down, and use up its attempts (R23d).
  * - Tasks without a key, and the portions of a key's backlog, are spread by their offsets.
- * - A task with uncounted retries, or with `retry`, visits all in a round-robin, because perhaps only some nodes cannot
- *   reach its service.
+ * - A task that has failed visits all in a round-robin, because perhaps only some nodes cannot reach its service.
  */
 export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
   const turn = parseCountHeader(headers, DeadLetterHeader.turn);

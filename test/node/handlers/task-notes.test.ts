@@ -42,7 +42,6 @@ test.each([
   [{}, undefined],
   [{ isBacklog: true }, ["key"]],
   [{ isReschedule: true }, ["reschedule", 5_000]],
-  [{ uncountedRetries: { count: 0, agoMs: 0 } }, ["outage", 5_000]],
 ] as const)("a move without a run, with %j, has the reason %j", (more, moved) => {
   const notes = new TaskNotes(false);
   notes.recordMove({ ...move(1), ...more });
@@ -52,7 +51,7 @@ test.each([
 test.each([
   [1, false, "failure"],
   [0, true, "service-down"],
-  [0, false, "outage"],
+  [0, false, "service-down"],
 ] as const)(
   "a failed first run, with %d attempts used and the service down: %p, is a %s",
   (attempts, isDown, reason) => {
