@@ -8236,11 +8236,14 @@ function countAttempts({ attempts, delaysMs }) {
 function retryViolations(definition) {
   const retry = readRetry(definition);
   if (retry === undefined)
-    return definition["order"] === undefined ? [] : [ORDER_NEEDS_RETRY];
+    return [];
   const found = shapeViolations(retry);
   if (found.length === 0 && definition["order"] !== undefined)
     found.push(...orderViolations(retry));
   return found;
+}
+function missingRetryViolations(definition) {
+  return definition["order"] !== undefined && readRetry(definition) === undefined ? [ORDER_NEEDS_RETRY] : [];
 }
 function shapeViolations(retry) {
   if (!isObject(retry))
@@ -8354,8 +8357,8 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
         continue;
       }
       const found = definitionViolations(value);
-      if (isObject(value) && source.impliesOnError !== true)
-        found.push(...onErrorViolations(value));
+      if (isObject(value) && source.isService !== true)
+        found.push(...onErrorViolations(value), ...missingRetryViolations(value));
       if (found.length > 0) {
         violations.push(...found.map((violation) => `${where}: ${violation}`));
         continue;
@@ -9049,7 +9052,7 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, impliesOnError: true }]).filter(isUserDefined);
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, isService: true }]).filter(isUserDefined);
     this.#definitions = [tasks].flat();
     this.#secretHash = sha2562(secret.trim());
     this.#log = logger;

@@ -14,7 +14,7 @@ function violationsOf(sources: Partial<Sources>): readonly string[] {
 }
 
 function refusal(source: string): string {
-  return expect.stringMatching(`^${source}: was removed; .* as in retry: \\{`);
+  return expect.stringMatching(new RegExp(`^${source}: was removed; .* as in retry: \\{`));
 }
 
 test.each([

@@ -38,10 +38,15 @@ test.each([
 test("each key that `retry` has replaced is refused, all at once, with what to write", () => {
   const keys = { attemptsMax: 3, retryBackoffMs: 100, retryBackoffMaxMs: 1_000, outageMaxMs: 0 };
   const violations = Object.keys(keys).map((key) =>
-    expect.stringMatching(`^tasks.ts: ${key}: was removed; .* as in retry: \\{`),
+    expect.stringMatching(new RegExp(`^tasks.ts: ${key}: was removed; .* as in retry: \\{`)),
   );
   for (const definition of [CHECKED, { ...CHECKED, retry }])
     expect(() => resolve({ ...definition, ...keys })).toThrow(expect.objectContaining({ violations }));
+});
+
+test("a service's definition needs no `retry` beside `order`, because only its node retries", () => {
+  const source = { name: "createHandler(tasks)", exported: { ...CHECKED, order: "key" }, isService: true };
+  expect(resolveTasks([source])).toMatchObject([{ order: "key" }]);
 });
 
 test("a class's method named `retry` is no policy", () => {
