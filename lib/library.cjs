@@ -5709,7 +5709,7 @@ var init_kafka_options = __esm(() => {
   };
   kafkaOptions = {
     kafkaBrokers: {
-      ...entry("BROKERS", addressList, [], "Kafka brokers; a node also needs a coordinator"),
+      ...entry("BROKERS", addressList, [], "Kafka brokers"),
       defaultText: "none: the embedded log"
     },
     kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),

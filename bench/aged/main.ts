@@ -102,7 +102,14 @@ async function openCell(stack: AsyncDisposableStack): Promise<{ scene: Scene; ce
   await admin.createTopic(JOURNAL, 1, { like: TOPICS, partitionBytesMax: RETENTION_BYTES_PER_ID * remember });
   const config = { ...nodeConfig({ dataDir: "unused" }), zookeeper: zookeeper.address };
   const coordinator = stack.adopt(openCoordinator(config, say), (opened) => opened.close());
-  const servers = ["--kafka-brokers", `127.0.0.1:${proxy.port}`, "--zookeeper", zookeeper.address];
+  const servers = [
+    "--kafka-group-id",
+    "vouch",
+    "--kafka-brokers",
+    `127.0.0.1:${proxy.port}`,
+    "--zookeeper",
+    zookeeper.address,
+  ];
   const flags = [...servers, "--start-at", "earliest", "--remember", String(remember), "--data-dir", folder];
   const runsFile = join(folder, "runs");
   const probes = new Probes(log.producer(), TOPICS, runsFile);

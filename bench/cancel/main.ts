@@ -28,7 +28,12 @@ const say = (text: string): void => void process.stderr.write(`${text}\n`);
 await using stack = new AsyncDisposableStack();
 const folder = stack.adopt(mkdtempSync(join(tmpdir(), "vouch-cancel-")), (path) => rmSync(path, { recursive: true }));
 const log = ["--kafka-brokers", stack.use(await startKafka()).brokers];
-const coordinator = ["--zookeeper", stack.use(await startZooKeeper({ tickMs: 2_000 })).address];
+const coordinator = [
+  "--kafka-group-id",
+  "vouch",
+  "--zookeeper",
+  stack.use(await startZooKeeper({ tickMs: 2_000 })).address,
+];
 const vouch = new VouchProcesses(folder);
 await vouch.run(["produce", BENCH_TOPIC, "--count", "1", "--partitions", String(BENCH_PARTITIONS), ...log]);
 const urls = ["n1", "n2", "n3"].map((nodeId) => {

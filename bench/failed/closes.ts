@@ -44,7 +44,14 @@ async function measure(tasks: number, closes: boolean): Promise<Cost> {
   await fillTopic(stage.log, tasks, "numbered");
   if (closes) await Bun.write(join(stage.folder, "closes"), "");
   const { flags, url } = await stage.network.nodeListeners();
-  const servers = ["--kafka-brokers", stage.brokers, "--zookeeper", stage.zookeeper.address];
+  const servers = [
+    "--kafka-group-id",
+    "vouch",
+    "--kafka-brokers",
+    stage.brokers,
+    "--zookeeper",
+    stage.zookeeper.address,
+  ];
   const options = ["--single-node", "--start-at", "earliest", ...flags, ...servers];
   await using node = new VouchProcesses(stage.folder).start(["run", TASKS, ...options]);
   await untilReady(url);

@@ -58,7 +58,7 @@ const taskLog = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "bench", 
 stack.defer(() => taskLog.close());
 await fillTopic(taskLog, tasks, "numbered");
 const { flags, url } = freeListeners();
-const servers = ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address];
+const servers = ["--kafka-group-id", "vouch", "--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address];
 const node = stack.use(
   new VouchProcesses(folder).start(["run", TASKS, "--single-node", "--start-at", "earliest", ...flags, ...servers]),
 );

@@ -34,7 +34,16 @@ await tx.connect();
 await tx.query(OUTBOX_SQL);
 
 const run = [process.execPath, join(ROOT, "node.ts"), "run", join(import.meta.dir, "tasks.ts"), "--single-node"];
-const servers = ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address, "--start-at", "earliest"];
+const servers = [
+  "--kafka-group-id",
+  "vouch",
+  "--kafka-brokers",
+  kafka.brokers,
+  "--zookeeper",
+  zookeeper.address,
+  "--start-at",
+  "earliest",
+];
 const env = { DATABASE_URL: connectionString, BACKLOG: String(tasks) };
 const node = stack.use(startProcess("node", [...run, ...servers, ...freeListeners().flags], { env }));
 

@@ -72,7 +72,9 @@ stack.defer(() => rmSync(folder, { recursive: true }));
 const log = values.embedded
   ? ["--data-dir", join(folder, "data")]
   : ["--kafka-brokers", stack.use(await startKafka()).brokers];
-const coordinator = values.embedded ? [] : ["--zookeeper", stack.use(await startZooKeeper({ tickMs: 2_000 })).address];
+const coordinator = values.embedded
+  ? []
+  : ["--kafka-group-id", "vouch", "--zookeeper", stack.use(await startZooKeeper({ tickMs: 2_000 })).address];
 const vouch = new VouchProcesses(folder);
 const count = 2 * TASKS_A_SECOND * (WARM_UP_SECONDS + (2 * rounds + 1 + POLL_PERIODS) * seconds);
 await vouch.run(["produce", BENCH_TOPIC, "--count", String(count), "--partitions", "12", ...log]);

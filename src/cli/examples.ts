@@ -2,7 +2,7 @@
 
 export type Example = readonly [purpose: string, commandLine: string];
 
-const KAFKA = "--kafka-brokers kafka:9092 --coordinator kafka";
+const KAFKA = "--kafka-brokers kafka:9092 --kafka-group-id billing";
 
 export const EXAMPLES: Readonly<Record<string, readonly [Example, Example]>> = {
   demo: [
@@ -23,7 +23,7 @@ export const EXAMPLES: Readonly<Record<string, readonly [Example, Example]>> = {
   ],
   run: [
     ["One node, without servers", "vouch run tasks.ts --data-dir data --single-node"],
-    ["A node on Kafka", `vouch run tasks.ts ${KAFKA}`],
+    ["A node of a new cell on Kafka", `vouch run tasks.ts ${KAFKA}`],
   ],
   doctor: [
     ["Check everything before the first start", `vouch doctor tasks.ts ${KAFKA}`],

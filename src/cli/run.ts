@@ -8,6 +8,7 @@ import type { TaskType } from "../tasks/definition/task-type.ts";
 import { resolveTasks } from "../tasks/loading/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
 import { startNode } from "../node/lifecycle/node.ts";
+import { preflight } from "../node/lifecycle/preflight.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
 import { demoTasks } from "./demo/tasks.ts";
@@ -41,11 +42,11 @@ export const runCommand: Command = {
 async function run(context: CliContext): Promise<ExitCode> {
   const { argv, environment } = context;
   const warn = (warning: string): void => standardLogger("warn").log("warn", warning);
-  const { config, source } = loadRunConfig({ argv, environment, warn });
+  const { config, violations, source } = loadRunConfig({ argv, environment, warn });
   // Bun reads its limit of concurrent HTTP requests only at its start, so raising it restarts the process.
-  restartIfNeeded(config.concurrency + config.checkConcurrency);
+  if (violations.length === 0) restartIfNeeded(config.concurrency + config.checkConcurrency);
   const logger = standardLogger(config.logLevel);
-  const tasks = await loadTasksOrDemo(source, config, environment);
+  const tasks = await preflight({ config, violations }, () => loadTasksOrDemo(source, config, environment));
   const shellWarning = waitingShellWarning(environment["npm_lifecycle_script"] ?? "");
   if (shellWarning !== null) logger.log("warn", shellWarning);
   return runStoppable(logger, stopMsMax(config, tasks), (signal, exit) =>

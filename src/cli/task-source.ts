@@ -2,16 +2,17 @@
  * Loads the task definitions for `run`, `dev`, `doctor` and `rehearse`. They come from task modules, or from `--post`
  * and its flags, which describe an HTTP service that handles the tasks.
  */
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import type { TaskDefinition } from "../tasks/definition/define.ts";
 import type { TaskDefaults, TaskType } from "../tasks/definition/task-type.ts";
 import { headerViolations, type HeaderValues } from "../tasks/http/headers.ts";
 import { httpTasks, urlViolations } from "../tasks/http/http-tasks.ts";
 import { type Loaded, loadOptions, type Sources } from "../config/load.ts";
-import { checkedNodeConfig } from "../config/node-config.ts";
+import type { ConfigDraft } from "../config/node-config.ts";
 import { flagName, type OptionValues } from "../config/option.ts";
 import { type NodeConfig, nodeOptions } from "../config/option-table.ts";
 import { postOptions } from "../config/post-options.ts";
+import { draftStartConfig } from "../config/start-config.ts";
 import type { OnUnknown } from "../core/protocol/settings.ts";
 import { ConfigurationError, describeError } from "../util/errors.ts";
 import { withoutPath } from "../util/files/followed-file.ts";
@@ -37,13 +38,25 @@ export interface TaskSource {
   readonly post: PostValues | null;
 }
 
-/** @throws ConfigurationError with every violation */
-export function loadRunConfig(sources: Sources): { readonly config: NodeConfig; readonly source: TaskSource } {
+export function loadRunConfig(sources: Sources): ConfigDraft & { readonly source: TaskSource } {
   const loaded = loadOptions(runOptions, { ...sources, positionals: TASK_POSITIONALS });
   const { source, violations } = parseTaskSource(loaded);
   const values = Object.fromEntries(Object.entries(loaded.values).filter(([key]) => !(key in postOptions)));
   const all = [...loaded.violations, ...violations];
-  return { config: checkedNodeConfig({ ...loaded, values: values as NodeConfig, violations: all }), source };
+  const draft = draftStartConfig({ ...loaded, values: values as NodeConfig, violations: all });
+  return { ...draft, source: loadablePart(source, all) };
+}
+
+/**
+ * What can be loaded in spite of wrong options, so that a refusal lists the violations of the definitions too. After an
+ * unknown flag, an argument that names no file is probably that flag's value.
+ */
+export function loadablePart({ modules, post }: TaskSource, violations: readonly string[]): TaskSource {
+  const hasUnknownFlag = violations.some((text) => /^-\S+: no such option/.test(text));
+  return {
+    modules: hasUnknownFlag ? modules.filter((path) => existsSync(path)) : modules,
+    post: violations.length === 0 ? post : null,
+  };
 }
 
 /** Reads the source from loaded options that include `postOptions`. The result does not repeat `loaded.violations`. */
@@ -75,6 +88,7 @@ function postViolations({ values, positionals, given }: Loaded<typeof postOption
 
 /** @throws VouchError "task-module" or "configuration" */
 export async function loadTasks({ modules, post }: TaskSource, defaults?: TaskDefaults): Promise<readonly TaskType[]> {
+  if (post === null && modules.length === 0) return [];
   applyDecoratorSettings(modules);
   if (post === null) return loadTaskModules(modules, defaults);
   return resolveTasks([{ name: "--post", exported: buildPostDefinition(post) }], defaults);

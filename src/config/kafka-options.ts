@@ -65,7 +65,7 @@ function entry<T>(environment: string, type: OptionType<T>, fallback: NoInfer<T>
 
 export const kafkaOptions = {
   kafkaBrokers: {
-    ...entry("BROKERS", addressList, [], "Kafka brokers; a node also needs a coordinator"),
+    ...entry("BROKERS", addressList, [], "Kafka brokers"),
     defaultText: "none: the embedded log",
   },
   kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),

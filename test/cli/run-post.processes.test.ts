@@ -73,7 +73,7 @@ test.each<[string, string[], string]>([
 
 test("an empty --check is refused, because its variable may just be unset", () => {
   const argv = [...POST, "--check", "", "--data-dir", folder.path];
-  expect(() => loadRunConfig({ argv, environment: {} })).toThrow("--check: expected a URL");
+  expect(loadRunConfig({ argv, environment: {} }).violations.join()).toContain("--check: expected a URL");
 });
 
 test("variables name the same service as flags, and other readers of options ignore them", () => {

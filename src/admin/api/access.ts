@@ -3,6 +3,9 @@
 /** What the dashboard sends in place of a token until the user has typed one. */
 export const NO_TOKEN = "none";
 
+/** The start of a refusal that no token can lift, because the node has none. */
+export const ONLY_LOCAL = "without --admin-token-file, this node answers only callers on its own machine: ";
+
 export interface Access {
   /** True if the node has an admin token. A caller without it gets 401. */
   readonly needsToken: boolean;

@@ -11,10 +11,13 @@ import { type Finding, finding, type Level } from "./finding.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { TOPIC_NAME } from "../../backends/task-log/task-log.ts";
-import { checkedNodeConfig } from "../../config/node-config.ts";
+import type { DerivedConfig } from "../../config/relations.ts";
+import { draftStartConfig } from "../../config/start-config.ts";
+import { askForName, preflight } from "../../node/lifecycle/preflight.ts";
+import { NO_NAME } from "../../node/start-guards/cell-name.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { loadTasks, NO_TASKS, runOptions, TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";
+import { loadablePart, loadTasks, NO_TASKS, runOptions, TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";
 import { buildSetupScript } from "./script.ts";
 
 const GROUP = "Doctor";
@@ -67,12 +70,15 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
   for (const topic of sendsTo.filter((each) => !TOPIC_NAME.test(each)))
     violations.push(`--sends-to: expected the name of a topic, got ${escapedJson(topic)}`);
   if (print && loaded.origins.get("json") === "flag") violations.push("expected --print or --json, got both");
+  const draft = draftStartConfig({ ...loaded, violations });
+  const { config } = draft;
   // `--print` only needs the names of topics and groups, so the options need not be enough to start a node.
-  if (print && violations.length > 0) throw new ConfigurationError(violations);
-  const config = print ? loaded.values : checkedNodeConfig({ ...loaded, violations });
-  const tasks = source.post === null && source.modules.length === 0 ? [] : await loadTasks(source, config);
+  const tasks = await preflight(print ? { config, violations } : draft, () =>
+    loadTasks(loadablePart(source, violations), config),
+  );
   const target = { config, tasks, sendsTo, timeoutMs };
   if (print) {
+    if (!loaded.given.has("kafkaGroupId")) await refuseUnnamedScript(config, timeoutMs, err);
     const plan = await planManualSetup(target);
     out(buildSetupScript(config, plan));
     const guessed = plan.topics.flatMap((topic) => (topic.partitionRule === "" ? [] : [topic.name])).join(", ");
@@ -86,6 +92,13 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
   const ok = findings.every(({ level }) => level !== "problem");
   out(json ? `${escapedJson({ ok, findings })}\n` : reportText(findings));
   return ok ? ExitCode.done : ExitCode.proofFailed;
+}
+
+/** A script for the default name would create that name's journal, and nodes would then take the cell for an old one. */
+async function refuseUnnamedScript(config: DerivedConfig, timeoutMs: number, err: CliContext["err"]): Promise<void> {
+  const violations = config.isUnnamed === true ? await askForName(config, timeoutMs) : null;
+  if (violations === null) err(`Kafka could not be asked whether this cell has run: ${NO_NAME}\n`);
+  else if (violations.length > 0) throw new ConfigurationError(violations);
 }
 
 /** In the order of the report. The worst level comes last, so that it is still on the screen. */

@@ -21,6 +21,7 @@ import type { FailureStage } from "../../backends/task-log/kafka/inspection/reac
 import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
 import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
 import { refuseForeignJournal } from "../../node/journal/journal-topic.ts";
+import { refuseUnnamedCell } from "../../node/start-guards/cell-name.ts";
 import { cellTagOf, refuseOthersGroup } from "../../node/start-guards/group-owner.ts";
 import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import type { TaskLog } from "../../backends/task-log/task-log.ts";
@@ -81,6 +82,7 @@ export async function checkKafka(
       return isReadable && (await mayRead("topic", journal)) ? checkJournal(target, taskLog) : [];
     }),
     cell.then(({ findings }) => findings),
+    runCheck("group", "asking whether the cell has run failed", () => checkName(target, taskLog)),
     runCheck("group", "asking for the group failed", async () => {
       if (await mayRead("group", group)) return checkGroup(target, taskLog, await report, (await cell).clusterUuid);
       return [finding("unchecked", "group", `whether group ${group} is another cell's, because it may not be read`)];
@@ -174,6 +176,15 @@ async function checkJournal({ config, timeoutMs }: DoctorTarget, log: TaskLog | 
   const cell = { ...config, name, group: config.kafkaGroupId, topic: log.journal(name) };
   await answerWithin(refuseForeignJournal(cell), timeoutMs);
   return [];
+}
+
+/** Throws if a new cell has no name. The caller turns that into a finding. */
+async function checkName({ config, timeoutMs }: DoctorTarget, log: TaskLog | null): Promise<readonly Finding[]> {
+  if (config.isUnnamed !== true) return [];
+  if (log === null)
+    return [finding("unchecked", "group", "whether the cell has run without a name, because a broker cannot be asked")];
+  await answerWithin(refuseUnnamedCell(log.admin(), journalTopicOf(config)), timeoutMs);
+  return [finding("ok", "group", `the cell has run as ${config.kafkaGroupId}, and keeps that name: give it no other`)];
 }
 
 /** Checks that no other cell or newer release uses the group, and that the brokers allow enough commit metadata. */

@@ -1,7 +1,7 @@
 /** What the checks of `vouch doctor` share: their input, the topics that a node needs, and the connection to Kafka. */
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
-import type { NodeConfig } from "../../config/option-table.ts";
+import type { DerivedConfig } from "../../config/relations.ts";
 import { durableCellTopic } from "../../backends/coordinator/kafka/cell-topic.ts";
 import type { FileMonitor } from "../../util/files/file-monitor.ts";
 import { kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
@@ -21,7 +21,7 @@ import { resourceNames } from "../../node/topics/acl-monitor.ts";
 
 /** The node that the doctor examines: its options and tasks, and the doctor's own flags. */
 export interface DoctorTarget {
-  readonly config: NodeConfig;
+  readonly config: DerivedConfig;
   readonly tasks: readonly TaskType[];
   /** The topics that handlers or `POST /tasks` send to. No definition names them. */
   readonly sendsTo: readonly string[];

@@ -44,7 +44,7 @@ async function run(context: CliContext): Promise<ExitCode> {
   // Only a lost cell needs the modules.
   const all = [...loaded.violations, ...violations.filter((text) => text !== NO_TASKS)];
   const config = checkedNodeConfig({ ...loaded, violations: all });
-  const tasks = source.post === null && source.modules.length === 0 ? [] : await loadTasks(source, config);
+  const tasks = await loadTasks(source, config);
 
   await using stack = new AsyncDisposableStack();
   const taskLog = stack.adopt(openTaskLog(config, "recover", onWarning), (log) => log.close());

@@ -5,6 +5,7 @@
 import type { KafkaConfig } from "../../config/kafka-options.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
+import type { DerivedConfig } from "../../config/relations.ts";
 import type { Coordinator } from "../../backends/coordinator/coordinator.ts";
 import { openEmbeddedCoordinator } from "../../backends/coordinator/embedded/embedded-coordinator.ts";
 import { hasMoveBegun } from "../../backends/coordinator/kafka/begun-move.ts";
@@ -70,7 +71,7 @@ function kafkaLogOptions(
 
 /** Close the coordinator first: it may use the task log. */
 export function openNodeBackends(
-  config: NodeConfig & Pick<NewCell, "tasks"> & { readonly taskTopics: readonly string[] },
+  config: DerivedConfig & Pick<NewCell, "tasks"> & { readonly taskTopics: readonly string[] },
   onWarning: Warn,
   files: FileMonitor,
 ): { readonly coordinator: Coordinator; readonly taskLog: TaskLog } {
@@ -115,7 +116,7 @@ function kafkaCoordinatorOptions(
   return { taskLog, topic: cellTopicOf(config), cell: config.cell, sessionMs: config.sessionMs };
 }
 
-export function newCellOf(config: NodeConfig, taskLog: TaskLog, tasks: NewCell["tasks"] = []): NewCell {
+export function newCellOf(config: DerivedConfig, taskLog: TaskLog, tasks: NewCell["tasks"] = []): NewCell {
   const { kafkaGroupId: group, journalIds, dedupEpoch } = config;
   return {
     taskLog,
@@ -126,6 +127,7 @@ export function newCellOf(config: NodeConfig, taskLog: TaskLog, tasks: NewCell["
     journalTopic: journalTopicOf(config),
     journalIds,
     dedupEpoch,
+    isCoordinatorImplied: config.isCoordinatorImplied,
     hasMoveBegun: () => hasMoveBegun(taskLog, cellTopicOf(config)),
   };
 }

@@ -29,6 +29,8 @@ export interface NewCell {
   readonly journalTopic: string;
   readonly journalIds: "readable" | "hashed";
   readonly dedupEpoch: number;
+  /** True if the node has Kafka as its coordinator only for want of `--zookeeper`. */
+  readonly isCoordinatorImplied?: boolean | undefined;
   /** Whether `vouch move-cell` has written to the cell's topic. */
   readonly hasMoveBegun: () => Promise<boolean>;
 }
@@ -55,7 +57,7 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
   const members = commits === undefined ? await admin.groupMembers?.(group) : undefined;
   if (members !== undefined && members.cellTag !== "")
     throw new ConfigurationError([
-      `topic ${cell.cellTopic} holds no cell, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
+      `${noCellText(cell)}, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
         "to do: if they use ZooKeeper, stop them and run vouch move-cell. " +
         FOR_ANOTHER_CELL,
     ]);
@@ -131,9 +133,15 @@ function createLine({ cell }: NewCell, uuid: string, epoch: string, watermarks?:
   return `{"vouch":1,"type":"create","cell":"${cell}","uuid":"${uuid}","epoch":${epoch}${records}}`;
 }
 
-function refusal({ cellTopic }: NewCell, trace: string, line: string): ConfigurationError {
+/** A forgotten variable is far likelier than a lost topic, and no remedy for the latter would be right for it. */
+function noCellText({ cellTopic, isCoordinatorImplied }: NewCell): string {
+  const question = "is ZOOKEEPER_CONNECT (--zookeeper) missing? Without it, Kafka is the coordinator, and ";
+  return `${isCoordinatorImplied === true ? question : ""}topic ${cellTopic} holds no cell`;
+}
+
+function refusal(cell: NewCell, trace: string, line: string): ConfigurationError {
   return new ConfigurationError([
-    `topic ${cellTopic} holds no cell, but one has run here: ${trace}; to do: if the topic was lost, ` +
+    `${noCellText(cell)}, but one has run here: ${trace}; to do: if the topic was lost, ` +
       `${RECOVER_ADVICE}. If that cell's records are in ZooKeeper, stop all nodes and run vouch move-cell. ` +
       `${FOR_ANOTHER_CELL}. A restore by hand (docs/operate/data-loss.md) needs this line: ${line}`,
   ]);

@@ -65,7 +65,7 @@ test("no URL's path, query or password, and no parameter of a query, is logged, 
   const definition = {
     onUnknown: "park",
     onError: "unknown",
-    retry: { attempts: 1 },
+    retry: { attempts: 1, delaysMs: [0] },
     effectSettleMs: 0,
     execute: ({ id }: { id: string }) => FAILURES[id]![0](),
   } as const;
@@ -102,8 +102,8 @@ test("no URL's path, query or password, and no parameter of a query, is logged, 
 
   const answers: string[] = [];
   for (const { topic, id, text } of expected) {
-    const { out } = await runHere(["task", topic, id, "--node", url, "--json"]);
-    expect(out).toContain(text);
+    const { out, err } = await runHere(["task", id, "--topic", topic, "--node", url, "--json"]);
+    expect(out + err).toContain(text);
     answers.push(out);
   }
   for (const path of ["/status", "/overview", "/failed", "/metrics"])

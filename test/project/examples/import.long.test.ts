@@ -35,6 +35,7 @@ test("through a kill and a rolling deploy, an import of 20,000 rows reports once
   const env = childEnvironment({
     IMPORT_DB: database,
     KAFKA_BROKERS: kafka.brokers,
+    KAFKA_GROUP_ID: "vouch",
     ZOOKEEPER_CONNECT: zookeeper.address,
     NODE_ENV: "production",
   });

@@ -28,7 +28,12 @@ test("10,000 transfers add up through kills, nodes frozen beyond their quarantin
   const relay = stack.use(await cuttingRelay(connectionString, 50));
 
   const config = join(stack.use(await temporaryFolder("vouch-transfers")).path, "config.json");
-  const servers = { kafkaBrokers: kafka.brokers, zookeeper: zookeeper.address, startAt: "earliest" };
+  const servers = {
+    kafkaBrokers: kafka.brokers,
+    kafkaGroupId: "vouch",
+    zookeeper: zookeeper.address,
+    startAt: "earliest",
+  };
   await Bun.write(
     config,
     JSON.stringify({ ...DEMO_TIMING, kafkaSessionMs: 6_000, kafkaRebalanceMs: 6_000, ...servers }),

@@ -100,6 +100,7 @@ export class ChaosCluster implements AsyncDisposable {
       nodeId: name,
       advertiseHost: PEER_HOST,
       cellSecretFile: join(this.#folder, "cell-secret"),
+      kafkaGroupId: "vouch",
       kafkaBrokers: this.#addresses.get(`kafka ${name}`),
       ...(this.#coordinator === "kafka"
         ? { coordinator: "kafka" }

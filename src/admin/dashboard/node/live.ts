@@ -3,7 +3,7 @@
  * itself, because `EventSource` cannot send the header with the token.
  */
 import { useState } from "preact/hooks";
-import type { Access } from "../../api/access.ts";
+import { type Access, ONLY_LOCAL } from "../../api/access.ts";
 import type { Overview } from "../../api/overview.ts";
 import { parseAnswer } from "./parse-answer.ts";
 import { readLines, Refused, request, requestJson, describeRequestError } from "./request.ts";
@@ -35,7 +35,8 @@ export function useLive(tokensGiven: number): Live {
           }
         } catch (error) {
           if (signal.aborted) return;
-          const lacksToken = error instanceof Refused && [401, 403].includes(error.status);
+          const lacksToken =
+            error instanceof Refused && [401, 403].includes(error.status) && !error.message.startsWith(ONLY_LOCAL);
           setLive((last) => ({ ...last, errorText: describeRequestError(error), lacksToken }));
           if (lacksToken) return;
         }

@@ -1,5 +1,5 @@
 /**
- * Decides whether a request comes from the node's own machine. Without an admin token, only such requests may act. A
+ * Decides whether a request comes from the node's own machine. Without an admin token, only those are answered. A
  * page of a foreign site also runs on that machine, in the operator's browser. So the headers that a browser sets must
  * show that the request is not from such a page.
  */

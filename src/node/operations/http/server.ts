@@ -24,6 +24,7 @@ export interface HttpOptions extends NodeState, Tokens {
   /** The routes besides the probes, the metrics and the status, which are always served. */
   readonly routes?: readonly Route[];
   readonly log?: RuntimeLog;
+  readonly isDev?: boolean | undefined;
 }
 
 export interface HttpServer extends AsyncDisposable {

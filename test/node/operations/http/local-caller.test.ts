@@ -32,15 +32,20 @@ test.each<readonly [...Case, why: string]>([
   ["a script in a page on another port", { "sec-fetch-site": "same-site" }, "Sec-Fetch-Site"],
   ["a proxy", { "x-forwarded-for": "127.0.0.1" }, "through a proxy (it has the header x-forwarded-for)"],
   ["a proxy that follows the standard", { forwarded: "host=localhost" }, "through a proxy"],
-])("without a token, %s may not act, sees no payloads, and can still read", async (_who, headers, why) => {
+])("without a token, %s gets probes and metrics, and may neither act nor read", async (_who, headers, why) => {
   await using port = new TestPort();
   const refused = await port.post("/act", headers);
   expect([refused.code, port.acted]).toEqual([403, 0]);
   const { error } = JSON.parse(refused.body);
   expect(error).toContain(why);
   expect(error).toContain("--admin-token-file");
-  expect((await port.get("/look", headers)).body).toBe('{"seesPayloads":false}');
-  expect(JSON.parse((await port.get("/access", headers)).body)).toMatchObject({ mayAct: false, why: error });
+  for (const path of ["/livez", "/readyz", "/metrics"]) expect((await port.get(path, headers)).code).toBe(200);
+  for (const path of ["/status", "/access", "/look", "/watch"]) expect(await port.get(path, headers)).toEqual(refused);
+
+  await using dev = new TestPort({ isDev: true });
+  expect((await dev.post("/act", headers)).code).toBe(403);
+  expect((await dev.get("/look", headers)).body).toBe('{"seesPayloads":false}');
+  expect(JSON.parse((await dev.get("/access", headers)).body)).toMatchObject({ mayAct: false });
   expect((await port.get("/status", headers)).code).toBe(200);
 });
 

@@ -17,7 +17,7 @@ test("the stream goes on, and stays correct, through a frozen node, a kill, a st
   const folder = await temporaryFolder("vouch-overview");
   stack.defer(() => folder.remove());
   const vouch = new VouchProcesses(folder.path);
-  const servers = ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address];
+  const servers = ["--kafka-group-id", "vouch", "--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address];
   await vouch.run(["produce", "bench", "--count", "100000", "--partitions", "8", "--kafka-brokers", kafka.brokers]);
   const nodes = ["n1", "n2", "n3", "n4"].map((nodeId) => {
     const { flags, url } = freeListeners();

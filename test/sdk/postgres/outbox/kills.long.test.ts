@@ -24,7 +24,12 @@ test("of 10,000 transactions, each committed task runs once and in order, throug
   const count = async (query: string): Promise<number> => Number((await column(query))[0]);
 
   const config = join(folder, "config.json");
-  const servers = { kafkaBrokers: kafka.brokers, zookeeper: zookeeper.address, startAt: "earliest" };
+  const servers = {
+    kafkaBrokers: kafka.brokers,
+    kafkaGroupId: "vouch",
+    zookeeper: zookeeper.address,
+    startAt: "earliest",
+  };
   await Bun.write(
     config,
     JSON.stringify({ ...DEMO_TIMING, kafkaSessionMs: 6_000, kafkaRebalanceMs: 6_000, ...servers }),
