@@ -46,7 +46,7 @@ x-environment: &environment
   # Only those who have this secret can join the cell, or read what the nodes tell each other.
   VOUCH_CELL_SECRET_FILE: /tasks/cell-secret
   VOUCH_HTTP_LISTEN: 0.0.0.0:7480
-  # A node that listens on all addresses offers actions and payloads only to those who have this token.
+  # Without this token, callers get only the probes and the metrics.
   VOUCH_ADMIN_TOKEN_FILE: /tasks/admin-token
 
 services:

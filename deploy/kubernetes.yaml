@@ -81,7 +81,7 @@ spec:
           # Variables, not flags: `kubectl exec vouch-0 -- vouch status` then needs no options.
           env:
             - { name: VOUCH_CELL, value: payments } # CHANGE
-            - { name: KAFKA_GROUP_ID, value: payments } # CHANGE
+            - { name: KAFKA_GROUP_ID, value: payments } # CHANGE, but never for a cell that has run
             - { name: KAFKA_BROKERS, value: "kafka:9093" } # CHANGE
             # Without ZooKeeper: replace this line with { name: VOUCH_COORDINATOR, value: kafka }, and drop ZOOKEEPER_AUTH_FILE.
             - { name: ZOOKEEPER_CONNECT, value: "zookeeper:2181" } # CHANGE

@@ -5,7 +5,7 @@ import { ON_SERVERS, Shell } from "./shell.ts";
 
 test("a cell is checked, moved to Kafka, run and recovered by the examples", async () => {
   const { kafka, zookeeper } = await sharedServers();
-  const name = "billing"; // the group that the examples name, and that no other file has on these servers;
+  const name = "billing"; // the group that the examples name, and that no other file has on these servers
   const tasks = `import { defineTasks } from "vouch";
     export default defineTasks({ topic: "${name}", onUnknown: "park", onError: "retry", execute() {} });`;
   const tried = new Set<string>();

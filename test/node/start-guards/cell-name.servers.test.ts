@@ -108,14 +108,14 @@ test("a cell that has run as vouch needs no name, for its journal or for its com
 test("a node that meets a ZooKeeper cell without --zookeeper asks for that first, and runs nothing", async () => {
   const cell = { kafkaGroupId: "kept", cell: "kept" };
   const tasks = { ...payments, execute: ({ id }: { id: string }) => void paid.push(`kept ${id}`) };
-  const question = /^is ZOOKEEPER_CONNECT \(--zookeeper\) missing\?/;
+  const question = "is ZOOKEEPER_CONNECT (--zookeeper) missing? ";
   {
     await using _node = await start({ ...cell, zookeeper: zookeeper.address }, tasks);
     await waitUntil("both payments", () => paid.length === 4, 120_000);
   }
-  await expect(start(cell, tasks)).rejects.toMatchObject({ violations: [expect.stringMatching(question)] });
+  await expect(start(cell, tasks)).rejects.toMatchObject({ violations: containing(question) });
   const { out } = await runHere([...DOCTOR, "--kafka-group-id", "kept", "--cell", "kept"]);
-  expect(/(?<=^PROBLEM +)\S.*/m.exec(out)?.[0]).toMatch(question);
+  expect(/(?<=^PROBLEM +)\S.*/m.exec(out)?.[0]).toStartWith(question);
   await using _again = await start({ ...cell, zookeeper: zookeeper.address }, tasks);
   expect(paid).toHaveLength(4);
 });

@@ -9,7 +9,7 @@ async function audit(cell: LiveCell): Promise<string> {
   const [block] = blocks(await Bun.file(join(ROOT, "examples/audit/README.md")).text(), "sh");
   const script = block!
     .replace("localhost:9092", cell.servers.kafka.brokers)
-    .replace("vouch.journal", `${cell.name}.journal`);
+    .replace("payments.journal", `${cell.name}.journal`);
   const child = Bun.spawn(["bash", "-eu", "-c", script], { cwd: ROOT, stdout: "pipe", stderr: "inherit" });
   const out = await new Response(child.stdout).text();
   expect(await child.exited).toBe(0);
