@@ -316,9 +316,9 @@ test.each([
   expect(hasAlarm).toBe(false);
 });
 
-test("if the tasks of a failed batch fail alone too, it is an outage, and none dies", async () => {
+test("if the tasks of a failed batch fail alone too, it is an outage, and the default retry outlasts it", async () => {
   const fails = (call: number) => (call < 40 ? new Error("the disk is full") : null);
-  expect(await afterFailures(fails, { check: () => "not-executed" })).toEqual({
+  expect(await afterFailures(fails, { check: () => "not-executed", retry: undefined })).toEqual({
     results: ["executed"],
     hasAlarm: true,
   });

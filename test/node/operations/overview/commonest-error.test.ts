@@ -59,7 +59,7 @@ test("while the check's service is down, the topic quotes the check's error, and
   };
   await waitUntil("the check's error", isQuoted, 60_000);
   isDown = false;
-  await waitUntil("the task's end", () => node.status()!.topicStatus![0]!.backlog === 0, 60_000);
+  await waitUntil("the task's end", () => node.status()!.core.doubtsSettled.checkedExecuted === 1, 60_000);
   expect(await isQuoted()).toBe(false);
 });
 

@@ -3,7 +3,7 @@ import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 
-test("`task` counts the runs that used no attempt and the check's answers, also across moves to .later", async () => {
+test("`task` counts the runs and the check's answers, also across moves to .later", async () => {
   await using cell = await EmbeddedCell.open();
   const topics = ["slow", "refused", "unsure", "healthy"];
   for (const topic of topics) await cell.produce(topic, [{ value: "{}", headers: { "task-id": topic } }]);
@@ -41,7 +41,7 @@ test("`task` counts the runs that used no attempt and the check's answers, also 
 
   const slow = await ended("slow");
   expect(slow.text).toEndWith('3 runs are known; its check answered "not-executed" 2 times, then "executed"');
-  expect(slow).toMatchObject({ attempts: 3, end: { runs: { count: 3, checkedNotExecuted: 2, checkedUnknown: 0 } } });
+  expect(slow).toMatchObject({ end: { attempts: 3, runs: { count: 3, checkedNotExecuted: 2, checkedUnknown: 0 } } });
   expect((await ended("unsure")).text).toEndWith(
     '1 run is known; its check answered "unknown" or nothing 1 time, then "executed"',
   );

@@ -190,9 +190,7 @@ test("a story gives the one reason for a move, however often the task has moved 
     expect(timeline.at(-2)!.kind).toBe("waiting");
   }
   expect((await storyAt(node, "failing", isWaiting)).text).toMatch(/later, after 1 failed attempt: .* UTC$/);
-  expect((await storyAt(node, "busy", isWaiting)).text).toContain(
-    "used no attempt, because its service is down or busy: ",
-  );
+  expect((await storyAt(node, "busy", isWaiting)).text).toMatch(/later, after 2 failed attempts: .* UTC$/);
   const ordered = await storyAt(node, "ordered", ({ records }) => (records[0]?.live?.withinMs ?? 0) > 60_000);
   expect(ordered.text).toMatch(/it is snoozed until [\d :-]+ UTC/);
   const history = await runHere(["history", "second", "--node", `http://${node.httpAddress}`]);
