@@ -137,3 +137,19 @@ test.each([
   let day = 0;
   expect((await cell.settle()).map(({ elapsedMs }) => (day += Math.round(elapsedMs / DAY)))).toEqual(expected);
 });
+
+test.each([
+  ["in `.later`", {}],
+  ["in place", { order: "key", retry: { delaysMs: [1_000] } }],
+] as const)("the cancels of tasks that wait for late effects %s skip that wait", async (_, options) => {
+  const execute = () => Promise.reject(new Error("HTTP 504"));
+  await using cell = await startTestCell({ ...mails, execute, check: () => "not-executed", ...options });
+  for (const id of ["a", "b"]) await cell.send("mails", {}, { id, key: id });
+  await cell.skip(5_000);
+  const answers = await Promise.all(["a", "b"].map((id) => cell.cancel("mails", id)));
+  expect(answers.map(({ outcome }) => outcome)).toEqual(["cancelled", "cancelled"]);
+  expect((await cell.settle()).map(({ result, attempts }) => [result, attempts])).toEqual([
+    ["cancelled", 1],
+    ["cancelled", 1],
+  ]);
+});
