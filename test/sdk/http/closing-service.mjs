@@ -12,5 +12,5 @@ async function execute() {
   await sleep(30);
 }
 
-const handler = createHandler({ topic: "orders", onUnknown: "park", onError: "retry", execute }, { secret });
+const handler = createHandler({ topic: "orders", onUnknown: "park", execute }, { secret });
 createServer((...call) => void handler(...call)).listen(Number(port), "127.0.0.1");

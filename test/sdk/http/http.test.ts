@@ -22,7 +22,7 @@ import { freePort, startProcess, waitUntil } from "../../support/servers/process
 import { ask, callOf, type Given, listen, postAsRelease, run, SILENT } from "../postgres/support.ts";
 
 const secret = "a-secret-of-this-test";
-const base = { topic: "orders", onUnknown: "park", onError: "retry", execute() {} } as const;
+const base = { topic: "orders", onUnknown: "park", execute() {} } as const;
 const stack = new DisposableStack();
 afterAll(() => stack.dispose());
 

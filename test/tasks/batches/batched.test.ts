@@ -218,7 +218,7 @@ test("later and last attempts run alone, and a single attempt is warned of once"
   start("a", { attempt: 2 });
   for (const id of "bc") start(id, { isLastAttempt: true, log });
   expect(calls).toEqual(["a", "b", "c"]);
-  expect(warnings).toEqual([expect.stringContaining("attemptsMax 1")]);
+  expect(warnings).toEqual([expect.stringContaining("a retry with 1 attempt")]);
 });
 
 test("a task that is aborted while it waits ends at once, and is left out", async () => {
