@@ -153,7 +153,7 @@ const definitions: Readonly<Record<string, Definition>> = {
   "key-id": { taskId: "key" },
   broken: { execute: ({ reference }) => post("broken", reference) },
   "check-down": { check: () => Promise.reject(new Error("no route")) },
-  "no-check": { check: undefined },
+  "no-check": { check: undefined, onError: "retry" },
 };
 
 console.log("a module may write to standard output");

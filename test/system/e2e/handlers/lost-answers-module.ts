@@ -2,6 +2,7 @@
 import axios from "axios";
 import { request } from "undici";
 import { defineTasks, type Task, type TaskDefinition } from "../../../../src/index.ts";
+import { LASTING_RETRY } from "../../../support/retry.ts";
 import { readSetting, type TaskWork } from "../harness/tasks.ts";
 
 const url = process.env["SERVICE_URL"]!;
@@ -63,6 +64,7 @@ export default topics.map((topic) => {
     topic,
     onUnknown: "park",
     onError: "retry",
+    retry: LASTING_RETRY,
     execute: clients[client]!,
     ...(client === "returns" ? { handlerTimeoutMs, abortGraceMs } : {}),
     ...(checks === "check" ? { check } : {}),

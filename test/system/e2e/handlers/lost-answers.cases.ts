@@ -83,8 +83,7 @@ defineCase({
       return unexplained.size === 0;
     }, 30_000);
     world.expectEqual("unfinished, although due and behind no circuit breaker", unexplained.size, 0);
-    // Without a check, a retry that meets a 429 after 8 minutes of outage waits until minute 22, unless an operator
-    // reschedules it. And if 20 tasks in a row are parked, the circuit breaker starts one in 10 s, until a success.
+    // If 20 tasks in a row are parked, the circuit breaker starts one in 10 s, until a success.
     for (let round = 0, left = late; round < RESCHEDULES_MAX && left.length > 0; round++, left = await unfinished()) {
       for (const [topic, names] of Map.groupBy(left, (name) => name.split("/")[0]!)) {
         const ids = names.map((name) => name.split("/")[1]!);

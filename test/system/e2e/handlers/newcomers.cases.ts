@@ -1,6 +1,7 @@
 import { Database } from "bun:sqlite";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { NodeStatus } from "../../../../src/admin/api/node-status.ts";
 import { defineCase } from "../harness/case.ts";
 import { firstHas, Service, type ServiceFault } from "../outside/service.ts";
 
@@ -53,6 +54,11 @@ defineCase({
       await cell.restart(cell.nodes[kill % cell.nodes.length]!);
     }
     await cell.committed(300_000);
+    // A task whose second attempt fails too waits in `.later`, so the commits do not show when all have ended.
+    const waitsInLater = ({ waitingTasks }: NodeStatus): boolean =>
+      Object.values(waitingTasks).some((count) => count > 0);
+    await cell.waitFor("the retries", async () => !(await cell.statuses()).some(waitsInLater), 300_000);
+    await cell.committed();
     world.did(
       `${tasks} tasks in each of 10 topics, a service that fails in many ways, ${kills} times kill -9 of a node`,
     );

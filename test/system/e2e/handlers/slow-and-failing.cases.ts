@@ -1,3 +1,4 @@
+import { LASTING_RETRY } from "../../../support/retry.ts";
 import { defineCase } from "../harness/case.ts";
 import { expectAllDone, expectKept } from "../harness/expectations.ts";
 import { taskKey } from "../harness/tasks.ts";
@@ -80,7 +81,7 @@ defineCase({
   full: { tasks: 2_000, downMs: 300_000 },
   small: { tasks: 300, downMs: 8_000 },
   async run(world, { tasks, downMs }) {
-    const cell = await world.cell();
+    const cell = await world.cell({ tasks: { retry: LASTING_RETRY } });
     await cell.load(tasks, () => ({ throws: 255 }));
     await cell.start(3);
     const began = performance.now();

@@ -64,7 +64,9 @@ export class CellNodes extends CellRecord {
 
   get nodeOptions(): Partial<NodeConfig> {
     const { defaultTiming, options } = this.options;
-    return { startAt: "earliest", ...(!defaultTiming && TEST_TIMING), ...options, kafkaGroupId: this.name };
+    // The effects of these handlers are not late, so no test waits for the 30 s that a check has by default.
+    const timing = defaultTiming ? { effectSettleMs: 2_000 } : TEST_TIMING;
+    return { startAt: "earliest", ...timing, ...options, kafkaGroupId: this.name };
   }
 
   /** Resolves before the nodes are ready. */

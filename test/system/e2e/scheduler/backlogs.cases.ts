@@ -1,4 +1,5 @@
 /** A backlog, and tasks beside or behind it. All run on one node, which then holds the whole backlog. */
+import { LASTING_RETRY } from "../../../support/retry.ts";
 import { defineCase } from "../harness/case.ts";
 import type { LiveCell } from "../harness/cell.ts";
 import { expectEachOnce } from "../harness/expectations.ts";
@@ -33,7 +34,7 @@ defineCase({
   title: "a payment starts within a second beside a topic whose backlog fails",
   full: { tasks: 3_000 },
   async run(world, { tasks }) {
-    const cell = await startCell(world, 1, { topics: ["webhooks", "payments"] });
+    const cell = await startCell(world, 1, { topics: ["webhooks", "payments"], tasks: { retry: LASTING_RETRY } });
     await cell.load(tasks, () => ({ throws: ALWAYS }));
     world.did(`1 node; ${tasks} tasks of one topic always throw; one task comes in another topic`);
     await expectPromptPayment(world, cell, TOPIC_FAILS);

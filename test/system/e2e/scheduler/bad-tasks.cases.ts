@@ -10,7 +10,8 @@ async function goodAfterBad(
   world: World,
   { nodes, bad, good }: Record<"nodes" | "bad" | "good", number>,
 ): Promise<void> {
-  const cell = await startCell(world, nodes);
+  // The bad tasks have an attempt left when the good ones come.
+  const cell = await startCell(world, nodes, { tasks: { retry: { delaysMs: [200, 400, 800, 2 * GOOD_AFTER_MS] } } });
   await cell.load(bad, () => ({ throws: ALWAYS }));
   await Bun.sleep(GOOD_AFTER_MS);
   await expectReason(world, cell, { task: "task-0", reason: TOPIC_FAILS });

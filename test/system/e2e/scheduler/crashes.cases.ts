@@ -1,4 +1,5 @@
 /** What `kill -9` of all nodes leaves in doubt. */
+import { LASTING_RETRY } from "../../../support/retry.ts";
 import { defineCase } from "../harness/case.ts";
 import { expectKept } from "../harness/expectations.ts";
 import type { TaskSetting } from "../harness/tasks.ts";
@@ -35,7 +36,7 @@ defineCase({
   full: { tasks: 60, downMs: 1_500 },
   async run(world, { tasks, downMs }) {
     await using service = await Endpoint.reserve();
-    const cell = await startCell(world, 1, { tasks: { service: service.url } });
+    const cell = await startCell(world, 1, { tasks: { retry: LASTING_RETRY, service: service.url } });
     await cell.load(tasks);
     await cell.started(tasks);
     await Bun.sleep(downMs);

@@ -11,8 +11,8 @@ const WAIT_MAX_MS = 90_000;
 const QUESTIONS_MAX = 4;
 
 /** Reasons that several cases expect. */
-export const SERVICE_IS_DOWN = /its service is down or busy/;
-export const TOPIC_FAILS = /the topic is failing|all tasks of the topic fail|after a back-off/;
+export const WAITS_FOR_RETRY = /attempt \d+ of \d+, next on|later, after \d+ failed attempt/;
+export const TOPIC_FAILS = new RegExp(`the topic is failing|${WAITS_FOR_RETRY.source}`);
 export const WAITS_IN_LATER = /\.later, to wait until it is due/;
 
 /** No task has so many attempts. */

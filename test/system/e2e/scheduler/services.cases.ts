@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../../../support/cluster-node.ts";
+import { LASTING_RETRY } from "../../../support/retry.ts";
 import { defineCase } from "../harness/case.ts";
 import type { World } from "../harness/world.ts";
 import { Endpoint } from "../outside/endpoint.ts";
@@ -11,7 +12,7 @@ import {
   expectReason,
   inTurn,
   secondsToRun,
-  SERVICE_IS_DOWN,
+  WAITS_FOR_RETRY,
   settled,
   startCell,
 } from "./observe.ts";
@@ -20,15 +21,14 @@ const THROWS_RESPONSE = 'throw new NothingHappened("too many mails", { cause: re
 const THROWS_NOTHING_HAPPENED =
   'throw new NothingHappened("too many", { retryAfterMs: 1_000 * Number(response.headers.get("retry-after")) })';
 
-/** The e-mail module of the docs, with another topic, another `throw`, and automatic retries. */
+/** The e-mail module of the docs, with another topic, another `throw`, and a delay that is below each `Retry-After`. */
 function mailModule(topic: string, throws: string): string {
   const blocks = readFileSync(join(ROOT, "docs/tasks/recipes.md"), "utf8").split(/^```.*$/m);
   const source = blocks.find((block) => block.includes('topic: "mails"') && block.includes(THROWS_RESPONSE));
   if (source === undefined) throw new Error(`expected a module for "mails" with ${THROWS_RESPONSE} in the docs`);
   return source
-    .replace('"mails"', `"${topic}"`)
-    .replace(THROWS_RESPONSE, throws)
-    .replace(/^ *retry: .*\n/m, "");
+    .replace('"mails"', `"${topic}", retry: { attempts: 30, delaysMs: [200] }`)
+    .replace(THROWS_RESPONSE, throws);
 }
 
 /** Takes a number of mails in each period. Answers the others with 429 and the seconds until the next period. */
@@ -71,7 +71,7 @@ async function sendMails(world: World, size: MailSize, throws: string): Promise<
   await cell.waitFor("the first mails", () => provider.sent.length >= perPeriod, paceMs);
   const names = Array.from({ length: mails }, (_, index) => `task-${index}`);
   const waiting = (): string => names.findLast((name) => !provider.sent.includes(name)) ?? names[0]!;
-  await expectReason(world, cell, { task: waiting, reason: SERVICE_IS_DOWN });
+  await expectReason(world, cell, { task: waiting, reason: WAITS_FOR_RETRY });
   world.did(`3 nodes, ${mails} mails; the provider takes ${perPeriod} per ${periodMs} ms, and else answers 429`);
   world.speed.expectAtMost("seconds until all have left", await seconds, (paceMs + 2 * periodMs) / 1_000);
   world.expectEqual(
@@ -105,16 +105,15 @@ defineCase({
   full: { downMs: 120_000, everyMs: 3_000 },
   async run(world, { downMs, everyMs }) {
     await using service = await Endpoint.reserve();
-    const cell = await startCell(world, 3, { tasks: { service: service.url } });
+    const cell = await startCell(world, 3, { tasks: { retry: LASTING_RETRY, service: service.url } });
     cell.feed(1_000 / everyMs, () => ({}));
     await Bun.sleep(downMs);
     await cell.stopFeeding();
-    await expectReason(world, cell, { task: "task-0", reason: SERVICE_IS_DOWN });
+    await expectReason(world, cell, { task: "task-0", reason: WAITS_FOR_RETRY });
     service.serve();
     const backAt = performance.now();
     world.did(`3 nodes; a task comes every ${everyMs} ms; the service refuses connections for ${downMs / 1_000} s`);
-    // docs/reference/automatic-retries.md: without a check, the oldest task's next retry can be the one at 8 minutes.
-    await expectAllRunOnce(world, cell, 8 * 60_000 - downMs);
+    await expectAllRunOnce(world, cell);
     world.note("seconds from its return until all have run", (performance.now() - backAt) / 1_000);
   },
 });
@@ -130,7 +129,7 @@ defineCase({
     service.serve(() => back.promise.then(() => new Response("done")));
     const cell = await startCell(world, 3, {
       options: { handlerTimeoutMs },
-      tasks: { service: service.url, check: "truth" },
+      tasks: { retry: LASTING_RETRY, service: service.url, check: "truth" },
     });
     await cell.load(tasks);
     await Bun.sleep(silentMs);
@@ -150,11 +149,16 @@ defineCase({
   full: { nodes: 3, tasks: 3_000, downMs: 120_000 },
   async run(world, { nodes, tasks, downMs }) {
     await using service = await Endpoint.reserve();
-    const cell = await startCell(world, nodes, { tasks: { service: service.url, check: "service" } });
+    const cell = await startCell(world, nodes, {
+      tasks: { retry: LASTING_RETRY, service: service.url, check: "service" },
+    });
     await cell.load(tasks);
     const began = performance.now();
     await Bun.sleep(downMs);
-    await expectReason(world, cell, { task: "task-0", reason: /checks per second|its service is down or busy/ });
+    await expectReason(world, cell, {
+      task: "task-0",
+      reason: /checks per second|attempt \d+ of 100|later, (after \d+ failed|because its check)/,
+    });
     world.did(`${nodes} nodes, ${tasks} tasks; their service refuses handlers and checks for ${downMs / 1_000} s`);
     const seconds = Math.ceil((performance.now() - began) / 1_000);
     world.expectAtMost("checks", cell.checks().length, nodes * CHECK_SLOTS * (seconds + 1));
@@ -174,7 +178,7 @@ defineCase({
     await using service = await Endpoint.reserve();
     await using unreachable = await Endpoint.reserve();
     service.serve();
-    const cell = await world.cell({ tasks: { service: service.url } });
+    const cell = await world.cell({ tasks: { retry: LASTING_RETRY, service: service.url } });
     await cell.start(2);
     await cell.start(1, { tasks: { service: unreachable.url } });
     await settled(cell);
