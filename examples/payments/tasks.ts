@@ -39,6 +39,5 @@ export default defineTasks<Payment>({
   },
 
   onUnknown: "park", // if the check gets no answer for too long, a person decides
-  effectSettleMs: 2_000, // a payment may still be booked this long after its handler died
   retry: { attempts: 30, delaysMs: [500, 1_000, 2_000, 10_000, 60_000, 300_000] }, // for two hours
 });

@@ -33,5 +33,6 @@ export default defineTasks<Move>({
   },
 
   onUnknown: "park",
+  effectSettleMs: 0, // the sink refuses a late request, so the check need not wait for it
   retry: { delaysMs: [200, 1_000, 10_000, 60_000] }, // five attempts
 });

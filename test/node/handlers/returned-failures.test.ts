@@ -143,3 +143,10 @@ test.each<[string, Partial<TaskDefinition>]>([
   expect(outcomes).toMatchObject(PARKED_AT_ONCE);
   expect(String(outcomes[0]!.error)).toContain(WHAT_TO_DO);
 });
+
+test("an onFailed that returns a failure is called once", async () => {
+  let calls = 0;
+  const onFailed = () => (calls++, RESEND_REFUSAL);
+  await sendTen({ execute: ({ id }) => ({ ok: id !== "m0" }), onFailed });
+  expect(calls).toBe(1);
+});
