@@ -4048,8 +4048,8 @@ var CAUSES_MAX2 = 10;
 function withCode(...known) {
   return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
 }
-function createCommand(topic) {
-  return `vouch produce ${topic} --count 0`;
+function createCommand(topic, brokers = "BROKER") {
+  return `vouch produce ${topic} --count 0 --kafka-brokers ${brokers}`;
 }
 function writeAdvice(topic, thrown) {
   const has = (...codes) => withCode(...codes)(thrown);
@@ -4058,7 +4058,7 @@ function writeAdvice(topic, thrown) {
   if (lacksReplicas(thrown))
     return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
   if (mayLackTopic(thrown))
-    return `create topic ${topic} (${createCommand(topic)})`;
+    return `create topic ${topic} (for a task topic: ${createCommand(topic)})`;
   if (has("TOPIC_AUTHORIZATION_FAILED"))
     return `allow this user ${formatAcl({ operation: "Write", type: "topic", name: topic })}`;
   if (has("CLUSTER_AUTHORIZATION_FAILED"))

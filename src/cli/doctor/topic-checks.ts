@@ -45,7 +45,7 @@ export async function checkTopics(
   const toCreate = planInitialTopics(target).filter(({ name }) => reports.get(name)!.state === "missing");
   const findings = withTasks
     .filter((name) => !toCreate.some((each) => each.name === name))
-    .flatMap((name) => checkUserTopic(name, reports.get(name)!));
+    .flatMap((name) => checkUserTopic(name, reports.get(name)!, target));
   const initial = toCreate.map((topic) =>
     runCheck("topics", `asking about ${topic.name} failed`, async () =>
       checkInitialTopic(topic, await stored, target, kafka),
@@ -116,10 +116,12 @@ function countPartitions(
 }
 
 /** Checks a topic that the user must create: a task topic, or one that tasks are sent to. */
-function checkUserTopic(name: string, report: TopicReport): readonly Finding[] {
+function checkUserTopic(name: string, report: TopicReport, { config }: DoctorTarget): readonly Finding[] {
   if (report.state === "hidden") return [topicFinding("unchecked", hiddenText(name))];
-  if (report.state === "missing")
-    return [topicFinding("problem", `topic ${name} does not exist`, `create it: ${createCommand(name)}`)];
+  if (report.state === "missing") {
+    const command = createCommand(name, config.kafkaBrokers.join(","));
+    return [topicFinding("problem", `topic ${name} does not exist`, `create it: ${command}`)];
+  }
   return [leaderFinding(name, report) ?? topicFinding("ok", `topic ${name} has ${partitionsText(report)}`)];
 }
 

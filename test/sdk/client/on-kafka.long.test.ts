@@ -105,7 +105,7 @@ test("Node.js: TLS and SASL work, and a wrong password, an unknown authority and
     "stored",
     "stored",
     [false, expect.stringMatching(/authentication failed/i)],
-    [false, expect.stringContaining("--create --topic missing")],
+    [false, expect.stringContaining("vouch produce missing --count 0")],
   ]);
   expect(await runInNode(folder.path, "esm", program([{ ...tls, timeoutMs: 5_000 }]))).toEqual([
     [false, expect.stringMatching(/self.signed certificate/)],

@@ -8,7 +8,7 @@ import org.apache.kafka.server.policy.CreateTopicPolicy;
 
 /**
  * In this company, each topic whose name begins with "strict" must have a time limit, and "capped" ones small records.
- * "managed" ones take only a few settings, as on MSK Serverless.
+ * "managed" ones take only a few settings, as on MSK Serverless. "lonely" ones have one replica.
  */
 public class NoEndlessTopics implements CreateTopicPolicy {
     private final PrintStream requests;
@@ -24,6 +24,9 @@ public class NoEndlessTopics implements CreateTopicPolicy {
         int recordBytes = Integer.parseInt(topic.configs().getOrDefault("max.message.bytes", "0"));
         boolean isLarge = recordBytes > 2_010_000;
         if (topic.topic().startsWith("capped") && isLarge) throw new PolicyViolationException("records too large");
+
+        if (topic.topic().startsWith("lonely") && topic.replicationFactor() > 1)
+            throw new PolicyViolationException("too many replicas");
 
         requests.println(topic.topic());
         if (topic.topic().startsWith("banned")) throw new PolicyViolationException("not this name");

@@ -244,7 +244,8 @@ test.concurrent(
     const create = (topic: string) => admin.createTopic(topic, 1, { like: ["together"] }).catch(String);
     const errors = await Promise.all([...topics, "bad name", topics[0]!].map(create));
     expect(errors.filter(Boolean)).toEqual([expect.stringContaining("creating bad name failed")]);
-    expect(creating(API.createTopics)).toBe(2); // a request cannot name a topic twice
+    // One request asks for the cluster's defaults. Then come 3, 2 and 1 replicas, and none can name a topic twice.
+    expect(creating(API.createTopics)).toBe(1 + 3 * 2);
 
     const describing = countRequests(relay);
     const found = await Promise.all(["bad name", ...topics].map((topic) => admin.describeTopic(topic).catch(String)));

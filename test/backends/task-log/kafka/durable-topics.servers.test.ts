@@ -151,6 +151,14 @@ test("under a policy too, a topic gets as many replicas as there are brokers", a
   expect(warnings.splice(0)).toEqual([expect.stringContaining("without retention.ms=-1, which")]);
 });
 
+test("a policy that caps the replicas gets the most that it allows, with their minimum and a warning", async () => {
+  await admin.createTopic("lonely", 1);
+  expect(await newTopic("lonely")).toMatchObject({ replicas: 1, minInSyncReplicas: 1 });
+  expect(warnings.splice(0)).toEqual([
+    expect.stringMatching(/ without replication.factor=2, .* It has replication.factor=1 instead$/),
+  ]);
+});
+
 const requestsAbout = (topic: string): number => readFileSync(requestsFile, "utf8").split(`${topic}\n`).length - 1;
 
 test("a cluster that takes few settings is asked once about each, and the next topic needs no search", async () => {

@@ -116,7 +116,9 @@ test("doctor gives the command that creates a missing task topic", async () => {
     join(folder, "absent.ts"),
     'export default { topic: "absent", onUnknown: "park", onError: "retry", execute() {} };',
   );
-  expect((await doctor("absent")).join("\n")).toContain("vouch produce absent --count 0");
+  expect((await doctor("absent")).join("\n")).toContain(
+    `vouch produce absent --count 0 --kafka-brokers ${kafka.brokers}`,
+  );
 });
 
 test("a broker that allows too little commit metadata is named at the start", async () => {

@@ -97,7 +97,7 @@ test("a cell that was deployed by the checklist loses and repeats nothing when a
 
   // While the topic is paused, these tasks exist only in Kafka.
   const operator = ["--node", `127.0.0.1:${ports[3]}`, "--admin-token-file", "admin-token", "--timeout-ms", "120000"];
-  await vouch(["pause", "payments", ...operator]);
+  await vouch(["pause", "payments", "--why", "a backlog", ...operator]);
   await send(TASKS, TASKS);
   for (const node of nodes) node.kill("SIGTERM");
   await Promise.all(nodes.map(({ exited }) => exited));

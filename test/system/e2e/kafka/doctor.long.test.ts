@@ -249,6 +249,8 @@ test("an advertised broker that is silent is a problem, and all else is still ch
   // The controller drops the broker from its list after `broker.session.timeout.ms`.
   const { problems, fine } = await diagnosis(job, options);
   await second.kill("SIGKILL");
-  expect(problems).toEqual(containing(`Kafka ${second.brokers}: no answer within 3000 ms`));
+  expect(problems).toEqual(
+    containing(`Kafka ${second.brokers}: no answer within 3000 ms`, "has 1 replica on 2 brokers"),
+  );
   expect(fine).toEqual(expect.arrayContaining(containing("15 of 15 ACLs", `topic ${job.name} has 4 partitions`)));
 });

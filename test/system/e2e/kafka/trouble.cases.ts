@@ -1,5 +1,5 @@
 import { AclResourceTypes } from "kafkajs";
-import { adminOf, deleteRecordsBelow } from "../../../support/foreign-client.ts";
+import { adminOf, createTopics, deleteRecordsBelow } from "../../../support/foreign-client.ts";
 import { flushed } from "../../../support/power-cut.ts";
 import { AUTHORIZER, forbidReading } from "../../../support/acls.ts";
 import { defineCase } from "../harness/case.ts";
@@ -76,7 +76,9 @@ defineCase({
     const servers = await world.ownServers();
     await using brokers = await addBrokers(servers.kafka, 2);
     const { admin, other } = brokers;
-    const cell = await world.cell({ servers, partitions: 8 });
+    // With one replica, the partitions of the killed broker have no leader.
+    await createTopics(admin, [{ topic: "orders", numPartitions: 8, replicationFactor: 1 }]);
+    const cell = await world.cell({ servers, topics: ["orders"], plainTopicNames: true, partitions: 8 });
     await cell.load(tasks, () => ({ ms: handlerMs }));
     const { topics } = await admin.fetchTopicMetadata({ topics: [cell.topic] });
     const led = topics[0]!.partitions.filter(({ leader }) => leader === 2);

@@ -108,15 +108,15 @@ export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 export const isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
 
 /** Not `kafka-topics.sh`, which gives a topic one replica unless the brokers or its flags ask for more. */
-export function createCommand(topic: string): string {
-  return `vouch produce ${topic} --count 0`;
+export function createCommand(topic: string, brokers: string = "BROKER"): string {
+  return `vouch produce ${topic} --count 0 --kafka-brokers ${brokers}`;
 }
 
 function writeAdvice(topic: string, thrown: unknown): string {
   const has = (...codes: readonly string[]): boolean => withCode(...codes)(thrown);
   if (isTooLarge(thrown)) return `raise max.message.bytes of ${topic}`;
   if (lacksReplicas(thrown)) return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
-  if (mayLackTopic(thrown)) return `create topic ${topic} (${createCommand(topic)})`;
+  if (mayLackTopic(thrown)) return `create topic ${topic} (for a task topic: ${createCommand(topic)})`;
   if (has("TOPIC_AUTHORIZATION_FAILED"))
     return `allow this user ${formatAcl({ operation: "Write", type: "topic", name: topic })}`;
   if (has("CLUSTER_AUTHORIZATION_FAILED")) return "allow this user IdempotentWrite on the cluster";
