@@ -28,10 +28,11 @@ export interface RunPlan {
    * - failure: throws before any effect.
    * - failed-for-good: like `failure`, but no later attempt can succeed.
    * - lost: requests the effect, and throws before the effect happens.
+   * - late: requests the effect, and waits until it has happened, or until its signal aborts.
    * - hang: has no effect, and waits until its signal aborts.
    * - deaf: has no effect, and ignores its signal.
    */
-  readonly outcome: "success" | "failure" | "failed-for-good" | "lost" | "hang" | "deaf";
+  readonly outcome: "success" | "failure" | "failed-for-good" | "lost" | "late" | "hang" | "deaf";
   /** Whether a handler that fails throws `NothingHappened` or `OutcomeUnknown` instead of an ordinary error. */
   readonly throwsExplicitError: boolean;
   /** How long the process is stopped between the start check (R9) and the handler's first instruction. */
@@ -59,6 +60,8 @@ export class Handlers {
   readonly runs: Run[] = [];
   readonly runsByTask = new Map<string, Run[]>();
   behaviour: Behaviour;
+  /** How many effects are requested, and still on their way. */
+  pendingEffects = 0;
   isCancelAt: (process: SimulatedProcess, record: Attempt) => boolean = () => false;
   onKill: ((node: string, taskId: string) => void) | null = null;
   readonly #time: VirtualTime;
@@ -193,7 +196,14 @@ export class Handlers {
       if (plan.throwsExplicitError || !this.#settings.hasCheck) throw new OutcomeUnknown("no answer");
       throw new Error("no answer");
     }
-    await this.#land(run, process, plan.landMs);
+    const landing = this.#land(run, process, plan.landMs);
+    if (plan.outcome === "late") {
+      await Promise.race([landing, this.#hang(context.signal, false)]);
+      if (run.effectAt === Infinity) {
+        this.#end(run, "unknown");
+        throw new Error("the handler gave up");
+      }
+    } else await landing;
     if (plan.afterMs > 0) await Bun.sleep(plan.afterMs);
     this.#end(run, context.signal.aborted ? "unknown" : "success");
   }
@@ -332,13 +342,16 @@ export class Handlers {
     const refused = (): void => process.enter(() => reject(new Error("the sink refuses an old token")));
     this.#request(run, ms, () => process.enter(resolve), refused);
     return promise.catch((error: unknown) => {
-      this.#end(run, this.#guesses ? "failure" : "unknown");
+      const hasGivenUp = run.endedAt < Infinity || run.ownOutcome !== undefined;
+      if (!hasGivenUp) this.#end(run, this.#guesses ? "failure" : "unknown");
       throw error;
     });
   }
 
   #request(run: Run, ms: number, landed: () => void, refused: () => void): void {
+    this.pendingEffects++;
     this.#time.after(ms, () => {
+      this.pendingEffects--;
       if (this.#settings.sinkChecksTokens && !this.#takesToken(run)) {
         refused();
         return;

@@ -180,6 +180,7 @@ export interface SimulationSettings {
   readonly retryDelaysMs: readonly number[]; // their `retry.delaysMs`
   readonly retryInPlaceMs: number;
   readonly effectSettleMs: number;
+  readonly lateEffects?: number; // share of the runs whose effects need up to `effectSettleMs`, while faults come
   readonly remember: number;
   readonly filterFalsePositiveRate: number;
   readonly sinkChecksTokens: boolean; // the sink refuses an effect with an old fencing token (G3)

@@ -33,6 +33,7 @@ import { checkers } from "./checkers/index.ts";
 import { awaitsSuspectIds, stoppedPartitions, waitsForStoppedPartition } from "./checkers/stopped.ts";
 import { ticksOf } from "./checkers/ticks.ts";
 import { withKillers } from "./killers.ts";
+import { withLateEffects } from "./late-effects.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { SimulatedOperator } from "./operator.ts";
 import { isPair, withPair } from "./pairs.ts";
@@ -99,7 +100,7 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
 /** The world of a seeded bug has none of these, unless the bug asks for it. */
 function withExtras(random: Random, swarm: SimulationSettings): SimulationSettings {
   const settings = withPair(random.split("pair"), withBatches(random.split("batches"), swarm));
-  return withOtherDelays(random.split("retry"), settings);
+  return withLateEffects(random.split("late effects"), withOtherDelays(random.split("retry"), settings));
 }
 
 function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) {
@@ -244,6 +245,7 @@ function isAtRest(simulation: Simulation): boolean {
     if ((committed[partition] ?? 0) < end && !isStopped(simulation, partition)) return false;
   }
   if (simulation.runs.some(({ endedAt }) => endedAt === Infinity) || ticksOf(simulation).areAwaited) return false;
+  if (simulation.handlers.pendingEffects > 0) return false;
   const { owner, groupGeneration } = simulation;
   for (let partition = 0; partition < log.length; partition++) {
     const partitions = nodes.get(owner[partition] ?? "")?.core?.member.state.partitions;

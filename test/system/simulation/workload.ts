@@ -8,6 +8,7 @@ import { EqualTasks } from "./coalescing.ts";
 import { OUTAGES } from "./outages.ts";
 import type { Behaviour, CheckPlan, RunPlan } from "./handlers.ts";
 import { KILLER_PAYLOAD } from "./killers.ts";
+import { drawLateRun, LATEST_SHARE } from "./late-effects.ts";
 import type { Run, SimulationSettings, Trouble } from "./observer.ts";
 import { NODE_NAMES } from "./partition-numbers.ts";
 import type { Random } from "./random.ts";
@@ -43,6 +44,7 @@ export class Workload implements Behaviour {
   readonly #troubles: Random;
   readonly #snoozes: Random;
   readonly #calls: Random;
+  readonly #lateEffects: Random;
   readonly #equalTasks: EqualTasks;
   readonly #badCallRate: number;
   /** How attempts fail while the provider is down. */
@@ -74,6 +76,7 @@ export class Workload implements Behaviour {
     this.#troubles = random.split("troubles");
     this.#snoozes = random.split("snoozes");
     this.#calls = random.split("calls");
+    this.#lateEffects = random.split("late effects");
     this.#equalTasks = new EqualTasks(random.split("equal tasks"), settings);
     this.#badCallRate = this.#calls.pick([0.03, 0.1, 0.3]);
     this.#downKind = this.#troubles.pick(["error", "refused", "throttled"] as const);
@@ -232,7 +235,7 @@ export class Workload implements Behaviour {
     const plan: RunPlan = {
       beforeMs: random.below(20),
       afterMs: random.below(5),
-      landMs: random.chance(0.1) ? random.next() * (effectSettleMs - 2) : 0,
+      landMs: random.chance(0.1) ? random.next() * (Math.min(effectSettleMs, timing.leaseMs) - 2) : 0,
       outcome: "success",
       throwsExplicitError: false,
       stoppedMs: 0,
@@ -243,7 +246,10 @@ export class Workload implements Behaviour {
       const { kind, ms } = trouble;
       return { ...plan, beforeMs: ms, trouble: kind, outcome: kind === "slow" ? "success" : "failure" };
     }
-    if (this.calm || this.#settings.faults.length === 0) return plan;
+    if (this.calm) return plan;
+    const late = drawLateRun(this.#lateEffects, this.#settings);
+    if (late !== null) return { ...plan, ...late };
+    if (this.#settings.faults.length === 0) return plan;
     if (this.isDown) return { ...plan, outcome: "failure", trouble: this.#downKind };
     const slow = this.slowness > 0 ? 0.5 : this.#slowRate;
     const beforeMs = random.chance(slow)
@@ -263,7 +269,7 @@ export class Workload implements Behaviour {
     }
     if (this.#errorKinds.chance(this.#lostRate)) {
       const landMs = this.#errorKinds.chance(0.5)
-        ? this.#errorKinds.next() * (this.#settings.effectSettleMs - 2)
+        ? this.#errorKinds.next() * LATEST_SHARE * effectSettleMs
         : plan.landMs;
       return { ...plan, beforeMs, landMs, throwsExplicitError: this.#errorKinds.chance(0.3), outcome: "lost" };
     }

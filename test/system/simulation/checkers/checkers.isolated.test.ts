@@ -14,6 +14,7 @@ import { Bench, type BenchNode, deltaTo, entryOf, executeOf, resultOf } from "./
 import { invariants } from "./index.ts";
 import { cellStepScenes } from "./cell-step-scenes.ts";
 import { coalescingScenes } from "./coalescing-scenes.ts";
+import { lateEffectScenes } from "./late-effect-scenes.ts";
 import { limitScenes } from "./limit-scenes.ts";
 import { operatorScenes } from "./operator-scenes.ts";
 import { orderScenes } from "./order-scenes.ts";
@@ -590,6 +591,7 @@ const all = Object.entries({
   ...poisonScenes,
   ...refusalScenes,
   ...retryScenes,
+  ...lateEffectScenes,
   ...tickScenes,
   ...operatorScenes,
   ...limitScenes,

@@ -21,6 +21,7 @@ import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { afterCrashesOf } from "./after-crashes.ts";
 import { shared, violated } from "./checker.ts";
 import { DueRecords } from "./due-records.ts";
+import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { waitAt } from "./liveness.ts";
 import { type UnfinishedTask, UnfinishedTasks, type SlotUse } from "./unfinished-tasks.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
@@ -60,6 +61,7 @@ class FreeSlots implements Observer {
   /** The runs that had succeeded when their process was killed, and that no commit had marked as final. */
   readonly #uncommittedAtKill: Run[] = [];
   #starts = 0;
+  #workedAt = 0;
   #hasClockJumped = false;
   #offsetsLostAt = -Infinity;
 
@@ -119,6 +121,8 @@ class FreeSlots implements Observer {
     this.#idleSince = new Map();
     for (const task of this.#tasks.byId.values()) {
       for (const { partition } of task.positions) task.holders.add(owner[partition]);
+      // The leader counts from when it hears of the run, which needs a cell that works.
+      if (!isWorking && task.doubtedAt >= this.#workedAt) task.doubtedAt = now;
       if (!isWorking || now < task.dueAt || !this.#canJudge(task) || this.#isLimited(task, uses)) continue;
       const since = Math.min(now, (before.get(task) ?? now) + busyMs);
       this.#idleSince.set(task, since);
@@ -130,6 +134,7 @@ class FreeSlots implements Observer {
         : task.positions.map(({ partition, offset }) => waitAt(this.#world, partition, offset)).join(", ");
       violated("V10", `${task.id} could use a free slot since ${since}, and has not started at ${now}; ${waits}`);
     }
+    if (isWorking) this.#workedAt = now;
   }
 
   /** Whether the true state is enough to decide if the task could start. */
@@ -139,6 +144,7 @@ class FreeSlots implements Observer {
     if (positions.some(({ partition }) => this.#stopped.has(partition) || this.#awaitsHandlers(partition)))
       return false;
     if (this.#hasClockJumped && (hasMoved || task.dueAt > task.producedAt)) return false;
+    if (this.#maySettle(task)) return false;
     if (this.#tasks.mayAwaitProbe(task) || this.#mayAwaitQuarantine(task) || this.#isSuspect(task)) return false;
     if (hasMoved) return this.#working.wholeAt === now && this.#stopped.current.size === 0;
     // I1 judges a commit that has passed the record. Another client cannot take that commit back (R7).
@@ -148,6 +154,13 @@ class FreeSlots implements Observer {
         offset >= (this.#replacedCommits.get(partition) ?? 0) &&
         this.#working.works(owner[partition] ?? ""),
     );
+  }
+
+  /** R31: a task in doubt waits for late effects. A new leader does not know since when, and counts from its election. */
+  #maySettle({ isInDoubt, doubtedAt }: UnfinishedTask): boolean {
+    const { now, settings } = this.#world;
+    if (!isInDoubt || settings.effectSettleMs <= EARLY_CHECK_MS) return false;
+    return now < Math.max(doubtedAt, this.#working.electedAt) + settings.effectSettleMs;
   }
 
   /** R7: after another client has moved the offset ahead, a partition goes on only when its handlers have ended. */

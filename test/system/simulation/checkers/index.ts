@@ -48,6 +48,7 @@ import { noSlotStaysFree } from "./free-slots.ts";
 import { onlyWhatMayHaveRun } from "./given-up.ts";
 import { guessesUseAttempts } from "./guesses.ts";
 import { activationKnows, releasedIsHeld, setChanges } from "./in-sync.ts";
+import { checksComeLate, earlyAnswersCountForNothing } from "./late-effects.ts";
 import { idleWithoutALease, leasesAreTheLeadersToGive, leasesRunFromTheReport } from "./leases.ts";
 import { cellIsWhole, everythingIsFinished, noStandstill, noStorms, oneOutcomeEach } from "./liveness.ts";
 import {
@@ -60,7 +61,7 @@ import {
 import { keysKeepTheirOrder } from "./order.ts";
 import { snapshotsAreCompared } from "./snapshots.ts";
 import { conflictsAreNotDropped } from "./conflicts.ts";
-import { checksComeLate, noDouble, noLoss, noOverlap, nothingSkipped, everyTaskEnds } from "./outcome.ts";
+import { noDouble, noLoss, noOverlap, nothingSkipped, everyTaskEnds } from "./outcome.ts";
 import { keysKeepTheirLimits } from "./per-key.ts";
 import { onlyKillersArePoison } from "./poison.ts";
 import { electionsHaveReasons } from "./replacements.ts";
@@ -201,6 +202,7 @@ export const invariants: readonly Row[] = [
   ["R28", "no key has more runs at once, or more starts, than its limits allow", keysKeepTheirLimits],
   ["R29", "a tick runs once and not before its time, and a schedule goes on to its last tick", ticksRunOnce],
   ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
+  ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
 ];
 
 export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.map(([, , checker]) => checker));

@@ -1,11 +1,10 @@
-/** I1 to I5 and I22, the main guarantees: no task is lost, none has two effects, and none runs twice at once. */
+/** I1 to I5, the main guarantees: no task is lost, none has two effects, and none runs twice at once. */
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { keyOf, shared, describeRun, violated } from "./checker.ts";
 import { doublesOf } from "./doubles.ts";
 import { stoppedPartitions } from "./stopped.ts";
-import { zombiesOf } from "./zombies.ts";
 
 /** A run waits for tasks that are due within this time. Otherwise a task that fails for ever would count as done. */
 const SOON_MS = 60_000;
@@ -151,7 +150,7 @@ export function noDouble(world: World): Observer {
   };
 }
 
-function isRunning(world: World, run: Run): boolean {
+export function isRunning(world: World, run: Run): boolean {
   const process = world.nodes.get(run.node)?.process;
   const isOpen = run.startedAt !== Infinity && run.endedAt === Infinity;
   return isOpen && process?.pid === run.pid && process.state === "running";
@@ -283,37 +282,6 @@ export function everyTaskEnds(world: World): Observer {
       const lost = open.list().map(([partition, offset]) => keyOf(partition, offset));
       if (lost.length > 0)
         violated("I5", `at rest, and ${lost.length} records have no end: ${lost.slice(0, 20).join(", ")}`);
-    },
-  };
-}
-
-/** Each clock may be wrong by 1 %, and the leader measures the wait by its own clock. */
-const DRIFT = 0.98;
-
-/**
- * I22: a check starts only when earlier runs of the task are over, and their effects have had `effectSettleMs` to
- * happen.
- */
-export function checksComeLate(world: World): Observer {
-  const zombies = zombiesOf(world);
-  const { effectSettleMs } = world.settings;
-  const continuedAt = new Map<string, number>();
-  return {
-    onHistory(event) {
-      if (event.type === "process" && event.what === "continued") continuedAt.set(event.node, event.at);
-      if (event.type !== "check-start") return;
-      // The node decided to ask the check before its process was stopped. The answer no longer counts.
-      if (continuedAt.get(event.node) === event.at) return;
-      for (const run of world.runsByTask.get(event.taskId) ?? []) {
-        if (run.startedAt === Infinity || zombies.has(run.number)) continue;
-        const runs = isRunning(world, run);
-        const settles =
-          (run.outcome === "died" || run.outcome === "unknown") &&
-          event.at < zombies.lastActedAt(run) + effectSettleMs * DRIFT;
-        if (!runs && !settles) continue;
-        const why = runs ? "runs" : "may still have an effect";
-        violated("I22", `${event.node} checks ${event.taskId} at ${event.at} while it ${why}: ${describeRun(run)}`);
-      }
     },
   };
 }

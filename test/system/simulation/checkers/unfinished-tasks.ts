@@ -7,6 +7,7 @@ import type { Run, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import type { RecordPosition } from "./checker.ts";
+import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { delayAfter, FREE_BACKOFF, mayBeFreeRepeat } from "./retry-policy.ts";
 
 /** R23d: so many failures in a row are an outage. */
@@ -29,6 +30,10 @@ export interface UnfinishedTask {
   readonly holders: Set<string | null | undefined>;
   /** The latest time at which the task can be due. Infinity while it runs or is checked. */
   dueAt: number;
+  /** What `dueAt` was after its last run. An early check does not move that time. */
+  notBefore: number;
+  /** When its last run in doubt has ended. */
+  doubtedAt: number;
   /** When its last handler or check started, or else `producedAt`. */
   touchedAt: number;
   hasMoved: boolean;
@@ -150,7 +155,7 @@ export class UnfinishedTasks {
     const { taskId: id, partition, at, runAt } = event;
     if (!this.#known.has(id)) {
       const topic = topicOf(partition, this.#world.settings);
-      const times = { producedAt: at, touchedAt: at, dueAt: Math.max(at, runAt) };
+      const times = { producedAt: at, touchedAt: at, dueAt: Math.max(at, runAt), notBefore: 0, doubtedAt: -Infinity };
       const flags = { hasMoved: false, isBack: false, isInDoubt: false };
       this.byId.set(id, { id, topic, positions: [], holders: new Set(), ...times, ...flags });
       this.#known.add(id);
@@ -219,7 +224,9 @@ export class UnfinishedTasks {
       this.backoffMs(task),
       hasHung ? settings.retryInPlaceMs : 0,
     );
-    task.dueAt = now + pauseMs + (run.outcome === "failure" ? 0 : settings.effectSettleMs);
+    const holdMs = run.outcome === "failure" ? 0 : Math.min(EARLY_CHECK_MS, settings.effectSettleMs);
+    task.dueAt = task.notBefore = now + pauseMs + holdMs;
+    if (!isClear) task.doubtedAt = now;
   }
 
   get #doAllDrain(): boolean {
@@ -234,7 +241,7 @@ export class UnfinishedTasks {
     this.#free(use);
     const task = this.byId.get(use.taskId);
     if (answer === "executed") this.byId.delete(use.taskId);
-    else if (task !== undefined && answer === "not-executed") task.dueAt = at + this.backoffMs(task);
+    else if (task !== undefined && answer === "not-executed") task.dueAt = Math.max(task.notBefore, at + this.backoffMs(task));
   }
 
   #free(use: SlotUse): void {

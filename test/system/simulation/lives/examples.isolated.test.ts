@@ -7,7 +7,7 @@ import type { Life, Setting } from "./plans.ts";
 
 beforeAll(loadKeyHash);
 
-const PLAIN: Setting = { nodes: 1, hasCheck: true, keys: "plain", retries: "default", incidents: [] };
+const PLAIN: Setting = { nodes: 1, hasCheck: true, keys: "plain", retries: "quick", incidents: [] };
 
 function expectLife(setting: Partial<Setting>, life: Life, answer: string): void {
   const { facts, log } = live({ ...PLAIN, ...setting }, [life])[0]!;
@@ -61,7 +61,7 @@ test("a payment in doubt is rescheduled, and another payload comes: that is a co
     steps: ["send", "wait", "postpone", "wait a moment", "send another payload"],
     runs: ["is refused", "is refused", "pays and loses the answer"],
   };
-  expectLife({ retries: "retry" }, life, "reason: conflict");
+  expectLife({ retries: "slow" }, life, "reason: conflict");
 });
 
 test("20 ids have two payloads that are due together, and the first is paid and parked: each second is a conflict", () => {

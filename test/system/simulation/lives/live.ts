@@ -6,11 +6,11 @@ import type { Action, ActionProgress } from "../../../../src/admin/api/actions.t
 import { readHeaderText } from "../../../../src/tasks/records/headers.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, ORDERED } from "../receivers/default-cell.ts";
+import { inDefaultCell, QUICK_RETRY } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import type { FollowUp } from "./follow-ups.ts";
 import { DELAY_MS, Payment, SEND_HEADER, type Shop } from "./payment.ts";
-import type { Incident, Life, Setting } from "./plans.ts";
+import { type Incident, type Life, type Setting, settleMsOf } from "./plans.ts";
 
 const UNFINISHED: readonly string[] = ["waiting", "delayed", "running", "retrying"];
 const REST_WITHIN_MS = 600_000;
@@ -18,18 +18,18 @@ const FOR_ALL_EVERY_MS = 20_000;
 const OPTIONS: Readonly<Record<Setting["keys" | "retries"], Partial<TaskDefinition<number>>>> = {
   plain: {},
   spread: {},
-  ordered: ORDERED,
+  ordered: { order: "key" },
   limited: { limits: { perKey: { concurrency: 1 } } },
-  default: {},
+  quick: { retry: QUICK_RETRY },
   "two attempts": { retry: { delaysMs: [200] } },
-  retry: { retry: { delaysMs: [500, 3_000, 15_000] } },
+  slow: { retry: { delaysMs: [500, 3_000, 15_000] } },
 };
 
 /** Returns one payment for each life. */
 export function live(setting: Setting, lives: readonly Life[]): Payment[] {
   const byId = new Map<string, Payment>();
   const { nodes, clocksMs } = setting;
-  const definitions = [define(setting, byId), defineFollowUps(byId)];
+  const definitions = [define(setting, byId), defineFollowUps(setting, byId)];
   return inDefaultCell({ definitions, nodes, clocksMs, hasHttp: true }, (cell) =>
     runApplication(cell, async () => {
       const shop: Shop = {
@@ -37,6 +37,7 @@ export function live(setting: Setting, lives: readonly Life[]): Payment[] {
         client: createClient({ node: nodeUrls(cell) }),
         act: (action, topic) => act(cell, action, topic),
         now: () => cell.now,
+        atBank: (afterMs, book) => void cell.time.after(afterMs, book),
         forAll: commandsForAll(cell, setting, byId),
         isBankDown: false,
       };
@@ -69,10 +70,12 @@ export function live(setting: Setting, lives: readonly Life[]): Payment[] {
   );
 }
 
-function define({ hasCheck, keys, retries }: Setting, byId: ReadonlyMap<string, Payment>): object {
+function define(setting: Setting, byId: ReadonlyMap<string, Payment>): object {
+  const { hasCheck, keys, retries } = setting;
   const definition: TaskDefinition<number> = {
     topic: TOPIC,
     onUnknown: "park",
+    effectSettleMs: settleMsOf(setting),
     execute: (task, context) => byId.get(task.id)?.execute(task, context) ?? executeSecondId(task),
     onFailed: ({ id, outcome }) => byId.get(id.split("~")[0]!)?.onFailed(outcome),
     ...(hasCheck && { check: (task) => byId.get(task.id)?.check(task) ?? "not-executed" }),
@@ -81,10 +84,11 @@ function define({ hasCheck, keys, retries }: Setting, byId: ReadonlyMap<string, 
   return { ...definition, ...OPTIONS[keys], ...OPTIONS[retries] };
 }
 
-function defineFollowUps(byId: ReadonlyMap<string, Payment>): TaskDefinition<FollowUp> {
+function defineFollowUps(setting: Setting, byId: ReadonlyMap<string, Payment>): TaskDefinition<FollowUp> {
   return {
     topic: NEW_TOPIC,
     onUnknown: "park",
+    effectSettleMs: settleMsOf(setting),
     execute: ({ payload }) => byId.get(payload.parentId)!.followUps!.execute(payload),
     check: ({ payload }) => byId.get(payload.parentId)!.followUps!.check(payload),
   };

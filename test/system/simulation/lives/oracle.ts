@@ -25,6 +25,8 @@ export type Fact =
   | { readonly type: "cancel" | "rerun" | "close" | "replay" | "again" }
   /** A command for the whole topic has begun, or has ended. It does not name the id. */
   | { readonly type: "rerun all" | "period" | "command ended" }
+  /** A cancel without force has answered "cancelled". */
+  | { readonly type: "cancelled" }
   /** A replay has answered that the task is done. */
   | { readonly type: "replayed" }
   /** The operator has closed a failure, and nothing of the id may start. Its check cannot see a payment by hand. */
@@ -62,6 +64,8 @@ function* judgeFact(fact: Fact, before: readonly Fact[]): Generator<string> {
     yield "cancelled after an effect";
   if (fact.type === "effect" && inForce(before).some((each) => wasCalledCancelled(each, fact.send)))
     yield "an effect of a cancelled send";
+  if (fact.type === "effect" && sinceStart(fact.send, before).some((each) => givesUp(each, fact.send)))
+    yield "an effect lands after its task was given up";
   if (fact.type === "follow-up ran" && before.some((each) => isOver(each, fact.name)))
     yield "a follow-up runs that has run, or was cancelled or closed";
   if (fact.type !== "rest") return;
@@ -106,6 +110,15 @@ function isAtWork(facts: readonly Fact[], fact: Fact): boolean {
 
 function forbids(fact: Fact, send: number): boolean {
   return fact.type === "paid by hand" || fact.type === "given up" || ("sends" in fact && fact.sends.includes(send));
+}
+
+function sinceStart(send: number, facts: readonly Fact[]): Fact[] {
+  return facts.slice(facts.findLastIndex((fact) => fact.type === "start" && fact.send === send));
+}
+
+/** After such a fact, an application refunds, or a person looks at the bank and decides. */
+function givesUp(fact: Fact, send: number): boolean {
+  return fact.type === "cancelled" || (fact.type === "dead letter" && fact.send === send);
 }
 
 function isOver(fact: Fact, name: string): boolean {

@@ -7,7 +7,7 @@ import type { OpenTask } from "../../../../src/admin/api/failures.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import { FollowUps } from "./follow-ups.ts";
 import type { Fact } from "./oracle.ts";
-import type { Life, Run, Setting, Step } from "./plans.ts";
+import { type Life, type Run, type Setting, settleMsOf, type Step } from "./plans.ts";
 
 export const SEND_HEADER = "send";
 export const DELAY_MS = 20_000;
@@ -24,6 +24,8 @@ export interface Shop {
   /** `POST /actions`, for what only an operator can do. */
   readonly act: (action: Action, topic?: string) => Promise<ActionProgress>;
   readonly now: () => number;
+  /** Calls `book` outside of the node, which may be dead by then. */
+  readonly atBank: (afterMs: number, book: () => void) => void;
   /** Takes a step for the whole topic, unless another life has just done so. */
   readonly forAll: (step: "rerun all" | "period") => Promise<void>;
   isBankDown: boolean;
@@ -97,8 +99,12 @@ export class Payment {
     const drawn = this.#runs.shift() ?? "pays";
     const run = drawn === "returns without paying" && this.#has("lie") ? "pays" : drawn;
     this.note(`  the handler ${run}`);
+    const book = (): void => this.note({ type: "effect", send, payload, reference });
+    if (run.includes("is booked"))
+      this.#shop.atBank((run.endsWith("late") ? 0.95 : 0.3) * settleMsOf(this.#shop.setting), book);
     await Bun.sleep(run.includes("slowly") ? 4_000 : 20);
-    if (run.startsWith("pays")) this.note({ type: "effect", send, payload, reference });
+    if (run.includes("is booked")) throw new OutcomeUnknown("the gateway has answered 504");
+    if (run.startsWith("pays")) book();
     if (run === "returns without paying") this.note({ type: "lie", payload });
     if (run.includes("loses")) throw new OutcomeUnknown("no answer");
     if (run === "is refused") throw new NothingHappened("the bank is busy");
@@ -210,6 +216,7 @@ export class Payment {
   async #cancel(): Promise<string> {
     this.note({ type: "cancel" });
     const { outcome, text } = await this.#shop.client.cancel(TOPIC, this.id);
+    if (outcome === "cancelled") this.note({ type: "cancelled" });
     return `${outcome}: ${text}`;
   }
 

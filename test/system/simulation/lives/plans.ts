@@ -40,7 +40,9 @@ const RUNS = [
 ] as const;
 /** A bad deploy. It happens at most once in a life. */
 const LIE = "returns without paying";
-export type Run = (typeof RUNS)[number] | typeof LIE;
+/** The handler throws, and the bank books when a part, or nearly all, of `effectSettleMs` is over. */
+const LATE_RUNS = ["is booked soon", "is booked late", "waits slowly, and is booked late"] as const;
+export type Run = (typeof RUNS | typeof LATE_RUNS)[number] | typeof LIE;
 
 const INCIDENTS = ["calm", "outage", "pause", "restart", "kill"] as const;
 export type Incident = (typeof INCIDENTS)[number];
@@ -58,18 +60,22 @@ export interface Setting {
   readonly hasCheck: boolean;
   /** The key of a record is its id. Only with "spread", each send has its own, so an id lies in several partitions. */
   readonly keys: "plain" | "spread" | "ordered" | "limited";
-  readonly retries: "default" | "two attempts" | "retry";
+  readonly retries: "quick" | "two attempts" | "slow";
+  /** Default: 2 s. */
+  readonly effectSettleMs?: number;
   /** They come one after the other, and hit all lives of the cell. The leader is restarted or killed. */
   readonly incidents: readonly Incident[];
   /** How far each node's clock is ahead, also after a restart. */
   readonly clocksMs?: readonly number[];
 }
 
+export const settleMsOf = ({ effectSettleMs = 2_000 }: Setting): number => effectSettleMs;
+
 const settings: fc.Arbitrary<Setting> = fc.record({
   nodes: fc.constantFrom(1, 1, 1, 3),
   hasCheck: fc.boolean(),
   keys: fc.constantFrom("plain", "spread", "ordered", "limited"),
-  retries: fc.constantFrom("default", "two attempts", "retry"),
+  retries: fc.constantFrom("quick", "two attempts", "slow"),
   incidents: fc.array(fc.constantFrom(...INCIDENTS), { maxLength: 4 }),
 });
 
@@ -104,7 +110,7 @@ const lives: fc.Arbitrary<Life> = fc.record({
 /** Unlike `lives`, this can shrink a life that it has not drawn itself. */
 export const anyLife: fc.Arbitrary<Life> = fc.record({
   steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS, ...REMEDIES]),
-  runs: fc.array(fc.constantFrom<Run>(...RUNS, LIE), { maxLength: 9 }),
+  runs: fc.array(fc.constantFrom<Run>(...RUNS, ...LATE_RUNS, LIE), { maxLength: 9 }),
   hasFollowUps: fc.boolean(),
 });
 
@@ -136,6 +142,14 @@ const replays = fc.option(
   { freq: 2 },
 );
 
+/** In half of the lives, one of the first runs has a late effect. */
+const lateRuns = fc.option(fc.record({ run: fc.constantFrom(...LATE_RUNS), at: fc.constantFrom(0, 0, 0, 1, 2) }), {
+  freq: 2,
+});
+
+/** While a long time settles, most steps of a life find its task in doubt. So some cells have a short one. */
+const SETTLE_MS = [30_000, 10_000, 2_000] as const;
+
 export const LIVES_PER_CELL = 50;
 
 export function drawCell(seed: number): { readonly setting: Setting; readonly lives: readonly Life[] } {
@@ -149,7 +163,13 @@ export function drawCell(seed: number): { readonly setting: Setting; readonly li
     const withLie = liesAt === null ? own : own.toSpliced(liesAt, 0, LIE);
     return { steps: steps.toSpliced(at + 1, 0, ...kept), runs: withLie, hasFollowUps };
   };
-  return { ...cell, lives: cell.lives.map(withReplays) };
+  const lateDrawn = fc.sample(lateRuns, { seed, numRuns: LIVES_PER_CELL, unbiased: true }).toReversed();
+  const withLateRun = (life: Life, index: number): Life => {
+    const late = lateDrawn[index];
+    return late ? { ...life, runs: life.runs.toSpliced(late.at, 0, late.run) } : life;
+  };
+  const effectSettleMs = SETTLE_MS[Math.floor(seed / 4) % SETTLE_MS.length]!;
+  return { setting: { ...cell.setting, effectSettleMs }, lives: cell.lives.map(withReplays).map(withLateRun) };
 }
 
 // The cell's time ignores a difference of up to 3 s, and outvotes one clock that is further off.

@@ -58,6 +58,20 @@ const RETRIES = {
   retryDelaysMs: [3_000],
 } as const;
 
+/** Many handlers throw, and their effects land up to 12 s later. */
+const LATE = {
+  ...CALM,
+  trouble: null,
+  timing: SHORT,
+  hasCheck: true,
+  checkIsTruthful: true,
+  isOrdered: false,
+  attempts: 3,
+  headerIds: 1,
+  effectSettleMs: 12_000,
+  lateEffects: 0.3,
+} as const;
+
 /** Many duplicates, which `onUnknown` would run. */
 const ABORTS = {
   ...CALM,
@@ -1613,5 +1627,19 @@ export const seededBugs: readonly SeededBug[] = [
     find: "this.#firstAttempts.get(task) ?? (isRepeat ? COVERS_NOTHING : thisAttempt);",
     replace: "thisAttempt;",
     overrides: { ...COALESCING, faults: ["failing-handlers", "slow-handlers"] },
+  },
+  {
+    id: "r31-early-retry",
+    bug: 'a retry believes an early "not-executed"',
+    find: "this.wasCheckedUnsettled = now < this.settlesAt;",
+    replace: "this.wasCheckedUnsettled = false;",
+    overrides: LATE,
+  },
+  {
+    id: "r31-early-cancel",
+    bug: 'a cancel believes an early "not-executed"',
+    find: "if (asksCheck && isAnnounced && leader.settling.remainingMs(question) > 0) return ClaimVerdict.wait;",
+    replace: "",
+    overrides: { ...LATE, operator: ["cancel"] },
   },
 ];

@@ -1,0 +1,95 @@
+/**
+ * I22 and R31: the effect of a run that ended in doubt may land for `effectSettleMs`. Until then, nothing may rely on its
+ * absence.
+ */
+import type { HistoryEvent, HistoryEventOf } from "../history.ts";
+import type { Observer, Run, World } from "../observer.ts";
+import { describeRun, violated } from "./checker.ts";
+import { doublesOf } from "./doubles.ts";
+import { isRunning } from "./outcome.ts";
+import { zombiesOf } from "./zombies.ts";
+
+/** Each clock may be wrong by 1 %, and the leader measures the wait by its own clock. */
+const DRIFT = 0.98;
+/** R31: the early check comes this long after the run, unless `effectSettleMs` is shorter. */
+export const EARLY_CHECK_MS = 2_000;
+
+function isInDoubt({ outcome }: Run): boolean {
+  return outcome === "died" || outcome === "unknown";
+}
+
+/** I22: a check starts only when earlier runs of the task are over, and the time for the early check has come. */
+export function checksComeLate(world: World): Observer {
+  const zombies = zombiesOf(world);
+  const continuedAt = new Map<string, number>();
+  return {
+    onHistory(event) {
+      if (event.type === "process" && event.what === "continued") continuedAt.set(event.node, event.at);
+      if (event.type !== "check-start") return;
+      // The node decided to ask the check before its process was stopped. The answer no longer counts.
+      if (continuedAt.get(event.node) === event.at) return;
+      const waitMs = DRIFT * Math.min(EARLY_CHECK_MS, world.settings.effectSettleMs);
+      for (const run of world.runsByTask.get(event.taskId) ?? []) {
+        if (run.startedAt === Infinity || zombies.has(run.number)) continue;
+        const runs = isRunning(world, run);
+        const settles = isInDoubt(run) && event.at < zombies.lastActedAt(run) + waitMs;
+        if (!runs && !settles) continue;
+        const why = runs ? "runs" : "may still have an effect";
+        violated("I22", `${event.node} checks ${event.taskId} at ${event.at} while it ${why}: ${describeRun(run)}`);
+      }
+    },
+  };
+}
+
+/** Returns what the event says of a task, if that is true only without a further effect. */
+function describeEnd(event: HistoryEvent): string | null {
+  if (event.type === "row") return event.end === "cancelled" ? "is cancelled" : null;
+  if (event.type === "dropped") return event.reason === "unknown" ? "is dropped" : null;
+  if (event.type !== "set-aside" || event.kind === "later") return null;
+  return ["attempts", "unknown", "poison"].includes(event.reason) ? `is ${event.kind}` : null;
+}
+
+/**
+ * R31: after a run in doubt, its task starts again, or is cancelled, dead, parked or dropped, only when the effect has
+ * settled. If the check was asked since that run, it was last asked after that time. And no effect lands after the
+ * response "cancelled".
+ *
+ * Allowances: a run in a stopped process, and a second record that doubles.ts would let run beside the first.
+ */
+export function earlyAnswersCountForNothing(world: World): Observer {
+  const zombies = zombiesOf(world);
+  const doubles = doublesOf(world);
+  /** By task id: when its last check began, and when a cancel of it last got the response "cancelled". */
+  const checkedAt = new Map<string, number>();
+  const cancelledAt = new Map<string, number>();
+  const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
+    const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
+    for (const run of world.runsByTask.get(taskId) ?? []) {
+      if (!isInDoubt(run) || run.startedAt === Infinity || zombies.has(run.number)) continue;
+      const settledAt = zombies.lastActedAt(run) + DRIFT * world.settings.effectSettleMs;
+      const knownAt = lastCheckAt > run.startedAt ? lastCheckAt : world.now;
+      if (knownAt >= settledAt || isAllowed(run)) continue;
+      const when = `at ${world.now}, by what was known at ${knownAt}`;
+      violated("R31", `${taskId} ${what} ${when}; an effect could land until ${settledAt}: ${describeRun(run)}`);
+    }
+  };
+  const onStart = (second: Run): void =>
+    judge(second.taskId, "starts", (first) => doubles.reasonForOverlap(first, second) !== null);
+  const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
+    const run = world.runs[number - 1]!;
+    const at = cancelledAt.get(taskId) ?? -Infinity;
+    if (at > run.startedAt && !zombies.has(number))
+      violated("R31", `${taskId} was answered "cancelled" at ${at}, and has an effect: ${describeRun(run)}`);
+  };
+  return {
+    onHistory(event) {
+      const end = describeEnd(event);
+      if (end !== null && "taskId" in event) judge(event.taskId, end, () => false);
+      else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
+      else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
+      else if (event.type === "effect") onEffect(event);
+      else if (event.type === "action" && event.action === "cancel" && event.state === "done")
+        for (const id of event.ids!) cancelledAt.set(id, event.at);
+    },
+  };
+}
