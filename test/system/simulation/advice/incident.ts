@@ -3,7 +3,7 @@ import { batched } from "../../../../src/tasks/batches/batched.ts";
 import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
 import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, QUICK_RETRY } from "../receivers/default-cell.ts";
+import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 
 export const ID = "pay-7";
@@ -48,7 +48,6 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
     topic: FIRST_TOPIC,
     onUnknown: "park",
     onError: "retry",
-    retry: QUICK_RETRY,
     effectSettleMs: 2_000,
     execute: trouble.isBatched ? batched(([task], { contexts }) => execute(task!, contexts[0]!), { size: 1 }) : execute,
     ...(hasCheck && { check }),
