@@ -94,7 +94,7 @@ test.each(["not-executed", "executed"] as const)(
       expect(outcomes).toEqual({ cancelled: 10, pending: 1 });
       expect(tasks.at(-1)!.text).toContain('takes effect only if the check answers "not-executed"');
       expect(cancel(cell, [ID]).outcomes).toEqual({ pending: 1 });
-      cell.advance(40_000);
+      cell.advance(60_000);
       expect(cancel(cell, [ID]).tasks).toMatchObject([
         answer === "executed" ? { outcome: "too-late" } : { was: "cancelled" },
       ]);

@@ -11,7 +11,7 @@ import { vouch } from "./terminal.ts";
 beforeAll(loadKeyHash);
 
 const cancel = (cell: Simulation) => act(cell, "a", { action: "cancel", ids: [ID] })().outcomes;
-const delayOf = (cell: Simulation) => /retrying in .*due at \S+ \S+/.exec(vouch(cell, "task", ID).text)?.[0];
+const delayOf = (cell: Simulation) => /retrying in .*next on \S+ \S+/.exec(vouch(cell, "task", ID).text)?.[0];
 
 function sendAndWait(cell: Simulation, ms: number): void {
   cell.produce(1, ID, 1, { key: "acme" });

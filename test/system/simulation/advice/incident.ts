@@ -60,8 +60,11 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
 
 export const countRuns = ({ calls }: Service): number => calls.filter(({ kind }) => kind === "run").length;
 
+export const respondBusyForADay = (): Response =>
+  new Response(null, { status: 429, headers: { "Retry-After": "86400" } });
+
 export function throttleForADay(): never {
-  throw new Error("HTTP 429", { cause: new Response(null, { status: 429, headers: { "Retry-After": "86400" } }) });
+  throw new Error("HTTP 429", { cause: respondBusyForADay() });
 }
 
 export function refuseConnection(): never {

@@ -1,15 +1,20 @@
 /** How to bring the task `ID` to each wait and each end. A new `WaitReason` or `JournalOutcome` needs an entry here. */
 import type { TaskContext } from "../../../../src/tasks/definition/define.ts";
-import { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "../../../../src/tasks/errors/outcome-errors.ts";
+import {
+  FailedForGood,
+  freeRepeat,
+  NothingHappened,
+  OutcomeUnknown,
+  Snooze,
+} from "../../../../src/tasks/errors/outcome-errors.ts";
 import type { NodeConfig } from "../../../../src/config/option-table.ts";
 import type { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
-import { LONG_WAIT_MS } from "../../../../src/admin/api/long-waits.ts";
 import type { WaitReason } from "../../../../src/node/inspect/wait-reasons.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { ORDERED } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
-import { DAY_MS, hitBug, ID, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
+import { DAY_MS, hitBug, ID, refuseConnection, respondBusyForADay, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
 
 type Step = (cell: Simulation) => void;
@@ -105,8 +110,6 @@ const repairKafka = ({ kafka: { brokers } }: Simulation): void => {
   Object.assign(brokers.commitTrouble, { fatal: 0, unknownLost: 0 });
 };
 const failWrites = (cell: Simulation): void => void (cell.kafka.brokers.sendTrouble.failed = 1);
-/** Waits until `vouch status` reports a long wait. */
-const linger = (cell: Simulation): void => cell.advance(LONG_WAIT_MS);
 const sendHealthy = (cell: Simulation): void => void cell.produce(0, "healthy", 1, { key: "other" });
 const sendAnother = (cell: Simulation): void => void cell.produce(1, ID, 2);
 
@@ -114,6 +117,7 @@ const takes = (ms: number) => () => Bun.sleep(ms);
 const failCleanly = () => Promise.reject(new NothingHappened("not sent"));
 const failForGood = () => Promise.reject(new FailedForGood("no such account"));
 const loseAnswer = () => Promise.reject(new OutcomeUnknown("no answer"));
+const failWithItsBatch = () => Promise.reject(freeRepeat(new Error("HTTP 429", { cause: respondBusyForADay() })));
 const snooze = () => Promise.reject(new Snooze(DAY_MS));
 const askForPause = () =>
   Promise.try(throttleForADay).catch((cause: unknown) => Promise.reject(new NothingHappened("429", { cause })));
@@ -152,8 +156,8 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   snooze: { work: snooze, options: ORDERED },
   "inherited-time": { work: snooze, options: ORDERED, begin: inTurn(send, restart) },
   "retry-delay": { work: failCleanly, options: { ...ORDERED, onError: "unknown", retry: { delaysMs: [3_600_000] } } },
-  "back-off": { work: failCleanly, options: { ...ORDERED, ...SLOW_RETRY } },
-  "back-off-in-doubt": { work: loseAnswer, options: { ...ORDERED, ...SLOW_RETRY } },
+  "back-off": { work: failCleanly, options: ORDERED },
+  "back-off-in-doubt": { work: failWithItsBatch, options: ORDERED, hasCheck: true },
   "service-down": { work: askForPause, options: ORDERED },
   "check-undecided": { ...UNDECIDED, hasCheck: true },
   "check-unanswered": { work: loseAnswer, check: refuseConnection, hasCheck: true },
@@ -180,7 +184,6 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
     begin: after(inTurn(restartWith(SHORT_READ_AHEAD), others(40, "acme")), send),
     isBrief: true,
   },
-  outage: { work: hitBug, options: ORDERED, begin: inTurn(behind(120), linger), hasCheck: false },
   "retry-slots": {
     ...busy({ concurrency: 10 }),
     work: ({ attempt, signal }) => (attempt === 1 ? failCleanly() : rejectOnAbort(signal)),
@@ -271,7 +274,7 @@ export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
   postponedUnclear: [
     { work: throttleForADay, hasCheck: true },
     { work: throttleForADay, hasCheck: true, begin: inTurn(send, command("pause", "--why", "repairs")) },
-    { ...UNDECIDED, options: SLOW_RETRY },
+    { ...UNDECIDED, options: SLOW_RETRY, hasCheck: true },
     { ...UNDECIDED, options: { ...SLOW_RETRY, onUnknown: "execute" } },
   ],
   hanging: { work: () => Bun.sleep(DAY_MS), options: { handlerTimeoutMs: 1_000 } },

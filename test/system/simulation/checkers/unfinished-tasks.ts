@@ -241,7 +241,8 @@ export class UnfinishedTasks {
     this.#free(use);
     const task = this.byId.get(use.taskId);
     if (answer === "executed") this.byId.delete(use.taskId);
-    else if (task !== undefined && answer === "not-executed") task.dueAt = Math.max(task.notBefore, at + this.backoffMs(task));
+    else if (task !== undefined && answer === "not-executed")
+      task.dueAt = Math.max(task.notBefore, at + this.backoffMs(task));
   }
 
   #free(use: SlotUse): void {

@@ -46,14 +46,23 @@ function play(late: Late): { runs: number; dead: Letter[]; parked: Letter[] } {
 
 test.each<readonly [string, Late]>([
   ["hangs", {}],
-  ["hangs in every second run", { runsMs: [WITHIN_GRACE, HANGS] }],
-  ["returns within abortGraceMs [long]", { runsMs: [WITHIN_GRACE] }],
-  ["throws its own error within abortGraceMs [long]", { runsMs: [WITHIN_GRACE], throws: true }],
   ["hangs on three nodes, without a task id [long]", { nodes: 3, id: null }],
   ["hangs in an ordered topic [long]", { options: ORDERED }],
   ["hangs in a busy topic with a check [long]", { options: CHECKED, isBusy: true }],
 ])("a handler %s: its task is parked after three runs, and the error names the limit", (_, late) => {
   expect(play(late)).toEqual({ runs: 3, dead: [], parked: [{ reason: "poison", error: ERROR }] });
+});
+
+test("a handler hangs in every second run: its task is parked after the third hang", () => {
+  const late = { runsMs: [WITHIN_GRACE, HANGS], options: { retry: { ...QUICK_RETRY, attempts: 30 } } };
+  expect(play(late)).toEqual({ runs: 6, dead: [], parked: [{ reason: "poison", error: ERROR }] });
+});
+
+test.each<readonly [string, Late]>([
+  ["returns", { runsMs: [WITHIN_GRACE] }],
+  ["throws its own error", { runsMs: [WITHIN_GRACE], throws: true }],
+])("a handler %s within abortGraceMs: its task is no poison, and gets all its attempts [long]", (_, late) => {
+  expect(play(late)).toEqual({ runs: 5, dead: [{ reason: "attempts", error: ERROR }], parked: [] });
 });
 
 test("a handler hangs in an outage: its task is no poison, and gets all its attempts [long]", () => {

@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, readLetters } from "./default-cell.ts";
+import { inDefaultCell, QUICK_RETRY, readLetters } from "./default-cell.ts";
 
 beforeAll(loadKeyHash);
 
@@ -13,7 +13,9 @@ test("five orders that die in a failover of 12 s are all marked", () => {
     if (isReadOnly) throw new Error("cannot execute UPDATE in a read-only transaction");
     marked.push(id);
   };
-  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute: write, onFailed: write }];
+  const definitions = [
+    { topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", retry: QUICK_RETRY, execute: write, onFailed: write },
+  ];
   inDefaultCell({ definitions }, (cell) => {
     const ids = ["a", "b", "c", "d", "e"];
     for (const id of ids) cell.produce(0, id, 1);

@@ -26,7 +26,7 @@ class Receiver {
 }
 
 function inCell(own: object, nodes: number, use: (cell: Simulation) => void): void {
-  const definitions = [{ topic: TOPIC, onUnknown: "park", check: () => "not-executed", ...own }];
+  const definitions = [{ topic: TOPIC, onUnknown: "park", check: () => "not-executed", effectSettleMs: 2_000, ...own }];
   const prepare = (cell: Simulation) => cell.names.forEach((name) => cell.configure(name, { concurrency: SLOTS }));
   inDefaultCell({ definitions, nodes, prepare, hasHttp: true }, use);
 }
