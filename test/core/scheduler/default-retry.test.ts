@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { TopicSettings } from "../../../src/core/protocol/settings.ts";
 import { resolveRetry } from "../../../src/tasks/loading/retry.ts";
+import { Random } from "../../system/simulation/random.ts";
 import { BusyNode, type Ending, endsOf, REFUSED, type Task } from "./busy-node.ts";
 
 const MINUTE_MS = 60_000;
@@ -66,6 +67,8 @@ test.each([
 test("1,000 tasks meet a quota of 10 a second, without `limits`: none is dead", () => {
   const node = nodeWith();
   node.tickMs = 1_000;
+  const random = new Random(1);
+  Object.assign(node.state.ctx, { random: () => random.uint32() / 2 ** 32 }); // only jitter spreads the retries
   const taken = new Map<number, number>();
   const tasks = node.send(1_000, () => {
     const second = Math.floor(node.now / 1_000);

@@ -39,7 +39,7 @@ test("a task waits for its time, for its service, or for the task that commits c
 });
 
 test("a task that moves to .later after an unknown outcome waits for its effect to settle, and not for the log", () => {
-  const node = new BusyNode([{ hasCheck: true, effectSettleMs: 5_000 }]);
+  const node = new BusyNode([{ hasCheck: true, effectSettleMs: 4_000 }]);
   const [task] = node.send(1, () => ({ outcome: "threw", trouble: { retryAfterMs: 20_000 } }));
   node.run(1_000);
   expect(node.why(task!)).toBe("late effects of its last attempt; then it moves to .later");

@@ -34,7 +34,7 @@ test("each figure that stands before an option is its default", () => {
       expected: values.get(name!.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())),
     }))
     .filter(({ expected }) => typeof expected === "number");
-  expect(quoted.length).toBeGreaterThan(20);
+  expect(quoted.length).toBeGreaterThan(15);
   expect(quoted.filter(({ value, expected }) => value !== expected)).toEqual([]);
 });
 

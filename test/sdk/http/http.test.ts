@@ -200,7 +200,6 @@ test("nothing runs without the secret, for another topic, with a bad payload, or
   let calls = 0;
   const { url, node } = await serve({
     order: "key",
-    retry: { delaysMs: [] },
     schema: z.object({ n: z.number() }),
     execute: () => calls++,
   });
@@ -278,7 +277,7 @@ test("a warning names each key that only a node applies", () => {
       deadTopic: "dead",
       handlerTimeoutMs: 9,
     }),
-  ).toEqual([expect.stringMatching(/topic orders: concurrency, retry, deadTopic have no effect here/)]);
+  ).toEqual([expect.stringMatching(/topic orders: onError, concurrency, retry, deadTopic have no effect here/)]);
   expect(warningsOf({ ...base, checkTimeoutMs: 9, setup() {}, concurrency: undefined })).toEqual([]);
   expect(warningsOf({ ...base, onError: "unknown" })).toEqual([]);
   expect(warningsOf({ ...base, onError: "retry" })[0]).toContain("onError has no effect");
