@@ -32,7 +32,7 @@ import {
   type WatermarkRow,
 } from "../../protocol/messages.ts";
 import { intersect, NO_RANGES, countOffsets } from "../../collections/ranges.ts";
-import { isDead, isFirstQuarantineOver, settleMs, type EvictionNeeds } from "../quarantine/evicted.ts";
+import { isDead, isFirstQuarantineOver, type EvictionNeeds } from "../quarantine/evicted.ts";
 import { isFinalPhase, isFinalButNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
 import { findFinishedEnd, type Owner } from "./owner.ts";
@@ -304,7 +304,7 @@ export class ColdStart {
     const leader = this.#leader;
     const { last, lastEvicted } = leader.inSync;
     for (const peer of leader.peers.values()) if (!peer.outcomesComplete) return false;
-    if (isFirstQuarantineOver(leader, settleMs(leader.ctx, topic))) return true;
+    if (isFirstQuarantineOver(leader, topic)) return true;
     if (last.length === 0) return false;
     return (
       last.every((incarnation) => isDead(leader, incarnation, topic)) &&

@@ -10,7 +10,7 @@ import type { Incarnation } from "../../protocol/identity.ts";
 import type { ReportMessage } from "../../protocol/messages.ts";
 import type { Share, Usage } from "../../protocol/shares.ts";
 import type { ColdStart } from "../grants/cold-start.ts";
-import { type EvictionNeeds, isFirstQuarantineOver, slotHoldMs } from "../quarantine/evicted.ts";
+import { type EvictionNeeds, isFirstQuarantineOver, settleMs } from "../quarantine/evicted.ts";
 import { hasStopped } from "../quarantine/quarantine.ts";
 import type { Peer } from "../replication/peer.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -115,12 +115,11 @@ export class CellLimits {
     const leader = this.#leader;
     // The previous leader's in-sync set, and the nodes that had left it and might still run tasks.
     const { last, lastEvicted } = leader.inSync;
-    const holdMs = slotHoldMs(leader.ctx, topic);
     // After the quarantine, a node that this leader has never heard has certainly stopped.
-    if (isFirstQuarantineOver(leader, holdMs)) return true;
+    if (isFirstQuarantineOver(leader, topic)) return true;
     if (last.length === 0) return this.#isNewCell(topic);
     return [...last, ...lastEvicted].every(
-      (incarnation) => this.#heard.has(incarnation) || hasStopped(leader, incarnation, holdMs),
+      (incarnation) => this.#heard.has(incarnation) || hasStopped(leader, incarnation, settleMs(leader.ctx, topic)),
     );
   }
 

@@ -19,7 +19,6 @@ import type { Context } from "../../context.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import { bucketCapacity, type Share, type Usage } from "../../protocol/shares.ts";
 import { countHeard, type Peer } from "../replication/peer.ts";
-import { slotHoldMs } from "../quarantine/evicted.ts";
 import { isProvenDead, isQuarantineOver, quarantineMsOf, type QuarantineNeeds } from "../quarantine/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import { NodeAccount } from "./account.ts";
@@ -124,11 +123,11 @@ export class TopicLimit {
 
   #releaseGone(): void {
     const leader = this.#leader;
-    const holdMs = slotHoldMs(leader.ctx, this.#topic);
+    const settleMs = leader.ctx.topics[this.#topic]?.effectSettleMs ?? 0;
     for (const [incarnation, account] of this.#accounts) {
       account.catchUp();
-      const end = Math.max(account.heardAt, leader.quarantinesFrom) + quarantineMsOf(leader, incarnation) + holdMs;
-      if (isQuarantineOver(leader, end, holdMs) || isProvenDead(leader, incarnation, holdMs)) account.release();
+      const end = Math.max(account.heardAt, leader.quarantinesFrom) + quarantineMsOf(leader, incarnation) + settleMs;
+      if (isQuarantineOver(leader, end, settleMs) || isProvenDead(leader, incarnation, settleMs)) account.release();
       if (account.charged === 0 && !this.#isConnected(account)) this.#accounts.delete(incarnation);
     }
   }

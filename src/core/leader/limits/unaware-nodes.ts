@@ -7,8 +7,7 @@
  */
 import type { Incarnation } from "../../protocol/identity.ts";
 import type { ReportMessage } from "../../protocol/messages.ts";
-import { quarantineMs } from "../../protocol/settings.ts";
-import { slotHoldMs } from "../quarantine/evicted.ts";
+import { quarantineWithSettleMs, settleMs as settleMsOf } from "../quarantine/evicted.ts";
 import {
   hasStopped,
   isProvenDead,
@@ -44,9 +43,9 @@ export class UnawareNodes {
   /** A node that comes back repeats its number in its first report. */
   #forgetStopped(): void {
     const leader = this.#leader;
-    const holdMs = slotHoldMs(leader.ctx);
+    const settleMs = settleMsOf(leader.ctx);
     for (const node of this.#numbers.keys())
-      if (!leader.peers.has(node) && hasStopped(leader, node, holdMs)) this.#numbers.delete(node);
+      if (!leader.peers.has(node) && hasStopped(leader, node, settleMs)) this.#numbers.delete(node);
   }
 
   /** Whether a node that has not reported this change may run handlers of the topic. */
@@ -57,9 +56,9 @@ export class UnawareNodes {
 
   #hasStopped(node: Incarnation, topic: number): boolean {
     const leader = this.#leader;
-    const holdMs = slotHoldMs(leader.ctx, topic);
+    const settleMs = leader.ctx.topics[topic]?.effectSettleMs ?? 0;
     const reportedAt = leader.peers.get(node)?.reportedAt ?? -Infinity;
-    const end = Math.max(quarantineEnd(leader, node, holdMs), reportedAt + quarantineMs(leader.ctx.settings) + holdMs);
-    return isProvenDead(leader, node, holdMs) || isQuarantineOver(leader, end, holdMs);
+    const end = Math.max(quarantineEnd(leader, node, settleMs), reportedAt + quarantineWithSettleMs(leader.ctx, topic));
+    return isProvenDead(leader, node, settleMs) || isQuarantineOver(leader, end, settleMs);
   }
 }

@@ -6,7 +6,7 @@
  */
 import type { Context } from "../../context.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
-import { holdMs, quarantineMs } from "../../protocol/settings.ts";
+import { quarantineMs } from "../../protocol/settings.ts";
 import { isProvenDead, isQuarantineOver, quarantineStart, type QuarantineNeeds } from "./quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 
@@ -17,29 +17,22 @@ export const EVICTED_MAX = 64;
 export const ANYBODY = "*";
 
 /**
- * If a node is silent for this long, none of its tasks can still run or have an effect. A topic's `effectSettleMs` is the time in which the effect of an aborted run may still arrive.
+ * If a node is silent for this long, none of its tasks of this topic can still run or have an effect. The topic's
+ * `effectSettleMs` is the time in which the effect of an aborted run may still arrive.
  */
-function quarantineWithSettleMs(ctx: Context): number {
-  return quarantineMs(ctx.settings) + settleMs(ctx);
+export function quarantineWithSettleMs(ctx: Context, topic?: number): number {
+  return quarantineMs(ctx.settings) + settleMs(ctx, topic);
 }
 
-/** Whether all nodes that this leader has never heard have certainly stopped, at least `lateMs` ago. */
-export function isFirstQuarantineOver(leader: EvictionNeeds, lateMs: number): boolean {
+/** Whether that time has passed since `quarantinesFrom`, which covers all nodes that this leader has never heard. */
+export function isFirstQuarantineOver(leader: EvictionNeeds, topic?: number): boolean {
   const { ctx, quarantinesFrom } = leader;
-  return isQuarantineOver(leader, quarantinesFrom + quarantineMs(ctx.settings) + lateMs, lateMs);
+  return isQuarantineOver(leader, quarantinesFrom + quarantineWithSettleMs(ctx, topic), settleMs(ctx, topic));
 }
 
 /** Without a topic, or for one that this node does not know yet, it is the longest of all. */
 export function settleMs({ topics }: Context, topic = -1): number {
   return topics[topic]?.effectSettleMs ?? Math.max(...topics.map(({ effectSettleMs }) => effectSettleMs), 0);
-}
-
-/**
- * How long the slots of a stopped node stay taken. Its requests end with it, and a whole topic must not wait for their
- * late effects.
- */
-export function slotHoldMs(ctx: Context, topic?: number): number {
-  return holdMs({ effectSettleMs: settleMs(ctx, topic) });
 }
 
 export function isDead(leader: EvictionNeeds, incarnation: Incarnation, topic?: number): boolean {

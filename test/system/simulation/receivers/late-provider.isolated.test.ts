@@ -239,15 +239,6 @@ test("a new leader checks at once if no task has failed lately", () =>
     expect(runs.length).toBe(2);
   }));
 
-test("a topic with a cell-wide limit goes on long before the effects of its killed leader have settled", () =>
-  play({ limits: { concurrency: 4 } }, {}, ({ cell, runs }) => {
-    cell.kill(leaderOf(cell));
-    cell.advance(10_000);
-    sendAll(cell, First.works);
-    cell.advance(2_000);
-    expect(runs.length).toBe(10);
-  }));
-
 test("[long] at 5,000 tasks a second, 23 errors delay no other task by over a second", () =>
   play({}, { partitions: 1 }, ({ cell, runs }) => {
     const sentAt = new Map<string, number>();
