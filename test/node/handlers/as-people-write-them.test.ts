@@ -7,7 +7,7 @@ import type { Task, TaskContext, TaskDefinition } from "../../../src/tasks/defin
 import type { RunnerOptions } from "../../../src/node/handlers/runner.ts";
 import { Bench, executeEffect, headerTexts, record } from "./support.ts";
 
-const { success, failure, unknown, notStarted, threw, invalid, notYet } = AttemptResult;
+const { success, failure, notStarted, threw, invalid, notYet } = AttemptResult;
 const check = (): "not-executed" => "not-executed";
 type Execute = (task: Task<unknown>, context: TaskContext) => unknown;
 
@@ -148,7 +148,7 @@ test("after an error in its callback a handler counts as running until it ends, 
   expect([bench.runner.running(), bench.batches]).toEqual([1, []]);
   bank.resolve();
   while (bench.batches.length === 0) await Bun.sleep(5);
-  expect(bench.batches).toMatchObject([{ outcomes: [unknown] }]);
+  expect(bench.batches).toMatchObject([{ outcomes: [threw] }]);
 });
 
 test("`taskId` and `decode` get copies of the record's bytes", async () => {

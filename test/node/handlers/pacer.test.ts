@@ -68,7 +68,7 @@ test("an abort rejects a wait before its turn, and each later one, while the oth
   await pacer.wait("a", runOf(4));
 });
 
-test("a handler whose time ends while it waits does not compute, and ends unknown", async () => {
+test("a handler whose time ends while it waits does not compute, and ends in doubt", async () => {
   let nowMs = 0;
   const definition = defineTasks({
     ...BASE,
@@ -76,6 +76,6 @@ test("a handler whose time ends while it waits does not compute, and ends unknow
     execute: (_, context) => context.yieldTurn().then(() => void (nowMs += 1_000)),
   });
   await using bench = new Bench(definition, { now: () => nowMs });
-  expect(await bench.outcomes([0, 1])).toEqual([AttemptResult.success, AttemptResult.unknown]);
+  expect(await bench.outcomes([0, 1])).toEqual([AttemptResult.success, AttemptResult.threw]);
   expect([nowMs, bench.runner.errorOf(PID, 1)?.message]).toEqual([1_000, expect.stringContaining("handlerTimeoutMs")]);
 });

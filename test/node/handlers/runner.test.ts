@@ -53,7 +53,7 @@ describe("outcomes", () => {
     });
   }
 
-  test("R23b: a handler that ends after its time-out has ended unknown", async () => {
+  test("R23b: a handler that ends after its time-out has ended in doubt", async () => {
     const ends: Record<number, (context: TaskContext) => unknown> = {
       1: (context) =>
         new Promise((_, reject) => context.signal.addEventListener("abort", () => reject(new Error("stopped")))),
@@ -67,7 +67,7 @@ describe("outcomes", () => {
       handlerTimeoutMs: 1_000,
       execute: ((task, context) => ends[task.offset]!(context)) as Execute,
     });
-    expect(await bench.outcomes([1, 2, 3, 4])).toEqual([unknown, unknown, unknown, failure]);
+    expect(await bench.outcomes([1, 2, 3, 4])).toEqual([threw, threw, threw, failure]);
     expect(bench.runner.counters.timedOut).toBe(3);
   });
 
@@ -83,14 +83,14 @@ describe("outcomes", () => {
       5: () => Bun.sleep(1_100).then(() => Promise.reject(new FailedForGood("too late to be certain"))),
     };
     await using bench = new Bench({ handlerTimeoutMs: 1_000, execute: ((task) => ends[task.offset]!()) as Execute });
-    expect(await bench.outcomes([1, 2, 3, 4, 5])).toEqual([threw, failedForGood, threw, failure, unknown]);
-    expect(bench.runner.counters).toMatchObject({ failed: 4, unknown: 1 });
+    expect(await bench.outcomes([1, 2, 3, 4, 5])).toEqual([threw, failedForGood, threw, failure, threw]);
+    expect(bench.runner.counters).toMatchObject({ failed: 5, unknown: 0 });
     expect(bench.lines.map(({ fields }) => String(fields["error"]))).toContainEqual(
       expect.stringContaining("no answer"),
     );
   });
 
-  test("R23b: a handler that blocks the thread past its time and then throws has ended unknown", async () => {
+  test("R23b: a handler that blocks the thread past its time and then throws has ended in doubt", async () => {
     let now = 100;
     await using bench = new Bench(
       {
@@ -102,7 +102,7 @@ describe("outcomes", () => {
       },
       { now: () => now },
     );
-    expect(await bench.outcomes([1])).toEqual([unknown]);
+    expect(await bench.outcomes([1])).toEqual([threw]);
   });
 
   test("R23b: a handler that ends after abortAll has ended unknown, also if it never read its signal", async () => {
@@ -153,7 +153,7 @@ describe("outcomes", () => {
     expect(bench.batches).toEqual([]);
     gate.reject(new Error("at last"));
     await bench.runner.idle();
-    expect(bench.batches[0]!.outcomes).toEqual([unknown]);
+    expect(bench.batches[0]!.outcomes).toEqual([threw]);
   });
 });
 
@@ -370,6 +370,6 @@ test("R23f: a handler that ignores its abort is reported as hanging, once; its r
   await bench.runner.idle(); // nobody waits for it
   gate.resolve();
   await Bun.sleep(20);
-  expect(bench.batches).toMatchObject([{ offsets: [1], outcomes: [AttemptResult.unknown] }]);
+  expect(bench.batches).toMatchObject([{ offsets: [1], outcomes: [AttemptResult.threw] }]);
   expect(bench.runner.hanging()).toEqual([]);
 });

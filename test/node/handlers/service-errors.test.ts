@@ -267,8 +267,8 @@ test("a handler that exceeds its time limit is a service error only if there is 
   const returns: TaskDefinition["execute"] = (_, { signal }) =>
     new Promise((resolve) => signal.addEventListener("abort", () => resolve(undefined)));
   for (const execute of [throws, returns]) {
-    expect(await endAfter(execute, { handlerTimeoutMs: 20 })).toEqual([AttemptResult.unknown, "no trouble"]);
-    expect(await endAfter(execute, { handlerTimeoutMs: 20, ...CHECKED })).toEqual([AttemptResult.unknown, null]);
+    expect(await endAfter(execute, { handlerTimeoutMs: 20 })).toEqual([AttemptResult.threw, "no trouble"]);
+    expect(await endAfter(execute, { handlerTimeoutMs: 20, ...CHECKED })).toEqual([AttemptResult.threw, null]);
   }
 });
 

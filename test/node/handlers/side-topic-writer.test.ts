@@ -67,6 +67,7 @@ test("a dead record is written as it was, and more headers say what happened", a
     ["vouch-error", "CardRefused: no money"],
     ["vouch-dedup-epoch", "0"],
     ["vouch-group", "vouch"],
+    ["vouch-follow-ups", "by-task"],
     ...connect(6),
     ["__connect.errors.exception.class.name", "CardRefused"],
     ["__connect.errors.exception.message", "no money"],
@@ -146,6 +147,7 @@ test("a redriven dead letter that fails again keeps its task id, and nothing els
     ["vouch-origin", "payments:3:1"],
     ["vouch-dedup-epoch", "0"],
     ["vouch-group", "vouch"],
+    ["vouch-follow-ups", "by-task"],
     ...connect(1),
   ]);
 });

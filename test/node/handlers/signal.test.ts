@@ -77,7 +77,7 @@ describe("R12: a signal reads as aborted", () => {
       },
       { now: () => turns / 100 },
     );
-    expect(await bench.outcomes([1])).toEqual([AttemptResult.unknown]);
+    expect(await bench.outcomes([1])).toEqual([AttemptResult.threw]);
     expect(turns).toBe(2_000);
   });
 

@@ -158,7 +158,7 @@ describe("the span of an attempt ends once", () => {
     using sdk = new OtelSdk();
     await using bench = new Bench({ execute: untilAborted, handlerTimeoutMs: 100 });
     await bench.outcomes([1]);
-    expect(sdk.spans.map(endOf)).toEqual([["unknown", "TimeoutError", ["TimeoutError", "RangeError"]]]);
+    expect(sdk.spans.map(endOf)).toEqual([["in-doubt", "TimeoutError", ["TimeoutError", "RangeError"]]]);
   });
 
   test("an abort, after which the handler returns", async () => {
@@ -197,8 +197,8 @@ describe("the span of an attempt ends once", () => {
       return untilAborted(task, context);
     };
     await using bench: Bench = new Bench({ execute });
-    expect(await bench.outcomes([1])).toEqual([AttemptResult.unknown]);
-    expect(sdk.spans.map(endOf)).toEqual([["unknown", "URIError", ["URIError", "RangeError"]]]);
+    expect(await bench.outcomes([1])).toEqual([AttemptResult.threw]);
+    expect(sdk.spans.map(endOf)).toEqual([["in-doubt", "URIError", ["URIError", "RangeError"]]]);
   });
 });
 

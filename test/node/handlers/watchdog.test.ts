@@ -63,7 +63,7 @@ describe("R12: the watchdog kills a process", () => {
 
 describe("R12: the watchdog leaves alone a process", () => {
   test.each([
-    ["whose handler obeys its abort", "obeys-abort", "3"],
+    ["whose handler obeys its abort", "obeys-abort", "6"],
     ["whose 12 handlers block one after the other, each for a short time", "blocks-in-turns", Array(12).fill(1).join()],
     ["whose lease is over while no handler runs", "lease-over-while-idle", "1"],
     ["that ends its work", "quick", "1"],
