@@ -1,29 +1,68 @@
-/** The steps of docs/operate/upgrading.md, with running nodes of each release. Needs the history of the repository. */
-import { expect, test } from "bun:test";
-import { sharedServers } from "../../support/cluster-servers.ts";
-import { hasFeatures, namesOf, type NewPayment, PARTITIONS, PaymentCell } from "./cell.ts";
+/** The steps of docs/operate/upgrading.md, with running nodes of earlier releases. Needs the history of the repository. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
+import { readTopicOf } from "../../support/read-topic.ts";
+import type { ChildProcess } from "../../support/servers/processes.ts";
+import { LAST_RELEASE, namesOf, type NewPayment, type NodeSetting, PARTITIONS, PaymentCell, RELEASES } from "./cell.ts";
 import { expectPaidOnce, lettersIn } from "./opens-whole.ts";
 import { FEATURE_SUFFIXES, IN_FLIGHT, PAUSED } from "./stored.ts";
 
-const TEST_MS = 600_000;
-const options = { startAt: "earliest", retryInPlaceMs: 500 };
+setDefaultTimeout(900_000);
 
-/** Sends tasks without an id, with an id and a duplicate, and delayed ones. Returns a function that stops it. */
+const COORDINATORS = ["zookeeper", "kafka"] as const;
+const NODE_IDS = ["n1", "n2", "n3"];
+const FAULTS = ["refused", "unsent", "booked", "late"];
+const DEFAULT_TIMES = Object.fromEntries(Object.keys(TEST_TIMING).map((name) => [name, undefined]));
+const options = { ...DEFAULT_TIMES, startAt: "earliest" };
+const TOO_OLD = "or later on all nodes, got an older release on";
+
+async function openCell(
+  name: string,
+  coordinator: PaymentCell["coordinator"],
+  suffixes: string[],
+): Promise<PaymentCell> {
+  const cell = await PaymentCell.open(`${name}-${coordinator}`, await sharedServers());
+  cell.coordinator = coordinator;
+  for (const suffix of ["", ...suffixes]) await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
+  return cell;
+}
+
+/** Starts three nodes. Returns a function that replaces one of them, and waits until its successor is ready. */
+async function startThree(cell: PaymentCell, setting: NodeSetting) {
+  const nodes = new Map<string, ChildProcess>(NODE_IDS.map((id) => [id, cell.start(id, setting)]));
+  for (const node of nodes.values()) await cell.waitFor("the old cell", () => cell.isReady(node));
+  return async (id: string, signal: "SIGTERM" | "SIGKILL", next: NodeSetting): Promise<void> => {
+    nodes.get(id)!.kill(signal);
+    const code = await nodes.get(id)!.exited;
+    if (signal === "SIGTERM") expect(code, nodes.get(id)!.output()).toBe(0);
+    const node = cell.start(id, next);
+    nodes.set(id, node);
+    await cell.waitFor(`${id} is ready`, () => cell.isReady(node));
+  };
+}
+
+/** Sends tasks to the topics of `unsteady-payments.ts`. Returns a function that stops it, and gives their names. */
 function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   const names: string[] = [];
+  const send = (suffix: string, payments: readonly NewPayment[]): Promise<void> => {
+    names.push(...new Set(namesOf(payments)));
+    return cell.send(payments, cell.name + suffix);
+  };
   let isOver = false;
   const sending = (async () => {
     for (let round = 0; !isOver; round++) {
-      const named = { name: `named-${round}`, id: `named-${round}` };
+      const fault = FAULTS[round % FAULTS.length]!;
+      const named = { name: `${fault}-named-${round}`, id: `named-${round}` };
       const delayed = { name: `delayed-${round}`, runAt: Date.now() + 3_000 };
-      const payments: NewPayment[] = [{ name: `plain-${round}` }, named, delayed];
-      await cell.send([...payments, named]);
-      names.push(...payments.map(({ name }) => name));
-      for (const kind of cell.hasFeatures ? ["ordered", "limited"] : []) {
-        await cell.send([{ name: `${kind}-${round}`, key: "account" }], `${cell.name}-${kind}`);
-        names.push(`${kind}-${round}`);
-      }
-      await Bun.sleep(100);
+      const plain = [{ name: `plain-${round}` }, { name: `${fault}-${round}` }];
+      await send("", [...(round % 3 === 0 ? plain : plain.toReversed()), named, delayed, named]);
+      await send("-unchecked", [{ name: `${round % 2 === 0 ? "refused" : "plain"}-unchecked-${round}` }]);
+      // A key has four tasks, and one of them fails.
+      const key = `key${Math.floor(round / 4)}`;
+      await send("-in-order", [{ name: `${round % 5 === 0 ? fault : "plain"}-${key}-${round}`, key }]);
+      for (const kind of ["ordered", "limited"]) await send(`-${kind}`, [{ name: `${kind}-${round}`, key: "account" }]);
+      await Bun.sleep(500);
     }
   })();
   return async () => {
@@ -33,81 +72,127 @@ function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   };
 }
 
-test.each([
-  ["b037386", "zookeeper"],
-  ["d1532716", "zookeeper"],
-  ["61f8ac31", "zookeeper"],
-  ["c224502f", "zookeeper"],
-  ["c224502f", "kafka"],
-  ["f9b7fdda", "zookeeper"],
-  ["f9b7fdda", "kafka"],
-  ["97e5ecfb", "zookeeper"],
-  ["97e5ecfb", "kafka"],
-  ["fb77264e", "zookeeper"],
-  ["fb77264e", "kafka"],
-  ["adf35ac9", "zookeeper"],
-  ["adf35ac9", "kafka"],
-  ["61217003", "zookeeper"],
-  ["61217003", "kafka"],
-] as const)(
-  "a cell of %s on %s is upgraded node by node under load, and old nodes read what new ones stored",
-  async (release, coordinator) => {
-    await using cell = await PaymentCell.open(`rolling-${release}-${coordinator}`, await sharedServers());
-    cell.coordinator = coordinator;
-    await cell.admin.createTopic(cell.name, PARTITIONS);
-    cell.hasFeatures = hasFeatures(release);
-    for (const suffix of cell.hasFeatures ? FEATURE_SUFFIXES : [])
-      await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
-    const old = { root: await cell.checkOut(release), options };
-    const nodes = new Map(["n1", "n2", "n3"].map((id) => [id, cell.start(id, old)]));
-    const replace = async (id: string, setting: object): Promise<void> => {
-      nodes.get(id)!.kill("SIGTERM");
-      expect(await nodes.get(id)!.exited).toBe(0);
-      const node = cell.start(id, setting);
-      nodes.set(id, node);
-      await cell.waitFor(`${id} is ready`, () => cell.isReady(node));
-    };
-    for (const node of nodes.values()) await cell.waitFor("the old cell", () => cell.isReady(node));
-    if (cell.hasFeatures) {
-      await cell.command(["pause", `${cell.name}-paused`, "--why", "an upgrade"], old.root);
-      await cell.send(PAUSED, `${cell.name}-paused`);
-    }
+test.each(COORDINATORS)(
+  "on %s, a rolling upgrade and a rollback, each with a kill, lose and repeat none of the failing tasks",
+  async (coordinator) => {
+    await using cell = await openCell("rolling", coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
+    const module = join(import.meta.dir, "unsteady-payments.ts");
+    // Each release gets a bank that books within its own default of `effectSettleMs`.
+    const old = { module, options, variables: { LATE_MS: "1000" }, root: await cell.checkOut(LAST_RELEASE) };
+    const today = { module, options, variables: { LATE_MS: "25000" } };
+    const replace = await startThree(cell, old);
+    await cell.command(["pause", `${cell.name}-paused`, "--why", "an upgrade"], old.root);
+    await cell.send(PAUSED, `${cell.name}-paused`);
     const stopSending = sendSteadily(cell);
-    for (const id of nodes.keys()) await replace(id, { options });
-    // Every record is now of today's code. An old node can still be restarted in the middle of a rollout, and can lead.
-    for (const id of nodes.keys()) await replace(id, old);
-    for (const id of nodes.keys()) await replace(id, { options });
+    const payMore = async (): Promise<void> => {
+      const count = cell.paid().length + 50;
+      await cell.waitFor("more payments", () => cell.paid().length >= count);
+    };
+    for (const [setting, killed] of [
+      [today, "n2"],
+      [old, "n3"],
+    ] as const)
+      for (const id of NODE_IDS) {
+        await payMore();
+        await replace(id, id === killed ? "SIGKILL" : "SIGTERM", setting);
+      }
+    await payMore();
     const names = await stopSending();
-    await cell.settled(names);
-    expect(cell.output().match(/.*(unreadable|refused|is not a \w+'s record).*/g)).toBeNull();
+
+    // Without a check, a task that a kill has put in doubt is parked, and may be unpaid.
+    const isUnchecked = (name: string): boolean => name.includes("-unchecked-");
+    await cell.waitForPayments(names.filter((name) => !isUnchecked(name)).map((name) => ({ name })));
+    for (const suffix of ["", "-in-order", "-unchecked"]) await cell.settled([], cell.name + suffix);
+    await cell.waitFor("the last checks", async () => {
+      const { topics } = await cell.command(["list", "--count", "--json"], old.root).nothrow().json();
+      const open = topics.filter(({ topic }) => !/-(paused|ordered)$/.test(topic));
+      return open.every(({ tasks }) =>
+        Object.keys(tasks).every((state) => /executed|parked/.test(state) || !tasks[state]),
+      );
+    });
+    expect(cell.output().match(/.*(unreadable|is not a \w+'s record|was not accepted).*/g)).toBeNull();
     await cell.stop("SIGTERM");
-    expectPaidOnce(cell, names);
-    const isOrdered = (name: string): boolean => name.startsWith("ordered-");
-    expect(namesOf(cell.paid()).filter(isOrdered)).toEqual(names.filter(isOrdered));
+    const letters = await readTopicOf(cell.log, `${cell.name}-unchecked.parked`);
+    const parked = letters.map(({ value }) => JSON.parse(Buffer.from(value!).toString()).name);
+    const paid = namesOf(cell.paid());
+    console.log(`${names.length} tasks, of which ${parked.length} without a check are parked`);
+    expectPaidOnce(
+      cell,
+      names.filter((name) => paid.includes(name) || !parked.includes(name)),
+    );
+    const byKey = (all: string[]) => Object.groupBy(all, (name) => /key\d+|^ordered/.exec(name)?.[0] ?? "none");
+    expect({ ...byKey(paid), none: [] }).toEqual({ ...byKey(names), none: [] });
     expect([await lettersIn(cell, "dead"), await lettersIn(cell, "parked")]).toEqual([[], []]);
   },
-  TEST_MS,
 );
 
+test.each(COORDINATORS)(
+  "on %s, the tasks that the automatic retries of 0.10.0 have left waiting, in place and in .later, run once",
+  async (coordinator) => {
+    const suffixes = ["-in-place", "-ordered", "-unchecked"];
+    await using cell = await openCell("automatic", coordinator, suffixes);
+    const today = { module: join(import.meta.dir, "waiting-payments.ts"), options };
+    const old = { ...today, variables: { AUTOMATIC_RETRIES: "true" }, root: await cell.checkOut("9b92cfe8") };
+    const replace = await startThree(cell, old);
+    const names: string[] = [];
+    for (const suffix of ["", ...suffixes]) {
+      const failures = suffix === "-unchecked" ? ["outage"] : ["bug", "outage"];
+      const payments = failures.flatMap((failure) =>
+        [1, 2, 3, 4].map((number) => {
+          const name = `${failure}${suffix}-${number}`;
+          return { name, ...(number > 2 && { id: name }), ...(suffix === "-ordered" && { key: failure }) };
+        }),
+      );
+      await cell.send(payments, cell.name + suffix);
+      names.push(...namesOf(payments));
+    }
+    const firsts = names.filter((name) => !/-ordered-[2-4]/.test(name));
+    await cell.waitFor("the failures", () => firsts.every((name) => cell.output().includes(`fails: ${name}`)));
+    await cell.settled();
+    const waitingInLater = async (suffix: string) => (await cell.offsets(`${cell.name}${suffix}.later`))[0]!.logEnd;
+    expect([await waitingInLater(""), await waitingInLater("-in-place")]).toEqual([8, 0]);
+
+    for (const id of NODE_IDS) await replace(id, "SIGTERM", today);
+    await cell.settled(names);
+    await cell.stop("SIGTERM");
+    expectPaidOnce(cell, names);
+    for (const key of ["bug-ordered", "outage-ordered"]) {
+      const hasKey = (name: string): boolean => name.startsWith(key);
+      expect(namesOf(cell.paid()).filter(hasKey)).toEqual(names.filter(hasKey));
+    }
+  },
+);
+
+test("a node from before the last release gets no link to a running cell, and both logs say why", async () => {
+  await using cell = await PaymentCell.open("too-old", null);
+  await cell.admin.createTopic(cell.name, PARTITIONS);
+  cell.startTwo();
+  for (const node of cell.nodes) await cell.waitFor("the cell", () => cell.isReady(node));
+  const old = cell.start("old", { root: await cell.checkOut(RELEASES.at(-2)!) });
+  const hasSaidWhy = (node: ChildProcess): boolean => node.output().includes(`${TOO_OLD} old;`);
+  await cell.waitFor("the refusal", () => hasSaidWhy(old) && cell.nodes.slice(0, 2).some(hasSaidWhy));
+  expect(await cell.isReady(old)).toBe(false);
+  old.kill("SIGKILL");
+  await cell.send([{ name: "first" }, { name: "second" }]);
+  await cell.settled(["first", "second"]);
+  expectPaidOnce(cell, ["first", "second"]);
+});
+
 for (const place of ["Kafka", "the embedded log"]) {
-  test(
-    `on ${place}, new nodes wait beside running nodes of 5c06555, and pay nothing twice when these are killed`,
-    async () => {
-      await using cell = await PaymentCell.open("full-stop", place === "Kafka" ? await sharedServers() : null);
-      await cell.admin.createTopic(cell.name, PARTITIONS);
-      const old = { root: await cell.checkOut("5c06555"), stage: "release" as const };
-      const oldNodes = ["old1", "old2"].map((id) => cell.start(id, old));
-      await cell.send([{ name: "first" }, { name: "second" }]);
-      await cell.settled();
-      cell.startTwo();
-      await cell.waitFor("the warning", () => cell.output().includes("needs a full stop"));
-      await cell.send(IN_FLIGHT);
-      await cell.waitFor("the handlers", () => IN_FLIGHT.every(({ name }) => cell.output().includes(`hangs: ${name}`)));
-      for (const node of oldNodes) node.kill("SIGKILL");
-      const names = ["first", "second", ...IN_FLIGHT.map(({ name }) => name)];
-      await cell.settled(names);
-      expectPaidOnce(cell, names);
-    },
-    TEST_MS,
-  );
+  test(`on ${place}, new nodes wait beside running nodes of 5c06555, and pay nothing twice when these are killed`, async () => {
+    await using cell = await PaymentCell.open("full-stop", place === "Kafka" ? await sharedServers() : null);
+    await cell.admin.createTopic(cell.name, PARTITIONS);
+    const old = { root: await cell.checkOut("5c06555"), stage: "release" as const };
+    const oldNodes = ["old1", "old2"].map((id) => cell.start(id, old));
+    await cell.send([{ name: "first" }, { name: "second" }]);
+    await cell.settled();
+    cell.startTwo();
+    await cell.waitFor("the warning", () => cell.output().includes(TOO_OLD));
+    await cell.send(IN_FLIGHT);
+    await cell.waitFor("the handlers", () => IN_FLIGHT.every(({ name }) => cell.output().includes(`hangs: ${name}`)));
+    for (const node of oldNodes) node.kill("SIGKILL");
+    const names = ["first", "second", ...IN_FLIGHT.map(({ name }) => name)];
+    await cell.settled(names);
+    expectPaidOnce(cell, names);
+  });
 }
