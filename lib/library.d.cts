@@ -319,7 +319,7 @@ export declare interface Crash {
  * await client.close();
  * ```
  */
-export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks> & Required<Pick<Client<Tasks>, "status">>;
+export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks>;
 
 /**
  * Serves task definitions to a node that has `httpTasks` or `--post`. One URL serves all topics and their checks.
@@ -2306,7 +2306,7 @@ export declare interface StartNodeOptions extends NodeOptions {
  * });
  * ```
  */
-export declare function startTestCell<const Tasks extends AnyTasks>(tasks: Tasks, options?: TestCellOptions): Promise<Required<TestCell<Tasks>>>;
+export declare function startTestCell<const Tasks extends AnyTasks>(tasks: Tasks, options?: TestCellOptions): Promise<TestCell<Tasks>>;
 
 /** This node has suspected another node of having failed. `action` says what it did about that. */
 export declare interface SuspicionStatus {
@@ -2805,7 +2805,7 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
 
 /**
  * The functions do not use `this`, so they can be destructured. The cell has all functions of a client, so it can stand
- * in for one. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have them.
+ * in for one.
  */
 export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
     /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -2815,24 +2815,24 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
         readonly payload: PayloadOf<Tasks, Topic>;
     })[]) => Promise<Sent[]>;
     /** Cancels a task that has had no effect. Its outcome has the result "cancelled". */
-    readonly cancel?: Client<Tasks>["cancel"];
+    readonly cancel: Client<Tasks>["cancel"];
     /** Gives a delayed task or a retry another time. */
-    readonly reschedule?: Client<Tasks>["reschedule"];
+    readonly reschedule: Client<Tasks>["reschedule"];
     /** The task's state and progress now. It lets no time pass: call `skip` first. */
-    readonly status?: NonNullable<Client<Tasks>["status"]>;
+    readonly status: Client<Tasks>["status"];
     /** What the cell knows of a task now. */
-    readonly task?: Client<Tasks>["task"];
+    readonly task: Client<Tasks>["task"];
     /**
      * Waits for the end of an id, and skips time as `run` does. Its `timeoutMs` counts the skipped time too. Without that
      * option, any time may be skipped.
      */
-    readonly wait?: Client<Tasks>["wait"];
+    readonly wait: Client<Tasks>["wait"];
     /**
      * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
      * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
      * extra tick with the present time.
      */
-    readonly trigger?: <Topic extends TopicOf<Tasks>>(topic: Topic, schedule: string, at?: Date | number | string) => Promise<TaskOutcome<Topic>>;
+    readonly trigger: <Topic extends TopicOf<Tasks>>(topic: Topic, schedule: string, at?: Date | number | string) => Promise<TaskOutcome<Topic>>;
     /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
     readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
     /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */

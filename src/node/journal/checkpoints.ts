@@ -126,7 +126,7 @@ class IdCollector {
 }
 
 /**
- * An older release writes checkpoints without `details`. These can be derived if all rows are of one topic, and none is
+ * 0.1.0 has written checkpoints without `details`. These can be derived if all rows are of one topic, and none is
  * about a hanging handler. Otherwise the checkpoint cannot be used, and this returns null. Nor can one be used that has
  * decisions without their `kinds`: in the index, these rows could evict a row in doubt.
  */

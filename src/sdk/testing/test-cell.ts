@@ -53,7 +53,7 @@ export interface TestSendOptions extends SendOptions {
 
 /**
  * The functions do not use `this`, so they can be destructured. The cell has all functions of a client, so it can stand
- * in for one. `startTestCell` gives all functions. Some are optional, so that a test's own cell need not have them.
+ * in for one.
  */
 export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
   /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
@@ -72,24 +72,24 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
     tasks: readonly (TestSendOptions & { readonly payload: PayloadOf<Tasks, Topic> })[],
   ) => Promise<Sent[]>;
   /** Cancels a task that has had no effect. Its outcome has the result "cancelled". */
-  readonly cancel?: Client<Tasks>["cancel"];
+  readonly cancel: Client<Tasks>["cancel"];
   /** Gives a delayed task or a retry another time. */
-  readonly reschedule?: Client<Tasks>["reschedule"];
+  readonly reschedule: Client<Tasks>["reschedule"];
   /** The task's state and progress now. It lets no time pass: call `skip` first. */
-  readonly status?: NonNullable<Client<Tasks>["status"]>;
+  readonly status: Client<Tasks>["status"];
   /** What the cell knows of a task now. */
-  readonly task?: Client<Tasks>["task"];
+  readonly task: Client<Tasks>["task"];
   /**
    * Waits for the end of an id, and skips time as `run` does. Its `timeoutMs` counts the skipped time too. Without that
    * option, any time may be skipped.
    */
-  readonly wait?: Client<Tasks>["wait"];
+  readonly wait: Client<Tasks>["wait"];
   /**
    * Runs a tick of a schedule as `vouch trigger` does, and waits for its end as `run` does. `at` is a time of the
    * schedule that the cell's clock has passed; a tick that has succeeded before is a "duplicate". Without `at`, it is an
    * extra tick with the present time.
    */
-  readonly trigger?: <Topic extends TopicOf<Tasks>>(
+  readonly trigger: <Topic extends TopicOf<Tasks>>(
     topic: Topic,
     schedule: string,
     at?: Date | number | string,
@@ -143,7 +143,7 @@ function refuseRemovedOptions(options: unknown): void {
 export async function startTestCell<const Tasks extends AnyTasks>(
   tasks: Tasks,
   options: TestCellOptions = {},
-): Promise<Required<TestCell<Tasks>>> {
+): Promise<TestCell<Tasks>> {
   refuseRemovedOptions(options);
   knownFields("options", options, OPTIONS);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;

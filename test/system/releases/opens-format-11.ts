@@ -1,5 +1,6 @@
 /** What must be true after today's code has worked on the topics of `format-11-tasks.ts`. */
 import { expect } from "bun:test";
+import type { TaskEnd } from "../../../src/admin/api/task-end.ts";
 import { namesOf, type PaymentCell } from "./cell.ts";
 import { CANCELLED_LATE, COALESCED, FAILING, FAILING_ORDERED, MARKED } from "./stored.ts";
 
@@ -22,13 +23,14 @@ async function expectMarksHold(cell: PaymentCell): Promise<string[]> {
   const topic = `${cell.name}-marked`;
   const [marked, unmarked] = namesOf(MARKED);
   const [cancelled, notCancelled] = namesOf(CANCELLED_LATE);
-  const until = new Date(Date.now() - 1_000).toISOString();
   await cell.command(["rerun", topic, "--all"]).nothrow();
   await cell.waitForPayments([{ name: unmarked! }]);
   expect(await cell.stateOf(topic, marked!)).toBe("parked");
 
-  // The period ends before the rerun.
-  await cell.command(["replay", topic, "--since", "2027-01-01", "--until", until]).nothrow();
+  const history = await cell.command(["history", topic, "--since", "2027-01-01", "--outcome", "executed", "--json"]);
+  const rows = (Bun.JSONL.parse(history.text()) as TaskEnd[]).filter(({ taskId }) => taskId !== unmarked);
+  expect(rows.map(({ taskId }) => taskId).toSorted()).toEqual([cancelled!, notCancelled!]);
+  await cell.command(["replay", topic, "--since", rows[0]!.at, "--until", rows[1]!.at]);
   await cell.waitForState(topic, `${notCancelled}~vouch-replay-1`, "executed");
   expect(await cell.stateOf(topic, `${cancelled}~vouch-replay-1`)).toBe("unknown");
   return [unmarked!, cancelled!, notCancelled!, notCancelled!];

@@ -175,7 +175,7 @@ export class DedupLookup {
     if (asked.cancelTarget == null) return null;
     const { isCancelled, open } = summarizeCancels(rows, asked.cancelTarget);
     if (isCancelled) return "cancelled";
-    // `open` lists the cancels without a result. One whose record is finished will get none: an older release commits
+    // `open` lists the cancels without a result. One whose record is finished will get none: 0.1.0 has committed
     // the record of a cancel without a result.
     if (asked.isCancelTarget === true || open.every((cancel) => replica.isFinished(cancel))) return null;
     openDecisions.waitForRow(asker, asked.partitionId);

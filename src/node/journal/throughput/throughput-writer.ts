@@ -59,7 +59,7 @@ export class ThroughputWriter {
 
   /**
    * Call this every second. A node that stops only counts: its record could follow another node's shutdown marker,
-   * and an older release would then take a copy of the journal for incomplete (J11).
+   * and only markers may be at the end of a journal that is copied (J11).
    */
   poll(totals: ReadTotals, now: number, isStopping: boolean): void {
     const { node, reader, head, rank } = this.#options;
