@@ -60,7 +60,7 @@ test("through a kill and a rolling deploy, an import of 20,000 rows reports once
   await waitUntil("the first row", () => store.counts(ID).succeeded > 0, WAIT_MS);
   // The kill hits the node of the file's task, which usually still sends rows.
   const [file] = (await client.task(ID, { topic: "imports" })).records;
-  const runsOn = file?.runsOn || "n1";
+  const runsOn = file?.live?.runsOn || "n1";
   await restart(
     nodes.find(({ nodeId }) => nodeId === runsOn)!,
     "SIGKILL",

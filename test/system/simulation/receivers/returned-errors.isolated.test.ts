@@ -8,14 +8,17 @@ import { ERRORS } from "./outage.ts";
 
 beforeAll(loadKeyHash);
 
-test('a batch returns an error for each task, under "drop": the circuit breaker saves the backlog', () => {
-  const execute = batched(async (tasks) => {
-    await Bun.sleep(20);
-    return Promise.allSettled(tasks.map(async () => ERRORS.refused()));
-  });
-  inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "drop", onError: "retry", execute }] }, (cell) => {
-    for (let i = 0; i < 1_000; i++) cell.produce(0, `order-${i}`, i);
-    cell.advance(10_000);
-    expect(readLetters(cell, "parked").length).toBeWithin(20, 100);
-  });
-});
+test.each(["drop", "execute"] as const)(
+  "a batch returns an error for each task, under %p: the circuit breaker saves the backlog",
+  (onUnknown) => {
+    const execute = batched(async (tasks) => {
+      await Bun.sleep(20);
+      return Promise.allSettled(tasks.map(async () => ERRORS.refused()));
+    });
+    inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown, onError: "retry", execute }] }, (cell) => {
+      for (let i = 0; i < 1_000; i++) cell.produce(0, `order-${i}`, i);
+      cell.advance(10_000);
+      expect(readLetters(cell, "parked").length).toBeWithin(20, 100);
+    });
+  },
+);
