@@ -31,7 +31,7 @@ test("all wrong options are reported at once, with exit code 2, before the node 
   const dataDir = join(folder, "data");
   const line =
     `run ${goodTasks()} --data-dir ${dataDir} --lease 5 --concurrency many --peer-listen here --single-node ` +
-    "--min-in-sync 3 --isolation-grace-ms 1 --kafka-brokers localhost:9092";
+    "--min-in-sync 3 --isolation-grace-ms 1 --kafka-brokers localhost:9092 --coordinator zookeeper";
   const result = await vouch(line.split(" "));
   expect(result.code).toBe(2);
   expect(result.out).toBe("");

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeStatus } from "../../src/admin/api/node-status.ts";
 import { getStatus } from "../../src/admin/requests/cell-status.ts";
+import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { PeerProxy } from "./proxy.ts";
 import { type ChildProcess, startProcess, waitUntil } from "./servers/processes.ts";
 import { VOUCH } from "./program.ts";
@@ -34,11 +35,23 @@ export interface ReadyAnswer {
   readonly text: string;
 }
 
-export function nodeFlags(folder: string, name: string, options: object, ports: readonly [number, number]): string[] {
+export function nodeFlags(
+  folder: string,
+  name: string,
+  options: Partial<NodeConfig>,
+  ports: readonly [number, number],
+): string[] {
   const config = join(folder, `${name}.json`);
   writeFileSync(config, JSON.stringify(options, null, 2));
   const [peerPort, httpPort] = ports;
-  return ["--config", config, "--peer-listen", `127.0.0.1:${peerPort}`, "--http-listen", `127.0.0.1:${httpPort}`];
+  return [
+    "--config",
+    config,
+    "--peer-listen",
+    `127.0.0.1:${peerPort}`,
+    "--http-listen",
+    `${options.httpListen?.host ?? "127.0.0.1"}:${httpPort}`,
+  ];
 }
 
 export class TestNode {

@@ -5,7 +5,7 @@ import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedd
 import type { TaskDefinition } from "../../src/tasks/definition/define.ts";
 import { resolveTasks } from "../../src/tasks/loading/resolve.ts";
 import { createLogger } from "../../src/util/log.ts";
-import { type RunningNode, startNode } from "../../src/node/lifecycle/node.ts";
+import { type RunningNode, runtimeOptions, startWithApps } from "../../src/node/lifecycle/node.ts";
 import type { GroupOffset, OutgoingRecord } from "../../src/backends/task-log/task-log.ts";
 import { QUICK_RETRY } from "./retry.ts";
 import { temporaryFolder, type TemporaryFolder, waitUntil } from "./servers/processes.ts";
@@ -27,6 +27,9 @@ export function tasksOf(first: Partial<TaskDefinition> = {}, ...more: readonly P
   return resolveTasks([{ name: "test", exported }]);
 }
 
+/** With `isDev`, a caller who is not local may read, but sees no payloads. */
+type Mode = { readonly isDev?: true };
+
 export class EmbeddedCell implements AsyncDisposable {
   readonly logged: Record<string, string>[] = [];
   readonly logger = createLogger({
@@ -37,13 +40,15 @@ export class EmbeddedCell implements AsyncDisposable {
   });
   readonly #folder: TemporaryFolder;
   readonly #nodes: RunningNode[] = [];
+  readonly #mode: Mode;
 
-  private constructor(folder: TemporaryFolder) {
+  private constructor(folder: TemporaryFolder, mode: Mode) {
     this.#folder = folder;
+    this.#mode = mode;
   }
 
-  static async open(): Promise<EmbeddedCell> {
-    return new EmbeddedCell(await temporaryFolder("vouch-cell"));
+  static async open(mode: Mode = {}): Promise<EmbeddedCell> {
+    return new EmbeddedCell(await temporaryFolder("vouch-cell"), mode);
   }
 
   get path(): string {
@@ -56,7 +61,9 @@ export class EmbeddedCell implements AsyncDisposable {
   }
 
   async start(tasks: ReturnType<typeof tasksOf>, more: Partial<NodeConfig> = {}): Promise<RunningNode> {
-    const node = await startNode(this.config(more), tasks, { logger: this.logger });
+    const config = this.config(more);
+    const options = runtimeOptions(config, tasks, { logger: this.logger });
+    const node = await startWithApps(config, { ...options, ...this.#mode });
     this.#nodes.push(node);
     return node;
   }

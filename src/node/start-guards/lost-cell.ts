@@ -58,7 +58,7 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
   if (members !== undefined && members.cellTag !== "")
     throw new ConfigurationError([
       `${noCellText(cell)}, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
-        "to do: if they use ZooKeeper, stop them and run vouch move-cell. " +
+        `to do: if they use ZooKeeper, ${cell.isCoordinatorImplied === true ? "give it to this node, or " : ""}stop them and run vouch move-cell. ` +
         FOR_ANOTHER_CELL,
     ]);
   if ((await admin.describeTopic(name)) === null) return;
@@ -139,9 +139,15 @@ function noCellText({ cellTopic, isCoordinatorImplied }: NewCell): string {
   return `${isCoordinatorImplied === true ? question : ""}topic ${cellTopic} holds no cell`;
 }
 
+function missingZooKeeperAdvice({ isCoordinatorImplied }: NewCell): string {
+  return isCoordinatorImplied === true
+    ? "if the cell has a ZooKeeper, give it, and change nothing else. Otherwise, "
+    : "";
+}
+
 function refusal(cell: NewCell, trace: string, line: string): ConfigurationError {
   return new ConfigurationError([
-    `${noCellText(cell)}, but one has run here: ${trace}; to do: if the topic was lost, ` +
+    `${noCellText(cell)}, but one has run here: ${trace}; to do: ${missingZooKeeperAdvice(cell)}if the topic was lost, ` +
       `${RECOVER_ADVICE}. If that cell's records are in ZooKeeper, stop all nodes and run vouch move-cell. ` +
       `${FOR_ANOTHER_CELL}. A restore by hand (docs/operate/data-loss.md) needs this line: ${line}`,
   ]);

@@ -175,8 +175,17 @@ test("with the read token, the page shows keys, payloads and progress, and searc
   expect(tab.faults).toEqual([]);
 });
 
-test("behind a proxy's prefix the page works, says why it may not act, and streams only while visible", async () => {
+test("behind a proxy, the page of a node on loopback says why it gets no answer, and asks for no token", async () => {
   await using cell = await openShop(ONE_NODE);
+  using proxy = proxyOf(cell);
+  await using tab = await openTab(proxy.url);
+  await tab.shows(/answers only callers on its own machine: the request came through a proxy/);
+  expect(await tab.page.getByLabel("Admin token").count()).toBe(0);
+});
+
+test("behind a proxy's prefix the page works, says why it may not act, and streams only while visible", async () => {
+  const open = { insecure: true, httpListen: { host: "0.0.0.0", port: 0 }, advertiseHost: "127.0.0.1" };
+  await using cell = await openShop({ ...ONE_NODE, options: { ...ONE_NODE.options, ...open } });
   using proxy = proxyOf(cell);
   await send(cell, "webhooks", [{ id: "hook-1", error: "gone", secret: "in the payload" }]);
   await using tab = await openTab(proxy.url);

@@ -201,11 +201,12 @@ test("the dead tasks of all topics come in pages, and a key's list closes those 
 
 test("a list has payloads only on request, and only for a caller who may see keys", async () => {
   for (const path of ["failed/tasks?topic=mails", "list?state=delayed"]) {
-    const first = async (query: string, headers = {}) =>
-      ((await (await fetch(`${url()}/${path}${query}`, { headers })).json()) as FailedPage).tasks[0]!;
+    const first = async (query: string) =>
+      ((await (await fetch(`${url()}/${path}${query}`)).json()) as FailedPage).tasks[0]!;
     expect(await first("")).not.toHaveProperty("preview");
     expect(await first("&previews=true")).toHaveProperty("preview.encoding", "utf8");
-    expect(await first("&previews=true", { "x-forwarded-for": "127.0.0.1" })).not.toHaveProperty("preview");
+    const proxied = await fetch(`${url()}/${path}&previews=true`, { headers: { "x-forwarded-for": "127.0.0.1" } });
+    expect(proxied.status).toBe(403);
     expect(await (await fetch(`${url()}/${path}&previews=yes`)).text()).toContain("expected true or false");
   }
   const { out } = await vouch(["list", "--key", "shop-7", "--json", "--node", url()]);

@@ -29,7 +29,7 @@ test("a caller gets a burst and then a steady rate, whatever others do", () => {
 });
 
 test("a flood gets 429, and neither the probes, the status nor an operator's action do", async () => {
-  await using port = new TestPort();
+  await using port = new TestPort({ isDev: true });
   let refused: Response | undefined;
   await until(
     async () => {
@@ -62,7 +62,7 @@ test("a command that gets 429 asks again if it has the time", async () => {
 });
 
 test("open streams are limited, and a caller who leaves makes room", async () => {
-  await using port = new TestPort();
+  await using port = new TestPort({ isDev: true });
   const leaving = new AbortController();
   const watch = (): Promise<Response> => port.fetch("/watch", { headers: FOREIGN, signal: leaving.signal });
   const open = await Promise.all(Array.from({ length: STREAMS_MAX }, watch));

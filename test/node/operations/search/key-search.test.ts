@@ -89,7 +89,7 @@ const STATES = [
 ];
 
 beforeAll(async () => {
-  cell = await EmbeddedCell.open();
+  cell = await EmbeddedCell.open({ isDev: true });
   for (const topic of ["mails", "videos"]) await cell.produce(topic, [], 3);
   nodes = await cell.startTogether(tasks, ["a", "b"], {
     httpListen: LOCAL,
@@ -218,6 +218,8 @@ test.each(["running", "waiting", "delayed", "finished&prefix=bounced", "failed"]
     const path = list === "failed" ? "/failed/tasks?topic=mails" : `/list?limit=1&state=${list}`;
     const hasKey = async (): Promise<boolean> => (await get<Partial<FailedPage>>(path)).tasks?.[0]?.key?.text === INES;
     await waitUntil("the key", hasKey, PATIENCE_MS / 2, 200);
+    const { tasks } = await get<FailedPage>(`${path}&previews=true`, STRANGER);
+    expect(tasks[0]).not.toHaveProperty("preview");
     expect(JSON.stringify(await get(path, STRANGER))).not.toContain(INES);
   },
 );

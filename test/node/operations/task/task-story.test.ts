@@ -5,7 +5,7 @@ import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 
 test("the story of a dead, a running and a delayed task comes whole from any node", async () => {
-  await using cell = await EmbeddedCell.open();
+  await using cell = await EmbeddedCell.open({ isDev: true });
   const dueAt = new Date(Date.now() + 3_600_000).toISOString();
   await cell.produce("orders", []);
   const { promise: released, resolve: release } = Promise.withResolvers<void>();
@@ -85,7 +85,7 @@ const signups = () =>
   );
 
 test("a story has the record, the runs and checks, the duplicates and the relatives, also when no node runs", async () => {
-  await using cell = await EmbeddedCell.open();
+  await using cell = await EmbeddedCell.open({ isDev: true });
   const signup = { value: "7", headers: { "task-id": "user-7" } };
   await cell.produce("orders", [signup, signup]);
   await cell.produce("mails", []);
