@@ -51,7 +51,7 @@ test.each(["a/b c+d%2F&e=?", "größe-🙂", "注".repeat(80), "x".repeat(256), 
     });
     const given = { id, value: '{"n":9007199254740993}', attempt: 5, isLastAttempt: true, group: "büro" };
     expect([await run(node, given), await ask(node, given)]).toEqual([null, "executed"]);
-    const [{ header: _, headers: __, ...task }, { token }] = callOf(base, given);
+    const [{ header: _, headers: __, ...task }, { token }] = callOf({ ...base, onError: "unknown" }, given);
     expect(seen).toMatchObject([[task, { token, attempt: 5, isLastAttempt: true, group: "büro" }], task.id]);
   },
 );
@@ -277,7 +277,7 @@ test("a warning names each key that only a node applies", () => {
       deadTopic: "dead",
       handlerTimeoutMs: 9,
     }),
-  ).toEqual([expect.stringMatching(/topic orders: onError, concurrency, retry, deadTopic have no effect here/)]);
+  ).toEqual([expect.stringMatching(/topic orders: concurrency, retry, deadTopic have no effect here/)]);
   expect(warningsOf({ ...base, checkTimeoutMs: 9, setup() {}, concurrency: undefined })).toEqual([]);
   expect(warningsOf({ ...base, onError: "unknown" })).toEqual([]);
   expect(warningsOf({ ...base, onError: "retry" })[0]).toContain("onError has no effect");
