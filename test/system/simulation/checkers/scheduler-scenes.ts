@@ -409,7 +409,18 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.finish(bench.run(a, isBad ? 0 : 1), "unknown");
     bench.pass(1);
     bench.emit({ type: "leads", epoch: 3, node: a.name, pid: a.process.pid });
+    bench.configure({ timing: { ...bench.settings.timing, quarantineMarginMs: 60_000 } });
+    watch(bench);
+  },
+  "V10: a task in doubt waits, and no new leader has begun its `effectSettleMs` anew": (bench, isBad) => {
     bench.configure({ effectSettleMs: 60_000 });
+    const a = owner(bench);
+    bench.produce("x");
+    bench.finish(bench.run(a, 0), "unknown");
+    bench.pass(1);
+    bench.afterEvent();
+    bench.pass(59_000);
+    if (!isBad) bench.emit({ type: "leads", epoch: 3, node: a.name, pid: a.process.pid });
     watch(bench);
   },
   "V10: a node reports that the journal lacks rows, and none were lost": (bench, isBad) => {

@@ -85,7 +85,7 @@ test("a node that is late by 700 ms is waited for if it runs any record of the i
     const client = createClient({ node: url });
     const ask = async (id: string): Promise<void> => {
       const [status, story] = await Promise.all([client.status(FIRST_TOPIC, id), client.task(id)]);
-      expect([id, status.state, story.records[0]!.runsOn]).toEqual([id, "running", frozen]);
+      expect([id, status.state, story.records[0]!.live?.runsOn]).toEqual([id, "running", frozen]);
     };
     await Promise.all(["there", "dead again", "delayed again"].map(ask));
   });
