@@ -26,8 +26,9 @@ export class FailedWaits {
     const countText = peekHeaderText(record, DeadLetterHeader.uncountedRetries);
     if (countText === "" && peekHeaderText(record, DeadLetterHeader.error) === "") return;
     const uncounted = countText === "" ? null : Number(countText);
-    // Only uncounted retries store the time of a failure.
-    const sinceMs = parseTime(peekHeaderText(record, DeadLetterHeader.uncountedSince)) || nowMs;
+    // Only uncounted retries store the time of a failure. Any other record was written just after its failure.
+    const sinceMs =
+      parseTime(peekHeaderText(record, DeadLetterHeader.uncountedSince)) || Math.min(nowMs, record.timestampMs);
     const attempts = Number(peekHeaderText(record, DeadLetterHeader.attempts)) || 0;
     const isRescheduled = dueAtMs === parseRunAt(record);
     if (isRescheduled || (uncounted === null && isOwnDelay(this.#delays, attempts, dueAtMs - sinceMs))) return;
