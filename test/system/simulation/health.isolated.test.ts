@@ -7,10 +7,12 @@ import type { SimulationSettings } from "./observer.ts";
 import { act } from "./one-node.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "./partition-numbers.ts";
 import { SimulatedProducer } from "./task-log/producer.ts";
-import { createSettings } from "./traffic.ts";
-import { HOUR_MS, watch, type WatchedCell, WORK } from "./watched-cell.ts";
+import { HOUR_MS, watch, type WatchedCell } from "./watched-cell.ts";
 
 beforeAll(loadKeyHash);
+
+/** Without an order, a task whose check gives no answer first visits the other nodes. */
+const IN_PLACE = { isOrdered: true };
 
 /** Expects "All well" for nearly a minute, and then the standstill, while no node has an alarm and all are ready. */
 function expectStandstill(watched: WatchedCell, topic: string, reason: string): void {
@@ -34,7 +36,7 @@ describe("the headline names a standstill that no alarm knows:", () => {
   });
 
   test("the check of a task in doubt never answers", () => {
-    watch({}, { outcome: "lost" }, (watched) => {
+    watch(IN_PLACE, { outcome: "lost" }, (watched) => {
       watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
       watched.send(1);
       watched.headlines(5_000);
@@ -72,7 +74,7 @@ describe("the headline names a standstill that no alarm knows:", () => {
   });
 
   test("a rebalance does not begin the minute anew", () => {
-    watch({}, { outcome: "lost" }, (watched) => {
+    watch(IN_PLACE, { outcome: "lost" }, (watched) => {
       watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
       watched.send(1);
       watched.headlines(40_000);
@@ -142,11 +144,22 @@ describe.each([
   });
 });
 
-test("ordered tasks behind a long back-off are no standstill, but their backlog does not fall", () => {
-  watch({ isOrdered: true, retryDelaysMs: [HOUR_MS] }, { outcome: "failure" }, (watched) => {
+test("a task goes from node to node, and its check never answers: a warning names it", () => {
+  watch({}, { outcome: "lost" }, (watched) => {
+    watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
+    watched.send(1);
+    expect(watched.headlines(150_000).at(-1)).toContain(`1 task of ${FIRST_TOPIC} has waited for 2 min`);
+  });
+});
+
+test("ordered tasks behind a long Retry-After are no standstill, but their backlog does not fall", () => {
+  watch(IN_PLACE, { outcome: "failure", trouble: "throttled", retryAfterMs: HOUR_MS }, (watched) => {
     watched.send(9);
-    const stuck = `The backlog of ${FIRST_TOPIC} does not fall: 9 tasks left`;
-    expect([watched.headlines(150_000), watched.standstillSeconds()]).toEqual([["All well", stuck], 0]);
+    watched.headlines(150_000);
+    expect(watched.problems.map(({ text }) => text)).toContain(
+      `The backlog of ${FIRST_TOPIC} does not fall: 9 tasks left`,
+    );
+    expect(watched.standstillSeconds()).toBe(0);
   });
 });
 

@@ -135,7 +135,7 @@ function storedPast({ kafka }: Simulation): string[] {
 
 test("a task in doubt that must wait a day is rescheduled with its counts, and its check is asked before each run", () => {
   const refusals = 3;
-  inCell(Array(refusals).fill(refusal(DAY_MS)), { hasCheck: true }, (cell) => {
+  inCell(Array(refusals).fill(refusal(DAY_MS)), { hasCheck: true, attempts: refusals + 1 }, (cell) => {
     const runsAtChecks: number[] = [];
     cell.handlers.behaviour = {
       ...cell.handlers.behaviour,

@@ -19,6 +19,7 @@ type Plan = Partial<RunPlan>;
 
 const ALONE = { nodes: 1, minInSync: 1 };
 const UNCHECKED = { ...ALONE, hasCheck: false };
+const { timing } = createSettings(WORK);
 const FOR_A_DAY: Plan = { outcome: "failure", trouble: "throttled", retryAfterMs: 24 * HOUR_MS };
 const REFUSED: Plan = { outcome: "failure", trouble: "refused" };
 const SERVICE_DOWN = "the service is down, or has asked for a pause";
