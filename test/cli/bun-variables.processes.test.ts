@@ -48,7 +48,8 @@ test("startNode cannot raise the limit of fetch, and says so", async () => {
     httpListen: "off",
   };
   const program = `import { startNode } from "./src/index.ts";
-    void startNode({ ...${JSON.stringify(options)}, logger: console }, { topic: "t", onUnknown: "park", onError: "retry", execute() {} });
+    const node = await startNode({ ...${JSON.stringify(options)}, logger: console }, { topic: "t", onUnknown: "park", onError: "retry", execute() {} });
+    await node.stop();
     process.exit();`;
   const { stderr } = Bun.spawn([process.execPath, "-e", program], { cwd: ROOT, env, stderr: "pipe" });
   expect(await stderr.text()).toMatch(/only 256 requests at once.* BUN_CONFIG_MAX_HTTP_REQUESTS=65535/);

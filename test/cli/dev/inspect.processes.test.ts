@@ -68,7 +68,7 @@ test.concurrent(
     expect(dev.log.slice(startLength)).not.toMatch(/failed|unknown|parked|aborted|session|event loop/);
 
     await dev.send({ id: "slow", value: { ms: 600_000 } });
-    await dev.next("unknown    slow");
+    await dev.next("failed     slow  attempt 1 of 30: the handler ran longer");
     expect((await project.vouch(["task", "stops"])).out).toStartWith("stops: executed");
     expect(await dev.stop()).toBe(0);
   },

@@ -18,8 +18,7 @@ appendFileSync("pids", process.pid + "\\n");
 
 export default defineTasks({
   topic: "payments",
-  onUnknown: "park",
-  onError: "retry",
+  onUnknown: "park", onError: "retry",
   retry: { attempts: 2, delaysMs: [1] },
   filter: (record) => record.headers.other === undefined,
   async execute({ id, payload }, { attempt, log }) {

@@ -26,7 +26,6 @@ export const LEFT_OUT: readonly string[] = [
   "test/core/r21-long-steps.",
   "test/core/reserved-offsets.",
   "test/core/scheduler/cases.",
-  "test/core/scheduler/guessed-failures.",
   "test/core/scheduler/key-outages.",
   "test/core/visits.",
   "test/project/examples/",

@@ -1,12 +1,11 @@
 import { expect, test } from "bun:test";
 import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
-import { Snooze } from "../../../../src/definitions.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 
-test("`task` counts the runs that used no attempt and the check's answers, also across moves to .later", async () => {
+test("`task` counts the runs and the check's answers, also across moves to .later", async () => {
   await using cell = await EmbeddedCell.open();
-  const topics = ["slow", "snoozed", "unsure", "healthy"];
+  const topics = ["slow", "refused", "unsure", "healthy"];
   for (const topic of topics) await cell.produce(topic, [{ value: "{}", headers: { "task-id": topic } }]);
   const timingOut = (topic: string, ...answers: CheckAnswer[]): Parameters<typeof tasksOf>[1] => ({
     topic,
@@ -24,9 +23,10 @@ test("`task` counts the runs that used no attempt and the check's answers, also 
     timingOut("slow", "not-executed", "not-executed", "executed"),
     timingOut("unsure", "unknown", "executed"),
     {
-      topic: "snoozed",
+      topic: "refused",
+      retry: { attempts: 5, delaysMs: [1] },
       execute({ headers }) {
-        if (seen.push(Object.keys(headers)) < 4) throw new Snooze(0);
+        if (seen.push(Object.keys(headers)) < 4) throw Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
       },
     },
     { topic: "healthy" },
@@ -45,7 +45,7 @@ test("`task` counts the runs that used no attempt and the check's answers, also 
   expect((await ended("unsure")).text).toEndWith(
     '1 run is known; its check answered "unknown" or nothing 1 time, then "executed"',
   );
-  expect((await ended("snoozed")).text).toMatch(/executed by a.*; 4 runs are known$/);
+  expect((await ended("refused")).text).toMatch(/executed by a.*, at attempt 4$/);
   expect(seen.at(-1)).toEqual(["task-id"]);
   expect((await ended("healthy")).end).not.toHaveProperty("runs");
 });

@@ -58,7 +58,7 @@ function waves(): readonly [Kind[], Kind[]] {
     ...named("flaky", 12, { end: "done", work: { fail: ATTEMPTS - 1 } }),
     ...named("bad", 9, { end: "dead", reason: "attempts", work: { fail: 99 } }),
     ...named("broken", 6, { end: "dead", reason: "invalid", value: "{ no json" }),
-    ...named("poison", 6, { end: "parked", reason: "poison", work: never }),
+    ...named("stuck", 6, { end: "dead", reason: "attempts", work: never }),
     ...named("torn", 6, { end: "parked", reason: "unknown", work: { ...never, check: "says-unknown" } }),
     ...quick.slice(0, 30),
   ];
@@ -191,7 +191,7 @@ test("S13: every record ends in exactly one state: done, dead or parked", async 
       if (/^(bad|flaky)-/.test(taskId)) expect(starts).toBeGreaterThanOrEqual(ATTEMPTS);
       // Allow one more run, because the leader cannot know whether the killed node had started the task.
       const uncounted = victims.has(taskId) ? 1 : 0;
-      if (taskId.startsWith("poison-")) expect(starts).toBeLessThanOrEqual(OPTIONS.unknownMax! + uncounted);
+      if (taskId.startsWith("stuck-")) expect(starts).toBeLessThanOrEqual(ATTEMPTS + uncounted);
     }
     expect(cell.doubtsSettled("attestedExecuted") + cell.doubtsSettled("waitedForHolder")).toBeGreaterThan(0);
     const checked = new Set(cell.checks().map((line) => line.taskId));
