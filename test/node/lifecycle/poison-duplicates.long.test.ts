@@ -1,5 +1,4 @@
 import { expect, test } from "bun:test";
-import { once } from "node:events";
 import { NothingHappened } from "../../../src/tasks/errors/outcome-errors.ts";
 import { createClient } from "../../../src/sdk/client/index.ts";
 import { runHere } from "../../cli/run-here.ts";
@@ -14,11 +13,13 @@ test.each(["rerun", "close"])(
     let runs = 0;
     const tasks = tasksOf({
       handlerTimeoutMs: 500,
+      abortGraceMs: 100,
       effectSettleMs: 10,
       retry: { attempts: 12, delaysMs: [200] },
       check: () => "not-executed",
-      async execute(_, { signal }) {
-        if (++runs <= 3) await once(signal, "abort");
+      async execute() {
+        // A handler that ignores its abort hangs. That counts towards poison, and a mere timeout does not.
+        if (++runs <= 3) await Bun.sleep(1_500);
         else if (runs < 14) throw new NothingHappened("not yet");
       },
     });

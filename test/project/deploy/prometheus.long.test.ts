@@ -6,6 +6,7 @@ import { FailedForGood, OutcomeUnknown } from "../../../src/tasks/errors/outcome
 import type { RunningNode } from "../../../src/node/lifecycle/node.ts";
 import { crashNode } from "../../support/crash-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { LASTING_RETRY } from "../../support/retry.ts";
 import { freePort, startProcess, temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
 import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./files.ts";
 import { filled, program } from "./prometheus.ts";
@@ -66,7 +67,7 @@ test("every panel has data from a real cell, and every alert detects its fault",
   const definitions = tasksOf(
     { execute, concurrency: 2 },
     { topic: "late", execute, handlerTimeoutMs: 600_000, effectSettleMs: 0 },
-    { topic: "webhooks", execute: () => Promise.reject(new Error("503")) },
+    { topic: "webhooks", retry: LASTING_RETRY, execute: () => Promise.reject(new Error("503")) },
     { topic: "mails" },
   );
   for (const { topic } of definitions) await cell.produce(topic, [], 3);

@@ -257,14 +257,14 @@ test("a check that always throws is asked for an hour, and then the task is park
   expect([result, Math.round(elapsedMs / HOUR), String(error)]).toEqual(["parked", 1, "Error: down"]);
 });
 
-test("a service that stays down uses no attempts for an hour, and then the task is dead [long]", async () => {
+test("if its service stays down, a task with the default retry is dead after 30 attempts and two hours [long]", async () => {
   const down = refusal(Object.assign(new Error("refused"), { code: "ECONNREFUSED" }));
   await using cell = await startTestCell(
     defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute: down }),
     PATIENT,
   );
-  const { result, elapsedMs } = await cell.run("t", {});
-  expect([result, Math.round(elapsedMs / HOUR)]).toEqual(["dead", 1]);
+  const { result, attempts, elapsedMs } = await cell.run("t", {});
+  expect([result, attempts, Math.round(elapsedMs / HOUR)]).toEqual(["dead", 30, 2]);
 });
 
 test("each of 2,000 tasks that all fail at first gets its outcome [long]", async () => {
