@@ -46,7 +46,7 @@ test.each<readonly [...Case, why: string]>([
   expect((await dev.post("/act", headers)).code).toBe(403);
   expect((await dev.get("/look", headers)).body).toBe('{"seesPayloads":false}');
   expect(JSON.parse((await dev.get("/access", headers)).body)).toMatchObject({ mayAct: false });
-  expect((await port.get("/status", headers)).code).toBe(200);
+  expect((await dev.get("/status", headers)).code).toBe(200);
 });
 
 test("a node that other machines can reach treats no caller as local", () => {
