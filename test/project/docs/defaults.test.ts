@@ -6,6 +6,7 @@ import { nodeConfig } from "../../../src/config/node-config.ts";
 import { nodeOptions } from "../../../src/config/option-table.ts";
 import type { DerivedConfig } from "../../../src/config/relations.ts";
 import { quarantineMs } from "../../../src/core/protocol/settings.ts";
+import { EFFECT_SETTLE_MS } from "../../../src/tasks/loading/resolve.ts";
 import { section, tables } from "./markdown.ts";
 
 const DOCS = join(import.meta.dir, "../../../docs");
@@ -18,7 +19,7 @@ const onKafka = nodeConfig({ coordinator: "kafka", kafkaBrokers: "k1" });
 const alone = { ...onKafka, isolationGraceMs: onKafka.aloneGraceMs! };
 
 const abortedMs = (config: DerivedConfig): number => config.leaseMs + config.isolationGraceMs;
-const settledMs = (config: DerivedConfig): number => quarantineMs(config) + config.effectSettleMs;
+const settledMs = (config: DerivedConfig): number => quarantineMs(config) + EFFECT_SETTLE_MS.withCheck;
 
 /** A number, up to three words, and an option: "3 s (`--lease-ms`)", or "5 attempts (`attemptsMax`)". */
 const QUOTED = /\b(\d[\d,.]*|an(?= hour)) ([a-z]+)(?: [a-z]+){0,2} \(`(?:--)?([\w-]+)`/g;
@@ -57,14 +58,16 @@ test("the picture of a crash has the times of both coordinators", () => {
 });
 
 const roundDown = (value: number): number => Math.floor(value / 100) * 100;
-const afterSignal = (config: DerivedConfig): string =>
-  seconds(roundDown(config.quarantineMarginMs + config.effectSettleMs - abortedMs(config) / 100));
 const pausingRate = roundDown((defaults.uncommittedSpanMax * 1_000) / settledMs(alone));
 
 test.each([
-  ["concepts/checks.md", afterSignal(defaults)],
-  ["concepts/guarantees.md", afterSignal(onKafka)],
+  ["concepts/checks.md", `${seconds(EFFECT_SETTLE_MS.withCheck)} (\`effectSettleMs\`)`],
+  [
+    "concepts/guarantees.md",
+    `${seconds(EFFECT_SETTLE_MS.withCheck)} with a check, or else ${seconds(EFFECT_SETTLE_MS.withoutCheck)}`,
+  ],
   ["concepts/deduplication.md", `${Math.floor(defaults.remember / 100 / 3_600)} hours`],
+  ["operate/recovery.md", `wait ${seconds(EFFECT_SETTLE_MS.withCheck - EFFECT_SETTLE_MS.withoutCheck)} less`],
   ["operate/recovery.md", pausingRate.toLocaleString("en")],
   ["operate/recovery.md", seconds(onKafka.kafkaSessionMs)],
   ["operate/deploying.md", `--min-in-sync ${defaults.minInSync}`],

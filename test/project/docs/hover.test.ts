@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
+import { EFFECT_SETTLE_MS, TASK_DEFAULTS } from "../../../src/tasks/loading/resolve.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { blocks } from "./markdown.ts";
 
@@ -17,12 +17,24 @@ function hovers(text: string, declaration: RegExp): string[] {
     .map(([, comment]) => comment!.replace(/^ *\* ?/gm, ""));
 }
 
-test.each(Object.entries(TASK_DEFAULTS))("%s names its default, which is also the node's", (key, value) => {
+const { effectSettleMs: _, ...FIXED_DEFAULTS } = TASK_DEFAULTS;
+
+test.each(Object.entries(FIXED_DEFAULTS))("%s names its default, which is also the node's", (key, value) => {
   const flag = key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   const member = new RegExp(`^readonly ${key}\\?`);
   const own = hovers(definition, member)[0]!.replace(/\s+/g, " ");
   expect(own).toContain(`Default: ${value.toLocaleString("en-US")}, or the node's \`--${flag}\``);
   expect(hovers(types, member).join()).toMatch(new RegExp(`Default: ${value}( ms)?\\.`));
+});
+
+test("effectSettleMs names both its defaults, which are also the node's", () => {
+  const { withCheck, withoutCheck } = EFFECT_SETTLE_MS;
+  const member = /^readonly effectSettleMs\?/;
+  const [long, short] = [withCheck, withoutCheck].map((ms) => ms.toLocaleString("en-US"));
+  expect(hovers(definition, member)[0]!.replace(/\s+/g, " ")).toContain(
+    `Default: ${long} with a check and ${short} without, or the node's`,
+  );
+  expect(hovers(types, member).join()).toContain(`Default: ${withoutCheck} without a check, or else ${withCheck} ms.`);
 });
 
 test("onUnknown and its type explain each value", () => {
