@@ -31,7 +31,8 @@ test.each([
   );
   expect(variableWarnings(nodeOptions, environment)).toEqual([]);
   const tasks = { topic: "payments", onUnknown: "execute", execute() {} } as const;
-  await expect(startTestCell(tasks, { [key]: 5 })).rejects.toMatchObject({ violations: [refusal(key)] });
+  const error = await startTestCell(tasks, { [key]: 5 }).catch((thrown: unknown) => thrown);
+  expect(error).toMatchObject({ violations: [refusal(key)] });
 });
 
 test("an empty variable counts as not given, and a misspelt flag is not taken for a removed one", () => {
