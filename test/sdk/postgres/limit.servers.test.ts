@@ -45,7 +45,10 @@ async function runThreeAtATime(exported: object, service: Service): Promise<void
 
 test("each task of a batch counts", async () => {
   const service = new Service();
-  await runThreeAtATime({ ...ORDERS, execute: batched((tasks) => service.call(tasks.length)) }, service);
+  await runThreeAtATime(
+    { ...ORDERS, onError: "retry", execute: batched((tasks) => service.call(tasks.length)) },
+    service,
+  );
   expect(service.most).toBe(3);
 });
 
@@ -70,7 +73,7 @@ test("under postgresTasks, a task that waits for the limit has no connection", a
 
 test("a test cell takes the same value from the definition", async () => {
   const service = new Service();
-  const tasks = { ...ORDERS, limits: { concurrency: 3 }, execute: () => service.call() };
+  const tasks = { ...ORDERS, onError: "retry" as const, limits: { concurrency: 3 }, execute: () => service.call() };
   await using cell = await startTestCell(tasks, { timeoutMs: 30_000 });
   await cell.sendMany(
     "orders",

@@ -76,7 +76,8 @@ export function startRelay(
   more: Partial<RelayHost<TaskType>> = {},
 ): Relay & AsyncDisposable {
   const cellTopics = (): string[] => types.map(({ topic }) => topic);
-  const relay = new Relay({ cellTopics, types: () => types, producer, log() {}, ...more }, () => pool);
+  const cell = { uuid: "uuid-test", group: "test", isOnKafka: false };
+  const relay = new Relay({ cell, cellTopics, types: () => types, producer, log() {}, ...more }, () => pool);
   return Object.assign(relay, { [Symbol.asyncDispose]: () => relay.stop() });
 }
 

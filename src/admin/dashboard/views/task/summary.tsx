@@ -28,7 +28,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
     sent?.isUnread === true || (record !== undefined && isWaitingDuplicate(record))
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
-  const isRunning = Boolean(record?.runsOn);
+  const isRunning = Boolean(record?.live?.runsOn);
   const isUnfinished = ["in-flight", "later", "adopted", "doubtful"].includes(state);
   const key = (sent ?? open)?.record?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
