@@ -26,6 +26,7 @@ export default [
   defineTasks({
     ...base,
     topic: "refunds",
+    order: "key", // so its task stays in place while the check is silent, and does not move between the checks
     retry: { attempts: 5, delaysMs: [1] },
     execute() {
       throw new OutcomeUnknown("the bank is silent");
@@ -78,7 +79,7 @@ beforeAll(async () => {
   shell.start(run);
   const [browser] = await Promise.all([openBrowser().then((each) => opened.use(each)), shell.untilReady()]);
   await produce("syncs", { key: "acme", value: {} }, { key: "acme", value: {} });
-  await produce("refunds", { id: "refund-1", value: {} });
+  await produce("refunds", { id: "refund-1", key: "anna", value: {} });
   await produce(
     "payments",
     { id: LONG_ID, value: { fails: true } },

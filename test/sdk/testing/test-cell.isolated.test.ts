@@ -40,7 +40,13 @@ const definitions = [
     decode: async ({ value }) => new Map([["cents", BigInt(String(value).split(";")[1]!)]]),
     execute,
   }),
-  defineTasks({ topic: "invoices", onUnknown: "park", onError: "unknown", execute }),
+  defineTasks({
+    topic: "invoices",
+    onUnknown: "park",
+    onError: "unknown",
+    retry: { attempts: 5, delaysMs: [200] },
+    execute,
+  }),
   defineTasks({ topic: "polls", onUnknown: "execute", execute }),
   defineTasks({
     topic: "events",
@@ -140,10 +146,10 @@ describe("one cell", () => {
   test("a pause that the service asks for wins over a shorter delay", async () => {
     const attempts: number[] = [];
     handlers.set("j", (_, { attempt }) => {
-      if (attempts.push(attempt) < 3) throw new NothingHappened("busy", { retryAfterMs: 2 * DAY });
+      if (attempts.push(attempt) < 3) throw new NothingHappened("busy", { retryAfterMs: 600_000 });
     });
-    const { result, elapsedMs } = await cell.run("mails", {}, { id: "j" });
-    expect([result, attempts, Math.round(elapsedMs / DAY)]).toEqual(["executed", [1, 2, 3], 4]);
+    const { result, elapsedMs } = await cell.run("invoices", {}, { id: "j" });
+    expect([result, attempts, Math.round(elapsedMs / 600_000)]).toEqual(["executed", [1, 2, 3], 2]);
   });
 
   test("delayed tasks run in the order of their times, none before skip reaches it, and a duplicate once", async () => {
