@@ -75,7 +75,7 @@ test("a cell that was deployed by the checklist loses and repeats nothing when a
       .cwd(cwd)
       .quiet()
       .nothrow();
-    expect(exitCode, `${stdout}${stderr}`).toBe(0);
+    expect(exitCode, stdout.toString() + stderr.toString()).toBe(0);
   };
   const doctor = () => vouch(["doctor", ...nodeCommand(0).slice(1), "--timeout-ms", "60000"]);
   const send = (from: number, count: number): Promise<void> => {
