@@ -45,8 +45,14 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
     doubt.mustPark ||
     parksOrDropsUnknownRuns(state.ctx.topic(partitionId)) ||
     isSparedFromDrop(state, partition, offset);
-  if (endsHere || staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
-  else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
+  else if (!endsHere) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  else if (at === doubt.settlesAt) waits.startAt(offset, at);
+  else {
+    // Its own time may be days away. Once the effect has settled, a new adoption decides where it waits for that.
+    state.doubt(partition, offset);
+    doubt.askAgain(doubt.settlesAt);
+  }
 }
 
 /**

@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { createClient } from "../../../../src/sdk/client/client.ts";
 import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
-import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
+import { FailedForGood, NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
@@ -211,6 +211,47 @@ test("an abort is answered when the late effect can no longer come, and a rerun 
     act(cell, runs[0]!.node, { action: "rerun", ids: ["t"] })();
     cell.advance(60_000);
     expect([runs.length, paid()]).toEqual([1, 1]);
+  }));
+
+test("a cancel of all waiting tasks outwaits a task in doubt that has an order", () =>
+  play(ORDERED, {}, ({ cell, runs }) => {
+    cell.produce(0, "t", First.isLost, { key: "k" });
+    cell.advance(5_000);
+    const { outcomes } = act(cell, cell.names[0]!, { action: "cancel-waiting" })();
+    expect([outcomes, runs.length]).toEqual([{ cancelled: 1 }, 1]);
+  }));
+
+test.each(["nothing", "the kill of the leader"])(
+  "a duplicate outwaits the close of an old letter, and %s",
+  (incident) => {
+    let now = (): number => 0;
+    const runsAt: number[] = [];
+    const execute = () => {
+      throw runsAt.push(now()) === 1 ? new FailedForGood("declined") : new Error("HTTP 504");
+    };
+    const check = () => (now() >= runsAt[1]! + LATE_MS ? "executed" : "not-executed");
+    play({ execute, check }, {}, ({ cell }) => {
+      now = () => cell.now;
+      for (const _ of ["is dead", "is booked late"]) {
+        cell.produce(0, "t", 0, { key: "k" });
+        cell.advance(4_000);
+      }
+      const { outcomes } = act(cell, cell.names[0]!, { action: "close", ids: ["t"], happened: false })();
+      INCIDENTS[incident]!(cell);
+      cell.produce(1, "t", 0, { key: "k" });
+      cell.advance(50_000);
+      expect([outcomes, runsAt.length, isCommitted(cell)]).toEqual([{ closed: 1 }, 2, true]);
+    });
+  },
+);
+
+test("without a check, a duplicate that is due tomorrow holds up neither its partition nor the failed task", () =>
+  play({ check: undefined, onError: "unknown", effectSettleMs: 30_000 }, {}, ({ cell, runs }) => {
+    cell.produce(0, "t", First.isLost, { key: "k" });
+    cell.advance(4_000);
+    cell.produce(1, "t", First.isLost, { key: "k", delayMs: 86_400_000 });
+    cell.advance(40_000);
+    expect([runs.length, readLetters(cell, "parked").length, isCommitted(cell)]).toEqual([1, 1, true]);
   }));
 
 test("NothingHappened waits only for its delay", () =>
