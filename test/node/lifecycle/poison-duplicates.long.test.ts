@@ -16,7 +16,7 @@ test.each(["rerun", "close"])(
       abortGraceMs: 100,
       effectSettleMs: 10,
       retry: { attempts: 12, delaysMs: [200] },
-      check: () => "not-executed",
+      onUnknown: "execute", // with a check, a hang while no task succeeds is an outage, and no poison
       async execute() {
         // A handler that ignores its abort hangs. That counts towards poison, and a mere timeout does not.
         if (++runs <= 3) await Bun.sleep(1_500);
@@ -33,7 +33,7 @@ test.each(["rerun", "close"])(
     }
     expect(runs).toBe(3);
     await Bun.sleep(5_000); // until the second parked record is listed
-    await runHere([action, "orders", "huge", "--node", node, ...(action === "close" ? ["--did-not-happen"] : [])]);
+    await runHere([action, "orders", "huge", "--node", node, "--did-not-happen"]);
     if (action === "close") await send();
     await waitUntil("the success", () => counters().executed === 1, 60_000);
     expect([runs, counters().parked]).toEqual([14, 2]);
