@@ -47,7 +47,6 @@ function play(late: Late): { runs: number; dead: Letter[]; parked: Letter[] } {
 test.each<readonly [string, Late]>([
   ["hangs", {}],
   ["hangs on three nodes, without a task id [long]", { nodes: 3, id: null }],
-  ["hangs in an ordered topic [long]", { options: ORDERED }],
   ["hangs in a busy topic with a check [long]", { options: CHECKED, isBusy: true }],
 ])("a handler %s: its task is parked after three runs, and the error names the limit", (_, late) => {
   expect(play(late)).toEqual({ runs: 3, dead: [], parked: [{ reason: "poison", error: ERROR }] });
@@ -59,12 +58,10 @@ test("a handler hangs in every second run: its task is parked after the third ha
 });
 
 test.each<readonly [string, Late]>([
-  ["returns", { runsMs: [WITHIN_GRACE] }],
-  ["throws its own error", { runsMs: [WITHIN_GRACE], throws: true }],
-])("a handler %s within abortGraceMs: its task is no poison, and gets all its attempts [long]", (_, late) => {
+  ["returns within abortGraceMs", { runsMs: [WITHIN_GRACE] }],
+  ["throws its own error within abortGraceMs", { runsMs: [WITHIN_GRACE], throws: true }],
+  ["hangs in an ordered topic", { options: ORDERED }],
+  ["hangs in an outage", { options: CHECKED }],
+])("a handler %s: its task is no poison, and gets all its attempts [long]", (_, late) => {
   expect(play(late)).toEqual({ runs: 5, dead: [{ reason: "attempts", error: ERROR }], parked: [] });
-});
-
-test("a handler hangs in an outage: its task is no poison, and gets all its attempts [long]", () => {
-  expect(play({ options: CHECKED })).toEqual({ runs: 5, dead: [{ reason: "attempts", error: ERROR }], parked: [] });
 });

@@ -63,7 +63,7 @@ const ORDERED: readonly Line[] = [
   ["three keys", "bug", {}],
   ["one key", "429", { waiting: ALL }],
   ["three keys", "429", { waiting: ALL }],
-  // An attempt and `effectSettleMs` take 12 s, so four begin within the outage.
+  // Without a check, an attempt and `effectSettleMs` take 12 s, so four begin within the outage.
   ["one key", "timeout", { parked: [4, 4] }, {}],
   ["three keys", "timeout", { parked: [12, 12] }, {}],
   ...ALL_KEYS,
@@ -79,8 +79,8 @@ const BULK: readonly Line[] = [
   // Probes are 5 s apart. By chance the first is a refused task, but the second is the newest, which is healthy.
   ["three keys", "429", { waiting: [200, 210], healthyWait: 12 }],
   ["all keys", "429", { waiting: [1, 200], healthyWait: 10 }],
-  // Without a check, all tasks of a failed call are in doubt.
-  ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 24 }],
+  // All tasks of a failed call are in doubt. With a check they wait for `effectSettleMs` too.
+  ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 44 }],
   ["three keys", "timeout", { parked: [60, 240], healthyWait: 24 }, { healthyWait: 24 }],
   ["all keys", "timeout", { parked: [20, 165], healthyWait: 21 }, { healthyWait: 11 }],
   ["one key", "bug", { parked: [20, 210] }, {}],
@@ -90,8 +90,8 @@ const BULK: readonly Line[] = [
 
 /** The handler has its effect before it fails. The retries come after about 1, 11 and 71 s. */
 const ACTS_FIRST: readonly Line[] = [
-  ["one key", "refused", { effects: 4 }, {}],
-  ["all keys", "refused", { effects: 4 }, {}],
+  ["one key", "refused", { effects: 3 }, {}],
+  ["all keys", "refused", { effects: 3 }, {}],
 ];
 
 export interface Row extends Required<Bounds> {
@@ -119,7 +119,7 @@ function lateAnswerRow(broken: Outage["broken"]): Row {
     title: `plain, ${broken}, effect and timeout, "execute"`,
     play: () => playOutage({ topic: "plain", broken, failure: "timeout", hasCheck: false, actsFirst: true, options }),
     ...HARMLESS,
-    effects: 4,
+    effects: 3,
     healthyWait: 14,
   };
 }
