@@ -97,7 +97,10 @@ function inForce(facts: readonly Fact[]): Fact[] {
     const later = since.slice(index);
     // Only a forced cancel also stops a command that is at work.
     if (fact.type === "promise") return !has(later, "rerun all") && !has(later, "period") && !isAtWork(facts, fact);
-    return fact.type !== "forced" || fact.closeDead || !has(later, "rerun all");
+    if (fact.type !== "forced" || fact.closeDead) return true;
+    // A command that begins during the call may count as the later of the two.
+    const calledAt = facts.slice(0, facts.indexOf(fact)).findLastIndex(({ type }) => type === "cancel");
+    return !has(facts.slice(calledAt), "rerun all");
   });
 }
 
