@@ -36,14 +36,16 @@ export function moveInDoubt(state: MemberState, partition: PartitionState, offse
 /** Lets an adopted task wait until it is due and its effect has settled. */
 export function waitInDoubt(state: MemberState, partition: PartitionState, doubt: Doubt): void {
   const { offset } = doubt;
-  const { waits, partitionId } = partition;
+  const { waits } = partition;
+  const topic = state.ctx.topic(partition.partitionId);
   const at = Math.max(dueAt(partition, offset), doubt.settlesAt);
-  // A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must be parked.
+  // A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must not be dropped.
   const endsHere =
     waits.cancelMarkers.has(offset) ||
     (partition.requeued.decisionAt(offset) !== undefined && !waits.wasTried(offset)) ||
     doubt.mustPark ||
-    parksOrDropsUnknownRuns(state.ctx.topic(partitionId)) ||
+    (doubt.hasReturnedError && topic.onUnknown === "drop") ||
+    parksOrDropsUnknownRuns(topic) ||
     isSparedFromDrop(state, partition, offset);
   if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
   else if (!endsHere) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });

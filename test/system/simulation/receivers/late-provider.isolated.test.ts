@@ -296,3 +296,10 @@ test("[long] at 5,000 tasks a second, 23 errors delay no other task by over a se
     const firstRuns = runs.filter(({ id, at }) => sentAt.has(id) && at - sentAt.get(id)! <= 1_000);
     expect([runs.length, firstRuns.length]).toEqual([225_023, 225_000]);
   }));
+
+test('"drop" parks a task that has returned a failure, if its check cannot tell after the 30 s', () =>
+  play({ onUnknown: "drop", execute: () => ({ error: "declined" }), check: () => "unknown" }, {}, ({ cell }) => {
+    cell.produce(0, "t", First.works, { key: "k" });
+    cell.advance(60_000);
+    expect(readLetters(cell, "parked")).toHaveLength(1);
+  }));
