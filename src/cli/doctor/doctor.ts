@@ -14,7 +14,7 @@ import { TOPIC_NAME } from "../../backends/task-log/task-log.ts";
 import type { DerivedConfig } from "../../config/relations.ts";
 import { draftStartConfig } from "../../config/start-config.ts";
 import { askForName, preflight } from "../../node/lifecycle/preflight.ts";
-import { NO_NAME } from "../../node/start-guards/cell-name.ts";
+import { NO_NAME } from "../../node/lifecycle/cell-name.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadablePart, loadTasks, NO_TASKS, runOptions, TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";

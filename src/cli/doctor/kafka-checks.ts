@@ -21,7 +21,7 @@ import type { FailureStage } from "../../backends/task-log/kafka/inspection/reac
 import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
 import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
 import { refuseForeignJournal } from "../../node/journal/journal-topic.ts";
-import { refuseUnnamedCell } from "../../node/start-guards/cell-name.ts";
+import { refuseUnnamedCell } from "../../node/lifecycle/cell-name.ts";
 import { cellTagOf, refuseOthersGroup } from "../../node/start-guards/group-owner.ts";
 import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
 import type { TaskLog } from "../../backends/task-log/task-log.ts";

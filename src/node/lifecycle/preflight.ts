@@ -12,7 +12,7 @@ import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { ConfigurationError, TaskModuleError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { answerWithin } from "../../util/waiting.ts";
-import { refuseUnnamedCell } from "../start-guards/cell-name.ts";
+import { refuseUnnamedCell } from "./cell-name.ts";
 import { openTaskLog } from "./backends.ts";
 import { FILE_FOLLOWERS } from "./node.ts";
 

@@ -3,7 +3,8 @@ import fc from "fast-check";
 import * as records from "../../../src/backends/coordinator/records.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 
-const MEMBER = memberInfo("a");
+// A record without a revision is valid: it shows that its node is too old for the cell.
+const { protocolRevision: _, ...MEMBER } = memberInfo("a");
 const CASES = [
   { encode: () => records.encodeRecord(MEMBER), decode: records.decodeMember },
   { encode: () => records.encodeRecord({ nodeId: "a", bootId: "b", epoch: 3 }), decode: records.decodeLeader },

@@ -10,7 +10,7 @@ import { isAccessDenied } from "../../backends/task-log/kafka/client/kafka-error
 import type { TaskAdmin } from "../../backends/task-log/task-log.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { ConfigurationError } from "../../util/errors.ts";
-import { listCellCommits } from "./group-owner.ts";
+import { listCellCommits } from "../start-guards/group-owner.ts";
 
 const DEFAULT_GROUP = nodeOptions.kafkaGroupId.default;
 
