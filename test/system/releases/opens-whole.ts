@@ -266,8 +266,11 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   if (cell.hasFormat7) names.push(...(await expectCallsGoOn(cell)), ...(await expectStretchedWaitsEnd(cell)));
   if (cell.hasFormat8) names.push(...(await expectRetriesGoOn(cell)));
   if (cell.hasFormat9) names.push(...(await expectOperatorsActionsHold(cell)));
-  if (cell.hasFormat10) names.push(...(await expectFormat10GoesOn(cell, fixture)));
-  if (cell.hasFormat11) names.push(...(await expectFormat11GoesOn(cell)));
+  const ofNewest = await Promise.all([
+    cell.hasFormat10 ? expectFormat10GoesOn(cell, fixture) : [],
+    cell.hasFormat11 ? expectFormat11GoesOn(cell) : [],
+  ]);
+  names.push(...ofNewest.flat());
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {

@@ -1,6 +1,7 @@
 /** The steps of docs/operate/upgrading.md, with running nodes of earlier releases. Needs the history of the repository. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
+import type { TaskCount } from "../../../src/admin/api/task-count.ts";
 import { sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
 import { readTopicOf } from "../../support/read-topic.ts";
 import type { ChildProcess } from "../../support/servers/processes.ts";
@@ -37,7 +38,7 @@ async function startThree(cell: PaymentCell, setting: NodeSetting) {
     const code = await nodes.get(id)!.exited;
     // In a mixed cell, a task waits in place for all of `effectSettleMs` after an error, which is as long as a drain.
     const mayNotDrain = id !== NODE_IDS[0] && nodes.get(id)!.output().includes("not drained: drainTimeoutMs");
-    console.log(`${id} has ended with ${code} after ${signal}`);
+    if (mayNotDrain) console.log(`${cell.name}: ${id} has not drained`);
     if (signal === "SIGTERM") expect(code, nodes.get(id)!.output().slice(-3_000)).toBe(mayNotDrain ? 3 : 0);
     const node = cell.start(id, next);
     nodes.set(id, node);
@@ -75,7 +76,7 @@ function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   };
 }
 
-test.each(COORDINATORS)(
+test.concurrent.each(COORDINATORS)(
   "on %s, a rolling upgrade and a rollback, each with a kill, lose and repeat none of the failing tasks",
   async (coordinator) => {
     await using cell = await openCell("rolling", coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
@@ -107,11 +108,10 @@ test.each(COORDINATORS)(
     await cell.waitForPayments(names.filter((name) => !isUnchecked(name)).map((name) => ({ name })));
     for (const suffix of ["", "-in-order", "-unchecked"]) await cell.settled([], cell.name + suffix);
     await cell.waitFor("the last checks", async () => {
-      const { topics } = await cell.command(["list", "--count", "--json"], old.root).nothrow().json();
-      const open = topics.filter(({ topic }) => !/-(paused|ordered)$/.test(topic));
-      return open.every(({ tasks }) =>
-        Object.keys(tasks).every((state) => /executed|parked/.test(state) || !tasks[state]),
-      );
+      await Bun.sleep(1_000);
+      const { topics } = (await cell.ask("/list/count?topic=&prefix=")) as TaskCount;
+      const ending = topics.filter(({ topic }) => !/-(paused|ordered)$/.test(topic));
+      return ending.every(({ tasks }) => tasks.executed + tasks.parked === tasks.total);
     });
     expect(cell.output().match(/.*(unreadable|is not a \w+'s record|was not accepted).*/g)).toBeNull();
     await cell.stop("SIGTERM");
@@ -129,7 +129,7 @@ test.each(COORDINATORS)(
   },
 );
 
-test.each(COORDINATORS)(
+test.concurrent.each(COORDINATORS)(
   "on %s, the tasks that the automatic retries of 0.10.0 have left waiting, in place and in .later, run once",
   async (coordinator) => {
     const suffixes = ["-in-place", "-ordered", "-unchecked"];
@@ -156,7 +156,9 @@ test.each(COORDINATORS)(
     expect([await waitingInLater(""), await waitingInLater("-in-place")]).toEqual([8, 0]);
 
     for (const id of NODE_IDS) await replace(id, "SIGTERM", today);
-    await cell.settled(names);
+    // A task that the last old node has failed waits for up to 96 s, and for its late effects. Those in `.later` come last.
+    for (const name of names.toReversed()) await cell.waitFor(name, () => namesOf(cell.paid()).includes(name));
+    await cell.settled();
     await cell.stop("SIGTERM");
     expectPaidOnce(cell, names);
     for (const key of ["bug-ordered", "outage-ordered"]) {
