@@ -156,11 +156,10 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   snooze: { work: snooze, options: ORDERED },
   "inherited-time": { work: snooze, options: ORDERED, begin: inTurn(send, restart) },
   "retry-delay": { work: failCleanly, options: { ...ORDERED, onError: "unknown", retry: { delaysMs: [3_600_000] } } },
-  "back-off": { work: failCleanly, options: ORDERED },
   "back-off-in-doubt": { work: failWithItsBatch, options: ORDERED, hasCheck: true },
   "service-down": { work: askForPause, options: ORDERED },
   "check-undecided": { ...UNDECIDED, hasCheck: true },
-  "check-unanswered": { work: loseAnswer, check: refuseConnection, hasCheck: true },
+  "check-unanswered": { work: loseAnswer, check: refuseConnection, options: ORDERED, hasCheck: true },
   "key-rate": { options: { limits: { perKey: { perSecond: 0.05 } } }, begin: behind(1, "acme") },
   "key-concurrency": { ...busy({ limits: { perKey: { concurrency: 1 } } }), begin: behind(1, "acme") },
   "key-predecessor": { work: throttleForADay, options: ORDERED, begin: behind(1, "acme") },
@@ -199,11 +198,13 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   "leader-answer": { work: loseAnswer, nodes: 3, begin: after(inTurn(restart, moveTo("a")), send), isBrief: true },
   "first-commit": {
     work: loseAnswer,
-    options: { effectSettleMs: 10_000 },
-    begin: after(send, (cell) => {
+    options: { effectSettleMs: 4_000 },
+    begin(cell) {
+      send(cell);
+      cell.advance(1_000);
       loseCommits(cell);
       cell.kafka.rebalance();
-    }),
+    },
     repairCell: repairKafka,
   },
   "side-write": { ...HOPELESS, isBrief: true, isAboutToEnd: true },
@@ -227,6 +228,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   },
 
   "slow-start": NO_ADVICE,
+  "back-off": NO_ADVICE,
   "over-reserved": NO_ADVICE,
   repeats: NO_ADVICE,
   turn: NO_ADVICE,
@@ -286,7 +288,7 @@ export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
     work: throttleForADay,
     begin: inTurn(send, command("reschedule", ID, "--run-at", "2024-01-01T00:00:00Z")),
   },
-  tooLate: { ...UNDECIDED, options: SLOW_RETRY, begin: inTurn(send, command("cancel", ID)) },
+  tooLate: { ...UNDECIDED, options: { ...SLOW_RETRY, onUnknown: "execute" }, begin: inTurn(send, command("cancel", ID)) },
 
   passedBy: "the record is no task of this cell",
   filtered: "the record is no task",
