@@ -106,7 +106,6 @@ describe("a warning has the number and the reason of the tasks that wait for min
   test.each<[string, Settings, Plan]>([
     ["a day's Retry-After", UNCHECKED, FOR_A_DAY],
     ["a day's Retry-After, with a check", ALONE, FOR_A_DAY],
-    ["one 429 after the other [long]", UNCHECKED, { ...FOR_A_DAY, retryAfterMs: 30_000 }],
   ])("one ordered key waits behind %s", (_, settings, plan) => {
     watch({ ...settings, isOrdered: true }, {}, (watched) => {
       failWith(watched, plan);

@@ -288,7 +288,11 @@ export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
     work: throttleForADay,
     begin: inTurn(send, command("reschedule", ID, "--run-at", "2024-01-01T00:00:00Z")),
   },
-  tooLate: { ...UNDECIDED, options: { ...SLOW_RETRY, onUnknown: "execute" }, begin: inTurn(send, command("cancel", ID)) },
+  tooLate: {
+    ...UNDECIDED,
+    options: { ...SLOW_RETRY, onUnknown: "execute" },
+    begin: inTurn(send, command("cancel", ID)),
+  },
 
   passedBy: "the record is no task of this cell",
   filtered: "the record is no task",
