@@ -23,9 +23,12 @@ function waiting(suffix: string, waitMs: number, today: object = {}) {
 
 const { check: _, ...unchecked } = waiting("-unchecked", 1_000, { onError: "retry" });
 
+/** Under the default, a task whose fourth failure a new node judges would wait for five minutes. */
+const QUICK = { retry: { attempts: 30, delaysMs: [1_000] } };
+
 export default [
   waiting("", 64_000),
-  waiting("-in-place", 15_000),
-  { ...waiting("-ordered", 15_000, { retry: { attempts: 30, delaysMs: [1_000] } }), order: "key" },
+  waiting("-in-place", 15_000, QUICK),
+  { ...waiting("-ordered", 15_000, QUICK), order: "key" },
   unchecked,
 ];
