@@ -114,7 +114,10 @@ test("over HTTP, a 409 and a closing service are free, and a 429 and a 500 are n
 
 test("tasks that fail together are retried together, without jitter", async () => {
   const execute = (): Promise<void> => Promise.reject(new Error("declined"));
-  await using cell = await startTestCell(defineTasks({ ...BASE, retry: { delaysMs: [DAY] }, execute }), OPTIONS);
+  await using cell = await startTestCell(
+    defineTasks({ ...BASE, retry: { delaysMs: [DAY] }, effectSettleMs: 2_000, execute }),
+    OPTIONS,
+  );
   for (let task = 0; task < 10; task++) await cell.send("dues", {});
   await cell.skip(1_000);
   await cell.skip(DAY);
