@@ -29,7 +29,8 @@ test("a timeout uses an attempt, a snooze none, and `FailedForGood` all; a lost 
       topic: "slow",
       handlerTimeoutMs: 50,
       abortGraceMs: 60_000,
-      execute: (_, { signal }) => rejectOnAbort(signal),
+      // On a busy machine, the 50 ms can be over before the handler begins.
+      execute: (_, { signal }) => (signal.aborted ? Promise.reject(signal.reason) : rejectOnAbort(signal)),
     }),
     defineTasks({
       ...BASE,
