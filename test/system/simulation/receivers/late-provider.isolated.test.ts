@@ -303,3 +303,19 @@ test('"drop" parks a task that has returned a failure, if its check cannot tell 
     cell.advance(60_000);
     expect(readLetters(cell, "parked")).toHaveLength(1);
   }));
+
+test.each([
+  [{ action: "cancel" }, "cancelled"],
+  [{ action: "reschedule", runAt: "now" }, "rescheduled"],
+] as const)("%j answers once for each task, also for those that are moving to .later just then", (action, outcome) =>
+  play({}, { hasHttp: true }, ({ cell }) => {
+    const ids = Array.from({ length: 40 }, (_, i) => `pay-${i}`);
+    for (const [i, id] of ids.entries()) {
+      cell.produce(i % 4, id, First.isLost, { key: id });
+      cell.advance(20);
+    }
+    cell.advance(GATEWAY_MS + 1_700);
+    const { outcomes } = act(cell, cell.names[0]!, { ...action, ids }, 30_000)();
+    expect(outcomes).toEqual({ [outcome]: 40 });
+  }),
+);

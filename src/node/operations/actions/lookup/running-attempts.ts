@@ -33,7 +33,7 @@ export interface RunningAttempt {
   readonly failedBefore: number;
   /** The attempt had begun by this time, by `performance.now`. */
   readonly beganAtMs: number;
-  /** Its handler has ended in doubt, and the task moves to `<topic>.later` after `holdMs`. */
+  /** Its handler has ended in doubt, and the task is moving to `<topic>.later`, or does so after `holdMs`. */
   readonly isSettling?: boolean;
   /** It is settling, and its check is asked before it moves (R23i). A cancel marker can use that answer. */
   readonly awaitsCheck?: boolean;
@@ -96,7 +96,8 @@ export class RunningAttempts {
       const { live } = record;
       if (live === null) continue;
       const awaitsCheck = movesAfterCheck(record, nodes);
-      const isSettling = awaitsCheck || (live.phase === "writing" && live.withinMs !== null);
+      const isSettling =
+        awaitsCheck || (live.phase === "writing" && (live.withinMs !== null || movesInDoubt(record, nodes)));
       if (live.runsOn === "" && !isSettling) continue;
       const beganAtMs = performance.now() - (live.ageMs ?? 0);
       return {
@@ -172,10 +173,16 @@ export class RunningAttempts {
 }
 
 function movesAfterCheck(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {
+  return viewsOf(record, nodes).some(({ own }) => own?.waitsFor.endsWith(MOVE_AFTER_CHECK));
+}
+
+function movesInDoubt(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {
+  return viewsOf(record, nodes).some(({ own }) => own?.reason === "later-unclear");
+}
+
+function viewsOf(record: TaskRecordReport, nodes: TaskReport["nodes"]): Pick<RecordView, "own">[] {
   const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
-  return views.some(
-    (view) => positionText(view) === positionText(record) && view.own?.waitsFor.endsWith(MOVE_AFTER_CHECK),
-  );
+  return views.filter((view) => positionText(view) === positionText(record));
 }
 
 /** After a throw, the task is in doubt on a node that still has the grant of that attempt. */
