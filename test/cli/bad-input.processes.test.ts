@@ -72,7 +72,7 @@ test("all wrong task modules are reported at once, with exit code 2, before the 
     `  - ${gone}: no such file (looked for ${gone})`,
     `  - ${idle}: execute: expected a function, got nothing`,
     `  - ${silent}: onUnknown: expected "execute", "drop" or "park", got nothing; it says what happens to a task of ` +
-      "which nobody knows whether it ran, and has no default",
+      'which nobody knows whether it ran, and has no default. Beside "park" or "drop", write a check or onError too',
   ]);
   expect(existsSync(dataDir)).toBe(false);
 });
