@@ -90,7 +90,10 @@ export function readFlags(
       index++;
     }
     if (target === undefined) {
-      const suggestion = suggestClosest(flag, [...targets.keys().filter((each) => !REMOVED_FLAGS.has(each))]);
+      const suggestion = suggestClosest(
+        flag,
+        [...targets.keys()].filter((each) => !REMOVED_FLAGS.has(each)),
+      );
       violations.push(`${flag}: no such option${suggestion}`);
       hasStrayFlag ||= suggestion === "";
     } else takeFlag(raw, target, flag, value, violations);

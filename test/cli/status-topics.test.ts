@@ -20,7 +20,7 @@ test("status shows each topic's tasks and only with --details the epoch and the 
   expect(await runHere(["pause", "imports", "--why", "a test", ...whom])).toMatchObject({ code: 0 });
   await cell.produce("imports", [task("{}"), task("{}"), task("{}")], 6);
   const isCounted = (): boolean => {
-    const { openLetters = {}, delayedTasks, topicStatus = [], retrying = [] } = node.status()!;
+    const { openLetters, delayedTasks, topicStatus, retrying } = node.status()!;
     if (retrying.filter(({ count }) => count === 0).length < 4) return false;
     const counts = [Object.keys(openLetters).length, openLetters["mails"]?.dead, delayedTasks?.["reminders"]];
     return Bun.deepEquals([...counts, ...topicStatus.map(({ backlog }) => backlog)], [4, 2, 1, 3, 0, 0, 0]);

@@ -52,7 +52,7 @@ test("while Kafka does not answer, a node without a name waits, and no refusal a
   const logger = { info() {}, warn, error() {} };
   const options = { kafkaBrokers: [brokers], peerListen: LOCAL, httpListen: null, signal: stopping.signal, logger };
   const started = startNode(options, { topic: "mails", onUnknown: "execute", execute() {} });
-  await expect(started).rejects.toMatchObject({ code: "closed" });
+  expect(started).rejects.toMatchObject({ code: "closed" });
 
   const { code, err } = await runHere(["run", "missing.ts", "--kafka-brokers", brokers, "--attempts-max", "3"]);
   expect([code, err]).toEqual([2, expect.stringMatching(/^2 configuration errors:\n.*attempts-max.*\n.*missing\.ts/)]);

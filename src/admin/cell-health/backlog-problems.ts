@@ -53,7 +53,7 @@ function slowStartText(topic: string, { answered }: Census): string | null {
   const held = answered.flatMap(({ nodeId, topicStatus }) => {
     const status = topicStatus.find((each) => each.topic === topic);
     if (status === undefined) return [];
-    const { slots, currentSlots = slots, running, runnable } = status;
+    const { slots, currentSlots, running, runnable } = status;
     const isHeld = currentSlots < slots && running >= BUSY_SHARE * currentSlots && runnable > currentSlots;
     return isHeld ? [`${nodeId} may run ${currentSlots} of ${counted(slots, "handler")}`] : [];
   });

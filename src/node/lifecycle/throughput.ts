@@ -23,7 +23,7 @@ export function openThroughputWriter(
 
 /** A record that Kafka has delivered again was counted when it first ended. */
 export function totalsOf(core: RunningCore): TopicCount[] {
-  return core.topicCounts().map(({ topic, executed, dropped, redelivered = 0, dead, parked, failedAttempts }) => {
+  return core.topicCounts().map(({ topic, executed, dropped, redelivered, dead, parked, failedAttempts }) => {
     return [topic, executed + dropped - redelivered + dead + parked, failedAttempts];
   });
 }

@@ -76,7 +76,7 @@ test("no URL's path, query or password, and no parameter of a query, is logged, 
     { ...definition, topic: "served" },
     { secret, logger: { info: log, warn: log, error: log } },
   );
-  await using service = createServer(handler).listen(0, "127.0.0.1");
+  await using service = createServer((...call) => void handler(...call)).listen(0, "127.0.0.1");
   await new Promise((resolve) => service.once("listening", resolve));
   const { execute: _, ...policy } = definition;
   const execute = `http://127.0.0.1:${(service.address() as AddressInfo).port}${TARGET}`;

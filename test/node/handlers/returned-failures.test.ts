@@ -26,7 +26,10 @@ class Logger {
   }
 }
 
-const lateRejection = await Promise.allSettled([...Array(500).keys(), Promise.reject(new Error("declined"))]);
+const lateRejection = await Promise.allSettled([
+  ...Array.from({ length: 500 }, (_, i) => Promise.resolve(i)),
+  Promise.reject(new Error("declined")),
+]);
 
 test.each<[string, unknown, string]>([
   ["an error", new Error("declined"), "declined"],
@@ -57,7 +60,7 @@ test.each<[string, unknown]>([
   ["rows with a column error", [{ id: 7, error: "bounced" }]],
   ["Resend's success", { data: { id: "m1" }, error: null, headers: {} }],
   ["superagent's success", { status: 200, headers: {}, ok: true, error: false }],
-  ["fulfilled promises", await Promise.allSettled([1, 2])],
+  ["fulfilled promises", await Promise.allSettled([Promise.resolve(1), Promise.resolve(2)])],
   ["a logger", new Logger().error()],
   ["false", false],
   ["a text", "saved"],

@@ -65,10 +65,10 @@ async function startTwo(): Promise<void> {
   await Promise.all(["a", "b"].map((nodeId) => nodes.start(nodeId)));
   const isSettled = (): boolean => {
     const [one, other] = statuses().map(({ core }) => core.partitions[0]?.generation);
-    const waiting = sumOverNodes(({ delayedTasks = {} }) =>
+    const waiting = sumOverNodes(({ delayedTasks }) =>
       TOPICS.reduce((sum, topic) => sum + (delayedTasks[topic] ?? 0), 0),
     );
-    const hasCompared = sumOverNodes(({ openLetters = {} }) => Object.keys(openLetters).length) === INDEXES;
+    const hasCompared = sumOverNodes(({ openLetters }) => Object.keys(openLetters).length) === INDEXES;
     return one !== undefined && one === other && waiting === PAST.reminders && hasCompared;
   };
   await waitUntil("an owner for each topic", isSettled, 90_000);

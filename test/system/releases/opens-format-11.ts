@@ -29,7 +29,7 @@ async function expectMarksHold(cell: PaymentCell): Promise<string[]> {
 
   const history = await cell.command(["history", topic, "--since", "2027-01-01", "--outcome", "executed", "--json"]);
   const rows = (Bun.JSONL.parse(history.text()) as TaskEnd[]).filter(({ taskId }) => taskId !== unmarked);
-  expect(rows.map(({ taskId }) => taskId).toSorted()).toEqual([cancelled!, notCancelled!]);
+  expect(rows.map(({ taskId }) => taskId as string).toSorted()).toEqual([cancelled!, notCancelled!]);
   await cell.command(["replay", topic, "--since", rows[0]!.at, "--until", rows[1]!.at]);
   await cell.waitForState(topic, `${notCancelled}~vouch-replay-1`, "executed");
   expect(await cell.stateOf(topic, `${cancelled}~vouch-replay-1`)).toBe("unknown");

@@ -21,7 +21,7 @@ function waiting(suffix: string, waitMs: number, today: object = {}) {
   });
 }
 
-const { check: _, ...unchecked } = waiting("-unchecked", 1_000, { onError: "retry" });
+const unchecked = { ...waiting("-unchecked", 1_000, { onError: "retry" }), check: undefined };
 
 /** Under the default, a task whose fourth failure a new node judges would wait for five minutes. */
 const QUICK = { retry: { attempts: 30, delaysMs: [1_000] } };
