@@ -389,7 +389,7 @@ export interface TaskAdmin {
   describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>>;
   /**
    * Does nothing if the topic exists.
-   * @param durable default: `TASK_TOPIC`
+   * @param durable default: `TASK_TOPIC`, with no fewer than these partitions
    * @throws TooFewReplicasError
    */
   createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void>;

@@ -149,7 +149,11 @@ export class KafkaAdmin implements TaskAdmin {
     return new Map(described.map(([name, { durability }]) => [name, durability]));
   }
 
-  async createTopic(topic: string, partitions: number, durable: DurableTopic = TASK_TOPIC): Promise<void> {
+  async createTopic(
+    topic: string,
+    partitions: number,
+    durable: DurableTopic = { ...TASK_TOPIC, partitionsMin: partitions },
+  ): Promise<void> {
     const wanted = { topic, numPartitions: partitions };
     await this.#request(`creating ${topic} failed`, async (cluster) => {
       try {
