@@ -156,10 +156,15 @@ class FreeSlots implements Observer {
     );
   }
 
-  /** R31: a task in doubt waits for late effects. A new leader does not know since when, and counts from its election. */
-  #maySettle({ isInDoubt, doubtedAt }: UnfinishedTask): boolean {
+  /**
+   * R31: a task in doubt waits for late effects, and so does one that a lost node may have begun. A new leader does not
+   * know since when, and counts from its election.
+   */
+  #maySettle({ isInDoubt, doubtedAt, touchedAt, holders }: UnfinishedTask): boolean {
     const { now, settings } = this.#world;
-    if (!isInDoubt || settings.effectSettleMs <= EARLY_CHECK_MS) return false;
+    if (settings.effectSettleMs <= EARLY_CHECK_MS) return false;
+    const wasLost = this.#working.losses.values().some(({ node, at }) => touchedAt <= at && holders.has(node));
+    if (!isInDoubt && !wasLost) return false;
     return now < Math.max(doubtedAt, this.#working.electedAt) + settings.effectSettleMs;
   }
 

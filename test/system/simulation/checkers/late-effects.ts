@@ -84,6 +84,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   return {
     onHistory(event) {
       const end = describeEnd(event);
+      // A poison task is parked whatever its check has said.
+      if (event.type === "set-aside" && event.reason === "poison") checkedAt.delete(event.taskId);
       if (end !== null && "taskId" in event) judge(event.taskId, end, () => false);
       else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
