@@ -62,6 +62,8 @@ class FreeSlots implements Observer {
   readonly #uncommittedAtKill: Run[] = [];
   #starts = 0;
   #workedAt = 0;
+  /** When the cell began to work after its last election. Only then can the leader hear of all runs in doubt. */
+  #informedAt = 0;
   #hasClockJumped = false;
   #offsetsLostAt = -Infinity;
 
@@ -134,6 +136,7 @@ class FreeSlots implements Observer {
         : task.positions.map(({ partition, offset }) => waitAt(this.#world, partition, offset)).join(", ");
       violated("V10", `${task.id} could use a free slot since ${since}, and has not started at ${now}; ${waits}`);
     }
+    if (this.#working.electedAt > this.#workedAt) this.#informedAt = now;
     if (isWorking) this.#workedAt = now;
   }
 
@@ -158,14 +161,14 @@ class FreeSlots implements Observer {
 
   /**
    * R31: a task in doubt waits for late effects, and so does one that a lost node may have begun. A new leader does not
-   * know since when, and counts from its election.
+   * know since when, and counts anew.
    */
   #maySettle({ isInDoubt, doubtedAt, touchedAt, holders }: UnfinishedTask): boolean {
     const { now, settings } = this.#world;
     if (settings.effectSettleMs <= EARLY_CHECK_MS) return false;
     const wasLost = this.#working.losses.values().some(({ node, at }) => touchedAt <= at && holders.has(node));
     if (!isInDoubt && !wasLost) return false;
-    return now < Math.max(doubtedAt, this.#working.electedAt) + settings.effectSettleMs;
+    return now < Math.max(doubtedAt, this.#working.electedAt, this.#informedAt) + settings.effectSettleMs;
   }
 
   /** R7: after another client has moved the offset ahead, a partition goes on only when its handlers have ended. */
