@@ -20,7 +20,7 @@ import { parseRunAt } from "../../tasks/records/later.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { MisuseMonitor } from "./misuse-monitor.ts";
-import { classifyTask, hashContent, type TaskKind, toSafeInteger } from "./task-kind.ts";
+import { classifyTask, hashContent, hashParts, type TaskKind, toSafeInteger } from "./task-kind.ts";
 
 // Each of the three maps keeps at least half of its number, for all topics together.
 const LAST_RUNS_MAX = 100_000;
@@ -103,11 +103,14 @@ export class Coalescing {
    */
   beginRun(partitionId: PartitionId, record: TaskRecord, isRepeat: boolean): CoveringRun | null {
     const kind = this.#classify(partitionId, record);
-    this.misuse.recordRun(this.#options.topicOf(partitionId), kind);
+    const topic = this.#options.topicOf(partitionId);
+    this.misuse.recordRun(topic, kind);
     const home = this.#findHome(partitionId, record);
     if (home === undefined || record.key === null) return null;
     const key = this.#hashKey(partitionId, record, home);
     const last = this.#lastRuns.get(key);
+    if (kind === "coalescible")
+      this.misuse.recordParts(topic, key, hashParts(record, this.#seed), last !== undefined && isInTime(record, last));
     // Most tasks succeed at once, so a first attempt gets its own entry only here.
     if (last?.outcome === "open")
       this.#firstAttempts.set(last.task, { readTo: last.readTo, firstAttemptMs: last.firstAttemptMs });
@@ -136,10 +139,7 @@ export class Coalescing {
     const home = record === null ? undefined : this.#findHome(partitionId, record);
     if (record === null || home === undefined || record.key === null) return null;
     const run = this.#lastRuns.get(this.#hashKey(partitionId, record, home));
-    if (run?.outcome !== "succeeded") return null;
-    const wasSentBefore = (record.origin ?? record).offset < run.readTo;
-    const wasDue = parseRunAt(record) <= run.firstAttemptMs;
-    if (!wasSentBefore || !wasDue || hashContent(record, this.#seed) !== run.content) return null;
+    if (run === undefined || !isInTime(record, run) || hashContent(record, this.#seed) !== run.content) return null;
     if (this.#classify(partitionId, record) !== "coalescible") return null;
     return { partition: run.partition, offset: run.offset, atMs: run.firstAttemptMs, payloadHi: 0, payloadLo: 0 };
   };
@@ -193,6 +193,13 @@ export class Coalescing {
     const seed = Bun.hash.wyhash(`${homeIdOf(partitionId, record)} ${ownership}`, this.#seed);
     return toSafeInteger(Bun.hash.wyhash(record.key!, seed));
   }
+}
+
+/** Whether the run has succeeded, and its task's first attempt began after this task was sent and due. */
+function isInTime(record: TaskRecord, run: Run): boolean {
+  const wasSentBefore = (record.origin ?? record).offset < run.readTo;
+  const wasDue = parseRunAt(record) <= run.firstAttemptMs;
+  return run.outcome === "succeeded" && wasSentBefore && wasDue;
 }
 
 function homeIdOf(partitionId: PartitionId, { origin }: TaskRecord): PartitionId {

@@ -13,17 +13,16 @@ import { parseRedriveHeaders } from "../../tasks/records/redrive.ts";
 import { isMadeUpOffset } from "../../tasks/records/replay.ts";
 import { DEFAULT_HEADER, hashedTaskId, idFromPosition } from "../../tasks/records/task-id.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
+import { isTracerHeader } from "./tracer-headers.ts";
 
 /** Only a "coalescible" task can be covered, or cover others. "exempt": an operator or a schedule wants it to run. */
 export type TaskKind = "coalescible" | "chosen-id" | "no-key" | "exempt";
 
-/** These differ between two sends of the same job: ids, tracing, and the time, which is compared by itself. */
+/** These differ between two sends of the same job: ids, and the time, which is compared by itself. */
 const UNCOMPARED_HEADERS: ReadonlySet<string> = new Set([
   DEFAULT_HEADER,
   GENERATED_ID_HEADER,
   PARENT_HEADER,
-  "traceparent",
-  "tracestate",
   RUN_AT,
   CANCELLABLE_HEADER,
 ]);
@@ -63,12 +62,34 @@ export function isKnownAs({ knownId }: TaskRecord, id: string): boolean {
 
 /** Returns 53 bits of a hash of the key, the payload and the headers that are compared. */
 export function hashContent(record: TaskRecord, seed: bigint): number {
-  const { key, value } = record;
-  let hash = Bun.hash.wyhash(key!, seed);
-  if (value !== null) hash = Bun.hash.wyhash(value, hash);
+  let hash = hashKeyAndPayload(record, seed);
   for (const [name, bytes] of listHeaders(record))
-    if (!UNCOMPARED_HEADERS.has(name.toLowerCase())) hash = Bun.hash.wyhash(bytes ?? "", Bun.hash.wyhash(name, hash));
+    if (isCompared(name)) hash = Bun.hash.wyhash(bytes ?? "", Bun.hash.wyhash(name, hash));
   return toSafeInteger(hash);
+}
+
+/** What `hashContent` combines, part by part. It tells why two tasks are not equal. */
+export interface ContentParts {
+  readonly payload: bigint;
+  /** By name. */
+  readonly headers: ReadonlyMap<string, bigint>;
+}
+
+export function hashParts(record: TaskRecord, seed: bigint): ContentParts {
+  const headers = new Map<string, bigint>();
+  for (const [name, bytes] of listHeaders(record))
+    if (isCompared(name)) headers.set(name, Bun.hash.wyhash(bytes ?? "", headers.get(name) ?? seed));
+  return { payload: hashKeyAndPayload(record, seed), headers };
+}
+
+function hashKeyAndPayload({ key, value }: TaskRecord, seed: bigint): bigint {
+  const hash = Bun.hash.wyhash(key!, seed);
+  return value === null ? hash : Bun.hash.wyhash(value, hash);
+}
+
+function isCompared(header: string): boolean {
+  const name = header.toLowerCase();
+  return !UNCOMPARED_HEADERS.has(name) && !isTracerHeader(name);
 }
 
 export function toSafeInteger(hash: bigint): number {

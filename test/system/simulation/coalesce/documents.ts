@@ -24,6 +24,12 @@ export class Documents {
     return this.runs.map(({ task }) => task.payload);
   }
 
+  /** The lines of the nodes' logs that contain this text. */
+  findLogLines(text: string): string[] {
+    const lines = this.cell.history.events.flatMap((event) => (event.type === "note" ? event.message : []));
+    return lines.filter((line) => line.includes(text));
+  }
+
   /** Reads the document first, and takes a second to store it. */
   async index({ key }: Task<unknown>): Promise<void> {
     const version = this.versions.get(String(key)) ?? 0;
@@ -86,5 +92,5 @@ export function withDocuments(
     documents.cell = cell;
     for (const name of cell.names) cell.configure(name, config);
   };
-  inDefaultCell({ definitions, nodes, hasHttp: true, prepare }, (cell) => runApplication(cell, () => play(documents)));
+  inDefaultCell({ definitions, nodes, hasHttp: true, withNotes: true, prepare }, (cell) => runApplication(cell, () => play(documents)));
 }

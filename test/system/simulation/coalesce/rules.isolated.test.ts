@@ -59,14 +59,42 @@ test("on, off, on runs three times, also while one slot is shared with other key
   });
 });
 
-test("headers are compared, but not those of tracing", () => {
+test.each<[string, string[]]>([
+  ["Sentry", ["sentry-trace", "baggage"]],
+  ["OpenTelemetry", ["traceparent", "tracestate"]],
+  ["Datadog", ["x-datadog-trace-id", "x-datadog-parent-id", "dd-pathway-ctx-base64"]],
+  ["Zipkin", ["b3", "X-B3-SpanId"]],
+])("100 equal sends share one run, whatever the headers of %s say", (_, names) => {
   withDocuments({}, async (documents) => {
-    const traceparent = (i: number): string => `00-${"a".repeat(32)}-${String(i + 1).padStart(16, "0")}-01`;
     await sendAndSettle(
       documents,
-      equal(6, (i) => ({ headers: { tenant: i < 3 ? "a" : "b", traceparent: traceparent(i) } })),
+      equal(100, (i) => ({ headers: Object.fromEntries(names.map((name) => [name, `span-${i}`])) })),
     );
-    expect(documents.runs.map(({ task }) => task.header("tenant"))).toEqual(["a", "b"]);
+    expect([documents.runs.length, documents.findLogLines("has coalesce")]).toEqual([1, []]);
+  });
+});
+
+test("sends that differ only in another header all run, and one warning names that header", () => {
+  withDocuments({}, async (documents) => {
+    await sendAndSettle(
+      documents,
+      equal(12, (i) => ({ headers: { tenant: "a", "x-request-id": i >> 1, "sentry-trace": i } })),
+    );
+    expect(documents.runs.map(({ task }) => task.header("x-request-id")).join("")).toBe("012345");
+    expect(documents.findLogLines("has coalesce")).toEqual([
+      expect.stringContaining("two tasks of a key differ only in the header x-request-id, so both run"),
+    ]);
+  });
+});
+
+test("a header gets no warning if the payloads differ too, or if the task was sent after the run", () => {
+  withDocuments({}, async (documents) => {
+    await sendAndSettle(
+      documents,
+      equal(2, (i) => ({ payload: i, headers: { version: i } })),
+    );
+    await sendAndSettle(documents, equal(1, () => ({ payload: 1, headers: { version: 2 } })));
+    expect([documents.runs.length, documents.findLogLines("has coalesce")]).toEqual([3, []]);
   });
 });
 

@@ -1603,8 +1603,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r30-sent-after",
     bug: "a run covers a task that was sent after it began",
-    find: "if (!wasSentBefore || !wasDue ||",
-    replace: "if (!wasDue ||",
+    find: " && wasSentBefore && wasDue;",
+    replace: " && wasDue;",
     overrides: COALESCING,
   },
   {

@@ -32,6 +32,8 @@ export interface CellPlan {
   readonly hasOperator?: boolean;
   /** Gives the nodes their HTTP ports, for `runApplication`. */
   readonly hasHttp?: boolean;
+  /** Puts the nodes' log lines into the history. */
+  readonly withNotes?: boolean;
   readonly coordinator?: CoordinatorKind;
   readonly laterSnapshots?: SimulationSettings["laterSnapshots"];
   /** Replaces settings of the simulated world. */
@@ -51,6 +53,7 @@ export function inDefaultCell<T>(
     partitions = PARTITIONS,
     hasOperator = false,
     hasHttp = false,
+    withNotes = false,
     coordinator = "zookeeper",
     laterSnapshots,
     world,
@@ -71,7 +74,7 @@ export function inDefaultCell<T>(
   const settings = withCoordinator(coordinator, { ...base, operator, ...topics, timing, ...machines, laterSnapshots });
   const random = new Random(seed);
   const behaviour = createBehaviour(work, random);
-  const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
+  const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes });
   using _ = hasHttp ? simulateHttp(cell) : null;
   for (const [index, ms] of clocksMs.entries()) cell.wallOffsetsMs.set(cell.names[index]!, ms);
   prepare?.(cell);
