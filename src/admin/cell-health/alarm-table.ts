@@ -85,8 +85,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "Repair the task that keeps its key, or split a key with a large backlog. After new partitions, look at the keys that have moved.",
     cause:
       "In a topic with [an order](../tasks/ordering.md), one task or the backlog of one key has held up later tasks" +
-      " for 30 s. Or the topic has gained partitions within the last 10 minutes, so a key's new tasks can overtake " +
-      "those in its old partition.",
+      " for 30 s. Or a topic with `order` or `coalesce` has gained partitions within the last 10 minutes, so a " +
+      "key's new tasks can run before and beside those in its old partition.",
     moreAdvice: "To give up on the task, deploy a handler that throws `FailedForGood` for it.",
   },
   "out-of-range": {
@@ -301,7 +301,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "Tasks of one key of {subjects} can run on two nodes",
     advice: "Restart all nodes.",
     cause:
-      "In a topic with `order` or `limits.perKey`, a partition and its counterpart in `<topic>.later` have been on " +
+      "In a topic with `order`, `coalesce` or `limits.perKey`, a partition and its counterpart in `<topic>.later` have been on " +
       "different nodes for 30 s. So a key's delayed tasks and reruns do not count together with its other tasks. " +
       "The cause is that `<topic>.later` has gained partitions.",
   },

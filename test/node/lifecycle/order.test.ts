@@ -112,8 +112,8 @@ test.each([
   expect(messages()).toEqual([]);
 });
 
-test("a new partition raises the alarm for a while, and only in a topic with an order", () => {
-  const tasks = tasksOf({ order: "key" }, { topic: "plain" });
+test.each([{ order: "key" }, { coalesce: true }])("a new partition raises the alarm for a while with %j", (more) => {
+  const tasks = tasksOf(more, { topic: "plain" });
   const names = new PartitionNames(tasks);
   const watch = new KeyOrderMonitor(
     tasks.map((task) => ({ task })),

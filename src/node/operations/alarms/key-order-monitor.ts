@@ -1,6 +1,6 @@
 /**
- * Finds the causes of the alarm `order`, for topics with `order: "key"` (R26): one task or one hot key is about to
- * stall a whole partition, or the topic has gained partitions, which moves keys and so breaks their order.
+ * Finds the causes of the alarm `order`. With `order: "key"` (R26), one task or one hot key is about to stall a whole
+ * partition. Or a topic with `order` or `coalesce` (R30) has gained partitions, so that a key can run on two nodes.
  */
 import { type PartitionId, partitionOf } from "../../../core/protocol/identity.ts";
 import type { KeyBacklog } from "../../inspect/find-blockers.ts";
@@ -20,7 +20,8 @@ interface Records {
 }
 
 export class KeyOrderMonitor {
-  readonly #ordered: ReadonlySet<string>;
+  /** The topics that promise to run one task of a key at a time. */
+  readonly #serial: ReadonlySet<string>;
   readonly #names: PartitionNames;
   readonly #records: Records;
   #backlogSince = new Map<PartitionId, number>();
@@ -28,7 +29,7 @@ export class KeyOrderMonitor {
 
   constructor(topics: readonly Pick<OpenedTopic, "task">[], names: PartitionNames, records: Records) {
     this.#records = records;
-    this.#ordered = new Set(topics.flatMap(({ task }) => (task.order === undefined ? [] : task.topic)));
+    this.#serial = new Set(topics.flatMap(({ task }) => ((task.order ?? task.coalesce) ? task.topic : [])));
     this.#names = names;
   }
 
@@ -41,7 +42,7 @@ export class KeyOrderMonitor {
     now: number,
   ): ReadonlyMap<string, string> {
     const messages = new Map<string, string>();
-    if (this.#ordered.size === 0) return messages;
+    if (this.#serial.size === 0) return messages;
     const before = this.#backlogSince;
     this.#backlogSince = new Map();
     for (const backlog of core.keyBacklogs()) {
@@ -64,7 +65,7 @@ export class KeyOrderMonitor {
       const topic = this.#names.topicOf(partitionId);
       const since = this.#gainedAt.get(partitionId) ?? now;
       this.#gainedAt.set(partitionId, since);
-      if (now - since >= EVENT_SHOWN_MS || !this.#ordered.has(topic)) continue;
+      if (now - since >= EVENT_SHOWN_MS || !this.#serial.has(topic)) continue;
       messages.set(
         topic,
         `topic ${topic} has gained partition ${partitionOf(partitionId)}, so producers move keys. Tasks of such a key ` +
