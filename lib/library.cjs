@@ -5311,6 +5311,29 @@ var init_destinations = __esm(() => {
   init_kafka_access();
   init_tasks_request();
 });
+
+// src/sdk/client/key-ids.ts
+class KeyIds {
+  #stored = new Set;
+  #warnedTopics = new Set;
+  recordStored(topic, { id, isIdGenerated, key }) {
+    if (isIdGenerated || key === null || id.length > ID_LENGTH_MAX || this.#warnedTopics.has(topic))
+      return;
+    if (typeof key === "string" ? key !== id : !Buffer.from(id).equals(key))
+      return;
+    const name = `${topic}/${id}`;
+    if (this.#stored.has(name))
+      return this.#warn(topic);
+    if (this.#stored.size >= REMEMBERED_MAX)
+      this.#stored.clear();
+    this.#stored.add(name);
+  }
+  #warn(topic) {
+    this.#warnedTopics.add(topic);
+    process.emitWarning(`a task whose id equals its key was sent to ${topic} again. An id runs once, so after its success every later ` + "send is dropped. If the job must run again, send the key and no id; coalesce merges the pending ones", { type: "VouchWarning", code: "VOUCH_ID_EQUALS_KEY" });
+  }
+}
+var REMEMBERED_MAX = 1e4, ID_LENGTH_MAX = 1000;
 // src/admin/requests/node-request.ts
 function splitLogin(given) {
   const url = new URL(given);
@@ -6735,6 +6758,7 @@ class ClientState {
   #sendQueue;
   #nodeCalls = new Set;
   #delayed = new Set;
+  #keyIds = new KeyIds;
   #changes = null;
   #isClosed = false;
   constructor(settings) {
@@ -6754,6 +6778,7 @@ class ClientState {
     return ids.map((id, index) => {
       if (tasks[index].headers.some(([name]) => name === RUN_AT))
         this.#remember(`${topic}/${id}`);
+      this.#keyIds.recordStored(topic, tasks[index]);
       return { id };
     });
   }
@@ -8444,7 +8469,7 @@ function definitionViolations(value) {
       found.push(...shapeViolations2(key, given));
   }
   if (!ON_UNKNOWN.includes(definition["onUnknown"])) {
-    found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default" + (definition["check"] === undefined && definition["onError"] === undefined ? '. Beside "park" or "drop", write a check or onError too' : ""));
+    found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default");
   }
   for (const [key, words] of Object.entries(CHOICES))
     found.push(...choiceViolations(key, definition[key], words));

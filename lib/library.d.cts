@@ -2192,7 +2192,10 @@ export declare interface SendingContext extends TaskContext {
 }
 
 export declare interface SendOptions {
-    /** Two tasks of a topic with the same id are one task. Take an id that your application already has. */
+    /**
+     * Two tasks of a topic with the same id are one task, so an id runs once. Take an id that your application already
+     * has. For a job that must run again, such as a sync, give only a `key`.
+     */
     readonly id?: TextOrInteger;
     /** The key of the record. It chooses the partition. */
     readonly key?: TextOrInteger | Uint8Array | null | undefined;

@@ -89,7 +89,8 @@ test("the fields of the log line name the dropped tasks as ranges; its message n
   });
   expect(noRunText({ ...drop, reason: "duplicate", offsets: [5], firsts: [first] }, topics)).toEqual({
     level: "info",
-    message: "1 task of payments was done already: another record with the same task id was executed",
+    message:
+      "1 task of payments was done already: an id runs once, and another record with the same task id was executed",
     fields: { tasks: "payments:3:5", reason: "duplicate", first: "payments:1:17@1970-01-01T00:00:01.000Z" },
   });
   const firsts = [17, 18, 19].map((offset) => ({ ...first, offset, atMs: 0 }));

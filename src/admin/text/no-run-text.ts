@@ -11,7 +11,7 @@ import { counted } from "./words.ts";
 
 export const NO_RUN_REASONS: Readonly<Record<NoRunReason, string>> = {
   redelivered: "finished before",
-  duplicate: "another record with the same task id was executed",
+  duplicate: "an id runs once, and another record with the same task id was executed",
   coalesced: "each was coalesced, so a run with its key and payload stands for it",
   checked: 'the check answered "executed"',
   unknown: 'an earlier run cannot be ruled out, and onUnknown is "drop"',

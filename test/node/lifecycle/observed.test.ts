@@ -71,7 +71,7 @@ test("2,000 dropped duplicates of a task are all counted, but only a few log lin
   expect(metrics).toContain('vouch_tasks_dropped_total{reason="duplicate"} 2000\n');
   const view = { leader: null, members: [{ nodeId: "a", url: "", status: node.status(), error: "" }] };
   expect(cellText(view).replaceAll(/\s+/g, " ")).toContain(
-    "since the nodes started: 2000 tasks were done already: another record with the same task id was executed",
+    "since the nodes started: 2000 tasks were done already: an id runs once, and another record with the same task id was executed",
   );
   const lines = cell.logged.filter(({ message }) => message!.includes("done already"));
   expect(lines[0]).toMatchObject({ level: "info", reason: "duplicate" });

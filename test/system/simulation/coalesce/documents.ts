@@ -92,5 +92,7 @@ export function withDocuments(
     documents.cell = cell;
     for (const name of cell.names) cell.configure(name, config);
   };
-  inDefaultCell({ definitions, nodes, hasHttp: true, withNotes: true, prepare }, (cell) => runApplication(cell, () => play(documents)));
+  inDefaultCell({ definitions, nodes, hasHttp: true, withNotes: true, prepare }, (cell) =>
+    runApplication(cell, () => play(documents)),
+  );
 }

@@ -1,5 +1,5 @@
 /** Which tasks one run stands for, and what an application and an operator see of that (R30). */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { generateId } from "../../../../src/tasks/records/generated-id.ts";
 import type { NodeStatus } from "../../../../src/admin/api/node-status.ts";
@@ -93,7 +93,10 @@ test("a header gets no warning if the payloads differ too, or if the task was se
       documents,
       equal(2, (i) => ({ payload: i, headers: { version: i } })),
     );
-    await sendAndSettle(documents, equal(1, () => ({ payload: 1, headers: { version: 2 } })));
+    await sendAndSettle(
+      documents,
+      equal(1, () => ({ payload: 1, headers: { version: 2 } })),
+    );
     expect([documents.runs.length, documents.findLogLines("has coalesce")]).toEqual([3, []]);
   });
 });
@@ -226,6 +229,20 @@ test("an id that equals its key runs once, and raises an alarm", () => {
     expect(await raised()).toMatchObject([{ alarm: "coalesce", subject: FIRST_TOPIC }]);
     await Bun.sleep(600_000);
     expect(await raised()).toEqual([]);
+  });
+});
+
+test.each([true, false])("the client and the node say that a key as the id runs once; coalesce: %p", (coalesce) => {
+  using warn = spyOn(process, "emitWarning").mockImplementation(() => {});
+  withDocuments({ definition: () => ({ coalesce }) }, async (documents) => {
+    const { client } = documents;
+    const send = (id: string, key: string) => client.send(FIRST_TOPIC, key, { id, key });
+    for (const id of ["order-1", "order-1", "ann"]) await send(id, "ann");
+    expect(warn).not.toHaveBeenCalled();
+    for (let i = 0; i < 5; i++, await Bun.sleep(5_000)) await send("doc", "doc");
+    expect(documents.payloads.filter((payload) => payload === "doc")).toHaveLength(1);
+    expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringContaining("An id runs once")]);
+    expect(documents.findLogLines("an id runs once")).not.toEqual([]);
   });
 });
 
