@@ -77,3 +77,30 @@ test("a response or other data is no root cause", () => {
     expect(describeRootCause(new Error("no mailbox", { cause }))).toBeUndefined();
   expect(describeRootCause(wrapped(3))).toBe(`Error: ${REASON}`);
 });
+
+test("a failed request whose cleanup fails too names both, and the request is the root cause", async () => {
+  async function request(): Promise<void> {
+    await using _ = { [Symbol.asyncDispose]: () => Promise.reject(new Error("release failed")) };
+    throw new TypeError("request failed");
+  }
+  const thrown = await request().catch((error: unknown) => error);
+  expect(summarizeError(thrown)).toBe("request failed; release failed");
+  expect(describeRootCause(thrown)).toBe("TypeError: request failed");
+});
+
+test.each([
+  [
+    "an AggregateError with a message",
+    new AggregateError([new Error("a failed", { cause: new Error("EIO") }), "b failed"], "2 uploads failed"),
+    "2 uploads failed: a failed: EIO; b failed",
+  ],
+  ["equal errors", new AggregateError([new Error("refused"), new Error("refused")], "no mirror"), "no mirror: refused"],
+  ["TypeORM's field", Object.assign(new Error("query failed"), { driverError: wrapped(0) }), `query failed: ${REASON}`],
+  [
+    "an error with a body and rows",
+    Object.assign(new Error("invalid"), { error: { card: "4242" }, errors: [{ instance: { card: "4242" } }] }),
+    "invalid",
+  ],
+])("the text of %s names the inner errors, and no other data", (_, thrown, text) => {
+  expect(describeError(thrown)).toBe(text);
+});

@@ -1,16 +1,11 @@
 /** Reads Kafka's error types and kafkajs's error names from an error of the task log, and from all its causes. */
-
-const CAUSES_MAX = 10;
+import { causeChain } from "../../util/errors.ts";
+import { fieldsOf } from "../../util/values.ts";
 
 export function errorCodes(thrown: unknown): readonly string[] {
-  const codes: string[] = [];
-  let current: unknown = thrown;
-  for (let depth = 0; depth < CAUSES_MAX && typeof current === "object" && current !== null; depth++) {
-    if ("type" in current && typeof current.type === "string") codes.push(current.type);
-    if ("name" in current && typeof current.name === "string") codes.push(current.name);
-    current = "cause" in current ? current.cause : null;
-  }
-  return codes;
+  return causeChain(thrown)
+    .map(fieldsOf)
+    .flatMap(({ type, name }) => [type, name].filter((code) => typeof code === "string"));
 }
 
 export function mayLackTopic(thrown: unknown): boolean {

@@ -1,5 +1,6 @@
 /** For `vouch/postgres`: decides what an error of PostgreSQL means for the task and for its connection. */
 import { freeRepeat, isFailedForGood, NothingHappened, snoozeMsOf } from "../../tasks/errors/outcome-errors.ts";
+import { causeChain, codeOf } from "../../util/errors.ts";
 
 export const SQLSTATE = {
   notSupported: "0A000",
@@ -12,16 +13,12 @@ export const SQLSTATE = {
   lockNotAvailable: "55P03",
 } as const;
 
-const CAUSES_MAX = 8;
 /** The pause after a conflict is random up to this, so that the same transactions do not meet again. */
 const CONFLICT_PAUSE_MAX_MS = 200;
 
 /** Also looks at the causes, because libraries such as drizzle wrap the errors of pg. */
 export function hasSqlState(thrown: unknown, ...states: readonly string[]): boolean {
-  let error = thrown as { readonly code?: unknown; readonly cause?: unknown } | null | undefined;
-  for (let depth = 0; depth < CAUSES_MAX && error; depth++, error = error.cause as typeof error)
-    if (states.includes(String(error.code))) return true;
-  return false;
+  return causeChain(thrown).some((error) => states.includes(codeOf(error)));
 }
 
 export function isConflict(thrown: unknown): boolean {
