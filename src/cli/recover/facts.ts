@@ -63,6 +63,7 @@ export type DefinedTopic = Pick<
   | "deadTopic"
   | "parkedTopic"
   | "startAt"
+  | "initialPartitions"
   | "taskId"
   | "check"
   | "onUnknown"

@@ -2,7 +2,7 @@
 import { isUserDefined } from "../../tasks/definition/task-type.ts";
 import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
 import { counted, timeText } from "../../admin/text/words.ts";
-import type { Facts, KeptCellFacts, LostCellFacts } from "./facts.ts";
+import type { DefinedTopic, Facts, KeptCellFacts, LostCellFacts } from "./facts.ts";
 import type { CellPlan, RestoredTopic } from "./plan-cell.ts";
 import type { Renewal, TopicsPlan } from "./plan-topics.ts";
 import type { Plan } from "./plan.ts";
@@ -62,7 +62,7 @@ function describeCell({ records, isUuidNew, topics }: CellPlan, facts: LostCellF
     isUuidNew ? "It gets a new UUID, because no record has the old one." : `It keeps its UUID ${records.uuid}.`,
     isUuidNew && hasOutbox && "So its outbox waits until you run the UPDATE that the alarm outbox will show.",
     `Fencing tokens go on above epoch ${records.epoch}, by this machine's clock: ${timeText(nowMs)}.`,
-    ...topics.flatMap(describeRestored),
+    ...topics.flatMap((topic) => describeRestored(topic, describeLoss(topic.task, facts))),
     ...listMissingSideTopics(facts).map(describeMissing),
     "Schedules start afresh, and skip the runs that they have missed.",
     "Pauses, limits and the cancels of waiting tasks are lost, so these topics begin paused. Once the nodes run, repeat those, then:",
@@ -87,19 +87,29 @@ function listMissingSideTopics({ tasks, topics, journal }: LostCellFacts): SideT
   return [...new Map(all.map((side) => [side.name, side])).values()].filter(({ name }) => !topics.has(name));
 }
 
-function describeRestored({ task, inDoubt, beforeJournal }: RestoredTopic): (string | false)[] {
+/** Returns false if the topic is still there, as far as the journal shows. */
+function describeLoss({ topic, initialPartitions }: DefinedTopic, { topics, journal }: LostCellFacts): string | false {
+  const gone = "tasks that still waited in it are GONE";
+  if (topics.has(topic))
+    return journal.recreated.has(topic) && `Topic ${topic} was deleted and created again: the ${gone}.`;
+  const next = initialPartitions === undefined ? "The cell waits until you create it" : "A node will create it, empty";
+  return `Topic ${topic} is missing${journal.topics.has(topic) ? ":" : ". If it was deleted,"} the ${gone}. ${next}.`;
+}
+
+function describeRestored({ task, inDoubt, beforeJournal }: RestoredTopic, loss: string | false): (string | false)[] {
   const { topic, check, onUnknown } = task;
   if (!isUserDefined(task))
     return [
       inDoubt > 0 && `${topic} has lost offsets: onFailed is called for ${counted(inDoubt, "record")}, perhaps again.`,
     ];
-  if (inDoubt === 0) return [`${topic} goes on where it was.`];
+  if (inDoubt === 0) return [loss || `${topic} goes on where it was.`];
   const unanswered =
     onUnknown === "execute"
       ? 'RUN AGAIN, because of onUnknown: "execute"'
       : `are PARKED (at most ${counted(inDoubt, "task")}), whether or not they have run, so no single answer may fit them all`;
   const others = check === null ? `It has no check, so the others ${unanswered}` : "Its check decides the others";
   return [
+    loss,
     `${topic} has lost offsets: ${counted(inDoubt, "record")} in doubt, because the journal does not show their ends. Those whose ids the cell remembers as done do not run. ${others}.`,
     beforeJournal > 0 &&
       (check !== null || onUnknown === "execute") &&

@@ -100,6 +100,15 @@ test("the plan names a side topic that is gone", () => {
   expect(answerTo(lostCell())).not.toContain("orders.later does not exist");
 });
 
+test("the plan says that a deleted topic is missing, and who creates it", () => {
+  const answer = answerTo(lostCell({ orders: undefined }, { tasks: definitions({ initialPartitions: 3 }) }));
+  expect(answer).toContain("Topic orders is missing: the tasks that still waited in it are GONE. A node will create");
+  expect(answer).not.toContain("orders goes on");
+  const withoutRows = withJournal(lostCell({ orders: undefined }), { topics: new Set() });
+  expect(answerTo(withoutRows)).toMatch(/orders is missing\. If it was deleted, .* waits until you create it/);
+  expect(answerTo(lostCell())).toContain("orders goes on where it was");
+});
+
 test("if only one topic or one partition has lost its offsets, only its records are in doubt", () => {
   const { watermarks } = planCell(
     lostCell({ orders: topic("o", committed(20), { logEnd: 6 }), mails: NO_OFFSETS.mails }),
@@ -128,7 +137,7 @@ test("an old position that a node has committed in a recreated topic is refused,
   const answerWith = (topicGeneration: number) =>
     answerTo(lostCell({ orders: topic("new", committed(20, 30, { topicGeneration })) }, { journal }));
   expect(answerWith(1)).toContain("has offsets of the earlier topic");
-  expect(answerWith(2)).toContain("orders goes on where it was");
+  expect(answerWith(2)).toContain("Topic orders was deleted and created again: the tasks that still waited");
 });
 
 test("a cell that has run with another coordinator, root or name is not restored here", () => {
