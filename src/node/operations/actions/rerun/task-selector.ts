@@ -73,6 +73,7 @@ const LOADED_MAX = 500;
 const ENTRY_WAITS = { usualMs: 3_000, longestMs: 40_000, lookMs: 500 };
 const NOT_LISTED =
   "it is not listed yet, because the list of unresolved tasks is behind the journal: repeat the command";
+const NEWEST_LEFT_OUT = "the newest failures are left out, because the cell is still counting: repeat the command";
 const CANCELLED = "as cancelled (a rerun by id runs such a task, and `vouch close` ends it)";
 const RAN_AGAIN = "it is in doubt again after an earlier --did-not-happen, and may have had its effect";
 
@@ -163,18 +164,24 @@ export class TaskSelector {
   }
 
   /**
-   * If the list is far behind the journal, waits until it has the failures so far. Returns the offset of the last row
-   * that the action is about, or Infinity if there was no need to wait.
+   * Waits until the list has the failures so far, which a client may have been told of already. Returns the offset of
+   * the last row that the action is about, or Infinity if there was no need to wait.
    */
   async #awaitListing(): Promise<number> {
     const { listing, journal, request, tally, entryWaits = ENTRY_WAITS } = this.#options;
-    const lag = async (): Promise<string | undefined> => listing?.lagFrom(request.topic, this.#stored!.listedTo);
-    if ((await lag()) !== "large") return Infinity;
+    const isBehind = async (): Promise<boolean> =>
+      listing !== undefined && (await listing.lagFrom(request.topic, this.#stored!.listedTo)) !== "none";
+    if (!(await isBehind())) return Infinity;
     const { logEnd } = await journal.scan.ends();
     const untilMs = performance.now() + entryWaits.longestMs;
     tally.activity = `the cell is still counting the failures of ${request.topic}`;
-    do await Bun.sleep(entryWaits.lookMs).then(() => this.#catchUp());
-    while (this.#stored!.listedTo < logEnd && performance.now() < untilMs && (await lag()) !== "none");
+    do {
+      if (performance.now() >= untilMs) {
+        tally.advice = NEWEST_LEFT_OUT;
+        break;
+      }
+      await Bun.sleep(entryWaits.lookMs).then(() => this.#catchUp());
+    } while (this.#stored!.listedTo < logEnd && (await isBehind()));
     return logEnd - 1;
   }
 
