@@ -77,6 +77,26 @@ function isCommandOption(name: string, value: unknown): boolean {
   return ["json", "VOUCH_JSON", "timeoutMs", "VOUCH_TIMEOUT_MS"].includes(name);
 }
 
+const NUMBER = /^[\d_]+$/;
+const ANY = /^/;
+/**
+ * The variables that only some commands read. The others ignore them, so that one environment serves all. With another
+ * form of value something else is meant: `VOUCH_NODES=http://…` is a misspelt `VOUCH_NODE`.
+ */
+const COMMAND_VARIABLES: ReadonlyMap<string, RegExp> = new Map([
+  ...["nodes", "tasks", "partitions", "seed", "count", "batch", "limit"].map(
+    (key) => [environmentName(key), NUMBER] as const,
+  ),
+  ...["faults", "details", "idPrefix", "at", "topic", "ready", "since", "until", "outcome", "pauses"].map(
+    (key) => [environmentName(key), ANY] as const,
+  ),
+]);
+
+function isCommandVariable(name: string, value = ""): boolean {
+  const form = COMMAND_VARIABLES.get(name);
+  return form === undefined ? isCommandOption(name, value) : value === "" || form.test(value);
+}
+
 function withoutServiceLinks(environment: Sources["environment"]): Sources["environment"] {
   const isLink = (name: string, value = ""): boolean =>
     SERVICE_LINK.test(name) || (name.endsWith("_PORT") && SERVICE_URL.test(value));
@@ -204,16 +224,25 @@ function unknownVariables(table: OptionTable, environment: Sources["environment"
     ]),
   );
   return Object.entries(environment)
-    .filter(([name, value]) => name.startsWith("VOUCH_") && !names.includes(name) && !isCommandOption(name, value))
+    .filter(([name, value]) => name.startsWith("VOUCH_") && !names.includes(name) && !isCommandVariable(name, value))
     .filter(([name]) => !REMOVED_VARIABLES.has(name))
     .map(([name]) => ({ name, hint: asFlag.get(name) ?? suggestClosest(name, names) }));
 }
 
-/** Returns a warning for each `VOUCH_` variable that `loadOptions` ignores. These may be the application's own. */
+/**
+ * Returns a warning for each `VOUCH_` variable that `loadOptions` ignores: the application's own, and another command's
+ * that looks as if it set a flag of this one, as `VOUCH_AT` of `produce` does for `trigger --at`.
+ */
 export function variableWarnings(table: OptionTable, environment: Sources["environment"]): string[] {
-  return unknownVariables(table, withoutServiceLinks(environment))
+  const unknown = unknownVariables(table, withoutServiceLinks(environment))
     .filter(({ hint }) => hint === "")
     .map(({ name }) => `${name} is ignored: no such option in the environment`);
+  const namesakes = Object.entries(table).flatMap(([key, { flagOnly, type }]) => {
+    const name = environmentName(key);
+    const isNamesake = flagOnly === true && type.placeholder !== "" && COMMAND_VARIABLES.has(name);
+    return isNamesake && environment[name] ? `${name} is ignored: this command has only the flag --${flagName(key)}` : [];
+  });
+  return [...unknown, ...namesakes];
 }
 
 /** Returns the options that the environment and the file can set. */
