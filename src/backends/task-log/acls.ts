@@ -57,7 +57,7 @@ export const ACL_REQUIREMENTS: readonly AclRequirement[] = [
   advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
   advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
   row("node", "if it is missing")("Create", OWN, "a node does not start"),
-  row("node", "if it is missing")("Create", ["initial"], "its tasks wait"),
+  row("node", "if it is missing")("Create", ["initial"], "a node does not start"),
   row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
   row("sender", "always")("Write", ["tasks"], "no task is sent"),
   row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),

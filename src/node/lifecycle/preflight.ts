@@ -13,6 +13,7 @@ import { ConfigurationError, TaskModuleError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import { refuseUnnamedCell } from "./cell-name.ts";
+import { collisionViolations } from "../topics/name-collisions.ts";
 import { openTaskLog } from "./backends.ts";
 import { FILE_FOLLOWERS } from "./node.ts";
 
@@ -38,6 +39,8 @@ export async function preflight(
   let refusal: TaskModuleError | ConfigurationError | null = null;
   try {
     const tasks = await loadTasks();
+    const collisions = collisionViolations(config, tasks);
+    if (collisions.length > 0) throw new TaskModuleError(collisions);
     if (violations.length === 0) return tasks;
   } catch (error) {
     if (!(error instanceof TaskModuleError || error instanceof ConfigurationError)) throw error;

@@ -6,13 +6,13 @@ import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { TopicRecord } from "../../backends/coordinator/coordinator.ts";
 import { type DurableTopic, TASK_TOPIC, type TaskAdmin } from "../../backends/task-log/task-log.ts";
 import { counted } from "../../admin/text/words.ts";
-import { describeError, VouchError } from "../../util/errors.ts";
+import { VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import type { BrokerWait } from "./broker-wait.ts";
+import type { TopicCreations } from "./topic-creations.ts";
 
 interface Options {
   readonly admin: Pick<TaskAdmin, "describeTopic">;
-  readonly brokerWait: BrokerWait;
+  readonly creations: TopicCreations;
   readonly journal: { readonly name: string };
   readonly log: RuntimeLog;
 }
@@ -28,25 +28,19 @@ export function initialDurability(journal: string): DurableTopic {
 }
 
 /**
- * Creates the missing topic, and returns its partitions. Returns 0 if it stays missing: only its own tasks then wait.
+ * Creates the missing topic, and returns its partitions. Returns 0 if it has existed before, or is refused.
  * @throws VouchError (retriable) if Kafka does not answer
  */
 export async function createInitialTopic(
   { topic, initialPartitions }: TaskType,
   record: TopicRecord,
-  { admin, brokerWait, journal, log }: Options,
+  { admin, creations, journal, log }: Options,
 ): Promise<number> {
   if (hasExisted(record)) {
     log("warn", notCreatedAgainText(topic), {});
     return 0;
   }
-  try {
-    if (!(await brokerWait.createTopic(topic, initialPartitions!, initialDurability(journal.name)))) return 0;
-  } catch (error) {
-    if (!(error instanceof VouchError) || error.retriable || error.code === "closed") throw error;
-    log("warn", `topic ${topic} does not exist yet, and the cell waits for it: ${describeError(error)}`, {});
-    return 0;
-  }
+  if (!(await creations.createTopic(topic, initialPartitions!, initialDurability(journal.name)))) return 0;
   // A policy may have allowed fewer partitions, or somebody else may have created the topic a moment earlier.
   const found = await admin.describeTopic(topic);
   if (found === null) throw new VouchError("unavailable", `topic ${topic} was created, but a broker lacks it still`);

@@ -23,7 +23,7 @@ import {
   listSideTopics,
   checkDurability,
 } from "./side-topics.ts";
-import { BrokerWait } from "./broker-wait.ts";
+import { TopicCreations } from "./topic-creations.ts";
 import { compactedWaitText, losesTasksToCompaction } from "./compaction.ts";
 import { createInitialTopic, fewPartitionsWarning } from "./initial-topic.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
@@ -46,7 +46,7 @@ export interface TopicsOptions {
 }
 
 interface Opening extends TopicsOptions {
-  readonly brokerWait: BrokerWait;
+  readonly creations: TopicCreations;
 }
 
 const FIRST_GENERATION = 1;
@@ -56,7 +56,7 @@ const FIRST_GENERATION = 1;
  * @throws ConfigurationError if the configuration contradicts what the cell recorded
  */
 export async function openTopics(given: TopicsOptions): Promise<readonly OpenedTopic[]> {
-  const options: Opening = { ...given, brokerWait: new BrokerWait(given) };
+  const options: Opening = { ...given, creations: new TopicCreations(given) };
   const { tasks, journal } = options;
   const topics = await openTogether(tasks.filter(isUserDefined), [journal], options);
   // The calls of `onFailed` come from side topics, which exist only now. Their ends are stored before any task runs.
@@ -84,7 +84,7 @@ async function openTogether(
   if (violations.length > 0) throw new ConfigurationError(violations);
   const sideTopics = listSideTopics(opened);
   const created = await mapConcurrently(sideTopics, (each) => openSideTopic(each, options));
-  options.brokerWait.throwIfRefused();
+  options.creations.throwIfRefused();
   const found = new Map(sideTopics.map(({ name }, index) => [name, created[index]!]));
   const small = opened.flatMap(({ task }) => laterViolations(task.laterTopic, found.get(task.laterTopic)!.partitions));
   if (small.length > 0) throw new ConfigurationError(small);

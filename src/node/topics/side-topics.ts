@@ -9,7 +9,7 @@ import { minInSyncFor } from "../../backends/task-log/replication.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../backends/task-log/task-log.ts";
 import { durationText } from "../../admin/text/words.ts";
 import { retry, type RetryOptions } from "../../util/retry.ts";
-import type { BrokerWait } from "./broker-wait.ts";
+import type { TopicCreations } from "./topic-creations.ts";
 import { laterPartitionsFor } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
@@ -98,7 +98,7 @@ export function sideTopicDurability(
 
 interface OpenOptions extends RetryOptions {
   readonly admin: Pick<TaskAdmin, "describeTopic">;
-  readonly brokerWait: BrokerWait;
+  readonly creations: TopicCreations;
   readonly journal: { readonly name: string };
 }
 
@@ -108,13 +108,13 @@ export async function openSideTopic(
   options: OpenOptions,
 ): Promise<{ readonly partitions: number; readonly isNew: boolean }> {
   const { name } = topic;
-  const { admin, brokerWait, journal } = options;
+  const { admin, creations, journal } = options;
   let isNew = false; // outlives a failed attempt, which may still have created the topic
   const partitions = await retry(options, `topic ${name}`, async () => {
     const found = await admin.describeTopic(name);
     if (found !== null) return found.partitions;
     isNew = true;
-    await brokerWait.createTopic(name, topic.partitions, sideTopicDurability(topic, journal.name));
+    await creations.createTopic(name, topic.partitions, sideTopicDurability(topic, journal.name));
     // A policy may have allowed fewer partitions, or somebody else may have created the topic a moment earlier.
     return ((await admin.describeTopic(name)) ?? topic).partitions;
   });

@@ -126,7 +126,7 @@ test.concurrent.each(["kafka", "zookeeper"] as const)(
 );
 
 test.concurrent(
-  "without the ACL Create, only that topic waits, until doctor's script creates it [long]",
+  "without the ACL Create, the start fails, until doctor's script creates it [long]",
   async () => {
     await using kafka = await startKafka({ properties: { ...NEVER_KILLED.properties, ...AUTHORIZER } });
     await using admin = await adminOf({ kafka });
@@ -137,19 +137,17 @@ test.concurrent(
     const cell = cellOf("initial-acl", "kafka", defined, kafka);
     const lack = "problem: topic denied does not exist, and the Kafka user lacks the ACL Create on topic denied";
     await waitUntil("the ACL", async () => (await cell.findingsOf("denied")).join().startsWith(lack), WAIT_MS);
-    await using _ = await cell.start("a");
-    await cell.send("allowed");
-    await waitUntil("the run", () => cell.runs.length === 1, WAIT_MS);
-    expect(cell.logged.join()).toMatch(/the cell waits for it: .*allow this user Create on denied/);
+    expect(await cell.start("a").catch(String)).toContain("allow this user Create on denied");
     await allow();
     await waitUntil("the ACL's end", async () => !(await cell.findingsOf("denied")).join().startsWith(lack), WAIT_MS);
     await installKafkaTools(folder.path);
     const [script, PATH] = [`${folder.path}/setup.sh`, `${folder.path}:${process.env["PATH"]}`];
     await Bun.write(script, await cell.doctor("--print"));
     await Bun.$`bash ${script}`.env({ ACLS: "no", PATH }).quiet();
-    await cell.send("denied");
-    await waitUntil("its run", () => cell.runs.length === 2, WAIT_MS);
-    expect(cell.runs).toEqual(["allowed first", "denied first"]);
+    await using _ = await cell.start("a");
+    await Promise.all(["allowed", "denied"].map((topic) => cell.send(topic)));
+    await waitUntil("both runs", () => cell.runs.length === 2, WAIT_MS);
+    expect(cell.runs.toSorted()).toEqual(["allowed first", "denied first"]);
   },
   600_000,
 );

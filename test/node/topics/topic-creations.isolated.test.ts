@@ -3,6 +3,7 @@ import { TooFewReplicasError } from "../../../src/backends/task-log/replication.
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../../src/backends/task-log/task-log.ts";
 import type { Coordinator, TopicRecord } from "../../../src/backends/coordinator/coordinator.ts";
 import { openTopics } from "../../../src/node/topics/open-topics.ts";
+import { VouchError } from "../../../src/util/errors.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
 import { partialFake } from "../../support/typed.ts";
 
@@ -30,13 +31,14 @@ beforeEach(() => {
 afterEach(() => mock.restore());
 
 /** Opens the new queue `orders` in a cluster that lacks a broker until `backAtMs`. */
-function openQueue(backAtMs: number, signal = new AbortController().signal) {
+function openQueue(backAtMs: number, signal = new AbortController().signal, forbidden: readonly string[] = []) {
   const created = new Map<string, number>();
   const logged: string[] = [];
   const admin = partialFake<TaskAdmin>({
     describeTopic: async (topic: string) => (created.has(topic) ? { topic, partitions: created.get(topic)! } : null),
     describeDurability: async (topics: readonly string[]) => new Map(topics.map((topic) => [topic, UNKNOWN])),
     async createTopic(topic: string, partitions: number, durable: DurableTopic) {
+      if (forbidden.includes(topic)) throw new VouchError("task-log", `${topic} is forbidden`);
       if (durable.journal === "shop.journal" && nowMs < backAtMs)
         throw new TooFewReplicasError(`${topic} is weak`, `create ${topic}`);
       created.set(topic, partitions);
@@ -82,3 +84,12 @@ test("a stop ends the wait for a broker", async () => {
   expect(await opening.catch((thrown: unknown) => thrown)).toMatchObject({ code: "closed" });
   expect(nowMs).toBeLessThan(60_000);
 });
+
+test.each([[["orders"]], [["orders.dead"]], [["orders", "orders.later"]]])(
+  "a refused creation of %j fails the start at once, which names each",
+  async (forbidden) => {
+    const error = await openQueue(0, undefined, forbidden).opening.catch((thrown: unknown) => thrown);
+    const message = forbidden.map((name) => `${name} is forbidden`).join("\n");
+    expect([error, nowMs]).toMatchObject([{ code: "task-log", retriable: false, message }, 0]);
+  },
+);
