@@ -18,6 +18,7 @@ import type { CliContext, Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { onFirstSignal } from "../../on-signal.ts";
 import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-client.ts";
+import { withMeantIds } from "../listed-ids.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { actOptions, localOperatorName } from "./options.ts";
 import { brokenOffText, countNotAsAsked, resultText } from "./outcome-text.ts";
@@ -120,7 +121,8 @@ async function perform(request: ActionRequest, cell: CellClient, context: CliCon
     if (request.action !== "pause" && request.action !== "resume" && request.action !== "limit") throw error;
     return cell.visit((records) => follow(request, (signal) => changeDirectly(records, request, signal), context));
   }
-  return follow(request, (signal) => sendAction(request, { cell, url, signal }), context);
+  const meant = await withMeantIds(request, cell, url);
+  return follow(meant, (signal) => sendAction(meant, { cell, url, signal }), context);
 }
 
 /**
