@@ -285,20 +285,37 @@ function plainText(data) {
     return `a list of ${data.length}`;
   return isJsonObject(data) && typeof data["message"] === "string" ? data["message"] : String(data);
 }
-function causeChain(thrown) {
-  const chain = [thrown];
+function directCauses(error, listedMax) {
+  const fields = error;
+  const { errors } = fields;
+  const listed = Array.isArray(errors) ? errors.slice(0, listedMax) : [];
+  return [...CAUSE_FIELDS.map((name) => fields[name]), ...listed].filter((each) => each !== undefined && each !== null);
+}
+function walkCauses(thrown) {
+  const found = [];
+  const isNew = (value) => !found.some((each) => each.value === value);
+  const visit = (value, isFurther) => {
+    found.push({ value, isFurther });
+    const own = found.length;
+    const error = toError(value);
+    const takesData = () => LIST_CLASSES.includes(classOf(error)) || messageOf(error) === "";
+    for (const inner of directCauses(error, CAUSES_MAX))
+      if (found.length < CAUSES_MAX && isNew(inner) && (isError(inner) || inner === error.cause || takesData()))
+        visit(inner, found.length > own);
+  };
   try {
-    while (chain.length < CAUSES_MAX) {
-      const error = toError(chain.at(-1));
-      const cause = error.cause ?? error.original ?? (messageOf(error) === "" ? error.errors?.[0] : null) ?? null;
-      if (cause === null || chain.includes(cause))
-        break;
-      chain.push(cause);
-    }
+    visit(thrown, false);
   } catch {
-    chain.push(NO_TEXT);
+    found.push({ value: NO_TEXT, isFurther: false });
   }
-  return chain;
+  return found;
+}
+function causeChain(thrown) {
+  return walkCauses(thrown).map(({ value }) => value);
+}
+function findRootIndex(causes) {
+  const end = causes.findIndex(({ isFurther }) => isFurther);
+  return causes.slice(0, end < 0 ? undefined : end).findLastIndex(({ value }) => hasOwnMessage(value));
 }
 function messageOf(thrown) {
   try {
@@ -308,29 +325,34 @@ function messageOf(thrown) {
     return NO_TEXT;
   }
 }
-function joined(messages) {
-  return messages.reduce((text, message) => text.includes(message) ? text : `${text && `${text}: `}${message}`, "");
+function appended(text, message, separator = ": ") {
+  return text.includes(message) ? text : `${text && text + separator}${message}`;
+}
+function joined(causes) {
+  return causes.reduce((text, { value, isFurther }) => appended(text, messageOf(value), isFurther ? "; " : ": "), "");
 }
 function describeError(thrown) {
-  return joined(causeChain(thrown).map(messageOf));
+  return joined(walkCauses(thrown));
 }
 function summarizeError(thrown, lengthMax = SUMMARY_LENGTH_MAX) {
-  const whole = describeError(thrown);
+  const causes = walkCauses(thrown);
+  const whole = joined(causes);
   if (whole.length <= lengthMax)
     return copied(whole);
-  const chain = causeChain(thrown);
-  const root = chain.findLastIndex(hasOwnMessage);
+  const root = findRootIndex(causes);
   if (root <= 0)
     return shortened(whole, lengthMax);
-  const reason = shortened(describeError(chain[root]), Math.floor(lengthMax * 0.7));
-  const wrappers = shortened(joined(chain.slice(0, root).map(messageOf)), lengthMax - reason.length - 2);
-  return copied(joined([wrappers, reason]));
+  const reason = shortened(joined(causes.slice(root)), Math.floor(lengthMax * 0.7));
+  const wrappers = shortened(joined(causes.slice(0, root)), lengthMax - reason.length - 2);
+  return copied(appended(wrappers, reason));
 }
 function copied(text) {
   return JSON.parse(JSON.stringify(text));
 }
 function findRootCause(thrown) {
-  return causeChain(thrown).slice(1).findLast(hasOwnMessage);
+  const causes = walkCauses(thrown);
+  const root = findRootIndex(causes);
+  return root <= 0 ? undefined : causes[root].value;
 }
 function hasOwnMessage(cause) {
   try {
@@ -394,7 +416,11 @@ function bunAdvice(thrown) {
     return "";
   return `; if this code works after tsc, as entities that refer to each other do, give the compiled module in dist/, or ${IN_NODE}`;
 }
-var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
+function codeOf(thrown) {
+  const { code } = Object(thrown);
+  return typeof code === "string" ? code : "";
+}
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_redact();
   init_values();
@@ -439,6 +465,8 @@ var init_errors = __esm(() => {
       super("task-log", message, options);
     }
   };
+  CAUSE_FIELDS = ["cause", "suppressed", "error", "originalError", "original", "driverError"];
+  LIST_CLASSES = ["AggregateError", "SuppressedError"];
   NEEDS_COMPILER = /Cannot access '[A-Z]\w*' before initialization|Export named '.*' not found in module '.*ts'/;
   NEEDS_NODE = /not (yet )?(supported|implemented) in Bun|NODE_MODULE_VERSION|undefined symbol|better_sqlite3\.node/;
 });
@@ -1040,11 +1068,7 @@ function collectErrors(thrown) {
       if (typeof error !== "object" || error === null || found.includes(error))
         continue;
       found.push(error);
-      const fields = error;
-      const { errors } = fields;
-      const inner = CAUSES.map((name) => fields[name]);
-      if (Array.isArray(errors))
-        inner.push(...errors.slice(0, ERRORS_MAX));
+      const inner = directCauses(error, ERRORS_MAX);
       left.push(...inner.filter((each) => orNull(() => isBodyOfDefiniteResponse(error, each)) !== true));
     }
   } catch {}
@@ -1054,8 +1078,9 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE, REFUSAL_ADVICE = "; if a refusal means no effect, throw NothingHappened, and set limits below the quota";
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, REFUSAL_ADVICE = "; if a refusal means no effect, throw NothingHappened, and set limits below the quota";
 var init_outcome_errors = __esm(() => {
+  init_errors();
   init_ambiguous_errors();
   init_retry_after();
   OUTCOME_MARKER = Symbol.for("vouch.outcome");
@@ -1098,7 +1123,6 @@ var init_outcome_errors = __esm(() => {
     }
   };
   JUDGED = new WeakMap;
-  CAUSES = ["cause", "error", "suppressed", "originalError", "original", "driverError"];
   OUTAGE = { retryAfterMs: null };
 });
 
@@ -4017,7 +4041,7 @@ var init_acls = __esm(() => {
     advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
     advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
     row("node", "if it is missing")("Create", OWN, "a node does not start"),
-    row("node", "if it is missing")("Create", ["initial"], "its tasks wait"),
+    row("node", "if it is missing")("Create", ["initial"], "a node does not start"),
     row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
     row("sender", "always")("Write", ["tasks"], "no task is sent"),
     row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),
@@ -4027,22 +4051,16 @@ var init_acls = __esm(() => {
 
 // src/backends/task-log/error-codes.ts
 function errorCodes(thrown) {
-  const codes = [];
-  let current = thrown;
-  for (let depth = 0;depth < CAUSES_MAX2 && typeof current === "object" && current !== null; depth++) {
-    if ("type" in current && typeof current.type === "string")
-      codes.push(current.type);
-    if ("name" in current && typeof current.name === "string")
-      codes.push(current.name);
-    current = "cause" in current ? current.cause : null;
-  }
-  return codes;
+  return causeChain(thrown).map(fieldsOf).flatMap(({ type, name }) => [type, name].filter((code) => typeof code === "string"));
 }
 function mayLackTopic(thrown) {
   const codes = errorCodes(thrown);
   return codes.includes("UNKNOWN_TOPIC_OR_PARTITION") || codes.includes("KafkaJSTopicMetadataNotLoaded");
 }
-var CAUSES_MAX2 = 10;
+var init_error_codes = __esm(() => {
+  init_errors();
+  init_values();
+});
 
 // src/backends/task-log/kafka/client/kafka-errors.ts
 function withCode(...known) {
@@ -4088,6 +4106,7 @@ var ACCESS_DENIED_CODES, isAccessDenied, isNonRetriable, isUnreachable, isTimedO
 var init_kafka_errors = __esm(() => {
   init_errors();
   init_acls();
+  init_error_codes();
   ACCESS_DENIED_CODES = [
     "CLUSTER_AUTHORIZATION_FAILED",
     "GROUP_AUTHORIZATION_FAILED",
@@ -4139,14 +4158,14 @@ function newCluster(kafka) {
     });
   });
 }
-var import_kafkajs, import_errors17, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
+var import_kafkajs, import_errors19, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
   init_partition_positions();
   init_broker_health();
   init_direct_request();
   init_kafka_errors();
   import_kafkajs = require("kafkajs");
-  import_errors17 = require("kafkajs/src/errors");
+  import_errors19 = require("kafkajs/src/errors");
   import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
@@ -4767,7 +4786,7 @@ class ConnectionLogin {
       if (RATE_LIMITED.test(describeError(error))) {
         const message = "the broker limits the rate of logins (too many connects)";
         connection.logError(message);
-        throw new import_errors19.KafkaJSConnectionError(message);
+        throw new import_errors21.KafkaJSConnectionError(message);
       }
       throw this.#failure(this.#handshakeCause(error) ?? attempt.refused(describeError(error)), false);
     }
@@ -4793,17 +4812,17 @@ class ConnectionLogin {
     const isOutage = isRetriable || health.hasWorked;
     if (isOutage)
       connection.logError(message);
-    const error = isOutage ? new import_errors19.KafkaJSConnectionError(message) : new import_errors19.KafkaJSSASLAuthenticationError(message);
+    const error = isOutage ? new import_errors21.KafkaJSConnectionError(message) : new import_errors21.KafkaJSSASLAuthenticationError(message);
     loginFailures.add(error);
     return error;
   }
 }
-var import_errors19, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
+var import_errors21, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
   init_errors();
   init_tls_files();
   init_kafka_errors();
-  import_errors19 = require("kafkajs/src/errors");
+  import_errors21 = require("kafkajs/src/errors");
   loginFailures = new WeakSet;
   RATE_LIMITED = /too many (connect|request)|rate exceeded/i;
   isIllegalState = withCode("ILLEGAL_SASL_STATE");
@@ -4870,7 +4889,7 @@ function patchBroker(broker, access, health) {
       health.recordFailure(address);
       if (error.name === "KafkaJSConnectionError")
         throw error;
-      throw new import_errors21.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
+      throw new import_errors23.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
     }
   };
   return broker;
@@ -4978,7 +4997,7 @@ function enqueue(broker, connection, request, observer) {
     const { clientId, requestQueue } = connection;
     const fail = (error) => queueMicrotask(() => resolve(rethrowAfterDisconnect(broker, observer.failed(error))));
     if (!connection.isConnected())
-      return fail(new import_errors21.KafkaJSConnectionError("Not connected"));
+      return fail(new import_errors23.KafkaJSConnectionError("Not connected"));
     const read = ({ payload }) => {
       try {
         const response = request.read(payload);
@@ -5025,7 +5044,7 @@ function scheduleCheckIfPending() {
     this.checkPendingRequests();
   }, delayMs);
 }
-var import_errors21, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
+var import_errors23, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
   init_address();
   init_errors();
@@ -5036,7 +5055,7 @@ var init_kafkajs_connections = __esm(() => {
   init_kafkajs_login();
   init_partial_metadata();
   init_direct_request();
-  import_errors21 = require("kafkajs/src/errors");
+  import_errors23 = require("kafkajs/src/errors");
   BEFORE_LOGIN = new Set(["ApiVersions", "SaslHandshake", "SaslAuthenticate"]);
 });
 
@@ -9290,11 +9309,7 @@ var init_http = __esm(() => {
 
 // src/sdk/postgres/errors.ts
 function hasSqlState(thrown, ...states) {
-  let error = thrown;
-  for (let depth = 0;depth < CAUSES_MAX3 && error; depth++, error = error.cause)
-    if (states.includes(String(error.code)))
-      return true;
-  return false;
+  return causeChain(thrown).some((error) => states.includes(codeOf(error)));
 }
 function isConflict(thrown) {
   return hasSqlState(thrown, SQLSTATE.serializationFailure, SQLSTATE.deadlock);
@@ -9319,9 +9334,10 @@ function chooseRunError(thrown, queryError) {
     });
   return thrown;
 }
-var SQLSTATE, CAUSES_MAX3 = 8, CONFLICT_PAUSE_MAX_MS = 200;
+var SQLSTATE, CONFLICT_PAUSE_MAX_MS = 200;
 var init_errors2 = __esm(() => {
   init_outcome_errors();
+  init_errors();
   SQLSTATE = {
     notSupported: "0A000",
     activeTransaction: "25001",

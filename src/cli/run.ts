@@ -16,7 +16,7 @@ import { ExitCode } from "./exit-code.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { loadRunConfig, loadTasks, runOptions, TASK_POSITIONALS, type TaskSource } from "./task-source.ts";
 import { UnexpectedExit } from "./unexpected-exit.ts";
-import { waitingShellWarning } from "./waiting-shell.ts";
+import { stopSignalWarning } from "./waiting-shell.ts";
 
 export const runCommand: Command = {
   name: "run",
@@ -47,8 +47,8 @@ async function run(context: CliContext): Promise<ExitCode> {
   if (violations.length === 0) restartIfNeeded(config.concurrency + config.checkConcurrency);
   const logger = standardLogger(config.logLevel);
   const tasks = await preflight({ config, violations }, () => loadTasksOrDemo(source, config, environment));
-  const shellWarning = waitingShellWarning(environment["npm_lifecycle_script"] ?? "");
-  if (shellWarning !== null) logger.log("warn", shellWarning);
+  const signalWarning = stopSignalWarning(environment);
+  if (signalWarning !== null) logger.log("warn", signalWarning);
   return runStoppable(logger, stopMsMax(config, tasks), (signal, exit) =>
     runNode(config, tasks, { logger, signal }, exit),
   );

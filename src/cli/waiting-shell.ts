@@ -1,12 +1,12 @@
 /**
- * Warns if a shell stands between a node and its supervisor. npm and pnpm start `"start": "vouch run …"` like this:
+ * Warns of a process above the node that ends on SIGTERM before the node has drained. npm and pnpm start `"start": "vouch run …"` like this:
  *
  *     npm start                 gets SIGTERM, and passes it on
  *       sh -c "vouch run …"     dash waits for its command, and dies of the signal without passing it on
  *         the node              never drains, and is killed with its container while tasks run
  *
  * A shell that has replaced itself with the node (by `exec`, or as bash does for a last command) is no longer among the
- * node's ancestors. The ancestors are read from /proc, so only Linux gets the warning.
+ * node's ancestors. Yarn 1 and `pnpm exec` do not wait for the node, with or without a shell. The ancestors are read from /proc, so only Linux gets the warning.
  */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
@@ -22,6 +22,8 @@ const FLAG = /^[-+]/;
 const FLAG_WITH_VALUE = /^[-+][a-z]*o$/i;
 const COMMAND_FLAG = /^-[a-z]*c/;
 const STARTS_NODE = /\bvouch\s+run\b/;
+/** As in `yarn.js`, `yarnpkg`, `yarn-1.22.22.cjs` and `pnpm.cjs`. */
+const MANAGER = /^(yarn|pnpm)/;
 
 interface Ancestor {
   readonly pid: number;
@@ -29,15 +31,34 @@ interface Ancestor {
   readonly handlesSigterm: boolean;
 }
 
-/** `packageScript` is the text of the script in package.json below which this process runs, or "". */
-export function waitingShellWarning(packageScript: string): string | null {
-  const shell = listAncestors().find((ancestor, index) => keepsSigterm(ancestor, index === 0, packageScript));
+/** `environment` has the variables with which a package manager describes itself and its script. */
+export function stopSignalWarning(environment: Readonly<Record<string, string | undefined>>): string | null {
+  const ancestors = listAncestors();
+  const packageScript = environment["npm_lifecycle_script"] ?? "";
+  const manager = nameImpatientManager(environment["npm_config_user_agent"] ?? "", environment["npm_command"]);
+  // The variables are inherited, also by a node that a test starts below "yarn test", and stops itself.
+  const starters = STARTS_NODE.test(packageScript)
+    ? ancestors
+    : ancestors.filter(({ argv }) => !SHELLS.includes(basename(argv[0] ?? ""))).slice(0, 1);
+  const starter = starters.find(({ argv }) => argv.slice(0, 2).some((word) => MANAGER.test(basename(word))));
+  if (manager !== null && starter !== undefined)
+    return (
+      `this node was started through ${manager} (process ${starter.pid}), which ends on SIGTERM without waiting for it. ` +
+      "A container then stops before the node has drained, and its running tasks are in doubt; " +
+      "to do: start node_modules/.bin/vouch directly"
+    );
+  const shell = ancestors.find((ancestor, index) => keepsSigterm(ancestor, index === 0, packageScript));
   if (shell === undefined) return null;
   return (
     `this node was started through a shell (${basename(shell.argv[0]!)}, process ${shell.pid}), which does not pass SIGTERM on. ` +
     "A stop of the shell or of its package manager does not drain the node, and leaves its running tasks in doubt; " +
     'to do: start the node directly, or with exec, as in "start": "exec vouch run …"'
   );
+}
+
+function nameImpatientManager(userAgent: string, command: string | undefined): string | null {
+  if (userAgent.startsWith("yarn/1.")) return "Yarn 1";
+  return userAgent.startsWith("pnpm/") && command === "exec" ? "pnpm exec" : null;
 }
 
 function keepsSigterm({ argv, handlesSigterm }: Ancestor, isParent: boolean, packageScript: string): boolean {

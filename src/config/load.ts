@@ -240,7 +240,9 @@ export function variableWarnings(table: OptionTable, environment: Sources["envir
   const namesakes = Object.entries(table).flatMap(([key, { flagOnly, type }]) => {
     const name = environmentName(key);
     const isNamesake = flagOnly === true && type.placeholder !== "" && COMMAND_VARIABLES.has(name);
-    return isNamesake && environment[name] ? `${name} is ignored: this command has only the flag --${flagName(key)}` : [];
+    return isNamesake && environment[name]
+      ? `${name} is ignored: this command has only the flag --${flagName(key)}`
+      : [];
   });
   return [...unknown, ...namesakes];
 }

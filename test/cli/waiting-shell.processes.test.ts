@@ -9,6 +9,12 @@ const RUN = "vouch run payments.ts --single-node --data-dir data --peer-listen 1
 const NPM_START = ["npm", "start", "--offline", "--no-update-notifier"];
 /** A program that starts a node without a shell, as a test or the demo does. */
 const SPAWNER = `node -e 'require("child_process").spawnSync("vouch", process.argv.slice(-7), { stdio: "inherit" })' --`;
+/** Starts the script as Yarn 1 does, which the gate cannot download. */
+const YARN_1 = `
+const { start } = require("./package.json").scripts;
+const env = { ...process.env, npm_config_user_agent: "yarn/1.22.22 npm/? node/v22", npm_lifecycle_script: start };
+require("child_process").spawnSync("/bin/sh", ["-c", start], { stdio: "inherit", env });`;
+const YARN_START = ["node", "yarn.cjs", "start"];
 
 /** Starts a node by `command`, stops it by its own process id, and counts its warnings. */
 async function warningsOf(command: readonly string[], start: string): Promise<number> {
@@ -23,19 +29,22 @@ async function warningsOf(command: readonly string[], start: string): Promise<nu
     project.write(name, `#!/bin/sh\n${text}\n`);
     chmodSync(project.path(name), 0o755);
   }
+  project.write("yarn.cjs", YARN_1);
   project.write("package.json", JSON.stringify({ scripts: { start } }));
   const env = { ...project.environment, PATH: `${project.path("bin")}:${process.env["PATH"]}` };
   const node = new Dev(Bun.spawn([...command], { cwd: project.folder, env, stdout: "ignore", stderr: "pipe" }));
   await node.next(" starts node ");
   process.kill(Number(project.lines("pids")[0]), "SIGKILL");
   await node.closed;
-  return node.log.match(/"warn".*through a shell.*with exec/g)?.length ?? 0;
+  return node.log.match(/"warn".*through (a shell.*with exec|Yarn 1.*vouch directly)/g)?.length ?? 0;
 }
 
 // After "; exit", also a `sh` that would replace itself with its last command has to wait.
 const STARTS: readonly [how: string, warnings: number, command: readonly string[], start?: string][] = [
   ["by a package script", 1, NPM_START, `${RUN}; exit`],
   ["by a package script with exec", 0, NPM_START, `exec ${RUN}`],
+  ["by Yarn 1, even with exec", 1, YARN_START, `exec ${RUN}`],
+  ["by a program that a script of Yarn 1 has started [long]", 0, YARN_START, "spawns; exit"],
   ["by sh -c", 1, ["sh", "-ec", `true && ${RUN} >&2; exit`]],
   ["by a bash that replaces itself", 0, ["bash", "-c", RUN]],
   ["by a package script through another program [long]", 1, NPM_START, `${SPAWNER} ${RUN}; exit`],

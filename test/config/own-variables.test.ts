@@ -45,7 +45,9 @@ test("one environment with the variables of all commands serves each of them", a
       (text) => `${name}: ${text}`,
     ),
   );
-  expect(answers.filter((text) => !/: VOUCH_(AT|LIMIT|SINCE|UNTIL) is ignored: this command has only/.test(text))).toEqual([]);
+  expect(
+    answers.filter((text) => !/: VOUCH_(AT|LIMIT|SINCE|UNTIL) is ignored: this command has only/.test(text)),
+  ).toEqual([]);
   expect(answers).toContain("trigger: VOUCH_AT is ignored: this command has only the flag --at");
 });
 

@@ -40,7 +40,8 @@ export class TopicCreations {
   }
 
   #waitsForBrokers({ problem }: TooFewReplicasError): boolean {
-    if (this.#endsAt === null) this.#options.log("warn", `${problem}; the node waits up to a minute for more brokers`, {});
+    if (this.#endsAt === null)
+      this.#options.log("warn", `${problem}; the node waits up to a minute for more brokers`, {});
     this.#endsAt ??= performance.now() + WAIT_MS;
     return performance.now() < this.#endsAt;
   }
