@@ -37,8 +37,8 @@ export function longWaitProblems(overview: TopicOverview, facts: CellFacts, cens
     const [why, repair] = DESCRIPTIONS[cause] ?? DOUBT;
     const time = durationText(Math.max(...same.map(({ forMs }) => forMs)));
     const withinMs = Math.min(...same.map((each) => each.withinMs));
-    // Without a check, a task in doubt is not retrying.
-    const areRetrying = cause !== "doubt";
+    // A task can be in doubt without a failed attempt, and is not retrying then.
+    const areRetrying = cause !== "doubt" && cause !== "check-unanswered";
     const lists = areRetrying ? "retrying" : [...new Set(same.map(({ list }) => list))].sort().join();
     return {
       level: "warning",

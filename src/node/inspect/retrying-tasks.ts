@@ -1,7 +1,7 @@
 /**
- * Finds the retrying tasks in this node's memory: those that have failed or are in doubt, and go on by themselves. A
- * retry counts while it runs too, or the count would waver. `node/delay/retrying-waits.ts` has those in
- * `<topic>.later`.
+ * Finds the retrying tasks in this node's memory: those of which an attempt has failed, and that go on by themselves.
+ * A doubt alone is no failure: after a rebalance, the first attempt may still run on another node. A retry counts
+ * while it runs too, or the count would waver. `node/delay/retrying-waits.ts` has those in `<topic>.later`.
  */
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import { isFinal, LocalTaskState } from "../../core/member/partition/task-life.ts";
@@ -36,6 +36,7 @@ export function retryingSince(finder: WaitFinder, partition: PartitionState, off
   const failedAt = waits.failedAt.get(offset);
   const doubt = doubts.get(offset);
   if ((failedAt === undefined && doubt === undefined) || offset < partition.committable) return null;
+  if (failedAt === undefined && !waits.wasTried(offset)) return null;
   const state = partition.stateOf(offset);
   if (state === LocalTaskState.absent || isFinal(state)) return null;
   if ((waits.snoozes.get(offset) ?? 0) > finder.now || finder.isDuplicate(partition, offset)) return null;

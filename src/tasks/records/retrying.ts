@@ -1,6 +1,6 @@
 /**
  * Whether a record of `<topic>.later` is that of a retrying task, and since when. A task is *retrying* from its first
- * failure, or from when it came into doubt, until it ends or snoozes. Only what operators see depends on this.
+ * failed attempt until it ends or snoozes. Only what operators see depends on this.
  */
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
@@ -27,9 +27,9 @@ export function inheritedRetryingSince(record: TaskRecord | null): number {
 /** For a task that moves to `<topic>.later`, and does not snooze. Returns undefined if it is not retrying. */
 export function computeRetryingSince(
   record: TaskRecord,
-  { failedAgoMs, reason }: EffectOf<"side-topic-write">,
+  { failedAgoMs, reason, attempts }: EffectOf<"side-topic-write">,
   nowMs: number,
 ): number | undefined {
-  if (failedAgoMs === undefined && !reasonMeansMayHaveRun(reason)) return undefined;
+  if (failedAgoMs === undefined && (attempts === 0 || !reasonMeansMayHaveRun(reason))) return undefined;
   return Math.min(nowMs - (failedAgoMs ?? 0), inheritedRetryingSince(record));
 }

@@ -93,7 +93,7 @@ export function retryingRows({ topicStatus, retrying }: NodeStatus): MetricRow[]
     return [
       gauge(
         "vouch_topic_retrying",
-        "Unfinished tasks that have failed or are in doubt, and go on by themselves",
+        "Unfinished tasks that have had a failed attempt, and go on by themselves",
         count,
         { topic },
       ),
