@@ -14,7 +14,7 @@ export default {
   onError: "retry",
   async execute({ payload }, { log, signal }) {
     log.info("paying " + payload);
-    console.log("by console");
+    console.log("by console".repeat(1_000));
     process.stdout.write("as winston does\\n");
     await Bun.sleep(50);
     signal.throwIfAborted();
@@ -46,6 +46,9 @@ test("on a full disk 20 tasks are paid, and the log resumes with the number of l
 
 test("with both outputs on a closed pipe, 20 tasks are paid", () =>
   payAll('mkfifo pipe; true <pipe & exec "$@" >pipe 2>&1'));
+
+test("with both outputs on a pipe that nobody reads, 20 tasks are paid", () =>
+  payAll('mkfifo pipe; exec "$@" 3<>pipe >pipe 2>&1'));
 
 needs(LINUX).test("with both outputs on a full disk, 20 tasks are paid", () => payAll('exec "$@" >/dev/full 2>&1'));
 

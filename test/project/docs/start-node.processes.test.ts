@@ -1,6 +1,5 @@
 /** The manual's program with `startNode`, as it is printed. */
 import { expect } from "bun:test";
-import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { Project, WAIT_MS } from "../../cli/dev/project.ts";
 import { LINUX, needs } from "../../support/needs.ts";
@@ -11,8 +10,14 @@ const ROOT = join(import.meta.dir, "../../..");
 const TASKS = 500;
 
 // A node's default logger ignores the errors of standard error by itself.
-for (const [stream, options] of Object.entries({ stdout: "", stderr: "logger: console," })) {
-  needs(LINUX).test(`the example of startNode parks no task when ${stream} is on a full disk`, async () => {
+const OUTPUTS = [
+  ["stdout is on a full disk", "process.stdout.write", "", ">/dev/full"],
+  ["stderr is on a full disk", "process.stderr.write", "logger: console,", ">/dev/full"],
+  ["nobody reads the pipe of console.log", "console.log", "logger: console,", "3<>pipe >pipe"],
+] as const;
+
+for (const [trouble, print, options, redirection] of OUTPUTS) {
+  needs(LINUX).test(`the example of startNode parks no task when ${trouble}`, async () => {
     await using project = new Project();
     const page = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
     const example = blocks(page, "ts").find((text) => text.includes("await startNode("))!;
@@ -25,7 +30,7 @@ for (const [stream, options] of Object.entries({ stdout: "", stderr: "logger: co
       export default {
         topic: "payments", onUnknown: "park", onError: "retry", startAt: "earliest",
         async execute({ id }, { signal }) {
-          process.${stream}.write("paying " + id + "\\n");
+          ${print}("paying " + id.padEnd(500) + "\\n");
           await Bun.sleep(5);
           appendFileSync("ends", (signal.aborted ? "aborted" : "paid") + "\\n");
         },
@@ -38,9 +43,8 @@ for (const [stream, options] of Object.entries({ stdout: "", stderr: "logger: co
       VOUCH_SINGLE_NODE: "true",
       VOUCH_PEER_LISTEN: "127.0.0.1:0",
     };
-    const full = openSync("/dev/full", "w");
-    const node = Bun.spawn([process.execPath, "main.ts"], { cwd: project.folder, env, stdio: ["ignore", full, full] });
-    closeSync(full);
+    const shell = `mkfifo pipe; exec "$0" main.ts ${redirection} 2>&1`;
+    const node = Bun.spawn(["sh", "-c", shell, process.execPath], { cwd: project.folder, env });
     const hasEnded = (): boolean => project.lines("ends").length === TASKS || node.exitCode !== null;
     await waitUntil("the end of all tasks", hasEnded, WAIT_MS);
     expect(project.lines("ends").filter((end) => end === "paid").length).toBe(TASKS);

@@ -91,12 +91,9 @@ export function retryingRows({ topicStatus, retrying }: NodeStatus): MetricRow[]
     const count = shares.reduce((sum, share) => sum + share.count!, 0);
     const seconds = Math.max(0, ...shares.map(({ oldestMs }) => oldestMs)) / 1_000;
     return [
-      gauge(
-        "vouch_topic_retrying",
-        "Unfinished tasks that have had a failed attempt, and go on by themselves",
-        count,
-        { topic },
-      ),
+      gauge("vouch_topic_retrying", "Unfinished tasks that have had a failed attempt, and go on by themselves", count, {
+        topic,
+      }),
       gauge(
         "vouch_topic_retrying_oldest_seconds",
         "How long ago the oldest retrying task first failed; 0 if there is none",
