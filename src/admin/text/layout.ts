@@ -52,6 +52,11 @@ function cutMiddle(text: string, width: number): string {
   return `${text.slice(0, head)}…${text.slice(text.length - (width - 1 - head))}`;
 }
 
+/** A suggested command with a quoted word. A line break in that word would change it. */
+const QUOTED_COMMAND = /`vouch [^`']*'[^']*'(?:\\.|'[^']*'|[^`'\\])*`/g;
+/** Stands for the spaces of such a command. An escaped text has no control character. */
+const KEPT_SPACE = "\0";
+
 /** Breaks a text into lines, and escapes control characters. Repeated spaces stay, because a task id can have them. */
 export function wrap(text: string, width: number, indent = "  "): string {
   const lead = /^ */.exec(text)?.[0] ?? "";
@@ -65,9 +70,10 @@ export function wrap(text: string, width: number, indent = "  "): string {
   };
   for (let word of escapeText(text)
     .trim()
+    .replace(QUOTED_COMMAND, (command) => command.replaceAll(" ", KEPT_SPACE))
     .split(/(?<! ) /)) {
     if (!empty && line.length + 1 + word.length > width) next();
-    while (line.length + word.length > width && empty) {
+    while (line.length + word.length > width && empty && !word.includes(KEPT_SPACE)) {
       const room = Math.max(1, width - line.length);
       line += word.slice(0, room);
       word = word.slice(room);
@@ -77,7 +83,7 @@ export function wrap(text: string, width: number, indent = "  "): string {
     empty = false;
   }
   lines.push(line);
-  return lines.join("\n");
+  return lines.join("\n").replaceAll(KEPT_SPACE, " ");
 }
 
 export function countText(count: number): string {

@@ -5,7 +5,7 @@ import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import type { Acl } from "../../backends/task-log/acls.ts";
 import { MIN_IN_SYNC_USUAL, REPLICAS_USUAL } from "../../backends/task-log/replication.ts";
-import { flagWith, shellWord } from "../operate/next-command.ts";
+import { flagWith, shellWord } from "../../util/shell.ts";
 
 const REPLICAS = "replication.factor";
 const SERVER = '--bootstrap-server "$BOOTSTRAP" "$@"';

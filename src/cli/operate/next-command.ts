@@ -1,7 +1,7 @@
-/** Builds the follow-up commands that our output suggests, quoted so that any task id stays one argument in a shell. */
+/** Builds the follow-up commands that our output suggests. */
 import { flagName, type OptionTable } from "../../config/option.ts";
 import { splitLogin } from "../../admin/requests/node-request.ts";
-import { escapeText } from "../../util/escape.ts";
+import { commandText } from "../../util/shell.ts";
 import { askOptions } from "./cell-client.ts";
 import { beforeDashes } from "../../config/flags.ts";
 
@@ -25,12 +25,7 @@ export function nextCommands(argv: readonly string[]): NextCommand {
         CONNECTION_FLAGS.has(word.split("=")[0]!) || CONNECTION_FLAGS.get(before[index - 1] ?? "") === "has a value",
     )
     .map(withoutLogin);
-  return (name, positionals, flags = []) => {
-    const words = positionals.some((word) => word.startsWith("-"))
-      ? [...flags, ...connectionFlags, "--", ...positionals]
-      : [...positionals, ...flags, ...connectionFlags];
-    return ["vouch", name, ...words.map(shellWord)].join(" ");
-  };
+  return (name, positionals, flags = []) => commandText(name, positionals, [...flags, ...connectionFlags]);
 }
 
 /** Removes the user and password from a URL, because output ends up in tickets and logs. */
@@ -38,17 +33,4 @@ function withoutLogin(word: string): string {
   const flag = word.startsWith("--node=") ? "--node=" : "";
   const value = word.slice(flag.length);
   return URL.canParse(value) ? flag + splitLogin(value).url : word;
-}
-
-/** A flag and its value as arguments. A value that begins with a dash could be taken for a flag. */
-export function flagWith(flag: string, value: string): readonly string[] {
-  return value.startsWith("-") ? [`${flag}=${value}`] : [flag, value];
-}
-
-/** Quotes a word for a shell if it needs that. A word with control characters gets the form `$'\x0a'`. */
-export function shellWord(word: string): string {
-  if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(word)) return word;
-  if (escapeText(word) === word) return `'${word.replaceAll("'", String.raw`'\''`)}'`;
-  const bytes = Buffer.from(word).toString("latin1");
-  return `$'${bytes.replace(/[^\w .:-]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`)}'`;
 }

@@ -20,6 +20,7 @@ import { LineError } from "../../util/files/text-file.ts";
 import { isFooter, isMissingValue, isRuledLine, joinsRows } from "./csv-artifacts.ts";
 import { type CsvRow, CsvRows } from "./csv-rows.ts";
 import { type FieldNames, findName, formatNames, quoted } from "./task-object.ts";
+import { shellWord } from "../../util/shell.ts";
 
 export interface CsvOptions extends FieldNames {
   /** The columns that are numbers. All others are texts. */
@@ -183,7 +184,7 @@ export class CsvTable {
     });
     if (this.#isFirst && numbers.length === 0) {
       const numeric = names.filter((name, index) => name !== idField && JSON_NUMBER.test(cells[index]!));
-      if (numeric.length > 0) warn(`all cells are sent as texts; for numbers, give --numbers ${numeric.join(",")}`);
+      if (numeric.length > 0) warn(`all cells are sent as texts; for numbers, give --numbers ${shellWord(numeric.join(","))}`);
     }
     this.#isFirst = false;
     return `{${members.join(",")}}`;

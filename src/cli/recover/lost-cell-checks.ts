@@ -9,6 +9,7 @@ import { ConfigurationError } from "../../util/errors.ts";
 import { listDuePartitions, parseCommit } from "./commits.ts";
 import type { LostCellFacts } from "./facts.ts";
 import { otherJournalRefusal, refusal, Runbook } from "./refusal.ts";
+import { shellWord } from "../../util/shell.ts";
 
 const EPOCH_ZERO_MS = Date.UTC(2026, 0, 1);
 /** Leaves room for a million elections. */
@@ -125,7 +126,7 @@ function refuseStaleCommits({ config, tasks, topics, journal }: LostCellFacts): 
     if (generations.some((generation) => generation <= (journal.generations.get(topic) ?? 1)))
       throw refusal(
         `topic ${topic} was created again, and group ${config.kafkaGroupId} has offsets of the earlier topic in it. ` +
-          `Delete them (kafka-consumer-groups.sh --delete-offsets --group ${config.kafkaGroupId} --topic ${topic}) ` +
+          `Delete them (kafka-consumer-groups.sh --delete-offsets --group ${shellWord(config.kafkaGroupId)} --topic ${topic}) ` +
           `and repeat the command, which puts the topic's tasks in doubt`,
       );
   }

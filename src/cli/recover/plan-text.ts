@@ -8,6 +8,7 @@ import type { Renewal, TopicsPlan } from "./plan-topics.ts";
 import type { Plan } from "./plan.ts";
 import { Runbook } from "./refusal.ts";
 import { describeMissing, describeSideTopics, type SideTopic } from "./side-topic-losses.ts";
+import { shellWord } from "../../util/shell.ts";
 
 const MAY_BE_MIRROR =
   "The journal does not show whether this is the cell's own Kafka cluster. If it is a mirror, DO NOT GO ON: its offsets " +
@@ -40,7 +41,7 @@ function describeRenewal(
     skipped > 0 && `It skips ${counted(skipped, "record")} before the group's offsets.`,
     count > 0 &&
       "If the topic was restored from a backup, its tasks without a remembered id would RUN AGAIN. Then first set the " +
-        `offsets past them: kafka-consumer-groups.sh --reset-offsets --group ${group} --topic ${topic}`,
+        `offsets past them: kafka-consumer-groups.sh --reset-offsets --group ${shellWord(group)} --topic ${topic}`,
     "The cell keeps the task ids of all topics. Tasks that still waited in the old topic are gone with it.",
     ...describeSideTopics(facts, topic),
     hasCancels &&

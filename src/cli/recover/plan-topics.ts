@@ -17,6 +17,7 @@ import { FAILED_CALLS_SUFFIX } from "../../tasks/loading/on-failed.ts";
 import { buildRemoval, carryOver, listDuePartitions, parseCommit } from "./commits.ts";
 import type { KeptCellFacts, TopicFacts } from "./facts.ts";
 import { otherJournalRefusal, refusal } from "./refusal.ts";
+import { shellWord } from "../../util/shell.ts";
 
 export interface TopicsPlan {
   readonly kind: "topics";
@@ -136,6 +137,6 @@ function staleCommitRefusal(topic: string, group: string): Error {
   return refusal(
     `a node has committed in the new topic ${topic} before it noticed the change, and may have run some of its tasks. ` +
       `Those without an id would run again. Set the group's offsets to where the cell should begin ` +
-      `(kafka-consumer-groups.sh --reset-offsets --group ${group} --topic ${topic}), and repeat the command`,
+      `(kafka-consumer-groups.sh --reset-offsets --group ${shellWord(group)} --topic ${topic}), and repeat the command`,
   );
 }

@@ -9,6 +9,7 @@ import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { Assignment } from "../../backends/task-log/task-log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+import { shellWord } from "../../util/shell.ts";
 
 export class TopicIdentity {
   readonly #coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">;
@@ -121,6 +122,6 @@ export function replacedText(topic: string, groupId: string, what: string): stri
     `topic ${topic} was deleted and created again (${what}): what this cell knows about its offsets is outdated. ` +
     `To work on the new topic, ${RECOVER_ADVICE}. If the cell moved to another Kafka cluster, copy its whole journal ` +
     `there instead. Only to forget the task ids of all topics: stop all nodes, set the group's offsets to where to begin ` +
-    `(kafka-consumer-groups.sh --reset-offsets --group ${groupId} --topic ${topic}), and start them with a higher --dedup-epoch`
+    `(kafka-consumer-groups.sh --reset-offsets --group ${shellWord(groupId)} --topic ${topic}), and start them with a higher --dedup-epoch`
   );
 }

@@ -12,6 +12,11 @@ test("lines are wrapped at spaces, and inside a word only if it is longer than a
   expect(long.replace(/\s/g, "")).toBe(`n1:${"x".repeat(300)}and${"yz".repeat(60)}`);
 });
 
+test("a command with a quoted word stays on one line", () => {
+  const command = "`vouch task 'Smith & `Sons`'\\''s shop'`";
+  expect(wrap(`see ${command}, and it's done`, 16)).toBe(`see\n  ${command},\n  and it's done`);
+});
+
 test("ages have a readable unit, and long counts are rounded", () => {
   expect([0, 400, 99_900, 150_000, 7_200_000].map(ageText)).toEqual(["0.0 s", "0.4 s", "99.9 s", "3 min", "2 h"]);
   expect([7, 99_999_999, 123_456_789, 4.2e15].map(countText)).toEqual(["7", "99999999", "123.5M", "4200000.0G"]);

@@ -3,6 +3,7 @@
  * the present. So the time between two deploys can be selected exactly, although a bar has five minutes.
  */
 import { STEP_MS, type Throughput } from "../../api/throughput.ts";
+import { commandText } from "../../../util/shell.ts";
 
 export interface Period {
   readonly sinceMs: number;
@@ -96,7 +97,6 @@ export function wholeBars({ sinceMs, untilMs }: Period): Period {
 /** `node`: the URL of the dashboard. `flag`: what a topic without a check needs; "" for none. */
 export function replayCommand(topic: string, period: Period, { node, flag }: { node: string; flag: string }): string {
   const time = (ms: number): string => new Date(ms).toISOString().replace(".000Z", "Z");
-  const quoted = (word: string): string => (/^[\w.:/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-  const words = [topic, "--since", time(period.sinceMs), "--until", time(period.untilMs), flag, "--node", node];
-  return `vouch replay ${words.filter(Boolean).map(quoted).join(" ")} --dry-run`;
+  const times = ["--since", time(period.sinceMs), "--until", time(period.untilMs)];
+  return commandText("replay", [topic], [...times, flag, "--node", node, "--dry-run"].filter(Boolean));
 }

@@ -27,6 +27,7 @@ import { isBusy, isNonRetriable, isGroupUsedByOthers, isAccessDenied, withCode }
 import { NO_OWNERSHIP } from "./group/sticky-assigner.ts";
 import { sessionAdvice } from "./session-advice.ts";
 import { OTHER_GROUP_WARNING } from "../../../util/group-warning.ts";
+import { shellWord } from "../../../util/shell.ts";
 
 const BACKOFF_MIN_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
@@ -264,7 +265,7 @@ export function groupInUseText(groupId: string): string {
   return (
     `group ${groupId} is in use by another cell or another program, and ` +
     `two cells in one group would take each other's tasks: give this cell a group of its own (--kafka-group-id), or ` +
-    `stop the other (kafka-consumer-groups.sh --describe --group ${groupId} --members shows who it is). ` +
+    `stop the other (kafka-consumer-groups.sh --describe --group ${shellWord(groupId)} --members shows who it is). ` +
     OTHER_GROUP_WARNING
   );
 }

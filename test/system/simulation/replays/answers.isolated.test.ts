@@ -40,8 +40,21 @@ test.each([{ didNotHappen: true }, { again: true }])("a repeat with %j advises i
     const { text } = await shop.replay(period);
     expect(text).toStartWith("1 ran in an earlier replay");
     expect(text).not.toContain("--until");
-    await shop.replay({ ids: [/name the ids of the replays, such as (\S+)/.exec(text)![1]!], ...word });
+    await shop.replay({ ids: [/name the ids of the replays, such as '(\S+)'/.exec(text)![1]!], ...word });
     expect(shop.paid).toEqual(["pay"]);
+  });
+});
+
+test.each([
+  ["Smith & Sons", "vouch task 'Smith & Sons~vouch-replay-1'"],
+  ["$(date) it's", String.raw`vouch task '$(date) it'\''s~vouch-replay-1'`],
+  ["-7", "vouch task -- '-7~vouch-replay-1'"],
+])("after a failed replay of %s, the next one prints a command that a shell can take", (id, command) => {
+  inShop({}, async (shop) => {
+    await shop.badDeploy(() => shop.send([id]));
+    shop.before = () => Promise.reject(new FailedForGood("declined"));
+    await shop.replay({ ids: [id] });
+    expect((await shop.replay({ ids: [id] })).tasks[0]!.text).toContain(`see \`${command}\``);
   });
 });
 

@@ -7,6 +7,7 @@ import { describeError, RecordRefusedError, TO_DO, TopicRefusedError, VouchError
 import { formatAcl } from "../../acls.ts";
 import { errorCodes, mayLackTopic } from "../../error-codes.ts";
 import type { CommitOutcome } from "../../task-log.ts";
+import { shellWord } from "../../../../util/shell.ts";
 
 /** Makes a predicate that matches any of these Kafka error types or kafkajs error names. */
 export function withCode(...known: readonly string[]): (thrown: unknown) => boolean {
@@ -109,7 +110,7 @@ export const isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
 
 /** Not `kafka-topics.sh`, which gives a topic one replica unless the brokers or its flags ask for more. */
 export function createCommand(topic: string, brokers: string = "BROKER"): string {
-  return `vouch produce ${topic} --count 0 --kafka-brokers ${brokers}`;
+  return `vouch produce ${topic} --count 0 --kafka-brokers ${shellWord(brokers)}`;
 }
 
 function writeAdvice(topic: string, thrown: unknown): string {

@@ -42,6 +42,7 @@ import { EARLIEST, LATEST, listEnds, listOffsets } from "../client/kafkajs-hooks
 import { requestEpochEnd, offersEpochEnds } from "../client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
 import type { FetchSink } from "./fetch-sink.ts";
+import { shellWord } from "../../../../util/shell.ts";
 
 const STALE_METADATA_PAUSE_MS = 100;
 /** One response can take seconds to decompress, so the event loop gets to run this often in between. */
@@ -375,7 +376,7 @@ export class PartitionFetcher {
   #setOffsetText(topic: string, partition: number, where: string): string {
     return (
       `stop all nodes, set the group's offset ${where} (kafka-consumer-groups.sh --reset-offsets --group ` +
-      `${this.#options.groupId} --topic ${topic}:${partition})`
+      `${shellWord(this.#options.groupId)} --topic ${topic}:${partition})`
     );
   }
 }

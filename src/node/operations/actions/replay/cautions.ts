@@ -1,8 +1,8 @@
 /** What the answer of a replay says about the action as a whole: where it can do harm, and what it has not done. */
 import type { TaskType } from "../../../../tasks/definition/task-type.ts";
 import { counted } from "../../../../admin/text/words.ts";
-import { idText } from "../../../../util/escape.ts";
 import type { ReplayRequest } from "./successes.ts";
+import { shellWord } from "../../../../util/shell.ts";
 
 const CHECK_FIRST =
   "each runs only if the topic's check finds no effect of it. The dry run has not asked the check, " +
@@ -41,7 +41,7 @@ export function listCautions(type: TaskType, request: ReplayRequest, facts: Repl
 
 /** A period up to now has the earlier replays themselves. Without the check, it would repeat good tasks too. */
 function describeRepeat({ ids, again, didNotHappen }: ReplayRequest, replayId: string, nowMs: number): string {
-  const byId = `name the ids of the replays, such as ${idText(replayId)} (\`vouch history\` has all)`;
+  const byId = `name the ids of the replays, such as ${shellWord(replayId)} (\`vouch history\` has all)`;
   if (again === true || didNotHappen === true)
     return `a repeated replay counts once. If the fix was not on all nodes then, ${byId}`;
   const remedy = ids === undefined ? `repeat with --until ${new Date(nowMs).toISOString()}` : byId;

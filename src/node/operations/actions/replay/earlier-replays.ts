@@ -9,6 +9,7 @@ import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
 import { deriveReplayState, type ReplayState } from "./replay-state.ts";
+import { commandText } from "../../../../util/shell.ts";
 
 interface Followed {
   readonly name: string;
@@ -27,7 +28,7 @@ const POLL_MS = 250;
 const UNFINISHED = "another command has asked for its replay, which has not ended";
 
 export function describeFailure(replayId: string): string {
-  return `its replay has failed, or nobody can say whether it ran: see \`vouch task ${idText(replayId)}\`, and rerun or close that id`;
+  return `its replay has failed, or nobody can say whether it ran: see \`${commandText("task", [replayId])}\`, and rerun or close that id`;
 }
 
 export const TAKEN_BACK = "its replay was taken back";
