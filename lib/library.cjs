@@ -4062,12 +4062,25 @@ var init_error_codes = __esm(() => {
   init_values();
 });
 
+// src/util/shell.ts
+function shellWord(word) {
+  if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(word))
+    return word;
+  if (escapeText(word) === word)
+    return `'${word.replaceAll("'", String.raw`'\''`)}'`;
+  const bytes = Array.from(new TextEncoder().encode(word), (byte) => String.fromCharCode(byte)).join("");
+  return `$'${bytes.replace(/[^\w .:-]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`)}'`;
+}
+var init_shell = __esm(() => {
+  init_escape();
+});
+
 // src/backends/task-log/kafka/client/kafka-errors.ts
 function withCode(...known) {
   return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
 }
 function createCommand(topic, brokers = "BROKER") {
-  return `vouch produce ${topic} --count 0 --kafka-brokers ${brokers}`;
+  return `vouch produce ${topic} --count 0 --kafka-brokers ${shellWord(brokers)}`;
 }
 function writeAdvice(topic, thrown) {
   const has = (...codes) => withCode(...codes)(thrown);
@@ -4107,6 +4120,7 @@ var init_kafka_errors = __esm(() => {
   init_errors();
   init_acls();
   init_error_codes();
+  init_shell();
   ACCESS_DENIED_CODES = [
     "CLUSTER_AUTHORIZATION_FAILED",
     "GROUP_AUTHORIZATION_FAILED",

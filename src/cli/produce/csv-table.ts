@@ -184,7 +184,8 @@ export class CsvTable {
     });
     if (this.#isFirst && numbers.length === 0) {
       const numeric = names.filter((name, index) => name !== idField && JSON_NUMBER.test(cells[index]!));
-      if (numeric.length > 0) warn(`all cells are sent as texts; for numbers, give --numbers ${shellWord(numeric.join(","))}`);
+      if (numeric.length > 0)
+        warn(`all cells are sent as texts; for numbers, give --numbers ${shellWord(numeric.join(","))}`);
     }
     this.#isFirst = false;
     return `{${members.join(",")}}`;

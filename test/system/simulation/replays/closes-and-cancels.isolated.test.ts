@@ -168,6 +168,26 @@ describe.each(SHOPS)("%s", (_, plan, word, forgets) => {
   });
 });
 
+test.each(["readable", "hashed"] as const)(
+  "a forced cancel finds 4 forgotten %s ids, and no period pays them",
+  (journalIds) => {
+    inShop({ config: { journalIds, remember: 100 } }, async (shop) => {
+      const byHand = idsOf("by-hand", 4);
+      const period = await shop.badDeploy(() => shop.send([...byHand, "unpaid"]));
+      await shop.forget();
+      expect((await shop.client.status(FIRST_TOPIC, "by-hand-0")).state).toBe("unknown");
+      for (const _ of ["first", "repeated"]) {
+        const texts = textsOf(await shop.act({ action: "cancel", ids: [...byHand, "typo"], force: true }));
+        for (const id of byHand) expect(texts[id]).toBe("not-open: it has ended; a replay of its period leaves it out");
+        expect(texts["typo"]).toEndWith("the cell remembers no other");
+      }
+      expect((await shop.replay(period)).text).toContain("4 tasks are left out as cancelled with --force");
+      expect(shop.paid).toEqual(["unpaid"]);
+      expect((await shop.replay({ ids: ["by-hand-2"] })).outcomes).toEqual({ executed: 1 });
+    });
+  },
+);
+
 test("closeDead marks the parked replay of its task, and without closeDead a rerun runs a failed replay", () => {
   inShop({}, async (shop) => {
     const period = await shop.badDeploy(() => shop.send(["leaves", "only stopped"]));

@@ -113,7 +113,9 @@ export class Successes {
     const rowsOf = (name: string): Row[] => index.storedIdsOf(name).flatMap((id) => rows.get(id)!);
     const atPositions = new Map<string, Row | undefined>();
     for (const name of names) if (!rowsOf(name).some(isSuccess)) atPositions.set(name, await this.#atPosition(name));
-    const unknown = names.filter((name) => rowsOf(name).length === 0 && atPositions.get(name) === undefined);
+    // A late cancel can be all that the index has of a forgotten id.
+    const isForgotten = (name: string): boolean => rowsOf(name).every(({ decision }) => decision?.isForced === true);
+    const unknown = names.filter((name) => isForgotten(name) && atPositions.get(name) === undefined);
     await this.#journal.searchBack(
       rows,
       unknown.flatMap((name) => index.storedIdsOf(name)),
@@ -131,12 +133,6 @@ export class Successes {
       else found.set(this.#idOf(row), { name, id: this.#idOf(row), row });
     }
     return { found: [...found.values()].sort((a, b) => a.row.journalOffset - b.row.journalOffset), missing };
-  }
-
-  /** Returns undefined at once unless `name` is a position, or the id that is made from one. */
-  async atPosition(name: string): Promise<Success | undefined> {
-    const row = await this.#atPosition(name);
-    return row && { name, id: this.#idOf(row), row };
   }
 
   /** The row of a task without an id is in no index. */
