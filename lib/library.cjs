@@ -8502,7 +8502,7 @@ function definitionViolations(value) {
       found.push(...shapeViolations2(key, given));
   }
   if (!ON_UNKNOWN.includes(definition["onUnknown"])) {
-    found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default");
+    found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default" + (definition["check"] === undefined && definition["onError"] === undefined ? '. Beside "park" or "drop", write a check or onError too' : ""));
   }
   for (const [key, words] of Object.entries(CHOICES))
     found.push(...choiceViolations(key, definition[key], words));
