@@ -13,7 +13,7 @@ import { ConfigurationError, TaskModuleError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import { refuseUnnamedCell } from "./cell-name.ts";
-import { collisionViolations } from "../topics/name-collisions.ts";
+import { collisionViolations } from "./name-collisions.ts";
 import { openTaskLog } from "./backends.ts";
 import { FILE_FOLLOWERS } from "./node.ts";
 

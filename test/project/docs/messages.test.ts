@@ -24,7 +24,7 @@ const FROM_A_CELL = {
 } as const;
 
 const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
-  "test/node/start-guards/cell-name.servers.test.ts": ["is ZOOKEEPER_CONNECT (--zookeeper) missing? "],
+  "test/node/lifecycle/cell-name.servers.test.ts": ["is ZOOKEEPER_CONNECT (--zookeeper) missing? "],
   "test/cli/bad-peers.processes.test.ts": [
     ": can it reach this node's --peer-listen, or its --advertise-host?",
     " cannot be reached: ",

@@ -5,7 +5,7 @@
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { DerivedConfig } from "../../config/relations.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
-import { sideTopicNames } from "./side-topics.ts";
+import { sideTopicNames } from "../topics/side-topics.ts";
 
 export function collisionViolations(config: DerivedConfig, tasks: readonly TaskType[]): string[] {
   if (config.kafkaBrokers.length === 0) return [];

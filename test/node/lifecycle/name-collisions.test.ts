@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { nodeConfig } from "../../../src/config/node-config.ts";
-import { collisionViolations } from "../../../src/node/topics/name-collisions.ts";
+import { collisionViolations } from "../../../src/node/lifecycle/name-collisions.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
