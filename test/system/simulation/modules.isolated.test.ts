@@ -23,6 +23,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/load.ts": "reads arguments, environment and files",
   "src/config/start-config.ts": "refuses options before a node starts",
   "src/node/lifecycle/preflight.ts": "refuses options and definitions before a node starts",
+  "src/node/lifecycle/name-collisions.ts": "refuses topic names before a node starts",
   "src/config/flags.ts": "reads arguments",
   "src/config/env-files.ts": "reads files into the environment",
   "src/config/dotenv-differences.ts": "warns about those files",

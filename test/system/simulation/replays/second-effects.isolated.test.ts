@@ -203,7 +203,7 @@ test("a replay that dies is listed, causes no refund, and can be rerun", () => {
     const period = await shop.badDeploy(() => shop.send(["pay"]));
     shop.before = () => Promise.reject(new FailedForGood("no such account"));
     for (let i = 0; i < 2; i++)
-      expect(textsOf(await shop.replay(period))["pay"]).toMatch(/^failed: .*vouch task pay~vouch-replay-1/);
+      expect(textsOf(await shop.replay(period))["pay"]).toMatch(/^failed: .*vouch task 'pay~vouch-replay-1'/);
     expect([await shop.failed(), shop.refunds]).toEqual([["1 dead"], []]);
     shop.before = () => {};
     expect((await shop.act({ action: "rerun", all: true })).outcomes).toEqual({ executed: 1 });
