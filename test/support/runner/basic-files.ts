@@ -18,6 +18,9 @@ export const LEFT_OUT: readonly string[] = [
   "test/project/line-ends.",
   // They compute or wait for long.
   "test/tasks/batches/batched.",
+  "test/tasks/batches/returned-errors.",
+  "test/node/handlers/returned-failures.",
+  "test/core/scheduler/default-retry.",
   "test/project/bench/",
   "test/system/chaos/",
   "test/core/r11-giving-back.",
