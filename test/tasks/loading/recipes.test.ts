@@ -38,7 +38,7 @@ function avroLong(value: bigint): number[] {
   }
 }
 
-const registry = { state: "up" as "up" | "busy", asked: 0 };
+const registry = { state: "up" as "up" | "busy" | "unrouted", asked: 0 };
 
 function serveRegistry(port: number): Bun.Server<undefined> {
   return Bun.serve({
@@ -48,7 +48,10 @@ function serveRegistry(port: number): Bun.Server<undefined> {
       registry.asked++;
       const headers = { "content-type": "application/vnd.schemaregistry.v1+json" };
       if (registry.state === "busy") return new Response("<html>Bad Gateway</html>", { status: 502 });
-      if (/\/schemas\/ids\/[12]$/.test(url)) return Response.json({ schema: JSON.stringify(SHIPMENT) }, { headers });
+      if (registry.state === "unrouted") return new Response("404 page not found", { status: 404 });
+      if (url.endsWith("/8"))
+        return Response.json({ error_code: 40403, message: "Schema 8 not found" }, { status: 404, headers });
+      if (/\/schemas\/ids\/[123]$/.test(url)) return Response.json({ schema: JSON.stringify(SHIPMENT) }, { headers });
       return Response.json({ error_code: 40403, message: "Schema not found" }, { status: 404, headers });
     },
   });
@@ -232,6 +235,23 @@ test.concurrent("a task waits while its schema registry is down, and is dead onl
     expect.stringContaining("magic byte"),
     expect.stringContaining("truncated buffer"),
   ]);
+});
+
+test("100 tasks wait while a gateway answers 404 for 5 s, and only the registry's own 404 is final", async () => {
+  const body = [6, ...Buffer.from("ann"), 2, ...avroLong(1n), ...avroLong(3n)];
+  const shipment = (id: string, schema: number) => ({ headers: { "task-id": id }, value: wireFormat(schema, body) });
+  const ran = () => Object.keys(handledIn("shipments")).filter((id) => id.startsWith("late-"));
+  const deadBefore = await errorsIn(cell, "shipments.dead");
+  const dead = async () => (await errorsIn(cell, "shipments.dead")).filter((error) => !deadBefore.includes(error));
+  const askedBefore = registry.asked;
+  registry.state = "unrouted";
+  await cell.produce("shipments", Array.from({ length: 100 }, (_, i) => shipment(`late-${i}`, 3)));
+  await Promise.all([Bun.sleep(5_000), until(() => registry.asked > askedBefore)]);
+  expect([ran(), await dead()]).toEqual([[], []]);
+  registry.state = "up";
+  await cell.produce("shipments", [shipment("numbered", 8)]);
+  await until(async () => ran().length === 100 && (await dead()).length > 0, { everyMs: 25 });
+  expect(await dead()).toEqual([expect.stringContaining("Schema 8 not found")]);
 });
 
 test("the recipes have no type errors [long]", async () => {
