@@ -58,7 +58,7 @@ export interface ListedTask {
 export interface ListPage {
   readonly tasks: readonly ListedTask[];
   readonly next: string | null;
-  /** How far this page and those before it have looked, such as "back to 2026-12-23 21:40:00 UTC". */
+  /** How far this page and those before it have looked, such as "back to 2026-12-23 21:40:00.000 UTC". */
   readonly searched: string;
   /** Why tasks may be missing. The key is public JSON, so it keeps its name. */
   readonly troubles: readonly string[];

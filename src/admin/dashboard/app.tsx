@@ -21,6 +21,7 @@ import { OverviewView } from "./views/overview.tsx";
 import { SendView } from "./views/send.tsx";
 import { TaskView } from "./views/task.tsx";
 import { TopicView } from "./views/topic.tsx";
+import { wholeSecond } from "./format.ts";
 
 const VIEWS: Readonly<Record<ViewName, FunctionComponent<ViewProps>>> = {
   "": OverviewView,
@@ -79,7 +80,7 @@ export function App(): VNode {
         )}
       </Main>
       <footer>
-        {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> · <Clock at={overview.at} />
+        {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> · <Clock at={wholeSecond(overview.at)} />
       </footer>
       {proposal !== null && (
         <ActionDialog

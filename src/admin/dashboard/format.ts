@@ -44,12 +44,18 @@ export function relativeTime(at: string, nowMs: number): string {
   return ms > 0 ? `${whole} ago` : `in ${whole}`;
 }
 
-/** In the browser's time zone, with the date unless it is today's. */
+/** In the browser's time zone, with the date unless it is today's. Like `timeText`, it cuts off no milliseconds. */
 export function clockTime(at: string, nowMs: number): string {
   const date = new Date(at);
-  const time = date.toLocaleTimeString("en-GB");
+  const fraction = date.getMilliseconds() === 0 ? "" : `.${String(date.getMilliseconds()).padStart(3, "0")}`;
+  const time = date.toLocaleTimeString("en-GB") + fraction;
   if (date.toDateString() === new Date(nowMs).toDateString()) return time;
   return `${date.toLocaleDateString("en-GB", { dateStyle: "medium" })}, ${time}`;
+}
+
+/** For a time that belongs to no task, and is never the bound of a period. */
+export function wholeSecond(at: string): string {
+  return at.replace(/\.\d+Z$/, "Z");
 }
 
 /** The name of the zone in which the dashboard shows all times, such as "Europe/Berlin". */
@@ -57,7 +63,7 @@ export function zoneName(): string {
   return new Intl.DateTimeFormat().resolvedOptions().timeZone;
 }
 
-/** A quoted text, or a time as `timeText` and `exactTimeText` write it. */
+/** A quoted text, or a time as `timeText` writes it. A node of 0.10.0 leaves out the milliseconds. */
 const QUOTED_OR_TIME = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{3})?) UTC/g;
 
 /** Writes the times in a sentence of Vouch as `clockTime` does. What it quotes, such as an error, is a user's text. */

@@ -4,7 +4,7 @@
  */
 import type { VNode } from "preact";
 import type { Overview } from "../api/overview.ts";
-import { count, typedId, zoneName } from "./format.ts";
+import { count, typedId, zoneName, wholeSecond } from "./format.ts";
 import { readField, submitTo, VERBATIM } from "./forms.ts";
 import { storedToken } from "./node/stored.ts";
 import { Notice } from "./parts/layout.tsx";
@@ -82,7 +82,7 @@ export function NodeLost({ overview: { nodeId, nodes, at }, errorText, route }: 
         <b>
           Lost contact with <Text of={nodeId} />
         </b>
-        : <Text of={errorText} />. What you see is from <Clock at={at} />. The page keeps trying.
+        : <Text of={errorText} />. What you see is from <Clock at={wholeSecond(at)} />. The page keeps trying.
       </p>
       {others.length > 0 && (
         <p class="others">

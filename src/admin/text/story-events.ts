@@ -19,7 +19,7 @@ type SentTasks = Pick<TaskStory, "followUpStates" | "hasMoreFollowUps">;
 /** The end of a tick's id is its due time. */
 const TICK_TIME = /:(\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/;
 const DUE_EVENT = /^(due$|was due$|attempt \d+ of \d+, next on )/;
-const MOVE_DUE_TIME = /(?<=^later[^"]*, to wait until it is due) at [\d :-]+ UTC/;
+const MOVE_DUE_TIME = /(?<=^later[^"]*, to wait until it is due) at [\d :.-]+ UTC/;
 
 export function buildStoryEvents({ timeline, records, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
   // A replay always begins with its check, so that shows no doubt.

@@ -7,7 +7,7 @@ import type { DecisionAction } from "../../core/protocol/decisions.ts";
 import { NO_RUNS } from "../../core/protocol/runs.ts";
 import type { Trigger } from "../../core/protocol/operator.ts";
 import { escapedJson, escapeText, idText } from "../../util/escape.ts";
-import { counted, exactTimeText, measuredText, timeText } from "./words.ts";
+import { counted, measuredText, timeText } from "./words.ts";
 import { type NamedPosition, type TaskEnd, positionText } from "../api/task-end.ts";
 import type { PauseEntry } from "../api/history.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
@@ -218,7 +218,7 @@ function firstText({ topic, first }: TaskEnd): string {
 /** One line for `vouch history`. */
 export function historyLine(end: TaskEnd): string {
   const trigger = end.trigger === undefined ? "" : `; ${triggerText(end.trigger)}`;
-  return escapeText(`${exactTimeText(end.at)}  ${nameText(end)}  ${plainOutcome(endText(end))}${trigger}`);
+  return escapeText(`${timeText(end.at)}  ${nameText(end)}  ${plainOutcome(endText(end))}${trigger}`);
 }
 
 /** Returns the record's position, and its task id if the record has an id of its own. */
@@ -230,5 +230,5 @@ export function nameText(record: NamedPosition & Pick<TaskEnd, "taskId">): strin
 }
 
 export function pauseLine({ topic, action, by, why, at }: PauseEntry): string {
-  return escapeText(`${exactTimeText(at)}  ${topic}  ${action}d by ${by}${why === "" ? "" : `: ${why}`}`);
+  return escapeText(`${timeText(at)}  ${topic}  ${action}d by ${by}${why === "" ? "" : `: ${why}`}`);
 }

@@ -58,13 +58,11 @@ export function openFailuresText(
   return { text: uncounted.length === 0 ? text : `At least ${text}`, advice };
 }
 
-/** `at` is a text in ISO 8601, or milliseconds since 1970. */
+/**
+ * `at` is a text in ISO 8601, or milliseconds since 1970. The result has milliseconds, so that the time at which a task
+ * has ended includes that task when it is given as the bound of a period.
+ */
 export function timeText(at: string | number): string {
-  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-}
-
-/** With milliseconds, for the end of a task: as the bound of a period, the text then includes that task. */
-export function exactTimeText(at: string | number): string {
   return `${new Date(at).toISOString().slice(0, 23).replace("T", " ")} UTC`;
 }
 

@@ -10,7 +10,7 @@ import { memberUrl } from "../../admin/requests/node-request.ts";
 import { byTime, FIRST_PAGE } from "../../admin/api/history.ts";
 import { DISPLAY_OUTCOMES } from "../../admin/api/task-end.ts";
 import { historyLine, pauseLine } from "../../admin/text/task-end-text.ts";
-import { exactTimeText } from "../../admin/text/words.ts";
+import { timeText } from "../../admin/text/words.ts";
 import { storedHistory } from "../stored/stored-cell.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
@@ -95,7 +95,7 @@ async function history(context: CliContext): Promise<ExitCode> {
   }
   if (!found && topic !== "" && !reader.topics.includes(topic))
     throw new VouchError("usage", `no topic "${topic}" in this cell (it has ${reader.topics.join(", ")})`);
-  if (!found) err(`no such task ended between ${exactTimeText(sinceMs)} and ${exactTimeText(untilMs)}\n`);
+  if (!found) err(`no such task ended between ${timeText(sinceMs)} and ${timeText(untilMs)}\n`);
   if (values.outcome.includes("executed") && !(values.outcome.includes("checked") && values.outcome.includes("closed")))
     err(OTHER_EFFECTS_HINT);
   return ExitCode.done;

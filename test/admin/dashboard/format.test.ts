@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import {
+import { clockTime, inLocalTime,
   compactJson,
   duration,
   indentJson,
@@ -11,6 +11,7 @@ import {
   typedTime,
 } from "../../../src/admin/dashboard/format.ts";
 import { idText } from "../../../src/util/escape.ts";
+import { timeText } from "../../../src/admin/text/words.ts";
 
 test("a duration has one unit", () => {
   const given = [-5, 1_234, 9_990, 89_000, 240_000, 7_200_000, 172_800_000];
@@ -69,4 +70,10 @@ test("a typed time without a zone is in the local one, and any other text is lef
   expect(["2027-01-31 03:00", "2027-01-31t03:00:00,0", "2027-01-31"].map(typedTime)).toEqual([3, 3, 0].map(local));
   const others = ["2027-01-31T03:00:00+01:00", "2027-01-31 03:00Z", "2027-02-30 03:00", "2027-01-31 25:00", "03:00"];
   expect(others.map(typedTime)).toEqual(others);
+});
+
+test("a task's time keeps its milliseconds, also in a sentence, so that it selects the task", () => {
+  const end = new Date(2030, 0, 1, 14, 3, 5, 40);
+  expect(clockTime(end.toISOString(), end.getTime())).toBe("14:03:05.040");
+  expect(inLocalTime(`executed at ${timeText(end.getTime())}`, end.getTime())).toBe("executed at 14:03:05.040");
 });

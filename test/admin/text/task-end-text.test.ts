@@ -54,7 +54,7 @@ test("E3: a finished task is reported with its time, node, duration and attempt"
   expect(report).toMatchObject({ state: "executed", records: [{ live: null, end: { node: "n1", tookMs: 32 } }] });
   expect(reportText(report)).toStartWith(
     "payment-7: executed, so there is nothing to do.\n\npayments:3:17 (task payment-7)\n" +
-      "  2026-12-23 21:40:03 UTC (12 min ago): executed by n1 in 32 ms, at attempt 2\n",
+      "  2026-12-23 21:40:03.120 UTC (12 min ago): executed by n1 in 32 ms, at attempt\n  2\n",
   );
 });
 
@@ -62,7 +62,7 @@ test("a duplicate, a conflict and a dead task are reported with what an operator
   const first = { partition: 0, offset: 4, at: "2026-12-22T08:00:00.000Z" };
   expect(historyLine(ended("duplicate", { first }))).toBe(
     "2026-12-23 21:40:03.120 UTC  payments:3:17 (task payment-7)  " +
-      "duplicate: payments:0:4 was executed at 2026-12-22 08:00:00 UTC with the same task id, so n1 did not run it",
+      "duplicate: payments:0:4 was executed at 2026-12-22 08:00:00.000 UTC with the same task id, so n1 did not run it",
   );
   const conflict = ended("conflict", { first: { ...first, at: null }, letterTopic: "payments.parked" });
   expect(endText(conflict)).toBe(
@@ -117,7 +117,7 @@ test("the time line of a task that waits names one time for its next run", () =>
   const past = buildTimeline(report, [], 0);
   const due = { at: "2026-12-23T21:55:47.999Z", topic: "payments", kind: "waiting", text: "due" } as const;
   const moveOf = (timeline: typeof past): string => buildStoryEvents({ ...report, open: [], timeline })[0]!.text;
-  expect(moveOf(past)).toEndWith("until it is due at 2026-12-23 21:55:48 UTC");
+  expect(moveOf(past)).toEndWith("until it is due at 2026-12-23 21:55:48.000 UTC");
   expect(moveOf([...past, due])).toEndWith("until it is due");
 });
 

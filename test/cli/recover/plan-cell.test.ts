@@ -239,7 +239,7 @@ test.each([
   [
     "a clock that is behind",
     withJournal(lostCell(), { end: { end: 50, atMs: NOW_MS + 3_600_000 } }),
-    /clock says 2027-01-01 00:00:00 UTC, but the journal/,
+    /clock says 2027-01-01 00:00:00.000 UTC, but the journal/,
   ],
   ["a clock in 1970", lostCell({}, { nowMs: 0 }), /expected a year from 2026/],
   ["a clock beyond the range of a token", lostCell({}, { nowMs: Date.UTC(2100, 0) }), /expected a year from 2026/],

@@ -71,7 +71,7 @@ test("a topic is stalled too if the task that gets no grant comes back from .lat
 test.each([
   [{ hasCheck: true }, true, "its check, after a back-off: its last attempt may have had an effect"],
   [{ onUnknown: "execute" }, true, "attempt 1 of 5, after a back-off: its service is down or busy"],
-  [{ hasCheck: true }, false, "attempt 2 of 5, next on 1970-01-01 00:00:05 UTC"],
+  [{ hasCheck: true }, false, "attempt 2 of 5, next on 1970-01-01 00:00:05.003 UTC"],
 ] as const)("after an unclear end with %j (free: %p), a task waits for %s", (topic, isFree, reason) => {
   const node = new BusyNode([{ ...topic, effectSettleMs: 0 }]);
   const [task] = node.send(1, () => ({ outcome: "threw", isFree, trouble: { retryAfterMs: 4_000 } }));

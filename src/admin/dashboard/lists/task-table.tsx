@@ -14,7 +14,7 @@ import { SelectionBar } from "./selection-bar.tsx";
 import { type Listing, type RowSelection, useSelection } from "./selection.ts";
 
 /** In characters. */
-const SHORT = { id: 14, text: 20, time: 8 };
+const SHORT = { id: 14, text: 20, time: 12 };
 
 export interface Headings {
   readonly text: string;

@@ -4,7 +4,7 @@ import { hasOnlyFinishedCalls, type NodeOverview, type TopicOverview } from "../
 import { counted } from "../../text/words.ts";
 import { PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
-import { count, duration, percent } from "../format.ts";
+import { count, duration, percent, wholeSecond } from "../format.ts";
 import { History } from "../history/history.tsx";
 import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
@@ -148,7 +148,7 @@ function Node({ of }: { readonly of: NodeOverview }): VNode {
       )}
       {stall !== null && (
         <p class="warning">
-          The event loop stood still for {duration(stall.ms)} at <Clock at={stall.at} />
+          The event loop stood still for {duration(stall.ms)} at <Clock at={wholeSecond(stall.at)} />
         </p>
       )}
       {notes.map((note, index) => (

@@ -70,7 +70,7 @@ test("without a topic, each topic has its own totals, and the text says how far 
     "invoices: 11 tasks\n  7  executed\n  1  delayed\n  1  retrying\n  1  dead\n  1  cancelled\n" +
       "mails: 1 task\n  1  executed\n",
   );
-  expect(err).toMatch(/^searched the unfinished tasks, and the whole journal, back to .{19} UTC\n$/);
+  expect(err).toMatch(/^searched the unfinished tasks, and the whole journal, back to .{23} UTC\n$/);
 });
 
 test("a prefix with odd characters is taken literally", async () => {
@@ -158,7 +158,7 @@ test("a journal that has lost its beginning makes the count incomplete", async (
   log.run(
     `UPDATE partitions SET log_start = 1 WHERE topic_id = (SELECT topic_id FROM topics WHERE topic = 'vouch.journal')`,
   );
-  await expectIncomplete(/tasks that ended before .{19} UTC are missing: the journal's retention/, "invoices");
+  await expectIncomplete(/tasks that ended before .{23} UTC are missing: the journal's retention/, "invoices");
   await expectIncomplete(/the journal's retention/, "invoices", "--since", "1d");
 });
 

@@ -155,7 +155,7 @@ test.each([
 test("the command stops at its limit, and says how far back it has looked", async () => {
   const { out, err } = await command("mails", "--state", "finished", "--prefix", "sent-3", "--limit", "2");
   expect(out).toMatch(/^(finished {2}.{23} UTC {2}mails {2}sent-3\d? {2}executed by .*\n){2}$/);
-  expect(err).toMatch(/finished: 2 tasks; searched back to .{19} UTC; for more, raise --limit\n$/);
+  expect(err).toMatch(/finished: 2 tasks; searched back to .{23} UTC; for more, raise --limit\n$/);
 });
 
 test.each(["state=asleep", "state=waiting&topic=mail", "state=waiting&from=x", "state=delayed&limit=0"])(

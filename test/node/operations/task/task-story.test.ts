@@ -185,14 +185,14 @@ test("a story gives the one reason for a move, however often the task has moved 
 
   for (const id of ["second", "recovered", "worn"]) {
     const { text, open, timeline } = await storyAt(node, id, isWaiting);
-    expect(text).toMatch(/ago\): later: snoozed until [\d :-]+ UTC by its handler on a; it was moved to \w+\.later/);
+    expect(text).toMatch(/ago\): later: snoozed until [\d :.-]+ UTC by its handler on a; it was moved to \w+\.later/);
     expect(open.at(-1)!.error).toBe("");
     expect(timeline.at(-2)!.kind).toBe("waiting");
   }
   expect((await storyAt(node, "failing", isWaiting)).text).toMatch(/later, after 1 failed attempt: .* UTC$/);
   expect((await storyAt(node, "busy", isWaiting)).text).toMatch(/later, after 2 failed attempts: .* UTC$/);
   const ordered = await storyAt(node, "ordered", ({ records }) => (records[0]?.live?.withinMs ?? 0) > 60_000);
-  expect(ordered.text).toMatch(/it is snoozed until [\d :-]+ UTC/);
+  expect(ordered.text).toMatch(/it is snoozed until [\d :.-]+ UTC/);
   const history = await runHere(["history", "second", "--node", `http://${node.httpAddress}`]);
   expect(history.out.match(/snoozed until/g)).toHaveLength(2);
 });

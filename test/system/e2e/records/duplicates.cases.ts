@@ -99,7 +99,7 @@ async function expectAnswers(world: World, cell: LiveCell): Promise<void> {
   const text = await cell.ask("task", retried);
   world.expectEqual(
     "task, as text",
-    /UTC \(.* ago\): executed by n[12] in \d+ ms, at\s+attempt 2/.test(text) ? "right" : text,
+    /UTC \(.* ago\): executed by n[12] in \d+ ms,\s+at\s+attempt\s+2/.test(text) ? "right" : text,
     "right",
   );
   const duplicates = (await endsOf("task-0")).filter((each) => each?.outcome === "duplicate");

@@ -47,6 +47,20 @@ test.each([
   }),
 );
 
+test("the times that `vouch task` prints for the ends of the first and the last task select all 40", () =>
+  withBank({}, (cell, bank) => {
+    skipPayments(cell, bank, idsOf("pay", 40));
+    const ended = vouch(cell, "history").text.match(/pay-\d+/g)!;
+    const endOf = (id: string): string => {
+      const times = say(cell, "task", id).matchAll(/(\S+ \S+ UTC)(?: \([^)]* ago\):)? executed/g);
+      const [time, ...others] = new Set(times.map(([, each]) => each!));
+      expect(others).toEqual([]);
+      return time!;
+    };
+    expect(vouch(cell, "replay", TOPIC, "--since", endOf(ended[0]), "--until", endOf(ended.at(-1)!)).code).toBe(0);
+    expect(bank.paid.size).toBe(40);
+  }));
+
 test.each<[string, (ms: number) => string]>([
   ["a span", () => "15m"],
   ["a span with ago", () => "15 min ago"],
