@@ -12,7 +12,6 @@ import { clockedController, type Clocked } from "../../tasks/definition/clocked-
 import type {
   BatchingContext,
   HandlerContext,
-  Task,
   TaskLogger,
   YieldingContext,
 } from "../../tasks/definition/define.ts";
@@ -193,12 +192,8 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     return this.#type.handlerTimeoutMs;
   }
 
-  get givenExecute(): unknown {
-    return this.#type.givenExecute;
-  }
-
-  remakeTask(): Task<unknown> | Promise<Task<unknown>> {
-    return this.#maker!.make(this.#record!);
+  get rerunsUnknown(): boolean {
+    return this.#type.onUnknown === "execute";
   }
 
   noteHttpRequest(): void {

@@ -80,19 +80,11 @@ test.each([
     expect(judgeThrown(thrown, true)).toMatchObject({ end: "threw", isNothingHappened: false, ...pause });
 });
 
-test("the tasks of a failed batch run alone with the payloads that were sent", async () => {
-  const paid: number[] = [];
-  const execute = batched<{ amount: number }>(
-    (tasks) => {
-      for (const { payload } of tasks) payload.amount *= 100;
-      if (tasks.length > 1) throw new NothingHappened("a bad row");
-      paid.push(tasks[0]!.payload.amount);
-    },
-    { size: 2, waitMs: 30_000 },
-  );
+test("without a check, NothingHappened for a whole batch lets the node park each task", async () => {
+  const execute = batched(() => Promise.reject(new NothingHappened("a bad row")), { size: 2, waitMs: 30_000 });
   const { node } = await serve({ execute });
-  await Promise.all(["a", "b"].map((id) => run(node, { id, value: '{"amount":5}' })));
-  expect(paid).toEqual([500, 500]);
+  for (const thrown of await Promise.all(["a", "b"].map((id) => run(node, { id }))))
+    expect(judgeThrown(thrown, true)).toMatchObject({ end: "threw", isReturned: true });
 });
 
 test("a handler may report progress, and its lines go to the service's logger", async () => {

@@ -3,13 +3,13 @@
  * tasks of that call. Each task's history gets what its call has reported about it.
  */
 import { type BatchContext, NothingHappened, OutcomeUnknown, Snooze, type Task } from "vouch";
-import { BATCH_PAUSE_MS, type ChaosTask } from "./features.ts";
+import { BATCH_PAUSE_MS, BATCHED_TOPICS, type ChaosTask } from "./features.ts";
 import type { HandlerStep, TaskRecord } from "./record.ts";
 
 type BatchFunction = (
   tasks: readonly Task<ChaosTask>[],
   context: Pick<BatchContext, "signal">,
-) => Promise<PromiseSettledResult<Error | void>[]>;
+) => Promise<PromiseSettledResult<Error | void>[] | Error[]>;
 
 export function createBatchFunction(record: TaskRecord, node: string): BatchFunction {
   const count = ({ payload }: Task<ChaosTask>, step: HandlerStep): number =>
@@ -44,7 +44,10 @@ export function createBatchFunction(record: TaskRecord, node: string): BatchFunc
     await Bun.sleep(Math.max(...tasks.map(({ payload }) => payload.workMs)));
     if (kind === "refused") {
       note("throttled", tasks);
-      throw new NothingHappened("too many requests", { retryAfterMs: BATCH_PAUSE_MS });
+      const refusal = new NothingHappened("too many requests", { retryAfterMs: BATCH_PAUSE_MS });
+      // In the topic without a check, a throw would leave all tasks in doubt.
+      if (tasks[0]!.topic === BATCHED_TOPICS[1]) return tasks.map(() => refusal);
+      throw refusal;
     }
     if (kind === "half-done") {
       note("effect", tasks.slice(0, Math.ceil(tasks.length / 2)));

@@ -68,7 +68,7 @@ export class BatchCalls {
     const failed = results.find((result) => result.status === "rejected");
     if (plan.end === "first-error" && failed !== undefined) {
       this.#endWithErrorOf(runs[results.indexOf(failed)]!, signal);
-      // Without a check, `batched` would believe a `NothingHappened` of all tasks. The manual warns of that.
+      // Without a check, `batched` would believe a `Snooze` of all tasks. The manual warns of that.
       const mayRethrow = this.#settings.hasCheck || runs.length === 1;
       throw mayRethrow ? failed.reason : new Error("the batch is half done", { cause: failed.reason });
     }
@@ -109,7 +109,7 @@ export class BatchCalls {
   /** Returns the error that the call throws. */
   #endWithoutEffect(runs: readonly Run[], contexts: readonly TaskContext[], plan: CallPlan): Error {
     const { end, retryAfterMs = 0 } = plan;
-    const isBelieved = !this.#settings.hasCheck || runs.length === 1;
+    const isBelieved = runs.length === 1;
     for (const [i, run] of runs.entries()) {
       if (end === "refused") Object.assign(run, { trouble: "throttled", retryAfterMs, isCallRefused: true });
       this.#runs.end(run, isBelieved && !contexts[i]!.signal.aborted ? "failure" : "unknown");

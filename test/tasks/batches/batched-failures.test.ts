@@ -82,7 +82,7 @@ test.each([
   },
 );
 
-test("without a check, a refused call pauses its topic, its tasks run alone, and the log names Snooze once", async () => {
+test("without a check, a refused call pauses its topic, and under onUnknown execute its tasks run alone", async () => {
   const sink = new Sink();
   const refused: number[] = [];
   const alone: number[] = [];
@@ -98,11 +98,10 @@ test("without a check, a refused call pauses its topic, its tasks run alone, and
     if (tasks.length === 1) alone.push(...payloads);
     sink.effects.push(...payloads);
   });
-  await using cell = await cellWith(100, { execute });
+  await using _cell = await cellWith(100, { execute, onUnknown: "execute" });
   await waitUntil("all effects", () => sink.effects.length >= 100, 100_000, 50);
   expect([sink.sorted, callsInPauses]).toEqual([numbers(100), 0]);
   expect(alone).toEqual(expect.arrayContaining(refused));
-  expect(cell.logged("Snooze, which keeps a batch together")).toBe(1);
 });
 
 test.each([

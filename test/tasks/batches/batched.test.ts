@@ -129,12 +129,12 @@ test("an error leaves all tasks unknown, and their next attempts run alone", asy
 });
 
 test.each([new NothingHappened(), new FailedForGood()])(
-  "after a batch without effect, each task is tried alone (%#)",
+  "without a check, an error that denies an effect holds only for a task that ran alone (%#)",
   async (error) => {
-    const { calls, run } = caller((tasks, { signal }) => {
-      signal.throwIfAborted();
+    const { calls, run } = caller((tasks) => {
       if (tasks.some(({ id }) => id === "b")) throw error;
     }, 3);
+    expect(await run("abc")).toEqual(Array(3).fill("OutcomeUnknown"));
     expect(await run("abc")).toEqual(["done", error.name, "done"]);
     expect(calls).toEqual(["abc", "a", "b", "c"]);
   },
@@ -200,8 +200,8 @@ test("under a rate limit, tasks that are refused again and again stay together",
 test("tasks that wait for their batch when another is refused go back to the node, and use no attempt", async () => {
   await using node = new Bench({ execute: batched(() => Promise.reject(BUSY), { size: 2, waitMs: 30_000 }) });
   expect(await node.outcomes([0, 1, 2])).toEqual([
-    AttemptResult.failure,
-    AttemptResult.failure,
+    AttemptResult.returnedError,
+    AttemptResult.returnedError,
     AttemptResult.notStarted,
   ]);
 });
@@ -309,7 +309,7 @@ async function afterFailures(fails: (call: number) => Error | null, more: object
 
 test.each([
   ["parked", new Error("deadlock")],
-  ["executed", new NothingHappened("busy", { retryAfterMs: 1_000 })],
+  ["parked", new NothingHappened("busy", { retryAfterMs: 1_000 })],
 ] as const)("one failed batch, whose tasks end %s, is no outage", async (result, error) => {
   const { results, hasAlarm } = await afterFailures((call) => (call === 0 ? error : null));
   expect(results).toContain(result);

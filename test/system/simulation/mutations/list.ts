@@ -1475,8 +1475,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-batch-trusted",
     bug: "one task's error counts for its whole batch, although there is a check",
-    find: "else if (first.context.hasCheck === true) this.#leaveToChecks(runs, thrown, retryAfterMs);",
-    replace: "",
+    find: "this.#leaveToChecks(runs, thrown, retryAfterMs);",
+    replace: "runs.forEach((run) => run.reject(thrown));",
     overrides: BATCHED,
   },
   {

@@ -26,7 +26,7 @@ function play(seconds: number, countBusy: (second: number) => number): number[] 
     for (const { id } of tasks) doneIn.set(id, second);
   });
   return inDefaultCell(
-    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute }] },
+    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", execute }] },
     (cell) => {
       for (let i = 0; i < 30; i++) cell.produce(i % PARTITIONS, `earlier-${i}`, HEALTHY);
       cell.advance(2_000);
