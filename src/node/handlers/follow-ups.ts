@@ -5,14 +5,15 @@
  * The parent's effect and the write to Kafka are not atomic. Suppose that the handler of `pay-7` charges a card, sends
  * a task to `receipts`, and its node dies. The parent's check, or its next run, cannot know whether that task was
  * stored, and sends it again. It cannot succeed twice, because the follow-up's id is derived from the parent and from the
- * option `name`: both records have one id, and the second is dropped as a duplicate, unless the first is dead or
- * cancelled. For the same reason, two sends of one run to one topic need different names, or ids of their own.
+ * option `name`: both records have one id, and the second is dropped as a duplicate, unless the first is dead.
+ * For the same reason, two sends of one run to one topic need different names, or ids of their own.
  *
  * Guarantees:
  * - A derived id is the same in every run of the parent, on every node. In `onFailed`, it is also the same in every
  *   call for one task and outcome.
  * - A run counts as a success only if all its follow-ups are stored, even if user code did not await the send or has
  *   caught its error. A failed send is an `OutcomeUnknown`, because the parent's effect may have happened before it.
+ * - A follow-up with a derived id that was cancelled is not sent again, also not by a replay with `--again`.
  * - A plain replay sends no follow-up that the first run has sent (`replayed-follow-ups.ts`).
  * - Nothing is allocated for a run that sends no follow-up.
  */
@@ -47,6 +48,21 @@ import type { Attempt, FollowUpLink, Parent } from "./attempt.ts";
 import { parseProducerSpan } from "./tracing/trace-context.ts";
 import type { TaskNotes } from "./task-notes.ts";
 import { rejectOnAbort } from "../../util/waiting.ts";
+import { DueRecord } from "../../tasks/records/later.ts";
+import { earlierEffectIds } from "../../tasks/records/replay-id.ts";
+
+/** The ids that one follow-up has had. Each replay of its parent with `--again` derives another. */
+export interface FollowUpIds {
+  readonly topic: string;
+  readonly ids: readonly string[];
+  /** An earlier run of the parent may have sent it. */
+  readonly mayBeRepeat: boolean;
+  /** When the present run has begun to send, by the node's monotonic clock. */
+  readonly runBeganMs: number;
+}
+
+/** Whether one of these ids was cancelled. Returns null if there is nothing to look up. */
+export type FindCancel = (followUp: FollowUpIds) => Promise<boolean> | null;
 
 export interface FollowUpsOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
@@ -55,6 +71,7 @@ export interface FollowUpsOptions {
   readonly notes?: TaskNotes;
   readonly now: () => number;
   readonly findFollowUp?: FindFollowUp;
+  readonly findCancel?: FindCancel;
 }
 
 /** The sends of one run. The key of a send consists of its topic, its name and its id. */
@@ -86,6 +103,7 @@ const BEFORE_ABORT_MS = 250;
 const SERIAL_SENDS_MIN = 20;
 const SERIAL_SHARE_MIN = 0.25;
 const SERIAL_HINT = "; it awaited each context.send alone: start up to 1000 at once, and await Promise.all";
+const WAS_CANCELLED = "a follow-up is not sent again, because it was cancelled";
 const MAY_BE_SENT = "a follow-up is not sent, because the task's first run may have sent it, and it could run twice";
 
 export class FollowUps {
@@ -221,7 +239,8 @@ export class FollowUps {
       const senderId = replay?.effectId ?? (parent.maker.idOf(parent.record) as string);
       const sender = { topic: parent.maker.type.topic, id: senderId };
       const idSource = (isCall ? findFollowUpSource(parent.record) : null) ?? sender;
-      if (task.isIdGenerated) task = withId(task, followUpId(idSource, parent.record.value, this.#options.group, name));
+      const deriveId = (from: TaskName): string => followUpId(from, parent.record.value, this.#options.group, name);
+      if (task.isIdGenerated) task = withId(task, deriveId(idSource));
       // The header is left out where a reader can derive the parent from the follow-up's id.
       if (!task.isIdGenerated || name !== "" || !isParentImpliedById(sender))
         task = { ...task, headers: [...task.headers, [PARENT_HEADER, `${sender.topic}:${sender.id}`]] };
@@ -233,7 +252,10 @@ export class FollowUps {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);
       }
-      if (replay?.followUps && !(await this.#isMissing(run, attempt, replay.followUps, { topic, id }))) {
+      const isDerived = task.isIdGenerated && id === task.id;
+      const earlierIds = isDerived && replay ? earlierEffectIds(senderId).map((each) => deriveId({ ...sender, id: each })) : [];
+      const cancel = isDerived ? this.#findCancel(run, attempt, topic, [id, ...earlierIds]) : null;
+      if ((cancel && (await cancel)) || (replay?.followUps && !(await this.#isMissing(run, attempt, replay.followUps, { topic, id })))) {
         run.failures.delete(key);
         return { id };
       }
@@ -246,7 +268,7 @@ export class FollowUps {
         run.serial.count++;
         run.serial.ms += this.#options.now() - beganMs;
       }
-      const source = task.isIdGenerated && id === task.id && !isCall ? { parentId: sender.id, name } : undefined;
+      const source = isDerived && !isCall ? { parentId: sender.id, name } : undefined;
       this.#options.notes?.recordFollowUp(attempt, topic, id, source);
       return { id };
     } catch (cause) {
@@ -258,6 +280,18 @@ export class FollowUps {
       run.failures.set(key, error);
       throw error;
     }
+  }
+
+  /** The first of `ids` is the follow-up's own. A task that has waited or was rerun comes as a `DueRecord`. */
+  #findCancel(run: Run, attempt: Attempt, topic: string, ids: readonly string[]): Promise<boolean> | null {
+    const mayBeRepeat = attempt.attempt !== 1 || attempt.parent()!.record instanceof DueRecord;
+    const found = this.#options.findCancel?.({ topic, ids, mayBeRepeat, runBeganMs: run.beganMs });
+    if (!found) return null;
+    return Promise.race([found, run.aborted]).then((isCancelled) => {
+      attempt.signal.throwIfAborted();
+      if (isCancelled) attempt.log.info(WAS_CANCELLED, { followUpTopic: topic, followUpId: ids[0] });
+      return isCancelled;
+    });
   }
 
   /** For a replay: whether the first run has certainly not sent this follow-up. */

@@ -34,7 +34,7 @@ import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts";
 import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
 import { FailureLog, type Refusals } from "./failure-log.ts";
-import { FollowUps } from "./follow-ups.ts";
+import { type FindCancel, FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";
 import type { TaskError } from "../../tasks/records/dead-letter.ts";
 import type { AbortReply } from "./operator-aborts.ts";
@@ -80,6 +80,7 @@ export interface RunnerOptions extends SideTopicOptions {
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
   readonly identityOf: (topic: string) => string;
   readonly findFollowUp?: FindFollowUp;
+  readonly findCancel?: FindCancel;
   readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
   readonly log: RuntimeLog;

@@ -254,6 +254,7 @@ export class RunningNode implements AsyncDisposable {
         hasLease: () => this.#core?.hasLease(this.#clock.now()) === true,
         wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
         findFollowUp: (followUp, times) => this.#adminServices!.followUps.find(followUp, times),
+        findCancel: (followUp) => this.#adminServices!.cancelledFollowUps.find(followUp),
         failureGate: () => this.#adminServices!.failureGate,
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),

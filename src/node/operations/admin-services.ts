@@ -24,6 +24,7 @@ import { LastErrors } from "./task-status/last-errors.ts";
 import { ResultSearch } from "./task-status/result-search.ts";
 import { StatusRounds } from "./task-status/rounds.ts";
 import { StatusSearch } from "./task-status/status-search.ts";
+import { CancelledFollowUps } from "./actions/cancel/cancelled-follow-ups.ts";
 
 export class AdminServices implements AsyncDisposable {
   readonly node: NodeHandle;
@@ -34,6 +35,7 @@ export class AdminServices implements AsyncDisposable {
   readonly statuses: StatusRounds;
   readonly failureGate: FailureGate;
   readonly followUps: FollowUpSearch;
+  readonly cancelledFollowUps: CancelledFollowUps;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
   readonly counter: TaskCounter;
@@ -68,6 +70,7 @@ export class AdminServices implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
+    this.cancelledFollowUps = new CancelledFollowUps(node, (topic) => this.decisions.readersOf(topic));
     this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);
     this.lastErrors = new LastErrors(this);

@@ -60,6 +60,12 @@ export function effectIdOf(id: string): string {
   return formatReplayId({ ...parseReplayId(id), replays: 0 });
 }
 
+/** Returns the ids in the references of the task's effects before this one. Only `--again` has any. */
+export function earlierEffectIds(id: string): string[] {
+  const { firstId, agains } = parseReplayId(id);
+  return Array.from({ length: agains }, (_, each) => formatReplayId({ firstId, agains: each, replays: 0 }));
+}
+
 /** Changes only the first id, so that a replay stays recognisable when that is hashed. */
 export function mapFirstId(id: string, change: (firstId: string) => string): string {
   const name = parseReplayId(id);

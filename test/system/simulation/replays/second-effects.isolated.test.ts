@@ -5,7 +5,8 @@ import { FailedForGood, OutcomeUnknown, Snooze } from "../../../../src/definitio
 import { buildStoryEvents } from "../../../../src/admin/text/story-events.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { JOURNAL } from "../task-log/kafka.ts";
-import { idsOf, inShop, now, textsOf } from "./shop.ts";
+import { idsOf, inShop, now, textsOf, type Shop } from "./shop.ts";
+import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
 
 beforeAll(loadKeyHash);
 
@@ -30,6 +31,42 @@ test.each(["readable", "hashed"] as const)(
     });
   },
 );
+
+test.each([
+  ["is delayed", "is retried", "readable"],
+  ["waits in a pause", "is retried", "readable"],
+  ["is delayed", "is checked", "hashed"],
+  ["is delayed", "is replayed twice with --again", "readable"],
+  ["waits in a pause", "is replayed twice with --again", "hashed"],
+] as const)("a follow-up that %s stays cancelled when its parent %s: %s ids", (waits, repeat, journalIds) => {
+  const retry = { attempts: 3, delaysMs: [20_000] };
+  let isCheckDown = repeat === "is checked";
+  const definition = (shop: Shop) => ({
+    retry,
+    check: (...call: Parameters<Shop["check"]>) => (isCheckDown ? Promise.reject(new Error("down")) : shop.check(...call)),
+  });
+  inShop({ nodes: 2, config: { journalIds }, definition }, async (shop) => {
+    const sent: Record<"cancelled" | "kept", string[]> = { cancelled: [], kept: [] };
+    const options = waits === "is delayed" ? { runAt: Date.now() + 40_000 } : {};
+    shop[repeat === "is retried" ? "before" : "after"] = async (_, { send }) => {
+      for (const name of ["cancelled", "kept"] as const) sent[name].push((await send(NEW_TOPIC, 1, { name, ...options })).id);
+      if (sent.kept.length === 1 && !repeat.includes("again")) throw new Error("the line broke");
+    };
+    if (waits === "waits in a pause") await shop.act({ action: "pause", why: "a test" }, NEW_TOPIC);
+    await shop.send(["pay"]);
+    expect(await shop.cancel(sent.cancelled, {}, NEW_TOPIC)).toEqual(["cancelled"]);
+    expect(sent.kept).toHaveLength(1);
+    isCheckDown = false;
+    if (repeat.includes("again"))
+      for (const id of ["pay", "pay~vouch-again-1"]) await shop.replay({ ids: [id], again: true });
+    await Bun.sleep(35_000);
+    await shop.act({ action: "resume" }, NEW_TOPIC);
+    await Bun.sleep(15_000);
+    expect(sent.kept.length).toBeGreaterThan(1);
+    const stored = (id: string): string => (journalIds === "hashed" ? hashedTaskId(id) : id);
+    expect(shop.receipts.toSorted()).toEqual([...new Set(sent.kept)].map(stored).toSorted());
+  });
+});
 
 test("a replay does not revive a follow-up that was cancelled", () => {
   inShop({}, async (shop) => {
