@@ -11,6 +11,11 @@ export function submitTo(handle: (form: FormData) => unknown): (event: Event) =>
   };
 }
 
+/** For a submit button. A node can answer between the two clicks of a double click, so the second would act anew. */
+export function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault();
+}
+
 export function readField(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === "string" ? value.trim() : "";

@@ -45,6 +45,16 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   await tab.shows("Stored as <b>order-2</b>");
   expect(await tab.problems()).toEqual([]);
 
+  // The second click comes after the node's answer, as a slow hand's does.
+  await page.getByLabel("Task id", { exact: true }).fill("");
+  await page.getByLabel("Payload").fill("{}");
+  await page.getByRole("button", { name: "Send" }).click();
+  await tab.shows("Stored as task-");
+  const spareId = await page.locator(".notice .id").innerText();
+  await page.mouse.down({ clickCount: 2 });
+  await page.mouse.up({ clickCount: 2 });
+  await tab.shows("executed by dev", timeline);
+
   await send("", "{}", "7200");
   await tab.shows("Due in 2 h");
   await page.setViewportSize(NARROW);
@@ -58,6 +68,6 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   project.write("lib/version.ts", 'export const version = "v2";');
   await send("order-3", "{}");
   await tab.shows("executed by dev", timeline);
-  expect(project.lines("paid")).toEqual(["order-1 v1", "order-3 v2"]);
+  expect(project.lines("paid")).toEqual(["order-1 v1", `${spareId} v1`, "order-3 v2"]);
   expect(tab.faults).toEqual([]);
 });

@@ -14,7 +14,7 @@ import {
   REPEAT_WARNINGS,
   WHY_LENGTH_MAX,
 } from "../../api/actions.ts";
-import { readField, submitTo } from "../forms.ts";
+import { ignoreSecondClick, readField, submitTo } from "../forms.ts";
 import { parseAnswer } from "../node/parse-answer.ts";
 import { readLines, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
@@ -135,7 +135,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
             {isAsking ? "Back" : isRunning ? "Stop" : "Done"}
           </button>
           {isAsking && (
-            <button type="submit" class="main" onClick={(event) => event.detail > 1 && event.preventDefault()}>
+            <button type="submit" class="main" onClick={ignoreSecondClick}>
               {needsDryRun(tickTime) ? "Show the tick" : button}
             </button>
           )}

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { useCell } from "../cell.ts";
 import { compactJson } from "../format.ts";
-import { readField, submitTo, VERBATIM } from "../forms.ts";
+import { ignoreSecondClick, readField, submitTo, VERBATIM } from "../forms.ts";
 import { Refused, request, describeRequestError } from "../node/request.ts";
 import { Empty, Head, Notice, Notices, useTitle } from "../parts/layout.tsx";
 import { Id } from "../parts/text.tsx";
@@ -98,7 +98,7 @@ export function SendView(): VNode {
         </label>
         <Notices tone="error" of={[errorText]} />
         <div class="buttons">
-          <button type="submit" class="main" disabled={!mayAct || !isLive}>
+          <button type="submit" class="main" disabled={!mayAct || !isLive} onClick={ignoreSecondClick}>
             Send
           </button>
         </div>
