@@ -1,13 +1,12 @@
 /** The fields of the dialog that cancels tasks. A dry run says beforehand for how many it can be too late. */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { ActionProgress, ActionRequest } from "../../api/actions.ts";
-import { parseAnswer } from "../node/parse-answer.ts";
-import { describeRequestError, readLines, request } from "../node/request.ts";
+import { describeRequestError } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import type { WaitingSelection } from "../proposal.ts";
+import { dryRun } from "./dry-run.ts";
 import { Subjects } from "./subjects.tsx";
 
 export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSelection }): VNode {
@@ -15,9 +14,10 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
   const [forecast, setForecast] = useState("");
   useEffect(() => {
     const stop = new AbortController();
-    const ids = tasks.map(({ id }) => id);
+    const ids = [...new Set(tasks.map(({ id }) => id))];
     setForecast("");
     void dryRun({ action: "cancel", topic, ids, force, by: storedName.get() || "dashboard" }, stop.signal)
+      .then(({ text }) => text)
       .catch((error: unknown) => `no result, because ${describeRequestError(error)}`)
       .then((text) => stop.signal.aborted || setForecast(text));
     return () => stop.abort();
@@ -41,12 +41,4 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
       </Notice>
     </>
   );
-}
-
-async function dryRun(asked: ActionRequest, signal: AbortSignal): Promise<string> {
-  for await (const line of readLines(await request("actions?waitMs=0", signal, { ...asked, dryRun: true }))) {
-    const { state, text } = parseAnswer<ActionProgress>(line);
-    if (state !== "running") return text;
-  }
-  throw new Error("the response has no last line");
 }

@@ -177,7 +177,7 @@ function cancel(waiting: WaitingSelection): Confirmation {
     title: ids.length === 1 ? "Cancel a task" : `Cancel ${ids.length} tasks`,
     body: <CancelFields of={waiting} />,
     button: `Cancel ${ids.length === 1 ? "it" : "them"}`,
-    action: (form) => ({ action: "cancel", ids, ...(form.has("force") && { force: true }) }),
+    action: (form) => ({ action: "cancel", ids: [...new Set(ids)], ...(form.has("force") && { force: true }) }),
   };
 }
 
@@ -203,7 +203,7 @@ function runNow({ tasks }: WaitingSelection): Confirmation {
     title: isOne ? "Run a delayed task now" : `Run ${tasks.length} delayed tasks now`,
     body,
     button: `Run ${isOne ? "it" : "them"} now`,
-    action: () => ({ action: "reschedule", ids: tasks.map(({ id }) => id), runAt: "now" }),
+    action: () => ({ action: "reschedule", ids: [...new Set(tasks.map(({ id }) => id))], runAt: "now" }),
   };
 }
 

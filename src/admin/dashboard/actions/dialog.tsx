@@ -16,13 +16,14 @@ import {
 } from "../../api/actions.ts";
 import { ignoreSecondClick, readField, submitTo } from "../forms.ts";
 import { parseAnswer } from "../node/parse-answer.ts";
-import { readLines, Refused, request } from "../node/request.ts";
+import { describeRequestError, readLines, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { buildConfirmation } from "./confirmations.tsx";
 import { Progress, TickPreview } from "./progress.tsx";
 import { typedTickTime } from "./trigger.tsx";
+import { findUnshown, type Unshown, UnshownNotice } from "./unshown.tsx";
 import type { Proposal } from "../proposal.ts";
 
 interface Props {
@@ -65,6 +66,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
   const [isRunning, setRunning] = useState(false);
   const [progress, setProgress] = useState<ActionProgress | null>(null);
   const [errorText, setErrorText] = useState("");
+  const [unshown, setUnshown] = useState<Unshown | null>(null);
   const [tickTime, setTickTime] = useState<string>();
   const [dryRun, setDryRun] = useState<{ readonly at: string; readonly result: ActionProgress }>();
   const { title, body, button, namedIn = "journal", action } = buildConfirmation(proposal);
@@ -95,6 +97,16 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
       setErrorText(await send({ ...asked, dryRun: true }, stop.signal, show));
       return setRunning(false);
     }
+    if (proposal.action === "cancel" || proposal.action === "run-now") {
+      try {
+        const found = await findUnshown(proposal, asked, stop.signal);
+        setUnshown(found);
+        if (found !== null) return setRunning(false);
+      } catch (error) {
+        setErrorText(`Nothing has changed, because the dry run has failed: ${describeRequestError(error)}`);
+        return setRunning(false);
+      }
+    }
     setErrorText(await send(asked, stop.signal, setProgress));
     setRunning(false);
     onEnded();
@@ -124,6 +136,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
           <Name namedIn={namedIn} />
           {!ABOUT_TOPIC.includes(proposal.action) && <Reason />}
           {preview !== undefined && <TickPreview {...preview} />}
+          {unshown !== null && <UnshownNotice of={unshown} topic={proposal.topic} />}
         </div>
         {isRunning && progress === null && <progress aria-label="Progress" />}
         {progress !== null && errorText === "" && <Progress of={progress} />}

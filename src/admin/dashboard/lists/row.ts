@@ -21,3 +21,8 @@ export interface Row extends Pick<
 export function isSelectable({ failure, canCancel = false }: Row): boolean {
   return failure !== undefined || canCancel;
 }
+
+/** An action names ids, and at most an error group. It cannot tell rows with one target apart, so they are ticked together. */
+export function targetOf({ topic, id, failure }: Row): string {
+  return JSON.stringify([topic, id, failure === undefined ? null : (failure.group ?? "")]);
+}

@@ -11,7 +11,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { useCell } from "../cell.ts";
 import type { DeadLetterSelection } from "../proposal.ts";
-import { isSelectable, type Row } from "./row.ts";
+import { isSelectable, type Row, targetOf } from "./row.ts";
 
 export interface Listing {
   readonly rows: readonly Row[];
@@ -43,7 +43,9 @@ export function useSelection(live: Listing): RowSelection {
   const shown = chosen ?? { ...live, selected: new Set<Row>(), isWholeGroup: false, anchor: -1 };
   const set = (isSelected: boolean, to: number, from = shown.anchor < 0 ? to : shown.anchor): void => {
     const selected = new Set(shown.selected);
-    for (const row of shown.rows.slice(Math.min(from, to), Math.max(from, to) + 1).filter(isSelectable))
+    const clicked = shown.rows.slice(Math.min(from, to), Math.max(from, to) + 1).filter(isSelectable);
+    const targets = new Set(clicked.map(targetOf));
+    for (const row of shown.rows.filter((each) => isSelectable(each) && targets.has(targetOf(each))))
       if (isSelected) selected.add(row);
       else selected.delete(row);
     choose(selected.size === 0 ? null : { ...shown, selected, isWholeGroup: false, anchor: to });
