@@ -3,6 +3,11 @@
 export const STEP_MS = 300_000;
 export const DAY_STEPS = 288;
 
+export interface NodeTime {
+  readonly node: string;
+  readonly atMs: number;
+}
+
 /** `GET /throughput?topic=`: the last day of one topic, or of all. */
 export interface Throughput {
   /** Where the first step begins. The last step is the present one. */
@@ -14,7 +19,9 @@ export interface Throughput {
   /** In these spans, the counts can be too low. They are in order, and do not overlap. */
   readonly unknown: readonly (readonly [fromMs: number, toMs: number])[];
   /** The oldest first. */
-  readonly starts: readonly { readonly node: string; readonly atMs: number }[];
+  readonly starts: readonly NodeTime[];
+  /** The oldest first. A node that was killed has none. */
+  readonly stops: readonly NodeTime[];
 }
 
 /** `GET /replay-terms?topic=`: what the replay of a period must respect. */

@@ -100,9 +100,9 @@ test("the keyboard selects the time between two starts, and the copied command p
   await command().waitFor({ state: "detached" });
 });
 
-test("a click lists the starts, and two choices select from the deploy to its rollback", async () => {
-  const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
-  const [deployMs, rollbackMs] = [starts[1]!.atMs, starts[2]!.atMs];
+test("a click lists starts and stops, and two choices select from the bad release's start to its stop", async () => {
+  const { starts, stops } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
+  const [deployMs, rollbackMs] = [starts[1]!.atMs, stops[1]!.atMs];
   await plot().click();
   await tab.page.getByLabel(/^From/).selectOption(String(deployMs));
   await tab.page.getByLabel(/^Until/).selectOption(String(rollbackMs));

@@ -12,7 +12,7 @@ import { minuteText, secondText } from "./drawing.tsx";
 import { countsIn, gapsOf, type Period, wholeBars } from "./periods.ts";
 import { Plot } from "./plot.tsx";
 import { ReplayOffer } from "./replay-offer.tsx";
-import { StartPicker } from "./start-picker.tsx";
+import { BoundsPicker } from "./bounds-picker.tsx";
 
 const POLL_MS = 5_000;
 const HOUR_MS = 3_600_000;
@@ -96,9 +96,10 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
         onPoint={point}
       />
       {selected !== null && (
-        <StartPicker
+        <BoundsPicker
           nowMs={day.nowMs}
           starts={day.starts.filter(({ atMs }) => atMs >= view.sinceMs)}
+          stops={day.stops}
           period={selected}
           onSelect={select}
         />

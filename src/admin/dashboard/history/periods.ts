@@ -1,8 +1,8 @@
 /**
- * The periods that can be selected in the chart. A period begins and ends at an edge: that of a bar, a node's start, or
- * the present. So the time between two deploys can be selected exactly, although a bar has five minutes.
+ * The periods that can be selected in the chart. A period begins and ends at an edge: that of a bar, a node's start or
+ * stop, or the present. So the time between two deploys can be selected exactly, although a bar has five minutes.
  */
-import { STEP_MS, type Throughput } from "../../api/throughput.ts";
+import { type NodeTime, STEP_MS, type Throughput } from "../../api/throughput.ts";
 import { commandText } from "../../../util/shell.ts";
 
 export interface Period {
@@ -27,13 +27,16 @@ export class Edges {
   /** In order. There are at least two. */
   readonly #all: readonly number[];
   readonly #starts: readonly number[];
+  readonly #startsAndStops: readonly number[];
 
   /** `fromMs`: where the first visible bar begins. */
-  constructor({ starts, nowMs }: Pick<Throughput, "starts" | "nowMs">, fromMs: number) {
-    this.#starts = starts.map(({ atMs }) => atMs).filter((ms) => ms >= fromMs);
+  constructor({ starts, stops, nowMs }: Pick<Throughput, "starts" | "stops" | "nowMs">, fromMs: number) {
+    const visible = (times: readonly NodeTime[]): number[] => times.map(({ atMs }) => atMs).filter((ms) => ms >= fromMs);
+    this.#starts = visible(starts);
+    this.#startsAndStops = visible([...starts, ...stops]).sort((a, b) => a - b);
     const bars = Array.from({ length: Math.floor((nowMs - fromMs) / STEP_MS) + 1 }, (_, i) => fromMs + i * STEP_MS);
     const presentMs = SECOND_MS * (Math.floor(nowMs / SECOND_MS) + 1);
-    this.#all = [...new Set([...bars, ...this.#starts, presentMs])].sort((a, b) => a - b);
+    this.#all = [...new Set([...bars, ...this.#startsAndStops, presentMs])].sort((a, b) => a - b);
   }
 
   /** Returns the period between two neighbouring edges that has this time, or else the nearest one. */
@@ -43,15 +46,15 @@ export class Edges {
     return { sinceMs: this.#all[at]!, untilMs: this.#all[at + 1]! };
   }
 
-  /** For a drag between two times. An end within `reachMs` of a deploy snaps to its outermost start. */
+  /** For a drag between two times. Within `reachMs` of a deploy, it begins at the first start, or ends at the last start or stop. */
   dragged(oneMs: number, otherMs: number, reachMs: number): Period {
     const [fromMs, toMs] = [Math.min(oneMs, otherMs), Math.max(oneMs, otherMs)];
     const plain = spanning(this.around(fromMs), this.around(toMs));
-    const near = (ms: number): number[] =>
-      deploysOf(this.#starts, DEPLOY_MS)
-        .filter((starts) => starts.some((start) => Math.abs(start - ms) <= reachMs))
+    const near = (times: readonly number[], ms: number): number[] =>
+      deploysOf(times, DEPLOY_MS)
+        .filter((deploy) => deploy.some((each) => Math.abs(each - ms) <= reachMs))
         .flat();
-    const snapped = { sinceMs: near(fromMs)[0] ?? plain.sinceMs, untilMs: near(toMs).at(-1) ?? plain.untilMs };
+    const snapped = { sinceMs: near(this.#starts, fromMs)[0] ?? plain.sinceMs, untilMs: near(this.#startsAndStops, toMs).at(-1) ?? plain.untilMs };
     return snapped.sinceMs < snapped.untilMs ? snapped : plain;
   }
 

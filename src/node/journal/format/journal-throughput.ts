@@ -30,7 +30,8 @@ export interface DaySum {
   readonly firstStep: number;
   /** Three numbers for each step that has counts: its distance from `firstStep`, `ended` and `failed`. */
   readonly topics: readonly (readonly [topic: string, triples: readonly number[]])[];
-  readonly processes: readonly (readonly [node: string, startedMs: number, lastBatch: number])[];
+  /** `stoppedMs` is missing unless a shutdown marker was read. 0.10.0 never writes it. */
+  readonly processes: readonly (readonly [node: string, startedMs: number, lastBatch: number, stoppedMs?: number])[];
   /** When nodes wrote rows that no tally has covered yet. */
   readonly uncounted: readonly (readonly [node: string, fromMs: number, toMs: number])[];
   /** When nodes wrote rows that no tally will cover. */
@@ -67,7 +68,7 @@ export const isDaySum: (value: unknown) => value is DaySum = mapOf<DaySum>({
   sinceMs: isTime,
   firstStep: isCount,
   topics: listOf(tupleOf(isText, listOf(isCount))),
-  processes: listOf(tupleOf(isText, isTime, isCount)),
+  processes: listOf(tupleOf(isText, isTime, isCount, (value) => value === undefined || isTime(value))),
   uncounted: listOf(tupleOf(isText, isTime, isTime)),
   gaps: listOf(tupleOf(isTime, isTime)),
 });

@@ -1,5 +1,5 @@
 /**
- * The cell's last day, as the sum of the nodes' tallies: the counts, the nodes' starts, and the time that is unknown.
+ * The cell's last day, as the sum of the nodes' tallies: the counts, the nodes' starts and stops, and the time that is unknown.
  *
  * An idle node writes nothing, so silence alone cannot mean "unknown". The rows tell: each node covers its rows with a
  * tally within a minute. Example: n1 writes a tally at 02:11:00, and rows from 02:11:01 to 02:11:40. Then it is killed.
@@ -8,7 +8,7 @@
  *
  * Invariant: no batch is counted twice, so a count is never too high.
  */
-import { STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
+import { type NodeTime, STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
 import type { DaySum, Tally, TimeSpan } from "../format/journal-throughput.ts";
 import { StepCounts } from "./step-counts.ts";
 
@@ -21,6 +21,8 @@ interface Process {
   readonly node: string;
   readonly startedMs: number;
   lastBatch: number;
+  /** Unknown while it runs, and after a kill. */
+  stoppedMs?: number | undefined;
 }
 
 /** Sorts the spans, and joins those that touch. */
@@ -49,7 +51,8 @@ export class Day {
     day.#counts.moveTo(nowMs);
     day.#counts.unpack(sum);
     day.#sinceMs = sum.sinceMs;
-    for (const [node, startedMs, lastBatch] of sum.processes) day.#processOf(node, startedMs).lastBatch = lastBatch;
+    for (const [node, startedMs, lastBatch, stoppedMs] of sum.processes)
+      Object.assign(day.#processOf(node, startedMs), { lastBatch, stoppedMs });
     for (const [node, fromMs, toMs] of sum.uncounted) day.addRows(node, fromMs, toMs);
     day.#addGaps(sum.gaps);
     return day;
@@ -89,6 +92,11 @@ export class Day {
     else rows[0] = Math.max(rows[0], toMs);
   }
 
+  /** For the tally of a shutdown marker. The process has ended no task after it. */
+  addStop(node: string, { startedMs, toMs }: Tally): void {
+    this.#processOf(node, startedMs).stoppedMs = toMs;
+  }
+
   /** Call this if records were passed over. Their tallies are missing, and may have covered the rows read so far. */
   markSkipped(): void {
     this.#sinceMs = Infinity;
@@ -100,9 +108,10 @@ export class Day {
     for (const day of [this, other]) day.#counts.moveTo(nowMs);
     this.#counts.raiseTo(other.#counts);
     this.#sinceMs = Math.min(this.#sinceMs, other.#sinceMs);
-    for (const { node, startedMs, lastBatch } of other.#processes.values()) {
+    for (const { node, startedMs, lastBatch, stoppedMs } of other.#processes.values()) {
       const process = this.#processOf(node, startedMs);
       process.lastBatch = Math.max(process.lastBatch, lastBatch);
+      process.stoppedMs ??= stoppedMs;
     }
     for (const [node, [fromMs, toMs]] of other.#uncounted) this.addRows(node, fromMs, toMs);
     this.#addGaps(other.#gaps);
@@ -133,7 +142,8 @@ export class Day {
       sinceMs: Math.min(this.#sinceMs, nowMs),
       firstStep,
       topics: this.#counts.pack(),
-      processes: [...this.#processes.values()].map(({ node, startedMs, lastBatch }) => [node, startedMs, lastBatch]),
+      processes: [...this.#processes.values()].map(({ node, startedMs, lastBatch, stoppedMs }) =>
+ stoppedMs === undefined ? [node, startedMs, lastBatch] : [node, startedMs, lastBatch, stoppedMs]),
       uncounted: uncounted.map(([node, span]) => [node, ...span]),
       gaps: this.#gaps,
     };
@@ -151,10 +161,10 @@ export class Day {
     const unknown = joinSpans(spans)
       .filter(([from, to]) => to > fromMs && from <= nowMs)
       .map(([from, to]): TimeSpan => [Math.max(from, fromMs), Math.min(to, nowMs)]);
-    const starts = [...this.#processes.values()]
-      .filter(({ startedMs }) => startedMs >= fromMs)
-      .map(({ node, startedMs }) => ({ node, atMs: Math.min(startedMs, nowMs) }))
-      .sort((a, b) => a.atMs - b.atMs);
-    return { fromMs, nowMs, ...this.#counts.of(topic), unknown, starts };
+    const timesOf = (key: "startedMs" | "stoppedMs"): NodeTime[] =>
+      [...this.#processes.values()]
+        .flatMap(({ node, [key]: atMs }) => (atMs === undefined || atMs < fromMs ? [] : { node, atMs: Math.min(atMs, nowMs) }))
+        .sort((a, b) => a.atMs - b.atMs);
+    return { fromMs, nowMs, ...this.#counts.of(topic), unknown, starts: timesOf("startedMs"), stops: timesOf("stoppedMs") };
   }
 }

@@ -36,7 +36,7 @@ export class ThroughputReader {
 
   /** Call this for each record of the cell's group that is read, in order. A record may come again after a loss. */
   read(offset: number, record: DecodedRecord): void {
-    const { node, atMs, rows, tally, day, snapshot, formerOffset } = record;
+    const { node, atMs, rows, tally, day, closing, snapshot, formerOffset } = record;
     this.#offset = offset;
     this.#ids = Math.max(this.#ids, record.named);
     // A record that a repair has written again is old: tallies before it have covered its rows, and are not in its sum.
@@ -44,6 +44,7 @@ export class ThroughputReader {
     if (rows.length > 0 && isNew) this.day.addRows(node, atMs);
     if (tally !== undefined) {
       this.day.addTally(node, tally, Date.now());
+      if (closing !== null) this.day.addStop(node, tally);
       this.#recentTallies = this.#recentTallies.filter((each) => Math.abs(atMs - each.atMs) < SUM_ARRIVES_MS);
       this.#recentTallies.push({ node, atMs, tally });
     }

@@ -1,0 +1,46 @@
+/**
+ * Lists the nodes' starts and stops with their exact times. A bad release works from its first start to its last stop,
+ * which comes after the start of the good one if that replaces it without a gap.
+ */
+import type { VNode } from "preact";
+import type { NodeTime } from "../../api/throughput.ts";
+import { secondText } from "./drawing.tsx";
+import type { Period } from "./periods.ts";
+
+interface Props {
+  readonly starts: readonly NodeTime[];
+  readonly stops: readonly NodeTime[];
+  readonly nowMs: number;
+  readonly period: Period;
+  readonly onSelect: (period: Period) => void;
+}
+
+/** If the beginning is moved past the end, the period reaches to the present. */
+export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props): VNode | null {
+  if (starts.length + stops.length === 0) return null;
+  const select = ({ sinceMs, untilMs }: Period): void =>
+    onSelect({ sinceMs, untilMs: sinceMs < untilMs ? untilMs : nowMs + 1 });
+  const end = (label: string, key: keyof Period, offered: readonly NodeTime[], event: "start" | "stop"): VNode => (
+    <label>
+      {label}{" "}
+      <select value={period[key]} onChange={({ currentTarget }) => select({ ...period, [key]: +currentTarget.value })}>
+        {!offered.some(({ atMs }) => atMs === period[key]) && (
+          <option value={period[key]}>{secondText(period[key])}</option>
+        )}
+        {offered.map(({ node, atMs }) => (
+          <option key={`${atMs} ${node}`} value={atMs}>
+            {secondText(atMs)}, {event} of {node}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+  const later = stops.filter(({ atMs }) => atMs > period.sinceMs);
+  return (
+    <p class="bounds-picker">
+      {end("From", "sinceMs", starts, "start")}
+      {end("Until", "untilMs", later, "stop")}
+      <span class="muted">Choose the first start and the last stop of the bad release. If one of its nodes was killed, end the period later.</span>
+    </p>
+  );
+}
