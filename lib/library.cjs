@@ -518,199 +518,6 @@ class RecentMap {
   }
 }
 
-// src/util/waiting.ts
-class WakeUp {
-  #waiting = new Set;
-  #pending = false;
-  wait(durationMs) {
-    return new Promise((resolve) => {
-      const end = (woken) => {
-        clearTimeout(timer);
-        queueMicrotask(() => this.#waiting.delete(end));
-        resolve(woken);
-      };
-      const timer = setTimeout(() => end(false), durationMs);
-      this.#waiting.add(end);
-      if (this.#pending)
-        end(true);
-      this.#pending = false;
-    });
-  }
-  wake() {
-    this.#pending = this.#waiting.size === 0;
-    for (const end of this.#waiting)
-      end(true);
-  }
-}
-function endsWithin(work, timeoutMs) {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), timeoutMs);
-    const ended = () => {
-      clearTimeout(timer);
-      resolve(true);
-    };
-    Promise.resolve(work).then(ended, ended);
-  });
-}
-async function answerWithin(work, timeoutMs) {
-  if (await endsWithin(work, timeoutMs))
-    return work;
-  throw new Error(`no answer within ${timeoutMs} ms`);
-}
-function rejectOnAbort(signal) {
-  const aborted = new Promise((_, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-  });
-  aborted.catch(() => {
-    return;
-  });
-  return aborted;
-}
-function yieldToEventLoop() {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
-// src/util/copy-data.ts
-function copyData(data, shared = []) {
-  const copies = new Map;
-  const beginCopy = (value) => {
-    if (typeof value === "function")
-      shared.push(value);
-    if (typeof value !== "object" || value === null)
-      return value;
-    const prototype = Object.getPrototypeOf(value);
-    if (prototype === Date.prototype)
-      return new Date(value);
-    if (Buffer.isBuffer(value))
-      return Buffer.from(value);
-    if (prototype !== Object.prototype && prototype !== Array.prototype) {
-      shared.push(value);
-      return value;
-    }
-    if (!copies.has(value))
-      copies.set(value, Array.isArray(value) ? [] : {});
-    return copies.get(value);
-  };
-  const root = beginCopy(data);
-  for (const [original, copy] of copies)
-    for (const key of Reflect.ownKeys(original)) {
-      const property = Object.getOwnPropertyDescriptor(original, key);
-      if ("value" in property)
-        property.value = beginCopy(property.value);
-      else
-        beginCopy(Reflect.get(property, "get"));
-      Object.defineProperty(copy, key, property);
-    }
-  return root;
-}
-
-// src/util/watch-changes.ts
-function watchChanges(roots, owner) {
-  const before = listContents(roots);
-  if (before === null)
-    return () => true;
-  const { values, unreadable } = before;
-  for (const object of unreadable)
-    if (soleOwners.getOrInsert(object, owner) !== owner)
-      soleOwners.set(object, null);
-  return () => {
-    if (unreadable.some((object) => soleOwners.get(object) !== null))
-      return true;
-    const after = listContents(roots)?.values;
-    return after?.length !== values.length || after.some((value, index) => !Object.is(value, values[index]));
-  };
-}
-function listContents(roots) {
-  const contents = { values: [], unreadable: [] };
-  const objects = new Set(roots);
-  const sizeMax = objects.size + OBJECTS_MAX;
-  try {
-    for (const object of objects) {
-      if (objects.size > sizeMax)
-        return null;
-      const readers = findReaders(object);
-      if (readers === null)
-        contents.unreadable.push(object);
-      for (const read of readers ?? [])
-        for (const value of read(object)) {
-          contents.values.push(value);
-          if (Object(value) === value)
-            objects.add(value);
-        }
-    }
-  } catch {
-    return null;
-  }
-  return contents;
-}
-function findReaders(object) {
-  if (typeof object === "function")
-    return /\bthis[.[]/.test(sourceOf(object)) ? [] : null;
-  if (ArrayBuffer.isView(object))
-    return [() => readBytes(object.buffer, object.byteOffset, object.byteLength)];
-  return readersOfClass(Object.getPrototypeOf(object));
-}
-function readersOfClass(prototype) {
-  if (prototype === null)
-    return [readProperties];
-  if (!readersCache.has(prototype))
-    readersCache.set(prototype, buildReaders(prototype));
-  return readersCache.get(prototype);
-}
-function buildReaders(prototype) {
-  const constructor = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
-  const name = typeof constructor === "function" ? constructor.name : "";
-  const source = sourceOf(constructor);
-  const isNative = NATIVE_CODE.test(source);
-  const builtIn = isNative || constructor === Reflect.get(globalThis, name) ? BUILT_IN_READERS.get(name) : undefined;
-  if (builtIn !== undefined)
-    return name === "Array" ? [builtIn] : [builtIn, readProperties];
-  const isImmutable = String(Reflect.get(prototype, Symbol.toStringTag)).startsWith("Temporal.");
-  if (isImmutable)
-    return [];
-  if (isNative || WEAK_MAP_FIELD.test(source))
-    return null;
-  const own = privateFieldReaders(prototype, source);
-  const inherited = readersOfClass(Object.getPrototypeOf(prototype));
-  return own && inherited && [...own, ...inherited];
-}
-function privateFieldReaders(prototype, source) {
-  const getters = new Map;
-  for (const member of readProperties(prototype)) {
-    const field = PLAIN_GETTER.exec(sourceOf(member))?.[1];
-    if (field !== undefined)
-      getters.set(field, (object) => [member.call(object)]);
-  }
-  return [...source.matchAll(PRIVATE_FIELD)].every(([, field]) => getters.has(field)) ? [...getters.values()] : null;
-}
-function readProperties(object) {
-  return Reflect.ownKeys(object).map((key) => {
-    const property = Object.getOwnPropertyDescriptor(object, key);
-    return property.get ?? property.value;
-  });
-}
-function sourceOf(value) {
-  return typeof value === "function" ? Function.prototype.toString.call(value) : "";
-}
-var OBJECTS_MAX = 1000, readEntries = (entries) => [...entries].flat(), readBytes = (bytes, start, length) => length === 0 ? [] : [Buffer.from(bytes, start, length).toString("latin1")], readNothing = () => [], BUILT_IN_READERS, NATIVE_CODE, PRIVATE_FIELD, PLAIN_GETTER, WEAK_MAP_FIELD, readersCache, soleOwners;
-var init_watch_changes = __esm(() => {
-  BUILT_IN_READERS = new Map([
-    ["Array", (array) => array],
-    ["Set", (set) => set],
-    ["Date", (date) => [date.getTime()]],
-    ["URL", (url) => [url.href]],
-    ["ArrayBuffer", (bytes) => readBytes(bytes)],
-    ...["Map", "URLSearchParams", "Headers", "FormData"].map((name) => [name, readEntries]),
-    ...["Object", "Error", "RegExp", "Blob"].map((name) => [name, readNothing])
-  ]);
-  NATIVE_CODE = /\{\s*\[native code\]\s*\}\s*$/;
-  PRIVATE_FIELD = /\.(#[\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])/gu;
-  PLAIN_GETTER = /^[^(]*\(\)\s*\{\s*return this\.(#[\p{ID_Continue}$]+);?\s*\}$/u;
-  WEAK_MAP_FIELD = /(?:\.[gs]et|[pP]rivate\w*)\(this\s*[,)]/;
-  readersCache = new WeakMap;
-  soleOwners = new WeakMap;
-});
-
 // src/tasks/errors/retry-after.ts
 function clampPauseMs(ms) {
   return typeof ms === "number" && ms >= 0 ? Math.min(Math.ceil(ms), PAUSE_MAX_MS) : null;
@@ -1207,12 +1014,6 @@ var init_return_value = __esm(() => {
 });
 
 // src/tasks/batches/batch-runs.ts
-function copyPayload(task) {
-  const shared = [];
-  const payload = copyData(task.payload, shared);
-  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
-  return { payload, mayHaveChanged };
-}
 function inContextOf({ context }, work) {
   return context.runInContext === undefined ? work() : context.runInContext(work);
 }
@@ -1260,7 +1061,6 @@ function findThrown(outcome) {
 }
 var init_batch_runs = __esm(() => {
   init_values();
-  init_watch_changes();
   init_outcome_errors();
   init_return_value();
 });
@@ -1603,14 +1403,11 @@ function batched(handler, options = {}) {
   if (violations.length > 0)
     throw new TaskModuleError(violations.map((violation) => `batched: ${violation}`));
   const batchers = new Map;
-  const execute = (task, context) => new Promise((resolve, reject) => {
+  return (task, context) => new Promise((resolve, reject) => {
     if (!batchers.has(task.topic))
       batchers.set(task.topic, new Batcher(handler, options));
-    const needsCopy = context.hasCheck !== true && context.givenExecute !== execute;
-    const payloadCopy = needsCopy ? copyPayload(task) : null;
-    batchers.get(task.topic).add({ task, payloadCopy, context, signal: context.signal, resolve, reject });
+    batchers.get(task.topic).add({ task, context, signal: context.signal, resolve, reject });
   });
-  return execute;
 }
 
 class Queue {
@@ -1773,7 +1570,7 @@ class Batcher {
     else if (first.context.hasCheck === true)
       this.#leaveToChecks(runs, thrown, retryAfterMs);
     else
-      this.#trustError(runs, thrown, retryAfterMs);
+      this.#endWithoutCheck(runs, thrown, retryAfterMs);
   }
   #leaveToChecks(runs, thrown, retryAfterMs) {
     const snoozeMs = snoozeMsOf(thrown);
@@ -1789,39 +1586,21 @@ class Batcher {
       rejectAll(runs, () => freeRepeat(unknown()));
     }
   }
-  #trustError(runs, thrown, retryAfterMs) {
+  #endWithoutCheck(runs, thrown, retryAfterMs) {
     if (snoozeMsOf(thrown) !== null)
       return runs.forEach((run) => run.reject(thrown));
     for (const { task } of runs)
       this.#suspects.set(task.id, true);
-    const unknown = () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown });
-    if (classifyThrown(thrown, true) === "threw")
-      rejectAll(runs, () => retryAfterMs === null ? freeRepeat(unknown()) : unknown());
-    else if (retryAfterMs === null)
-      for (const run of runs)
-        this.#callAgainAlone(run);
-    else {
-      this.#warnOnce(runs[0], USE_SNOOZE);
-      rejectAll(runs, () => new NothingHappened(batchFailed(thrown), { cause: thrown, retryAfterMs }));
-    }
-  }
-  async#callAgainAlone(run) {
-    if (run.signal.aborted)
-      return rejectAsAborted(run);
-    try {
-      if (run.payloadCopy?.mayHaveChanged?.()) {
-        this.#warnOnce(run, PAYLOAD_CHANGED);
-        return run.reject(notStarted(new NothingHappened(PAYLOAD_CHANGED)));
-      }
-      if (run.payloadCopy === null) {
-        const remade = inContextOf(run, () => run.context.remakeTask());
-        run.task = await Promise.race([remade, rejectOnAbort(run.signal)]);
-      } else
-        Object.assign(run.task, { payload: run.payloadCopy.payload });
-    } catch (cause) {
-      return run.reject(freeRepeat(new NothingHappened("its payload could not be restored", { cause })));
-    }
-    return this.#call([run]);
+    const deniesEffect = classifyThrown(thrown, true) !== "threw";
+    const message = deniesEffect ? `${RETURN_OUTCOMES}: ${describeError(thrown)}` : batchFailed(thrown);
+    rejectAll(runs, () => {
+      const error = new OutcomeUnknown(message, { cause: thrown });
+      if (deniesEffect && runs[0].context.rerunsUnknown !== true)
+        flagAsReturned(error);
+      if (retryAfterMs === null)
+        return freeRepeat(error);
+      return deniesEffect ? refusedInDoubt(error, retryAfterMs) : error;
+    });
   }
   async#pause({ context }, cause, retryAfterMs, isQuota) {
     const error = notStarted(new NothingHappened("the service has refused another batch", { cause, retryAfterMs }));
@@ -1871,7 +1650,7 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", USE_SNOOZE, PAYLOAD_CHANGED, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES = "its batch has thrown one error for several tasks, and some may have had their effect; return one outcome for each task", REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
@@ -1884,8 +1663,6 @@ var init_batched = __esm(() => {
   init_refused_keys();
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
-  USE_SNOOZE = "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " + "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
-  PAYLOAD_CHANGED = "batched: a failed batch may have changed a payload that cannot be copied, so its task had no effect and must start " + "anew. Let the wrapper of batched rethrow this error as it is, or keep payloads to plain data";
 });
 
 // src/util/utf8.ts
@@ -3226,6 +3003,58 @@ var SIZE_BYTES = 4;
 var init_logins = __esm(() => {
   init_token();
 });
+
+// src/util/waiting.ts
+class WakeUp {
+  #waiting = new Set;
+  #pending = false;
+  wait(durationMs) {
+    return new Promise((resolve) => {
+      const end = (woken) => {
+        clearTimeout(timer);
+        queueMicrotask(() => this.#waiting.delete(end));
+        resolve(woken);
+      };
+      const timer = setTimeout(() => end(false), durationMs);
+      this.#waiting.add(end);
+      if (this.#pending)
+        end(true);
+      this.#pending = false;
+    });
+  }
+  wake() {
+    this.#pending = this.#waiting.size === 0;
+    for (const end of this.#waiting)
+      end(true);
+  }
+}
+function endsWithin(work, timeoutMs) {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), timeoutMs);
+    const ended = () => {
+      clearTimeout(timer);
+      resolve(true);
+    };
+    Promise.resolve(work).then(ended, ended);
+  });
+}
+async function answerWithin(work, timeoutMs) {
+  if (await endsWithin(work, timeoutMs))
+    return work;
+  throw new Error(`no answer within ${timeoutMs} ms`);
+}
+function rejectOnAbort(signal) {
+  const aborted = new Promise((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  aborted.catch(() => {
+    return;
+  });
+  return aborted;
+}
+function yieldToEventLoop() {
+  return new Promise((resolve) => setImmediate(resolve));
+}
 
 // src/backends/task-log/kafka/access/token-cache.ts
 class TokenCache {
@@ -8590,7 +8419,6 @@ function buildTaskType(definition, defaults, rank) {
     ignoredMethods: ["setup", "onFailed"].filter((key) => !isUsed[key] && definition[key] !== undefined),
     appViolation: Reflect.get(definition, APP_VIOLATION),
     execute: (task, context) => definition.execute(task, context),
-    givenExecute: Reflect.get(definition, "execute"),
     check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
     onFailed: isUsed.onFailed ? definition.onFailed?.bind(definition) : undefined,
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,
@@ -9248,14 +9076,11 @@ function mayShareCell({ context: one }, { context: other }) {
   return one.group === other.group || one.group === null || other.group === null;
 }
 async function execute(type, call, context) {
-  const value = await readValue(call);
-  const task = await buildTaskForHandler(type, call, value);
+  const task = await buildTaskForHandler(type, call, await readValue(call));
   context.signal.throwIfAborted();
   let response = { status: 200, text: "" };
   const own = {
     ...context,
-    givenExecute: type.givenExecute,
-    remakeTask: () => buildTaskForHandler(type, call, value),
     noteSkipped: () => void (response = SKIPPED_RESPONSE)
   };
   const returned = await type.execute(task, own);
@@ -11126,6 +10951,8 @@ var init_follow_ups = __esm(() => {
   init_replay();
   init_replayed_follow_ups();
   init_trace_context2();
+  init_later();
+  init_replay_id();
   import_types5 = require("node:util/types");
   OPTIONS2 = ["name", ...SEND_OPTIONS];
 });
@@ -11353,7 +11180,7 @@ class Handlers {
     this.#node = node;
   }
   get typeData() {
-    return [...this.#types.values()].map(({ app: _app, relays: _relays, givenExecute: _execute, ...type }) => ({
+    return [...this.#types.values()].map(({ app: _app, relays: _relays, ...type }) => ({
       ...type,
       idRule: typeof type.idRule === "function" ? "function" : type.idRule,
       hasFilter: type.filter !== null,
@@ -11483,7 +11310,7 @@ class Handlers {
     };
     const { attempt, isLastAttempt, token } = call;
     const type = this.#types.get(call.topic);
-    const { app, check, givenExecute, handlerTimeoutMs } = type;
+    const { app, check, handlerTimeoutMs, onUnknown } = type;
     return {
       app: app?.value,
       signal,
@@ -11496,8 +11323,7 @@ class Handlers {
       send,
       hasCheck: check !== null,
       handlerTimeoutMs,
-      givenExecute,
-      remakeTask: () => this.#buildTask(type, { ...call, payload: null }),
+      rerunsUnknown: onUnknown === "execute",
       isDebugged: this.isDebugged,
       joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => {
         return;

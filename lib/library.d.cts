@@ -87,8 +87,8 @@ export declare interface BatchContext {
 /**
  * Returns an `execute` that gives `handler` the tasks of a topic in batches. `handler` returns nothing if all are done,
  * or one outcome for each task, or the result of `Promise.allSettled`. If it throws, half the work may be done, so the
- * outcome of each task is unknown. `NothingHappened`, `FailedForGood` and `Snooze` are trusted for a whole batch only
- * if the definition has no check.
+ * outcome of each task is unknown. That holds for `NothingHappened` and `FailedForGood` too. `Snooze` is trusted for a
+ * whole batch if the definition has no check.
  *
  * @throws VouchError "task-module" if an argument is not usable
  * @example

@@ -80,7 +80,8 @@ export function App(): VNode {
         )}
       </Main>
       <footer>
-        {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> · <Clock at={wholeSecond(overview.at)} />
+        {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> ·{" "}
+        <Clock at={wholeSecond(overview.at)} />
       </footer>
       {proposal !== null && (
         <ActionDialog

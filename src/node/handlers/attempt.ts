@@ -9,12 +9,7 @@ import { formatPartition, type PartitionId, partitionOf } from "../../core/proto
 import { CUT_OFF_REASON } from "../../core/protocol/effects.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { clockedController, type Clocked } from "../../tasks/definition/clocked-signal.ts";
-import type {
-  BatchingContext,
-  HandlerContext,
-  TaskLogger,
-  YieldingContext,
-} from "../../tasks/definition/define.ts";
+import type { BatchingContext, HandlerContext, TaskLogger, YieldingContext } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { SendFollowUp, Sent } from "../../tasks/definition/send.ts";

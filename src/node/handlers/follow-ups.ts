@@ -253,9 +253,13 @@ export class FollowUps {
         throw ownIdError(parent.maker.type, id);
       }
       const isDerived = task.isIdGenerated && id === task.id;
-      const earlierIds = isDerived && replay ? earlierEffectIds(senderId).map((each) => deriveId({ ...sender, id: each })) : [];
+      const earlierIds =
+        isDerived && replay ? earlierEffectIds(senderId).map((each) => deriveId({ ...sender, id: each })) : [];
       const cancel = isDerived ? this.#findCancel(run, attempt, topic, [id, ...earlierIds]) : null;
-      if ((cancel && (await cancel)) || (replay?.followUps && !(await this.#isMissing(run, attempt, replay.followUps, { topic, id })))) {
+      if (
+        (cancel && (await cancel)) ||
+        (replay?.followUps && !(await this.#isMissing(run, attempt, replay.followUps, { topic, id })))
+      ) {
         run.failures.delete(key);
         return { id };
       }

@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { clockTime, inLocalTime,
+import {
+  clockTime,
+  inLocalTime,
   compactJson,
   duration,
   indentJson,

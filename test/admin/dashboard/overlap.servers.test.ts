@@ -12,7 +12,11 @@ test("the chart's advice pays all 60 tasks, also those that the bad node ran aft
   const options = { minInSync: 1, effectSettleMs: 0 };
   await using cell = await openShop({ embedded: true, nodes: 0, topics: ["payments"], modules, options });
   const pay = async (name: string): Promise<void> => {
-    await send(cell, cell.topics[0]!, tasksOf(30, (index) => ({ id: `${name}-${index}` })));
+    await send(
+      cell,
+      cell.topics[0]!,
+      tasksOf(30, (index) => ({ id: `${name}-${index}` })),
+    );
     await cell.settled();
   };
   writeFileSync(gateFile(cell.folder, "bad-release"), "");

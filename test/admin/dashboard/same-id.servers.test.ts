@@ -21,7 +21,8 @@ beforeAll(async () => {
 afterEach(() => expect([...tab.faults.splice(0), ...tab.failedLoads.splice(0)]).toEqual([]));
 afterAll(() => opened.disposeAsync());
 
-const delayed = async (): Promise<number | undefined> => (await overviewOf(cell.nodes[0]!)).topics[0]?.open?.delayed.count;
+const delayed = async (): Promise<number | undefined> =>
+  (await overviewOf(cell.nodes[0]!)).topics[0]?.open?.delayed.count;
 const rowOf = (cents: number) => tab.page.locator("tbody tr").filter({ hasText: new RegExp(`cents: ${cents}(?!\\d)`) });
 const subjects = (): Promise<string[]> => tab.dialog.locator(".subjects li").allInnerTexts();
 
@@ -62,7 +63,8 @@ test("the rows of an id are ticked together, and the dialog shows both amounts",
   expect(await tab.page.locator("tbody :checked").count()).toBe(0);
   await rowOf(450).getByRole("checkbox").check();
   await tab.press("Run 2 now");
-  expect((await subjects()).map((text) => /cents: (\d+)/.exec(text)![1]).sort()).toEqual(["450", "45000"]);
+  const shown = (await subjects()).map((text) => Number(/cents: (\d+)/.exec(text)![1]));
+  expect(shown.toSorted((a, b) => a - b)).toEqual([450, 45_000]);
   await tab.press("Back");
   await tab.press("Cancel 2");
   await confirm("Cancel them");

@@ -12,7 +12,9 @@ test("a recreated topic gets the next generation in the same dedup epoch, and no
   const changed = { generation: 2, startAt: "committed", partitions: 2 } as const;
   expect(renewals.map(({ record }) => record)).toEqual([{ ...changed, renewal: 2, dedupEpoch: 0, topicId: "new" }]);
   expect(list.topics).toEqual([{ ...entryOf("orders"), ...changed, version: 4 }, entryOf("mails")]);
-  expect(answerTo(facts)).toMatch(/32 records will run, the oldest from 2027-01-01 00:00:00.000 UTC.*backup.*RUN AGAIN/s);
+  expect(answerTo(facts)).toMatch(
+    /32 records will run, the oldest from 2027-01-01 00:00:00.000 UTC.*backup.*RUN AGAIN/s,
+  );
 });
 
 test("the commits of the due tasks move on to the new generation, with all that they say", () => {

@@ -245,7 +245,10 @@ test("100 tasks wait while a gateway answers 404 for 5 s, and only the registry'
   const dead = async () => (await errorsIn(cell, "shipments.dead")).filter((error) => !deadBefore.includes(error));
   const askedBefore = registry.asked;
   registry.state = "unrouted";
-  await cell.produce("shipments", Array.from({ length: 100 }, (_, i) => shipment(`late-${i}`, 3)));
+  await cell.produce(
+    "shipments",
+    Array.from({ length: 100 }, (_, i) => shipment(`late-${i}`, 3)),
+  );
   await Promise.all([Bun.sleep(5_000), until(() => registry.asked > askedBefore)]);
   expect([ran(), await dead()]).toEqual([[], []]);
   registry.state = "up";

@@ -20,21 +20,33 @@ export interface Unshown {
 }
 
 /** Returns null if the action would take no more records than `tasks` has. */
-export async function findUnshown({ tasks }: WaitingSelection, asked: ActionRequest, signal: AbortSignal): Promise<Unshown | null> {
+export async function findUnshown(
+  { tasks }: WaitingSelection,
+  asked: ActionRequest,
+  signal: AbortSignal,
+): Promise<Unshown | null> {
   const { state, text, outcomes, tasks: results } = await dryRun(asked, signal);
   if (state === "failed") throw new Error(text);
   const shown = Map.groupBy(tasks, ({ id }) => id);
-  const taken = Map.groupBy(results.filter(({ outcome }) => outcome === "pending"), ({ id }) => id);
-  const surplus = [...taken].map(([id, { length }]) => [id, length - (shown.get(id)?.length ?? 0)] as const).filter(([, more]) => more > 0);
-  const count = Math.max(surplus.reduce((sum, [, more]) => sum + more, 0), (outcomes.pending ?? 0) - tasks.length);
+  const taken = Map.groupBy(
+    results.filter(({ outcome }) => outcome === "pending"),
+    ({ id }) => id,
+  );
+  const surplus = [...taken]
+    .map(([id, { length }]) => [id, length - (shown.get(id)?.length ?? 0)] as const)
+    .filter(([, more]) => more > 0);
+  const count = Math.max(
+    surplus.reduce((sum, [, more]) => sum + more, 0),
+    (outcomes.pending ?? 0) - tasks.length,
+  );
   return count > 0 ? { count, ids: surplus.map(([id]) => id) } : null;
 }
 
 export function UnshownNotice({ of: { count, ids }, topic }: { readonly of: Unshown; readonly topic: string }): VNode {
   return (
     <Notice tone="warning">
-      Nothing has changed. An action takes all waiting records of an id, and that is {count} more than you see here. Select
-      them together in the list{ids.length === 0 ? "." : ":"}
+      Nothing has changed. An action takes all waiting records of an id, and that is {count} more than you see here.
+      Select them together in the list{ids.length === 0 ? "." : ":"}
       {ids.map((id) => (
         <span key={id}>
           {" "}

@@ -40,7 +40,10 @@ export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props):
     <p class="bounds-picker">
       {end("From", "sinceMs", starts, "start")}
       {end("Until", "untilMs", later, "stop")}
-      <span class="muted">Choose the first start and the last stop of the bad release. If one of its nodes was killed, end the period later.</span>
+      <span class="muted">
+        Choose the first start and the last stop of the bad release. If one of its nodes was killed, end the period
+        later.
+      </span>
     </p>
   );
 }

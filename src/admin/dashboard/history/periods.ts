@@ -31,7 +31,8 @@ export class Edges {
 
   /** `fromMs`: where the first visible bar begins. */
   constructor({ starts, stops, nowMs }: Pick<Throughput, "starts" | "stops" | "nowMs">, fromMs: number) {
-    const visible = (times: readonly NodeTime[]): number[] => times.map(({ atMs }) => atMs).filter((ms) => ms >= fromMs);
+    const visible = (times: readonly NodeTime[]): number[] =>
+      times.map(({ atMs }) => atMs).filter((ms) => ms >= fromMs);
     this.#starts = visible(starts);
     this.#startsAndStops = visible([...starts, ...stops]).sort((a, b) => a - b);
     const bars = Array.from({ length: Math.floor((nowMs - fromMs) / STEP_MS) + 1 }, (_, i) => fromMs + i * STEP_MS);
@@ -54,7 +55,10 @@ export class Edges {
       deploysOf(times, DEPLOY_MS)
         .filter((deploy) => deploy.some((each) => Math.abs(each - ms) <= reachMs))
         .flat();
-    const snapped = { sinceMs: near(this.#starts, fromMs)[0] ?? plain.sinceMs, untilMs: near(this.#startsAndStops, toMs).at(-1) ?? plain.untilMs };
+    const snapped = {
+      sinceMs: near(this.#starts, fromMs)[0] ?? plain.sinceMs,
+      untilMs: near(this.#startsAndStops, toMs).at(-1) ?? plain.untilMs,
+    };
     return snapped.sinceMs < snapped.untilMs ? snapped : plain;
   }
 

@@ -143,7 +143,8 @@ export class Day {
       firstStep,
       topics: this.#counts.pack(),
       processes: [...this.#processes.values()].map(({ node, startedMs, lastBatch, stoppedMs }) =>
- stoppedMs === undefined ? [node, startedMs, lastBatch] : [node, startedMs, lastBatch, stoppedMs]),
+        stoppedMs === undefined ? [node, startedMs, lastBatch] : [node, startedMs, lastBatch, stoppedMs],
+      ),
       uncounted: uncounted.map(([node, span]) => [node, ...span]),
       gaps: this.#gaps,
     };
@@ -163,8 +164,17 @@ export class Day {
       .map(([from, to]): TimeSpan => [Math.max(from, fromMs), Math.min(to, nowMs)]);
     const timesOf = (key: "startedMs" | "stoppedMs"): NodeTime[] =>
       [...this.#processes.values()]
-        .flatMap(({ node, [key]: atMs }) => (atMs === undefined || atMs < fromMs ? [] : { node, atMs: Math.min(atMs, nowMs) }))
+        .flatMap(({ node, [key]: atMs }) =>
+          atMs === undefined || atMs < fromMs ? [] : { node, atMs: Math.min(atMs, nowMs) },
+        )
         .sort((a, b) => a.atMs - b.atMs);
-    return { fromMs, nowMs, ...this.#counts.of(topic), unknown, starts: timesOf("startedMs"), stops: timesOf("stoppedMs") };
+    return {
+      fromMs,
+      nowMs,
+      ...this.#counts.of(topic),
+      unknown,
+      starts: timesOf("startedMs"),
+      stops: timesOf("stoppedMs"),
+    };
   }
 }

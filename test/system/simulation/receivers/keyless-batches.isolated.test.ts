@@ -25,25 +25,22 @@ function play(seconds: number, countBusy: (second: number) => number): number[] 
     if (tasks.some(({ payload }) => payload === BUSY)) throw new NothingHappened("busy", { cause: ERRORS[429]() });
     for (const { id } of tasks) doneIn.set(id, second);
   });
-  return inDefaultCell(
-    { definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", execute }] },
-    (cell) => {
-      for (let i = 0; i < 30; i++) cell.produce(i % PARTITIONS, `earlier-${i}`, HEALTHY);
-      cell.advance(2_000);
-      const healthy: string[] = [];
-      for (; second < seconds; second++) {
-        for (let i = 0; i < countBusy(second); i++) cell.produce(i % PARTITIONS, `busy-${second}-${i}`, BUSY);
-        cell.advance(500);
-        for (let i = 0; i < 3; i++) {
-          const id = `healthy-${healthy.length}`;
-          cell.produce(healthy.length % PARTITIONS, id, HEALTHY);
-          healthy.push(id);
-        }
-        cell.advance(500);
+  return inDefaultCell({ definitions: [{ topic: FIRST_TOPIC, onUnknown: "execute", execute }] }, (cell) => {
+    for (let i = 0; i < 30; i++) cell.produce(i % PARTITIONS, `earlier-${i}`, HEALTHY);
+    cell.advance(2_000);
+    const healthy: string[] = [];
+    for (; second < seconds; second++) {
+      for (let i = 0; i < countBusy(second); i++) cell.produce(i % PARTITIONS, `busy-${second}-${i}`, BUSY);
+      cell.advance(500);
+      for (let i = 0; i < 3; i++) {
+        const id = `healthy-${healthy.length}`;
+        cell.produce(healthy.length % PARTITIONS, id, HEALTHY);
+        healthy.push(id);
       }
-      return healthy.map((id) => doneIn.get(id) ?? Infinity);
-    },
-  );
+      cell.advance(500);
+    }
+    return healthy.map((id) => doneIn.get(id) ?? Infinity);
+  });
 }
 
 test("after the first pause, refused tasks that trickle in take no healthy ones with them", () => {

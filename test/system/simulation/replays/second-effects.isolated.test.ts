@@ -43,13 +43,15 @@ test.each([
   let isCheckDown = repeat === "is checked";
   const definition = (shop: Shop) => ({
     retry,
-    check: (...call: Parameters<Shop["check"]>) => (isCheckDown ? Promise.reject(new Error("down")) : shop.check(...call)),
+    check: (...call: Parameters<Shop["check"]>) =>
+      isCheckDown ? Promise.reject(new Error("down")) : shop.check(...call),
   });
   inShop({ nodes: 2, config: { journalIds }, definition }, async (shop) => {
     const sent: Record<"cancelled" | "kept", string[]> = { cancelled: [], kept: [] };
     const options = waits === "is delayed" ? { runAt: Date.now() + 40_000 } : {};
     shop[repeat === "is retried" ? "before" : "after"] = async (_, { send }) => {
-      for (const name of ["cancelled", "kept"] as const) sent[name].push((await send(NEW_TOPIC, 1, { name, ...options })).id);
+      for (const name of ["cancelled", "kept"] as const)
+        sent[name].push((await send(NEW_TOPIC, 1, { name, ...options })).id);
       if (sent.kept.length === 1 && !repeat.includes("again")) throw new Error("the line broke");
     };
     if (waits === "waits in a pause") await shop.act({ action: "pause", why: "a test" }, NEW_TOPIC);
