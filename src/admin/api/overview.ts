@@ -45,7 +45,7 @@ export interface TopicOverview {
   readonly doneInMs: number | null;
   /** Tasks have waited for minutes, and `dueTasks` has not fallen in that time. */
   readonly stuck: boolean;
-  /** Tasks that ended in the last minute. */
+  /** Tasks that ended in the last minute, as the chart counts them. */
   readonly perMinute: number;
   /** The share of the last minute's attempts that failed, from 0 to 1. */
   readonly failingShare: number;

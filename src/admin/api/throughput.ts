@@ -16,8 +16,12 @@ export interface Throughput {
   /** For each step: the tasks that ended, and the attempts that failed. */
   readonly ended: readonly number[];
   readonly failed: readonly number[];
-  /** In these spans, the counts can be too low. They are in order, and do not overlap. */
+  /** Only for all topics, and for each step: the topic in which most tasks ended; "" if none did. */
+  readonly busiest: readonly string[];
+  /** In these spans, both counts can be too low. They are in order, and do not overlap. */
   readonly unknown: readonly (readonly [fromMs: number, toMs: number])[];
+  /** In these, only `failed` can be too low: a node was killed before it had written its count. */
+  readonly gaps: Throughput["unknown"];
   /** The oldest first. */
   readonly starts: readonly NodeTime[];
   /** The oldest first. A node that was killed has none. */

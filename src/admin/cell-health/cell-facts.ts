@@ -48,6 +48,8 @@ export interface LostNode {
 
 export interface CellFacts extends CellView {
   readonly histories: readonly NodeHistory[];
+  /** By topic: the tasks that ended in the last minute. Missing unless the journal is read. */
+  readonly ended?: ReadonlyMap<string, number> | undefined;
   readonly recentRuns?: readonly ScheduleRuns[];
   /** The newest first. */
   readonly lost: readonly LostNode[];

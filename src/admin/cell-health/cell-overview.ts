@@ -3,7 +3,7 @@ import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts"
 import type { CellView } from "../requests/cell-status.ts";
 import { ownEntry, type NodeStatus } from "../api/node-status.ts";
 import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
-import { type CellFacts, type Census, takeCensus, historyOf, ownedBy } from "./cell-facts.ts";
+import { type CellFacts, type Census, takeCensus, ownedBy } from "./cell-facts.ts";
 import { nodeOverviews } from "./node-overview.ts";
 import type { Overview, Summary, TopicOverview } from "../api/overview.ts";
 import { findProblems } from "./problems.ts";
@@ -40,8 +40,7 @@ function assessCell(facts: CellFacts, census: Census, rates: Rates): Summary & P
   const { problems, headline } = findProblems(facts, census, topics, rates);
   if (headline !== undefined) return { sentence: headline, problems, topics };
   const perMinute = topics.reduce((sum, topic) => sum + topic.perMinute, 0);
-  const isCounted = answered.every((status) => historyOf(facts, status) !== undefined);
-  const rate = isCounted ? `, ${counted(perMinute, "task")} per minute` : "";
+  const rate = facts.ended === undefined ? "" : `, ${counted(perMinute, "task")} per minute`;
   return { sentence: `${ALL_WELL}: ${counted(answered.length, "node")}${rate}`, problems, topics };
 }
 
@@ -84,7 +83,7 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
     ...(pause !== null && due > 0
       ? { doneInMs: null, stuck: false }
       : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
-    perMinute: rates.perMinute(topic),
+    perMinute: facts.ended?.get(topic) ?? 0,
     failingShare: rates.attempts(topic).failingShare,
     slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),
     open: unresolvedCounts(topic, answered),

@@ -46,7 +46,7 @@ export class Rates {
     this.#curves = sumsByAge(histories, this.#stepMs, this.#points);
   }
 
-  perMinute(topic: string, how: "ended" | "dead" | "parked" = "ended"): number {
+  perMinute(topic: string, how: "dead" | "parked"): number {
     return Math.round(this.#sum(topic, how, MINUTE_MS));
   }
 
@@ -69,7 +69,8 @@ export class Rates {
     const series = this.#curves.get(topic) ?? emptySeries(this.#points);
     const perMinute = (sums: Float64Array): number[] =>
       Array.from(sums, (sum) => Math.round((10 * sum * MINUTE_MS) / this.#stepMs) / 10).reverse();
-    return { stepMs: this.#stepMs, ended: perMinute(series.ended), failed: perMinute(series.failed) };
+    const ended = series.executed.map((executed, step) => executed + series.dead[step]! + series.parked[step]!);
+    return { stepMs: this.#stepMs, ended: perMinute(ended), failed: perMinute(series.failed) };
   }
 
   /**

@@ -11,9 +11,7 @@ export const KEPT_MS = 3_600_000;
 
 export interface TopicSample {
   readonly topic: string;
-  /**
-   * Tasks that were executed or dropped, or are dead or parked. Redelivered records were counted before, and are not.
-   */
+  /** The records that have left the backlog, with duplicates. Redelivered ones were counted before, and are not. */
   readonly ended: number;
   readonly executed: number;
   readonly dead: number;

@@ -409,6 +409,7 @@ export class RunningNode implements AsyncDisposable {
   }
 
   #poll(core: RunningCore, parts: NodeParts, now: number): void {
+    parts.throughput.poll(() => totalsOf(core), now, this.#stopping);
     if (now < this.#pollsAt) return;
     this.#pollsAt = now + POLL_MS;
     if (!this.#stopping) parts.topics.poll(now);
@@ -419,7 +420,6 @@ export class RunningNode implements AsyncDisposable {
     this.#standstills.poll(core, parts, now);
     this.#sampler.limits.poll(core, parts.consumption.joined, now);
     this.#adminServices?.monitor.poll(now);
-    parts.throughput.poll(() => totalsOf(core), now, this.#stopping);
     const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
     if (text !== "") this.#log("info", text, {}, "notice");
     if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));

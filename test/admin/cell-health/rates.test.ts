@@ -40,8 +40,8 @@ describe("rates", () => {
       new FakeNode("n1").run(303, { executes: 10 }),
       new FakeNode("n2").run(100, { executes: 5, fails: 5 }),
     ];
-    const { perMinute, failingShare, curve } = topicOf(nodes);
-    expect([perMinute, failingShare]).toEqual([900, 0.25]);
+    const { failingShare, curve } = topicOf(nodes);
+    expect(failingShare).toBe(0.25);
     expect(curve).toEqual({
       stepMs: 10_000,
       ended: [...Array(20).fill(600), ...Array(10).fill(900)],
@@ -53,13 +53,8 @@ describe("rates", () => {
     const former = new FakeNode("n1").run(3_600, { executes: 100 });
     former.core = { incarnation: "n1/former" };
     const histories = [former.history(120_000)];
-    const { perMinute, curve } = topicOf([new FakeNode("n1").run(60, { executes: 1 })], { histories });
-    expect(perMinute).toBe(60);
+    const { curve } = topicOf([new FakeNode("n1").run(60, { executes: 1 })], { histories });
     expect(curve.ended).toEqual([...Array(58).fill(6_000), 0, 60]);
-  });
-
-  test("a burst in a node's first second is not scaled up to a minute", () => {
-    expect(topicOf([new FakeNode("n1").run(1, { executes: 500 })]).perMinute).toBe(500);
   });
 });
 
@@ -164,7 +159,6 @@ test("redelivered records are no throughput, and their leaving promises no end o
   node.run(20);
   node.backlog = 500;
   node.topic = { dropped: 3_002, redelivered: 3_000 };
-  const { sentence, topics } = overview([node.run(20)]);
-  expect(sentence).toBe("All well: 1 node, 2 tasks per minute");
-  expect(topics).toMatchObject([{ perMinute: 2, doneInMs: null, curve: { ended: [0, 0, 12, 0] } }]);
+  const { topics } = overview([node.run(20)]);
+  expect(topics).toMatchObject([{ doneInMs: null, curve: { ended: [0, 0, 0, 0] } }]);
 });

@@ -77,10 +77,9 @@ test("the keyboard selects the time between two starts, and the copied command p
   const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
   await tab.page.keyboard.press("End");
   while ((await startsOf()) > starts[1]!.atMs) await tab.page.keyboard.press("PageUp");
-  // If a bar ends between the two starts, the selection must be extended over it.
-  if (Math.floor(starts[1]!.atMs / 300_000) !== Math.floor(starts[2]!.atMs / 300_000))
-    await tab.page.keyboard.press("Shift+PageDown");
-  await tab.page.getByLabel("Topic to replay").selectOption(payments);
+  await tab.page.keyboard.press("Shift+PageDown");
+  // The first topic by its name has had no task.
+  expect(await tab.page.getByLabel("Topic to replay").inputValue()).toBe(payments);
   await tab.shows(`vouch replay ${payments} --since`, command());
   expect(await tab.problems()).toEqual([]);
 
@@ -127,6 +126,7 @@ test("a mouse selects from before the journal to beyond the present, and the com
   await tab.page.mouse.move(x + width / 10, y + 20);
   await tab.shows("? tasks ended", tab.page.locator(".legend"));
   await tab.page.mouse.down();
+  expect(await tab.page.getByLabel("Topic to replay").inputValue()).toBe("");
   await tab.page.mouse.move(x + width + 10, y + 20, { steps: 3 });
   await tab.page.mouse.up();
   await tab.page.getByLabel("Topic to replay").selectOption(payments);
@@ -155,14 +155,24 @@ test("a finger selects on a topic's page, and without a check there is no comman
   expect(await tab.problems()).toEqual([]);
 });
 
-test("after a kill, the sum of the whole chart does not look exact", async () => {
+test("after a kill, the chart has all tasks, and its failed attempts do not look exact", async () => {
   await tab.go("");
   await tab.shows(/^\d+ tasks ended/, tab.page.locator(".legend"));
+  const before = Number(await tab.page.locator(".legend .ended b").innerText());
   await tab.page.goto("about:blank");
   await pay("uncounted", 6);
   await cell.nodes[0]!.kill();
   await cell.restartAll();
   await cell.ready();
   await tab.page.goto(cell.nodes[0]!.url);
-  await tab.shows(/^≥ \d+ tasks ended/, tab.page.locator(".legend"));
+  await tab.shows(new RegExp(`^${before + 6} tasks ended\\? attempts failed`), tab.page.locator(".legend"));
+
+  // The killed node has no stop.
+  await plot().click();
+  const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
+  await tab.page.getByLabel(/^From/).selectOption(String(starts[2]!.atMs));
+  await tab.page.getByLabel(/^Until/).selectOption("the present");
+  const untilMs = Date.parse((await command().innerText()).match(/\S+Z/g)![1]!);
+  expect(untilMs).toBeGreaterThan(starts[3]!.atMs);
+  expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
 });

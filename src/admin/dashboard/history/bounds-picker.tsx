@@ -7,6 +7,9 @@ import type { NodeTime } from "../../api/throughput.ts";
 import { secondText } from "./drawing.tsx";
 import type { Period } from "./periods.ts";
 
+/** A killed node has no stop, and others can write the rows of its last tasks later. */
+const PRESENT = Infinity;
+
 interface Props {
   readonly starts: readonly NodeTime[];
   readonly stops: readonly NodeTime[];
@@ -15,21 +18,27 @@ interface Props {
   readonly onSelect: (period: Period) => void;
 }
 
+type Bound = readonly [atMs: number, label: string];
+
+function boundsOf(times: readonly NodeTime[], event: string): Bound[] {
+  return times.map(({ node, atMs }) => [atMs, `${secondText(atMs)}, ${event} of ${node}`]);
+}
+
 /** If the beginning is moved past the end, the period reaches to the present. */
 export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props): VNode | null {
   if (starts.length + stops.length === 0) return null;
   const select = ({ sinceMs, untilMs }: Period): void =>
-    onSelect({ sinceMs, untilMs: sinceMs < untilMs ? untilMs : nowMs + 1 });
-  const end = (label: string, key: keyof Period, offered: readonly NodeTime[], event: "start" | "stop"): VNode => (
+    onSelect({ sinceMs, untilMs: sinceMs < untilMs && untilMs !== PRESENT ? untilMs : nowMs + 1 });
+  const end = (label: string, key: keyof Period, offered: readonly Bound[]): VNode => (
     <label>
       {label}{" "}
       <select value={period[key]} onChange={({ currentTarget }) => select({ ...period, [key]: +currentTarget.value })}>
-        {!offered.some(({ atMs }) => atMs === period[key]) && (
+        {!offered.some(([atMs]) => atMs === period[key]) && (
           <option value={period[key]}>{secondText(period[key])}</option>
         )}
-        {offered.map(({ node, atMs }) => (
-          <option key={`${atMs} ${node}`} value={atMs}>
-            {secondText(atMs)}, {event} of {node}
+        {offered.map(([atMs, text]) => (
+          <option key={`${atMs} ${text}`} value={atMs}>
+            {text}
           </option>
         ))}
       </select>
@@ -38,11 +47,10 @@ export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props):
   const later = stops.filter(({ atMs }) => atMs > period.sinceMs);
   return (
     <p class="bounds-picker">
-      {end("From", "sinceMs", starts, "start")}
-      {end("Until", "untilMs", later, "stop")}
+      {end("From", "sinceMs", boundsOf(starts, "start"))}
+      {end("Until", "untilMs", [...boundsOf(later, "stop"), [PRESENT, "the present"]])}
       <span class="muted">
-        Choose the first start and the last stop of the bad release. If one of its nodes was killed, end the period
-        later.
+        Choose the first start and the last stop of the bad release. If one of its nodes was killed, choose the present.
       </span>
     </p>
   );

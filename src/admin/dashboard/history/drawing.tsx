@@ -1,4 +1,4 @@
-/** Draws the bars of the chart, its unknown time, the nodes' starts and the clock times. All widths are percentages. */
+/** Draws the bars of the chart, its unknown time, the nodes' starts and stops, and the clock times. All widths are percentages. */
 import type { VNode } from "preact";
 import { STEP_MS, type Throughput } from "../../api/throughput.ts";
 import { counted } from "../../text/words.ts";
@@ -67,7 +67,7 @@ export function Bars({ top, ...shown }: Shown & { readonly top: number }): VNode
   );
 }
 
-/** A line for each start, and a label for each deploy that has room for one. The newest has it first. */
+/** A line for each start and stop, and a label for each deploy that has room for one. The newest has it first. */
 export function Starts({ day, view }: Shown): VNode[] {
   const starts = day.starts.filter(({ atMs }) => atMs >= view.sinceMs);
   const pauseMs = Math.max(DEPLOY_MS, (view.untilMs - view.sinceMs) / 100);
@@ -92,10 +92,12 @@ export function Starts({ day, view }: Shown): VNode[] {
       </span>
     );
   });
-  const lines = starts.map(({ node, atMs }) => (
-    <div key={`${atMs} ${node}`} class="start" style={{ left: percentOf(view, atMs) }} />
-  ));
-  return [...lines, ...labels];
+  const lines = (times: Throughput["starts"], kind: string): VNode[] =>
+    times.map(({ node, atMs }) => (
+      <div key={`${kind} ${atMs} ${node}`} class={kind} style={{ left: percentOf(view, atMs) }} />
+    ));
+  const stops = day.stops.filter(({ atMs }) => atMs >= view.sinceMs);
+  return [...lines(starts, "start"), ...lines(stops, "stop"), ...labels];
 }
 
 /** Six round times by the browser's clock, whose zone need not differ from UTC by whole hours. */

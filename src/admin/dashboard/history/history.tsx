@@ -9,7 +9,7 @@ import { RequestStatus } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { withQuery } from "../route.ts";
 import { minuteText, secondText } from "./drawing.tsx";
-import { countsIn, gapsOf, type Period, wholeBars } from "./periods.ts";
+import { busiestIn, countsIn, type Period, wholeBars } from "./periods.ts";
 import { Plot } from "./plot.tsx";
 import { ReplayOffer } from "./replay-offer.tsx";
 import { BoundsPicker } from "./bounds-picker.tsx";
@@ -34,6 +34,16 @@ function hoursToShow({ ended, failed }: Throughput): number {
   return HOURS.find((hours) => first < 0 || hours * HOUR_MS >= (ended.length - first) * STEP_MS)!;
 }
 
+function hasCountsBefore(day: Throughput, ms: number): boolean {
+  const { ended, failed } = countsIn(day, { sinceMs: day.fromMs, untilMs: STEP_MS * Math.floor(ms / STEP_MS) });
+  return ended + failed > 0;
+}
+
+function figure(value: number, isTooLow: boolean): string {
+  if (!isTooLow) return count(value);
+  return value === 0 ? "?" : `≥ ${count(value)}`;
+}
+
 function Chart({ day, topic }: { readonly day: Throughput; readonly topic: string }): VNode {
   const { isLive } = useCell();
   const [hours, setHours] = useState(() => hoursToShow(day));
@@ -46,16 +56,19 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
   const part = pointedMs === null ? selected : { sinceMs: pointedMs, untilMs: pointedMs + 1 };
   const bars = wholeBars(part ?? view);
   const { ended, failed } = countsIn(day, bars);
+  const touches = (spans: Throughput["unknown"]): boolean =>
+    spans.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
   // The sum of the whole view does not lack the time before the history began.
-  const gaps = part === null ? gapsOf(day) : day.unknown;
-  const isUnknown = gaps.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
-  const figure = (value: number): string => {
-    if (!isUnknown) return count(value);
-    return value === 0 ? "?" : `≥ ${count(value)}`;
-  };
-  const when =
-    part === null ? `in ${hours} h, updated each minute` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
-  const starts = day.starts.filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs);
+  const isUnknown = touches(
+    day.unknown.filter(([fromMs, toMs]) => part !== null || fromMs > day.fromMs || hasCountsBefore(day, toMs)),
+  );
+  const [endedText, failedText] = [figure(ended, isUnknown), figure(failed, isUnknown || touches(day.gaps))];
+  const when = part === null ? `in ${hours} h` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
+  const pointedAt = (times: Throughput["starts"], verb: string): string[] =>
+    times
+      .filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs)
+      .map(({ node, atMs }) => `${node} ${verb} at ${secondText(atMs)}`);
+  const events = [...pointedAt(day.starts, "started"), ...pointedAt(day.stops, "stopped")];
   const selection = selected === null ? "None" : `${secondText(selected.sinceMs)} to ${secondText(selected.untilMs)}`;
 
   return (
@@ -63,21 +76,16 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
       <div class="history-head">
         <p class="legend">
           <span class="ended">
-            <b>{figure(ended)}</b> {ended === 1 ? "task" : "tasks"} ended
+            <b>{endedText}</b> {ended === 1 ? "task" : "tasks"} ended
           </span>
           <span class="failed">
-            <b>{figure(failed)}</b> {failed === 1 ? "attempt" : "attempts"} failed
+            <b>{failedText}</b> {failed === 1 ? "attempt" : "attempts"} failed
           </span>
           <span class="muted">{when}</span>
           {day.unknown.some(([, toMs]) => toMs > view.sinceMs) && <span class="unknown muted">unknown</span>}
         </p>
         <small class="how">
-          <Text
-            of={
-              starts.map(({ node, atMs }) => `${node} started at ${secondText(atMs)}`).join(", ") ||
-              "Select a period to replay"
-            }
-          />
+          <Text of={events.join(", ") || "Select a period to replay"} />
         </small>
         <div role="group" aria-label="Hours shown">
           {HOURS.map((each) => (
@@ -91,7 +99,7 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
         day={day}
         view={view}
         selected={selected}
-        description={`${selection}. ${figure(ended)} tasks ended and ${figure(failed)} attempts failed, ${when}`}
+        description={`${selection}. ${endedText} tasks ended and ${failedText} attempts failed, ${when}`}
         onSelect={select}
         onPoint={point}
       />
@@ -104,7 +112,9 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
           onSelect={select}
         />
       )}
-      {selected !== null && <ReplayOffer topic={topic} period={selected} onClear={() => select(null)} />}
+      {selected !== null && (
+        <ReplayOffer topic={topic} busiest={busiestIn(day, selected)} period={selected} onClear={() => select(null)} />
+      )}
     </div>
   );
 }

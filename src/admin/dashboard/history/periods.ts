@@ -84,16 +84,11 @@ export function countsIn(day: Throughput, { sinceMs, untilMs }: Period): { ended
   return { ended: sum(day.ended), failed: sum(day.failed) };
 }
 
-/**
- * The unknown spans after the history began. The span at the day's beginning is one of them only if something is known
- * from before its end: a kill has then made it longer.
- */
-export function gapsOf(day: Throughput): Throughput["unknown"] {
-  return day.unknown.filter(([fromMs, toMs]) => {
-    if (fromMs > day.fromMs) return true;
-    const before = countsIn(day, { sinceMs: fromMs, untilMs: STEP_MS * Math.floor(toMs / STEP_MS) });
-    return before.ended + before.failed > 0;
-  });
+/** The topic with the most tasks in the period's highest bar; "" if no task has ended. */
+export function busiestIn({ fromMs, ended, busiest }: Throughput, period: Period): string {
+  const { sinceMs, untilMs } = wholeBars(period);
+  const steps = [...ended.keys()].slice(Math.max(0, (sinceMs - fromMs) / STEP_MS), (untilMs - fromMs) / STEP_MS);
+  return busiest[steps.sort((a, b) => ended[b]! - ended[a]!)[0] ?? -1] ?? "";
 }
 
 /** Widens the period to the bars that it touches. */

@@ -21,15 +21,18 @@ const WITHOUT_CHECK = [
 interface OfferProps {
   /** "" lets the user choose. */
   readonly topic: string;
+  /** What is offered until the user chooses. */
+  readonly busiest: string;
   readonly period: Period;
   readonly onClear: () => void;
 }
 
-export function ReplayOffer({ topic, period, onClear }: OfferProps): VNode {
+export function ReplayOffer({ topic, busiest, period, onClear }: OfferProps): VNode {
   // The calls of `onFailed` cannot be replayed.
   const topics = useCell().overview.topics.flatMap((each) => (each.failuresOf === undefined ? each.topic : []));
-  const [chosen, choose] = useState(topic || topics[0] || "");
-  const isReplayable = topics.includes(chosen);
+  const [picked, choose] = useState(topic);
+  const chosen = picked || (topics.includes(busiest) ? busiest : "");
+  const isReplayable = topics.some((name) => topic === "" || name === topic);
   return (
     <div class="replay-offer">
       <p>
@@ -37,6 +40,7 @@ export function ReplayOffer({ topic, period, onClear }: OfferProps): VNode {
         {isReplayable && topic !== "" && <Text of={topic} />}
         {isReplayable && topic === "" && (
           <select aria-label="Topic to replay" value={chosen} onChange={(event) => choose(event.currentTarget.value)}>
+            {chosen === "" && <option value="">Choose a topic</option>}
             {topics.map((name) => (
               <option key={name}>{name}</option>
             ))}
@@ -49,7 +53,7 @@ export function ReplayOffer({ topic, period, onClear }: OfferProps): VNode {
           Clear
         </button>
       </p>
-      {isReplayable && <Command key={chosen} topic={chosen} period={period} />}
+      {isReplayable && chosen !== "" && <Command key={chosen} topic={chosen} period={period} />}
     </div>
   );
 }
@@ -72,6 +76,9 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
       {!terms.hasCheck && (
         <fieldset>
           <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
+          <p class="muted">
+            While a good node ran beside a bad one, its tasks had their effect. Replay that time by task ids.
+          </p>
           {WITHOUT_CHECK.map(([value, label]) => (
             <label key={value} class="choice">
               <input type="radio" name="replay" checked={flag === value} onChange={() => setFlag(value)} />

@@ -9,6 +9,7 @@ import { isCount, TIME_MAX } from "./stored-value.ts";
 /** In place of a topic's name: all topics together. */
 export const ALL_TOPICS = "";
 
+/** Only 0.10.0 reads the `ended` of a tally. Later releases count the rows. */
 export type TopicCount = readonly [topic: string, ended: number, failed: number];
 /** A process numbers its batches from 1 on, so that a reader can count a repeated one only once. */
 export type Batch = readonly [number: number, step: number, counts: readonly TopicCount[]];
@@ -23,10 +24,12 @@ export interface Tally {
   readonly batches: readonly Batch[];
 }
 
-/** The sum of a day's tallies, for a starting node that does not read them all. */
+/** The sum of a day's rows and tallies, for a starting node that does not read them all. */
 export interface DaySum {
   /** Nothing is known about the time before this. */
   readonly sinceMs: number;
+  /** Of the last record whose rows are counted. 0.10.0 does not write it. */
+  readonly lastOffset?: number;
   readonly firstStep: number;
   /** Three numbers for each step that has counts: its distance from `firstStep`, `ended` and `failed`. */
   readonly topics: readonly (readonly [topic: string, triples: readonly number[]])[];
@@ -66,6 +69,7 @@ export const isTally: (value: unknown) => value is Tally = mapOf<Tally>({
 
 export const isDaySum: (value: unknown) => value is DaySum = mapOf<DaySum>({
   sinceMs: isTime,
+  lastOffset: (value) => value === undefined || isCount(value),
   firstStep: isCount,
   topics: listOf(tupleOf(isText, listOf(isCount))),
   processes: listOf(tupleOf(isText, isTime, isCount, (value) => value === undefined || isTime(value))),

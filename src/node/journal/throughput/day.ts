@@ -1,20 +1,21 @@
 /**
- * The cell's last day, as the sum of the nodes' tallies: the counts, the nodes' starts and stops, and the time that is unknown.
+ * The cell's last day: the tasks that ended, from the journal's rows, and from the nodes' tallies the failed attempts,
+ * the starts and the stops.
  *
- * An idle node writes nothing, so silence alone cannot mean "unknown". The rows tell: each node covers its rows with a
- * tally within a minute. Example: n1 writes a tally at 02:11:00, and rows from 02:11:01 to 02:11:40. Then it is killed.
- * Its next process starts at 02:12:30, and covers only what comes from then on. So 02:11:01 to 02:11:40 becomes a gap.
- * The rows of a release that writes no tallies become one in the same way.
+ * A node that is killed takes its last failed attempts with it. An idle node writes nothing either, so silence alone
+ * cannot mean a gap. The rows tell: each node covers its rows with a tally within a minute. Example: n1 writes a tally
+ * at 02:11:00, and rows from 02:11:01 to 02:11:40. Then it is killed. Its next process starts at 02:12:30, and covers
+ * only what comes from then on. So 02:11:01 to 02:11:40 becomes a gap.
  *
- * Invariant: no batch is counted twice, so a count is never too high.
+ * Invariant: no batch of a tally is counted twice.
  */
 import { type NodeTime, STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
-import type { DaySum, Tally, TimeSpan } from "../format/journal-throughput.ts";
+import { ALL_TOPICS, type DaySum, type Tally, type TimeSpan } from "../format/journal-throughput.ts";
 import { StepCounts } from "./step-counts.ts";
 
 /** Of each: processes, nodes with uncounted rows, and gaps. */
 const ENTRIES_MAX = 500;
-/** Rows whose tally has not come after this time are shown as unknown. */
+/** Rows whose tally has not come after this time are a gap. */
 const TALLY_DUE_MS = 75_000;
 
 interface Process {
@@ -38,7 +39,7 @@ function joinSpans(spans: readonly TimeSpan[]): TimeSpan[] {
 
 export class Day {
   readonly #counts = new StepCounts();
-  /** From this time on, all tallies were added. */
+  /** From this time on, all rows and tallies were added. */
   #sinceMs = Infinity;
   /** The process with the newest tally is the last. */
   readonly #processes = new Map<string, Process>();
@@ -56,6 +57,11 @@ export class Day {
     for (const [node, fromMs, toMs] of sum.uncounted) day.addRows(node, fromMs, toMs);
     day.#addGaps(sum.gaps);
     return day;
+  }
+
+  addEnds(topic: string, step: number, count: number, nowMs: number): void {
+    this.#counts.moveTo(nowMs);
+    for (const name of [topic, ALL_TOPICS]) this.#counts.add(step, [name, count, 0]);
   }
 
   addRows(node: string, fromMs: number, toMs: number = fromMs): void {
@@ -83,7 +89,7 @@ export class Day {
     for (const [number, step, counts] of batches) {
       if (number <= process.lastBatch) continue;
       process.lastBatch = number;
-      for (const count of counts) this.#counts.add(step, count);
+      for (const [topic, , failed] of counts) this.#counts.add(step, [topic, 0, failed]);
     }
     const rows = this.#uncounted.get(node);
     if (rows === undefined) return;
@@ -103,7 +109,7 @@ export class Day {
     this.#uncounted.clear();
   }
 
-  /** Takes over what only `other` knows. Both must have got the same newest tallies. */
+  /** Takes over what only `other` knows. Both must have got the same newest rows and tallies. */
   merge(other: Day, nowMs: number): void {
     for (const day of [this, other]) day.#counts.moveTo(nowMs);
     this.#counts.raiseTo(other.#counts);
@@ -153,15 +159,12 @@ export class Day {
   report(topic: string, nowMs: number): Throughput {
     this.#counts.moveTo(nowMs);
     const fromMs = this.#counts.firstStep * STEP_MS;
-    const spans: TimeSpan[] = [
-      [0, this.#sinceMs],
-      ...this.#gaps,
-      ...this.#uncounted.values().filter(([firstMs]) => firstMs < nowMs - TALLY_DUE_MS),
-      ...this.#counts.stepsLeftOut(topic).map((step): TimeSpan => [step * STEP_MS, (step + 1) * STEP_MS]),
-    ];
-    const unknown = joinSpans(spans)
-      .filter(([from, to]) => to > fromMs && from <= nowMs)
-      .map(([from, to]): TimeSpan => [Math.max(from, fromMs), Math.min(to, nowMs)]);
+    const inDay = (spans: readonly TimeSpan[]): TimeSpan[] =>
+      joinSpans(spans)
+        .filter(([from, to]) => to > fromMs && from <= nowMs)
+        .map(([from, to]) => [Math.max(from, fromMs), Math.min(to, nowMs)]);
+    const leftOut = this.#counts.stepsLeftOut(topic).map((step): TimeSpan => [step * STEP_MS, (step + 1) * STEP_MS]);
+    const overdue = this.#uncounted.values().filter(([firstMs]) => firstMs < nowMs - TALLY_DUE_MS);
     const timesOf = (key: "startedMs" | "stoppedMs"): NodeTime[] =>
       [...this.#processes.values()]
         .flatMap(({ node, [key]: atMs }) =>
@@ -172,7 +175,9 @@ export class Day {
       fromMs,
       nowMs,
       ...this.#counts.of(topic),
-      unknown,
+      busiest: topic === ALL_TOPICS ? this.#counts.busiest() : [],
+      unknown: inDay([[0, this.#sinceMs], ...leftOut]),
+      gaps: inDay([...this.#gaps, ...overdue]),
       starts: timesOf("startedMs"),
       stops: timesOf("stoppedMs"),
     };

@@ -48,7 +48,7 @@ export class StepCounts {
     counts[at + 1]! += failed;
   }
 
-  /** Either side may lack tallies, and neither has one twice. So the larger count is the better one. */
+  /** Either side may lack records, and neither has one twice. So the larger count is the better one. */
   raiseTo(other: StepCounts): void {
     for (const [topic, theirs] of other.#topics) {
       const counts = this.#countsOf(topic);
@@ -65,6 +65,16 @@ export class StepCounts {
     const column = (offset: number): number[] =>
       Array.from({ length: DAY_STEPS }, (_, step) => counts?.[2 * step + offset] ?? 0);
     return { ended: column(0), failed: column(1) };
+  }
+
+  /** For each step, the topic in which most tasks ended; "" if none did. */
+  busiest(): string[] {
+    const topics = [...this.#topics].filter(([topic]) => topic !== ALL_TOPICS);
+    return Array.from({ length: DAY_STEPS }, (_, step) => {
+      let [busiest, most] = ["", 0];
+      for (const [topic, counts] of topics) if (counts[2 * step]! > most) [busiest, most] = [topic, counts[2 * step]!];
+      return busiest;
+    });
   }
 
   /**

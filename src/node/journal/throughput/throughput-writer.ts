@@ -58,7 +58,7 @@ export class ThroughputWriter {
   }
 
   /**
-   * Call this every second. A node that stops only counts: its record could follow another node's shutdown marker,
+   * Call this after each step, so that a minute ends on time. A node that stops only counts: its record could follow another node's shutdown marker,
    * and only markers may be at the end of a journal that is copied (J11).
    */
   poll(totals: ReadTotals, now: number, isStopping: boolean): void {
@@ -123,7 +123,7 @@ export class ThroughputWriter {
   }
 
   async #writeSum(head: JournalHead, now: number): Promise<void> {
-    await this.#send(encodeThroughput(head, { day: this.#options.reader.day.sum(head.atMs) }));
+    await this.#send(encodeThroughput(head, { day: this.#options.reader.sum(head.atMs) }));
     this.#sumDueSince = now + AGAIN_MS; // it stays due until this node has read it back
   }
 

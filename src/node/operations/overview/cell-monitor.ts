@@ -142,7 +142,9 @@ export class CellMonitor implements Disposable {
     });
     const cutOff = parts.coordination.registered === null ? options.nodeId : "";
     const missingTopic = cutOff === "" ? undefined : options.coordinator.missingTopic?.();
-    const facts: CellFacts = { leader, members, histories, lost, cutOff, missingTopic, recentRuns };
+    const { start, throughput } = parts.journal;
+    const ended = start.percent === null ? throughput.lastMinute(Date.now()) : undefined;
+    const facts: CellFacts = { leader, members, histories, ended, lost, cutOff, missingTopic, recentRuns };
     const asked = { cell: options.cell, nodeId: options.nodeId, at: new Date(options.self.wallMs()).toISOString() };
     return {
       view: { leader, members },

@@ -25,12 +25,12 @@ async function killAfterWork(): Promise<boolean> {
   await cell.ready();
   await hasStarts(cell, 2);
   const day = await dayOf(node);
-  expect(totalsOf(day)).toEqual([0, 0]);
-  expect(day.unknown).toHaveLength(2);
-  expect(day.unknown[1]!.every((ms) => ms >= sentMs && ms <= killedMs)).toBe(true);
+  expect(totalsOf(day)).toEqual([10, 0]);
+  expect([day.unknown.length, day.gaps.length]).toEqual([1, 1]);
+  expect(day.gaps[0]!.every((ms) => ms >= sentMs && ms <= killedMs)).toBe(true);
   return true;
 }
 
-test("the work that a killed node has not written down is unknown, and not zero", async () => {
+test("a killed node's tasks all count, and its failed attempts are unknown", async () => {
   for (let isJudged = false; !isJudged;) isJudged = await killAfterWork();
 });

@@ -46,8 +46,8 @@ export async function expectExactThroughDeploys(embedded: boolean): Promise<void
     expect(totalsOf(await dayOf(node))).toEqual([390, failures]);
     expect(totalsOf(await dayOf(node, payments))).toEqual([360, 0]);
     expect(totalsOf(await dayOf(node, webhooks))).toEqual([30, failures]);
-    const { unknown, starts, fromMs } = await dayOf(node);
-    expect(unknown.map(([from]) => from)).toEqual([fromMs]);
+    const { unknown, gaps, starts, fromMs } = await dayOf(node);
+    expect([...unknown, ...gaps].map(([from]) => from)).toEqual([fromMs]);
     expect(unknown[0]![1]).toBeLessThanOrEqual(starts[2]!.atMs);
   }
 }

@@ -5,6 +5,8 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { summarizeJournal } from "../../../../src/cli/recover/journal-summary.ts";
 import { IdMemory } from "../../../../src/core/journal/id-memory.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
+import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
+import { packNotes } from "../../../../src/node/journal/format/journal-notes.ts";
 import { STEP_MS } from "../../../../src/admin/api/throughput.ts";
 import { BatchHasher } from "../../../../src/node/hashing/batch-hasher.ts";
 import { Journal } from "../../../../src/node/journal/journal.ts";
@@ -128,18 +130,29 @@ class Node {
     this.totals.set(name, [name, endedBefore + ended, failedBefore + failed]);
   }
 
-  /** Ends tasks, each with a record of its own. */
-  async work(count: number): Promise<void> {
+  fail(attempts: number): void {
+    this.count(0, attempts);
+  }
+
+  /** Writes one row. `id`: null for a task without one. */
+  async row(offset: number, id: string | null, end: keyof typeof JournalOutcome, more: object = {}): Promise<void> {
+    await topic.append([this.#record(offset, id, { ends: Uint8Array.of(JournalOutcome[end]), ...more })]);
+    await this.catchUp();
+  }
+
+  #record(offset: number, id: string | null, more: object = {}): Uint8Array {
     const none = { ends: new Uint8Array(0), attempts: new Uint8Array(0), firsts: new Float64Array(0) };
     const [runMs, agoMs, payloads, deltas] = Array.from({ length: 4 }, () => new Uint32Array(0));
-    const records = Array.from({ length: count }, () => {
-      const id = `id-${tasks}`;
-      const hashes = Uint32Array.from(hasher.taskIdPair(0, id));
-      const offsets = { base: tasks, count: 1, deltas };
-      const rows = { topic: "orders", partition: 0, offsets, hashes, ids: [id], runMs, agoMs, payloads, ...none };
-      return encodeJournal({ ...HEAD, node: this.#name, atMs: Date.now(), named: tasks++ }, [rows as never])[0]!;
-    });
-    await topic.append(records);
+    const hashes = Uint32Array.from(id === null ? [] : hasher.taskIdPair(0, id));
+    const offsets = { base: offset, count: 1, deltas };
+    const ids = id === null ? [] : [id];
+    const rows = { topic: "orders", partition: 0, offsets, hashes, ids, runMs, agoMs, payloads, ...none, ...more };
+    return encodeJournal({ ...HEAD, node: this.#name, atMs: Date.now(), named: tasks++ }, [rows as never])[0]!;
+  }
+
+  /** Ends tasks, each with a record of its own. */
+  async work(count: number): Promise<void> {
+    await topic.append(Array.from({ length: count }, () => this.#record(tasks, `id-${tasks}`)));
     this.count(count);
     await this.catchUp();
   }
@@ -181,24 +194,25 @@ test("an idle node writes one record at its start and none in two days, which ar
   expect([totalsOf(day), day.unknown]).toEqual([[0, 0], []]);
 });
 
-test("a minute costs one look at the counters and one small record, with one task as with a billion", async () => {
+test("a minute costs one look at the counters and one small record, with one failure as with a billion", async () => {
   const node = await Node.start("n1");
   for (const count of [1, 1e9])
     for (let second = 0; second < 60; second++) {
-      if (second === 0) node.count(count);
+      if (second === 0) node.fail(count);
       pass(1_000);
       await node.poll();
     }
   const { records } = await topic.read(1, 0);
   expect([node.seen.totals, records.length]).toEqual([2, 2]);
   expect(Math.max(...records.map(({ value }) => value!.length))).toBeLessThan(200);
-  expect(totalsOf(await node.day())).toEqual([1e9 + 1, 0]);
+  expect(totalsOf(await node.day())).toEqual([0, 1e9 + 1]);
 });
 
 test("each minute's counts go into their own step, and leave the day after 24 hours", async () => {
   const node = await Node.start("n1");
   for (let minute = 0; minute < 12; minute++) {
-    node.count(10, 1);
+    await node.work(10);
+    node.fail(1);
     pass(MINUTE_MS);
     await node.poll();
   }
@@ -211,6 +225,137 @@ test("each minute's counts go into their own step, and leave the day after 24 ho
   expect(totalsOf(await node.day())).toEqual([20, 2]);
 });
 
+test("300 tasks in the first second of a bar are all in that bar, and a row that is written late is in its own", async () => {
+  setSystemTime(BEGIN_MS + STEP_MS - 1_200);
+  const node = await Node.start("n1");
+  for (let i = 0; i < 3; i++) {
+    pass(300);
+    await node.work(100);
+  }
+  expect((await node.day()).ended.slice(-2)).toEqual([0, 300]);
+  await node.row(1_000, "late", "executed", { agoMs: Uint32Array.of(701) });
+  expect((await node.day()).ended.slice(-2)).toEqual([1, 300]);
+  const lastMinute = () => node.journal.throughput.lastMinute(Date.now()).get("orders");
+  expect(lastMinute()).toBe(301);
+  pass(MINUTE_MS);
+  expect(lastMinute()).toBeUndefined();
+});
+
+const COALESCED = { notes: packNotes(new Map([[0, { coalesced: true }]])) };
+type Row = Parameters<Node["row"]>;
+
+test.each<[string, number, Row[]]>([
+  [
+    "a duplicate",
+    1,
+    [
+      [0, "a", "executed"],
+      [1, "a", "duplicate"],
+    ],
+  ],
+  [
+    "a conflict",
+    1,
+    [
+      [0, "a", "executed"],
+      [1, "a", "conflict"],
+    ],
+  ],
+  [
+    "a coalesced task",
+    2,
+    [
+      [0, "a", "executed"],
+      [1, "b", "duplicate", COALESCED],
+    ],
+  ],
+  [
+    "a repeated write",
+    2,
+    [
+      [0, "a", "executed"],
+      [1, "b", "dead"],
+      [0, "a", "executed"],
+      [1, "b", "dead"],
+    ],
+  ],
+  [
+    "a takeover after the row",
+    1,
+    [
+      [0, "a", "executed"],
+      [0, "a", "executedElsewhere"],
+    ],
+  ],
+  [
+    "a takeover before the row",
+    1,
+    [
+      [0, "a", "executedElsewhere"],
+      [0, "a", "executed"],
+    ],
+  ],
+  ["a takeover without the row", 1, [[0, "a", "executedElsewhere"]]],
+  [
+    "a takeover without a duplicate's row",
+    1,
+    [
+      [0, "a", "executed"],
+      [1, "a", "executedElsewhere"],
+    ],
+  ],
+  [
+    "takeovers of tasks without ids",
+    2,
+    [
+      [0, null, "executed"],
+      [0, "o:0", "executedElsewhere"],
+      [1, "o:1", "executedElsewhere"],
+      [1, null, "executed"],
+    ],
+  ],
+  [
+    "a retry",
+    1,
+    [
+      [0, "a", "postponed"],
+      [0, "a", "failedElsewhere"],
+      [1, "a", "checked"],
+    ],
+  ],
+  [
+    "a death, and a second send",
+    2,
+    [
+      [0, "a", "failedForGood"],
+      [1, "a", "executed"],
+    ],
+  ],
+  [
+    "a cancel, and a filter",
+    0,
+    [
+      [0, "a", "cancelled"],
+      [1, null, "filtered"],
+    ],
+  ],
+])("with %s, %d tasks have ended", async (_, ended, rows) => {
+  const node = await Node.start("n1");
+  for (const row of rows) await node.row(...row);
+  expect(totalsOf(await node.day("orders"))).toEqual([ended, 0]);
+});
+
+test("a stop is known to a node that has read only a sum", async () => {
+  const [stopped, stays] = [await Node.start("n1"), await Node.start("n2")];
+  pass(5_000);
+  await stopped.stop();
+  await stays.catchUp();
+  const { throughput } = new Node("n3").journal;
+  const sum = encodeThroughput(stays.journal.headIfSettled!, { day: stays.journal.throughput.sum(Date.now()) });
+  throughput.read(9, decodeJournal(sum)!);
+  expect(throughput.day.report("", Date.now()).stops).toEqual([{ node: "n1", atMs: BEGIN_MS + 5_000 }]);
+});
+
 test("failed writes count once, whether or not they were stored, and the shutdown marker has the rest", async () => {
   let writes = 0;
   const send = async (real: () => Promise<void>): Promise<void> => {
@@ -220,13 +365,14 @@ test("failed writes count once, whether or not they were stored, and the shutdow
   const node = await Node.start("n1", { send });
   for (let minute = 0; minute < 10; minute++) {
     await node.work(7);
+    node.fail(2);
     pass(MINUTE_MS);
     await node.poll();
   }
   await node.stop();
   pass(10 * MINUTE_MS);
   const day = await (await Node.start("n1")).day();
-  expect([totalsOf(day), day.unknown]).toEqual([[70, 0], [[day.fromMs, BEGIN_MS]]]);
+  expect([totalsOf(day), day.unknown, day.gaps]).toEqual([[70, 20], [[day.fromMs, BEGIN_MS]], []]);
 });
 
 test("a write that never ends does not hold up the stop, and the marker has its counts", async () => {
@@ -234,9 +380,10 @@ test("a write that never ends does not hold up the stop, and the marker has its 
   await until(() => node.journal.start.percent === null);
   node.writer.poll(node.readTotals, 0, false);
   await node.work(3);
+  node.fail(4);
   await node.stop();
   await node.writer.close();
-  expect(totalsOf(await node.day())).toEqual([3, 0]);
+  expect(totalsOf(await node.day())).toEqual([3, 4]);
 });
 
 test("if the broker refuses tallies, the node says so once, and writes its shutdown marker without one", async () => {
@@ -259,15 +406,15 @@ test("a stopping node writes only its marker, which has each minute of a long dr
   pass(4 * MINUTE_MS);
   await node.poll();
   for (const count of [1, 2]) {
-    node.count(count);
+    node.fail(count);
     pass(MINUTE_MS);
     node.writer.poll(node.readTotals, Date.now(), true);
   }
   await node.stop();
-  expect([await end(), (await node.day()).ended.slice(-2)]).toEqual([2, [1, 2]]);
+  expect([await end(), (await node.day()).failed.slice(-2)]).toEqual([2, [1, 2]]);
 });
 
-test("rows without a tally are unknown: before an upgrade, beside an older node, and after a kill", async () => {
+test("rows without a tally count, and are gaps of the failed attempts: beside an older node, and after a kill", async () => {
   const old = new Node("old");
   await old.work(1);
   pass(10 * MINUTE_MS);
@@ -282,14 +429,15 @@ test("rows without a tally are unknown: before an upgrade, beside an older node,
   await stays.work(1);
   pass(2 * MINUTE_MS);
   await stays.poll();
-  const { unknown, fromMs } = await stays.day();
+  const day = await stays.day();
   const minute = (number: number): number => BEGIN_MS + number * MINUTE_MS;
-  expect(unknown).toEqual([
-    [fromMs, minute(20)],
+  expect([totalsOf(day), day.unknown]).toEqual([[5, 0], [[day.fromMs, minute(10)]]]);
+  expect(day.gaps).toEqual([
+    [minute(0), minute(20)],
     [minute(30), minute(30) + 20_000],
   ]);
   await Node.start("n2");
-  expect((await stays.day()).unknown).toEqual(unknown);
+  expect((await stays.day()).gaps).toEqual(day.gaps);
 });
 
 test.each([
@@ -313,7 +461,7 @@ test.each([
   }
   const second = await Node.start("n3", { remember });
   const day = await second.day("orders");
-  expect(totalsOf(day)).toEqual([rounds * perRound, 66]);
+  expect(totalsOf(day)).toEqual([1 + rounds * perRound, 66]);
   expect(day).toEqual(await first.day("orders"));
   expect(second.journal.search.blocks.skipped.to > 0).toBe(!how.startsWith("checkpoints"));
   expect(second.seen.checkpoints > 0).toBe(how.startsWith("checkpoints"));
@@ -331,24 +479,26 @@ test("a repair that writes rows and their tally again changes no count, and make
   expect(await node.day()).toEqual({ ...before, nowMs: Date.now() });
 });
 
-test("a sum that arrives after a later tally loses none of it, and counts none twice", async () => {
+test("a sum that arrives after later rows and a later tally loses none of them, and counts none twice", async () => {
   const [n1, n2] = [await Node.start("n1"), await Node.start("n2")];
-  n1.count(5);
-  n2.count(7);
+  n1.fail(5);
+  n2.fail(7);
+  await n1.work(2);
   pass(MINUTE_MS);
   await n1.poll();
   await n1.catchUp();
-  const sum = encodeThroughput(n1.journal.headIfSettled!, { day: n1.journal.throughput.day.sum(Date.now()) });
+  const sum = encodeThroughput(n1.journal.headIfSettled!, { day: n1.journal.throughput.sum(Date.now()) });
   const late = await Node.start("n3");
   await late.catchUp();
+  await n2.work(1);
   await n2.poll();
   await topic.append([sum]);
-  expect(totalsOf(await late.day())).toEqual([12, 0]);
+  expect(totalsOf(await late.day())).toEqual([3, 12]);
   const { throughput } = new Node("n4", { journal: log.journal("journal") }).journal;
   throughput.skip();
-  for (const { offset, value } of (await topic.read((await end()) - 2, 0)).records)
+  for (const { offset, value } of (await topic.read((await end()) - 3, 0)).records)
     throughput.read(offset, decodeJournal(value)!);
-  expect(totalsOf(throughput.day.report("", Date.now()))).toEqual([12, 0]);
+  expect(totalsOf(throughput.day.report("", Date.now()))).toEqual([3, 12]);
 });
 
 test.each([
@@ -361,7 +511,7 @@ test.each([
   for (const name of names) node.count(50_000, 100, name);
   await node.stop();
   expect((await topic.read(1, 0)).records[0]!.value!.length).toBeLessThan(65_000);
-  expect(totalsOf(await node.day())).toEqual([count * 50_000, count * 100]);
+  expect(totalsOf(await node.day())).toEqual([0, count * 100]);
 
   const day = new Day();
   const counts: TopicCount[] = [
@@ -370,6 +520,7 @@ test.each([
   ];
   const batches = Array.from({ length: 288 }, (_, i) => [i + 1, stepAt(BEGIN_MS) - i, counts] as const);
   day.addTally("n1", { startedMs: 0, toMs: BEGIN_MS, batches }, BEGIN_MS);
+  for (const [, step] of batches) for (const name of names) day.addEnds(name, step, 50_000, BEGIN_MS);
   const record = encodeThroughput({ ...HEAD, node: "n1", atMs: BEGIN_MS, named: 0 }, { day: day.sum(BEGIN_MS) });
   expect(record.length).toBeLessThan(201_000);
   const read = Day.of(decodeJournal(record)!.day!, BEGIN_MS);

@@ -1,0 +1,76 @@
+/**
+ * Finds the tasks that have ended in the journal's rows. The lists, `vouch list --count` and a replay read the same
+ * rows, so the chart and "Per minute" agree with them, also about the work of a node that was killed.
+ *
+ * One end can have several rows. Example: n1 executes pay-7, tells the leader, and is killed. The next owner of the
+ * partition writes the row "executed elsewhere". That is the only row if n1 had not written its own, and otherwise the
+ * second. A write that was repeated also leaves two. Such rows follow each other within seconds, so it is enough to
+ * remember the newest ends.
+ */
+import { toDisplayOutcome, endName } from "../../../admin/api/task-end.ts";
+import { offsetAt } from "../../../core/protocol/offsets.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import type { NamedRows } from "../format/journal-columns.ts";
+import { noteAt } from "../format/journal-notes.ts";
+import type { JournalHead } from "../format/journal-record.ts";
+import { stepAt } from "./step-counts.ts";
+
+/** About half a million ends are remembered, in 2 MB. */
+const BUCKETS = 2 ** 17;
+const BUCKET_SIZE = 4;
+
+/** A conflict is a further record of an id that has ended. "Failed elsewhere" repeats a row, perhaps that of a retry. */
+const NO_ENDS: readonly number[] = [JournalOutcome.conflict, JournalOutcome.failedElsewhere];
+const FAILURES: ReadonlySet<number> = new Set(
+  Object.values(JournalOutcome).filter(
+    (end) => !NO_ENDS.includes(end) && ["dead", "parked", "dropped"].includes(toDisplayOutcome(endName(end))),
+  ),
+);
+
+export class EndCounter {
+  /** In each bucket, the newest tag is the first. 0 is a free place. */
+  readonly #tags = new Uint32Array(BUCKETS * BUCKET_SIZE);
+
+  /** Returns how many tasks have ended, by step. Call it in the journal's order. */
+  count({ atMs, dedupEpoch }: JournalHead, rows: NamedRows): ReadonlyMap<number, number> {
+    const { topic, topicGeneration, partition, offsets, ends, hashes, agoMs } = rows;
+    const topicHash = Bun.hash.xxHash32(`${dedupEpoch} ${topic}`);
+    const partitionHash = Bun.hash.xxHash32(`${topicGeneration ?? 1} ${partition}`, topicHash);
+    const isNewPosition = (i: number): boolean => {
+      const offset = offsetAt(offsets, i);
+      return this.#add(partitionHash + offset, partitionHash + Math.floor(offset / BUCKETS));
+    };
+    const isNewId = (i: number): boolean =>
+      hashes.length === 0 ? isNewPosition(i) : this.#add(hashes[2 * i]!, hashes[2 * i + 1]! ^ topicHash);
+    const isNewEnd = (i: number): boolean => {
+      const end = ends[i] ?? JournalOutcome.executed;
+      if (end === JournalOutcome.executed || end === JournalOutcome.checked) return isNewId(i);
+      // This row has an id even if the task has none, and the task's own row then has only its position.
+      if (end === JournalOutcome.executedElsewhere) return isNewId(i) && (hashes.length === 0 || isNewPosition(i));
+      if (end === JournalOutcome.duplicate) return isNewId(i) && noteAt(rows.notes, i)?.coalesced === true;
+      // An id that has failed can be sent again, or rerun. That is another record, and another end.
+      return FAILURES.has(end) && isNewPosition(i);
+    };
+    const counts = new Map<number, number>();
+    for (let i = 0; i < offsets.count; i++) {
+      if (!isNewEnd(i)) continue;
+      const step = stepAt(atMs - (agoMs[i] ?? 0));
+      counts.set(step, (counts.get(step) ?? 0) + 1);
+    }
+    return counts;
+  }
+
+  /** Remembers a key of two numbers. Returns false if it was known. */
+  #add(place: number, tag: number): boolean {
+    const tags = this.#tags;
+    const first = BUCKET_SIZE * (place % BUCKETS);
+    let moved = tag >>> 0 || 1;
+    for (let at = first; at < first + BUCKET_SIZE; at++) if (tags[at] === moved) return false;
+    for (let at = first; at < first + BUCKET_SIZE; at++) {
+      const older = tags[at]!;
+      tags[at] = moved;
+      moved = older;
+    }
+    return true;
+  }
+}
