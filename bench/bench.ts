@@ -12,6 +12,7 @@ const benchmarks = {
   failed: "how long `vouch failed` takes with 100,000 open tasks, the memory of its index, and what closes cost",
   failover: "how long tasks wait when a node is killed, freezes, stops or joins, on real servers",
   faults: "payments lost and made twice after a kill, a freeze and a deploy, beside kafkajs, a lock and BullMQ",
+  features: "each feature through each interface, beside BullMQ, graphile-worker and plain kafkajs",
   history: "how many bytes `history` and `task` read of a long journal",
   ids: "how much memory and time the remembered task ids need at a start",
   idle: "how long a cell takes to start, and what it costs when it is idle",

@@ -59,6 +59,17 @@ export class Crew implements AsyncDisposable {
     this.#children[index] = this.#starters[index]!();
   }
 
+  /** Stops all processes as a deploy does. */
+  async stop(): Promise<void> {
+    for (const child of this.#children) child.kill("SIGTERM");
+    await Promise.all(this.#children.map(({ exited }) => exited));
+  }
+
+  /** Starts all processes again, after `stop`. */
+  start(): void {
+    for (const [index, start] of this.#starters.entries()) this.#children[index] = start();
+  }
+
   get pids(): readonly number[] {
     return this.#children.map(({ pid }) => pid);
   }

@@ -9,13 +9,14 @@ const API_NAMES: Readonly<Record<number, string>> = {
   8: "OffsetCommit",
   9: "OffsetFetch",
   10: "FindCoordinator",
+  12: "Heartbeat",
 };
 /** A request begins with the length of its rest, and with the key of its API. */
 const LENGTH_BYTES = 4;
 const HEAD_BYTES = 6;
 
 export class KafkaRequests {
-  #counts: Record<string, number> = {};
+  readonly #counts: Record<string, number> = {};
 
   watch(client: Socket): void {
     let rest = Buffer.alloc(0);
@@ -33,8 +34,9 @@ export class KafkaRequests {
 
   /** Returns the number of requests by API. */
   async during(work: () => Promise<unknown>): Promise<Readonly<Record<string, number>>> {
-    this.#counts = {};
+    const before = { ...this.#counts };
     await work();
-    return { ...this.#counts };
+    const added = Object.entries(this.#counts).map(([name, count]) => [name, count - (before[name] ?? 0)] as const);
+    return Object.fromEntries(added.filter(([, count]) => count > 0));
   }
 }

@@ -6,11 +6,11 @@ import { KafkaRequests } from "./kafka-requests.ts";
 import { UsageError } from "./options.ts";
 
 /** The milliseconds that are added to each round trip. */
-export type Delays = Readonly<Record<"kafka" | "redis" | "peers", number>>;
+export type Delays = Readonly<Record<"kafka" | "redis" | "postgres" | "peers", number>>;
 
-export const NO_DELAYS: Delays = { kafka: 0, redis: 0, peers: 0 };
+export const NO_DELAYS: Delays = { kafka: 0, redis: 0, postgres: 0, peers: 0 };
 /** A managed Kafka, and everything else in the same region. */
-export const USUAL_DELAYS: Delays = { kafka: 10, redis: 1, peers: 1 };
+export const USUAL_DELAYS: Delays = { kafka: 10, redis: 1, postgres: 1, peers: 1 };
 
 const SERVER_HOST = "127.0.0.1";
 /** A node can advertise another host, but no other port. So its proxies listen on a second loopback address. */
@@ -47,7 +47,7 @@ export class Network implements Disposable {
   }
 
   /** Returns the port that the clients of this server must use. */
-  async portFor(kind: "kafka" | "redis", serverPort: number): Promise<number> {
+  async portFor(kind: Exclude<keyof Delays, "peers">, serverPort: number): Promise<number> {
     return this.delays[kind] === 0 ? serverPort : this.#proxy({ host: SERVER_HOST, port: 0 }, serverPort, kind);
   }
 

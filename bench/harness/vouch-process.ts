@@ -1,5 +1,5 @@
 /** Starts `vouch` processes for the benchmarks, and reads their status, CPU time and memory. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
 import type { NodeStatus } from "../../src/admin/api/node-status.ts";
@@ -37,6 +37,18 @@ export function cpuMs(pid: number, thread?: number): number {
   const stat = readFileSync(thread === undefined ? `/proc/${pid}/stat` : `/proc/${pid}/task/${thread}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return ((Number(fields[11]) + Number(fields[12])) * 1_000) / TICKS_A_SECOND;
+}
+
+/** Finer than `cpuMs`, which counts in steps of 10 ms, but without the threads that have ended. */
+export function exactCpuMs(pid: number): number {
+  let ns = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`))
+    try {
+      ns += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
+    } catch {
+      // The thread has just ended.
+    }
+  return ns / 1e6;
 }
 
 /** Returns null while the node does not answer. `url`: its HTTP address. */

@@ -1,0 +1,31 @@
+/** What a row of the table is. Its figure is a cost: less is better. */
+import type { CoordinatorKind } from "../harness/options.ts";
+import type { Kind } from "./driver.ts";
+import type { Figure, Trial } from "./trial.ts";
+import type { Feature } from "./work.ts";
+
+export interface Row {
+  readonly name: string;
+  /** What the figure is. Its unit is ms, unless the text names another. */
+  readonly text: string;
+  /** Those that have the feature. */
+  readonly peers: readonly Kind[];
+  /** The topic that it needs besides "plain". */
+  readonly feature?: Feature;
+  /** Where it differs from the options of the command. */
+  readonly setting?: {
+    readonly workers?: number;
+    readonly coordinator?: CoordinatorKind;
+    readonly isDistant?: boolean;
+    /** Keeps its workers apart from those of rows without this name. */
+    readonly apart?: string;
+  };
+  /** Measures one round. */
+  readonly measure: (trial: Trial) => Promise<Figure>;
+}
+
+export const ALL_PEERS: readonly Kind[] = ["bullmq", "graphile", "kafkajs"];
+
+export function row(name: string, text: string, peers: readonly Kind[], measure: Row["measure"]): Row {
+  return { name, text, peers, measure };
+}

@@ -1,0 +1,136 @@
+/** The rows of how tasks run: the time from a send to a start, with each feature of a definition. */
+import { now } from "../harness/meter.ts";
+import { expectEqual, type Kind, type NewTask } from "./driver.ts";
+import { ALL_PEERS, type Row, row } from "./row.ts";
+import { type Figure, quantiles, randomText, type Trial } from "./trial.ts";
+import type { Feature } from "./work.ts";
+
+const DELAY_MS = 3_000;
+const KEYS = 100;
+const LARGE_TEXT = randomText(100_000);
+
+const withKeys = (index: number) => ({ key: `key-${index % KEYS}`, ms: 5 });
+
+export const TASK_ROWS: readonly Row[] = [
+  row("run.1", "from a send to the start", ALL_PEERS, one("plain")),
+  row("run.10000", "the same for the last of 10,000", ALL_PEERS, (trial) => trial.backlog("plain", 10_000)),
+  row("large.1", "one task of 100 kB", ALL_PEERS, (trial) =>
+    trial.series({ calls: 20 }, () => trial.sendToStart("plain", { text: LARGE_TEXT })),
+  ),
+  row("large.200", "200 of these", ALL_PEERS, (trial) => trial.backlog("plain", 200, () => ({ text: LARGE_TEXT }))),
+  row("chain.10", "ten tasks, each a follow-up of the last", ALL_PEERS, (trial) =>
+    trial.series({ calls: 20 }, () => trial.sendToStart("plain", { chain: trial.scaled(10) - 1 })),
+  ),
+  row("fan.1000", "a task with 1,000 follow-ups", ALL_PEERS, (trial) =>
+    trial.series({ calls: 5 }, () => trial.sendToStart("plain", { fan: trial.scaled(1_000) })),
+  ),
+  ...rowsOf("delayed", ["bullmq", "graphile"], {
+    50: ["how late 50 delayed tasks start", (trial) => lateness(trial, 50, 1_000)],
+    5000: ["the same for 5,000 that are due at once", (trial) => lateness(trial, 5_000, 0)],
+  }).map((each) => ({ ...each, setting: { apart: "delayed" } })),
+  ...rowsOf("retry", ["bullmq"], {
+    1: ["a task that is retried after 100 ms", retryOne],
+    2000: [
+      "2,000 tasks, of which a tenth is retried",
+      (trial) => trial.backlog("retry", 2_000, (index) => ({ failsOnce: index % 10 === 0 })),
+    ],
+  }),
+  ...rowsOf("order", ["graphile", "kafkajs"], {
+    "1key": ["200 tasks of one key, in order", (trial) => trial.backlog("order", 200, () => ({ key: "one" }))],
+    "100keys": ["1,000 of 5 ms with 100 keys", (trial) => trial.backlog("order", 1_000, withKeys)],
+  }),
+  ...rowsOf("per-key", ["graphile", "kafkajs"], {
+    1000: ["the same, with a limit of 1 per key", (trial) => trial.backlog("per-key", 1_000, withKeys)],
+  }),
+  ...rowsOf("concurrency", ["bullmq"], {
+    1: ["one task under a limit of 10 at once", one("concurrency")],
+    500: ["500 of 10 ms under it", (trial) => trial.backlog("concurrency", 500, () => ({ ms: 10 }))],
+  }),
+  ...rowsOf("rate", ["bullmq"], {
+    1: ["one task under a limit of 1,000 a second", one("rate")],
+    500: ["500 under it", (trial) => trial.backlog("rate", 500)],
+  }),
+  ...rowsOf("batch", ["kafkajs"], {
+    1: ["one task for a handler of batches", one("batch")],
+    10000: ["10,000 in batches of 100", (trial) => trial.backlog("batch", 10_000)],
+  }),
+  ...rowsOf("coalesce", ["bullmq", "graphile"], { 2000: ["100 keys, each sent 20 times", coalescing] }),
+  ...rowsOf("http", ALL_PEERS, {
+    1: ["one task for an HTTP service", one("http")],
+    2000: ["2,000 of these", (trial) => trial.backlog("http", 2_000)],
+  }),
+  ...rowsOf("postgres", ALL_PEERS, {
+    1: ["one task that writes a row once", one("postgres")],
+    1000: ["1,000 of these", (trial) => trial.backlog("postgres", 1_000)],
+  }),
+  ...rowsOf("outbox", ["graphile"], {
+    1: ["from a commit to the start", (trial) => trial.series({ calls: 10, gapMs: 300 }, () => commit(trial, 1))],
+    2000: ["the same for a commit of 2,000", async (trial) => ({ value: await commit(trial, trial.scaled(2_000)) })],
+  }),
+];
+
+function rowsOf(
+  feature: Feature,
+  peers: readonly Kind[],
+  sizes: Readonly<Record<string, readonly [text: string, measure: Row["measure"]]>>,
+): Row[] {
+  return Object.entries(sizes).map(([size, [text, measure]]) => ({
+    ...row(`${feature}.${size}`, text, peers, measure),
+    feature,
+  }));
+}
+
+function one(feature: Feature): Row["measure"] {
+  return (trial) => trial.series({ calls: 50 }, () => trial.sendToStart(feature));
+}
+
+/** Tasks succeed between the failures, as they do in a healthy topic. */
+function retryOne(trial: Trial): Promise<Figure> {
+  return trial.series({ calls: 4 }, async () => {
+    for (let count = 0; count < 5; count++) await trial.sendToStart("retry");
+    return trial.sendToStart("retry", { failsOnce: true });
+  });
+}
+
+async function lateness(trial: Trial, unscaled: number, spreadMs: number): Promise<Figure> {
+  const count = trial.scaled(unscaled);
+  // A larger backlog needs longer to be stored.
+  const firstAt = Date.now() + Math.max(DELAY_MS, count / 2);
+  const tasks = trial.tasks(count, (index) => ({ runAt: firstAt + Math.round((index * spreadMs) / count) }));
+  await trial.driver.sendMany("delayed", tasks);
+  await Bun.sleep(firstAt + spreadMs - Date.now());
+  await trial.lastStart(tasks);
+  const lateMs = tasks.map(({ payload, runAt }) => trial.timeOf("starts", payload.n) - runAt!);
+  // The clocks of two processes agree only to a millisecond or two.
+  expectEqual("early tasks", lateMs.filter((ms) => ms < -5).length, 0);
+  return quantiles(lateMs);
+}
+
+/** Ends when each key has had a run that began after its last send did. */
+async function coalescing(trial: Trial): Promise<Figure> {
+  const sendOften = async (task: NewTask): Promise<number> => {
+    let sentAt = 0;
+    for (let count = 0; count < 20; count++) {
+      sentAt = now();
+      await trial.driver.send("coalesce", { ...task, id: `${task.id}-${count}`, key: task.id });
+    }
+    return trial.lastStart([task], sentAt);
+  };
+  const beganAt = now();
+  const starts = await Promise.all(trial.tasks(trial.scaled(KEYS), () => ({ ms: 20 })).map(sendOften));
+  await Bun.sleep(500);
+  await trial.acceptRuns();
+  return { value: Math.max(...starts) - beganAt };
+}
+
+async function commit(trial: Trial, count: number): Promise<number> {
+  const tasks = trial.tasks(count);
+  const tx = await trial.parts.pool.connect();
+  try {
+    await tx.query("BEGIN");
+    await trial.driver.enqueue!(tx, tasks);
+    return await trial.msToStart(tasks, () => tx.query("COMMIT"));
+  } finally {
+    tx.release();
+  }
+}

@@ -1,0 +1,112 @@
+/** Vouch as a contestant: a cell, its client, its HTTP routes and its command. */
+import { join } from "node:path";
+import { childEnvironment } from "../../src/cli/demo/cell.ts";
+import type { Client } from "../../src/sdk/client/index.ts";
+import { serverFlags, startCell } from "../harness/cell.ts";
+import { ROOT, untilReady } from "../harness/vouch-process.ts";
+import { type Action, type Contestant, type Driver, expectEqual, type Setting, type View } from "./driver.ts";
+import { topicOf } from "./work.ts";
+
+const ACTION_FIELDS: Readonly<Record<Action, object>> = {
+  rerun: {},
+  replay: { didNotHappen: true },
+  close: { happened: false },
+};
+
+export interface VouchDriver extends Driver {
+  /** It sends through a node. */
+  readonly httpClient: Client;
+  /** The topic "plain". */
+  readonly topic: string;
+  /** Of one node. */
+  readonly url: string;
+  /** They tell a command where Kafka and the coordinator are. */
+  readonly serverFlags: readonly string[];
+  /** Runs `vouch`, and returns what it has printed. Throws unless it ends with 0. */
+  command(args: readonly string[], variables?: Readonly<Record<string, string>>): Promise<string>;
+}
+
+/** `root`: the folder with the sources of `commit`. */
+export function vouch(commit?: string, root: string = ROOT): Contestant {
+  const at = commit === undefined ? "" : `@${commit}`;
+  return { name: `vouch${at}`, title: `Vouch${at}`, kind: "vouch", open: (...args) => open(root, ...args) };
+}
+
+async function open(root: string, setting: Setting, stack: AsyncDisposableStack): Promise<VouchDriver> {
+  const { stage, job, workers, partitions, coordinator } = setting;
+  const { createClient } = (await import(join(root, "src/sdk/client/index.ts"))) as typeof import("vouch/client");
+  const { enqueue } = (await import(join(root, "src/sdk/postgres/index.ts"))) as typeof import("vouch/postgres");
+  await Promise.all(job.topics.map((feature) => stage.admin.createTopic(topicOf(job, feature), partitions)));
+  const listeners = await Promise.all(Array.from({ length: workers }, () => stage.network.nodeListeners()));
+  const module = join(import.meta.dir, "tasks.ts");
+  const { crew } = stack.use(startCell(stage, job, { nodes: workers, coordinator, root, module, listeners }));
+  const node = listeners.map(({ url }) => url);
+  await Promise.all(node.map(untilReady)).catch((cause: unknown) => {
+    throw new Error(`the nodes are not ready:\n${crew.output()}`, { cause });
+  });
+  const client = stack.adopt(createClient({ node, kafkaBrokers: stage.brokers }), (own) => own.close());
+  const httpClient = stack.adopt(createClient({ node }), (own) => own.close());
+  const [url, topic] = [node[0]!, topicOf(job, "plain")];
+
+  const request = async (path: string, body?: object): Promise<string> => {
+    const post = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) };
+    const answer = await fetch(url + path, body === undefined ? {} : post);
+    const text = await answer.text();
+    if (!answer.ok) throw new Error(`${path} answered ${answer.status}: ${text}`);
+    return text;
+  };
+  const send: Driver["send"] = (feature, { payload, ...options }) =>
+    client.send(topicOf(job, feature), payload, options);
+
+  return {
+    crew,
+    httpClient,
+    topic,
+    url,
+    serverFlags: serverFlags(stage, coordinator),
+    address: { root, node, kafkaBrokers: stage.brokers },
+    send,
+    sendMany: (feature, tasks) => client.sendMany(topicOf(job, feature), tasks),
+    async sendAndWait(task) {
+      await send("plain", task);
+      expectEqual("the outcome", (await client.wait(topic, task.id)).outcome, "executed");
+    },
+    expectFinished: async (id) => expectEqual("the state", (await client.status(topic, id)).state, "executed"),
+    cancel: async (id) => expectEqual("the outcome", (await client.cancel(topic, id)).outcome, "cancelled"),
+    reschedule: async (id, runAt) =>
+      expectEqual("the outcome", (await client.reschedule(topic, id, runAt)).outcome, "rescheduled"),
+    async untilDead(ids) {
+      const ends = await Promise.all(ids.map((id) => client.wait(topic, id)));
+      for (const { outcome } of ends) expectEqual("the outcome", outcome, "dead");
+    },
+    async act(action, ids) {
+      const lines = await request("/actions", { action, topic, ids, by: "bench", ...ACTION_FIELDS[action] });
+      const last = lines.trim().split("\n").at(-1)!;
+      const { outcomes } = JSON.parse(last) as { outcomes: Record<string, number> };
+      expectEqual(last.slice(0, 300), outcomes[action === "close" ? "closed" : "executed"], ids.length);
+    },
+    async view(view, { id, key }) {
+      const requests: Record<View, Parameters<typeof request>> = {
+        overview: ["/overview"],
+        finished: [`/list?state=finished&topic=${topic}&limit=50`],
+        delayed: [`/list?state=delayed&topic=${topic}&limit=50`],
+        failed: [`/failed/tasks?topic=${topic}&limit=50`],
+        task: [`/task/story?topic=${topic}&id=${id}`],
+        search: ["/tasks/search", { topic, key }],
+      };
+      const text = await request(...requests[view]);
+      if (!text.includes(view === "overview" ? topic : '"task-')) throw new Error(`${view} shows nothing: ${text}`);
+    },
+    async enqueue(tx, tasks) {
+      for (const { id, payload } of tasks) await enqueue(tx, topicOf(job, "outbox"), payload, { id });
+    },
+    command: (args, variables = {}) =>
+      Bun.$`${process.execPath} ${join(root, "node.ts")} ${args}`
+        .cwd(stage.folder)
+        .env(childEnvironment(variables))
+        .text()
+        .catch(({ stdout, stderr }: Bun.$.ShellError) => {
+          throw new Error(`vouch ${args[0]} has failed:\n${String(stdout)}${String(stderr)}`);
+        }),
+  };
+}
