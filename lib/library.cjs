@@ -5992,7 +5992,7 @@ class Nodes {
     }
   }
   async#send(asked, index, controller) {
-    const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
+    const { path, body, read, onLine, signal, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
     const url = node[index];
     const { url: base, login } = splitLogin(url.href);
@@ -6001,6 +6001,7 @@ class Nodes {
     const timer = abortAfter(timeoutMs);
     const silence = abortAfter(SILENCE_MS);
     this.#inFlight.add(controller);
+    signal?.addEventListener("abort", () => controller.abort(new Error("the answer is no longer needed")));
     try {
       const response = await fetchFromNode(new URL(path, base), {
         ...request,
@@ -6008,7 +6009,7 @@ class Nodes {
         trust: this.#trust,
         signal: controller.signal
       });
-      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh()));
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined)
@@ -6017,6 +6018,8 @@ class Nodes {
     } catch (thrown) {
       const why = controller.signal.aborted ? controller.signal.reason.message : describeError(thrown);
       const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
+      if (signal?.aborted)
+        throw error;
       this.#hasLostContact = error !== thrown;
       if (error.retriable && this.#current === index)
         this.#current = (index + 1) % node.length;
@@ -6045,14 +6048,22 @@ class Nodes {
     throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
   }
 }
-async function readLastLine({ body }, onChunk) {
-  const chunks = [];
+async function readLastLine({ body, ok }, onChunk, onLine) {
+  const decoder = new TextDecoder;
+  let [last, unfinished] = ["", ""];
   for await (const chunk of body ?? []) {
     onChunk();
-    chunks.push(chunk);
+    const lines = decoder.decode(chunk, { stream: true }).split(`
+`);
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop();
+    for (const line of lines.filter((each) => each.trim() !== "")) {
+      last = line;
+      if (ok)
+        onLine?.(parseObjectOrEmpty(line));
+    }
   }
-  return Buffer.concat(chunks).toString().trimEnd().split(`
-`).at(-1);
+  return unfinished.trim() === "" ? last : unfinished;
 }
 function errorForResponse(url, status, fields, hasOthers) {
   const { error, mayBeStored, paths } = fields;
@@ -6442,10 +6453,19 @@ var init_trace_headers = __esm(() => {
   init_trace_context();
 });
 
+// src/admin/api/task-results.ts
+var RESULTS_REQUEST_LIMITS;
+var init_task_results = __esm(() => {
+  RESULTS_REQUEST_LIMITS = { countMax: 2000, bytesMax: 900000 };
+});
+
 // src/sdk/client/waits.ts
 class Waits {
   #nodes;
-  #groups = new Map;
+  #open = new Set;
+  #new = [];
+  #paused = new Map;
+  #requests = { first: 0, later: 0 };
   constructor(nodes) {
     this.#nodes = nodes;
   }
@@ -6453,94 +6473,129 @@ class Waits {
     return new Promise((resolve, reject) => {
       const end = (how) => {
         clearTimeout(timer);
-        const { waits, wakeUp } = wait.group;
-        if (waits.delete(wait) && waits.size === 0)
-          wakeUp.wake();
+        this.#open.delete(wait);
+        if (wait.request?.waits.delete(wait) && wait.request.waits.size === 0)
+          wait.request.controller.abort();
         if (how instanceof Error)
           reject(how);
         else
           resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
-      const group = this.#groupFor(topic, 0);
-      const sinceMs = performance.now();
-      const untilMs = sinceMs + timeoutMs;
-      const wait = { id: idForUrl(id), withError, sinceMs, untilMs, end, group, lastError: "no answer yet" };
-      group.waits.add(wait);
+      const untilMs = performance.now() + timeoutMs;
+      const wait = { topic, id: idForUrl(id), withError, untilMs, end, polls: 0, lastError: "" };
+      this.#open.add(wait);
+      if (this.#new.push(wait) > 1)
+        return;
+      const ask = () => this.#askAll(this.#new.splice(0), "first");
+      if (this.#requests.first < PROMPT_REQUESTS)
+        setImmediate(ask);
+      else
+        setTimeout(ask, 2 * (this.#requests.first - PROMPT_REQUESTS));
     });
   }
   close() {
     const error = new VouchError("closed", "the client was closed before the task had ended");
-    for (const { waits } of this.#groups.values())
-      for (const { end } of waits)
-        end(error);
+    for (const { end } of this.#open)
+      end(error);
     this.#nodes.abort();
   }
-  #groupFor(topic, pace) {
-    const key = `${pace} ${topic}`;
-    const known = this.#groups.get(key);
-    if (known !== undefined)
-      return known;
-    const group = { topic, pace, waits: new Set, wakeUp: new WakeUp };
-    this.#groups.set(key, group);
-    this.#poll(key, group);
-    return group;
+  #askAll(waits, turn) {
+    const open = waits.filter((wait) => this.#open.has(wait));
+    for (const [topic, all] of groupByTopic(open))
+      for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS))
+        this.#ask(topic, some, turn);
   }
-  async#poll(key, group) {
-    const { topic, pace, waits, wakeUp } = group;
-    const { pauseMs } = PACES[pace];
-    await (pace === 0 ? import_promises7.setTimeout(0) : wakeUp.wait(pauseMs));
-    while (waits.size > 0) {
-      for (const some of split([...waits], bytesOf, REQUEST_LIMITS2)) {
-        if (waits.size === 0)
-          break;
-        const lastError = await this.#fetchResults(topic, some);
-        for (const wait of some)
-          wait.lastError = lastError;
-        this.#moveToSlowerGroup(group, some);
-      }
-      if (waits.size > 0)
-        await wakeUp.wait(pauseMs);
-    }
-    this.#groups.delete(key);
-  }
-  #moveToSlowerGroup({ topic, pace, waits }, asked) {
-    const oldBeforeMs = performance.now() - PACES[pace].ageMaxMs;
-    for (const wait of asked) {
-      if (wait.sinceMs >= oldBeforeMs || !waits.delete(wait))
-        continue;
-      wait.group = this.#groupFor(topic, pace + 1);
-      wait.group.waits.add(wait);
-    }
-  }
-  async#fetchResults(topic, waits) {
+  async#ask(topic, waits, turn) {
+    const request = { waits: new Set(waits), controller: new AbortController };
+    for (const wait of waits)
+      wait.request = request;
+    const nowMs = performance.now();
+    const hasRoom = this.#requests.first + this.#requests.later < REQUESTS_MAX2;
+    const holdMs = hasRoom ? Math.ceil(nextMultiple(nowMs + HOLD_MS_MIN, HOLD_MS[turn]) - nowMs) : 0;
+    let [wasHeld, lastError] = [false, ""];
+    const { path, body, read } = resultsRequest(topic, waits);
+    this.#requests[turn]++;
     try {
-      const found = await fetchResults(this.#nodes, topic, waits);
-      for (const [index, result] of found.results.entries()) {
-        const wait = waits[index];
-        wait.knownEnd = found.knownEnds?.[index];
-        const isDueTooLate = performance.now() + (found.dueInMs?.[index] ?? 0) > wait.untilMs;
-        if (result !== null)
-          wait.end(result);
-        else if (wait.knownEnd && isDueTooLate)
-          wait.end(wait.knownEnd);
-      }
-      return "";
+      await this.#nodes.requestOnce({
+        path: `${path}&holdMs=${holdMs}`,
+        body,
+        signal: request.controller.signal,
+        onLine(line) {
+          if (!isLineAbout(waits, line))
+            return;
+          wasHeld = true;
+          takeAnswer(waits, line);
+        },
+        read(last) {
+          const answer = wasHeld ? undefined : read(last);
+          if (answer !== undefined)
+            takeAnswer(waits, answer);
+          return wasHeld || answer;
+        }
+      });
     } catch (thrown) {
       const { code, message, retriable } = thrown;
       if (!retriable)
-        for (const { end } of waits)
+        for (const { end } of request.waits)
           end(new VouchError(code, message));
-      return message;
+      [wasHeld, lastError] = [false, message];
+    }
+    this.#requests[turn]--;
+    const endedAtMs = performance.now();
+    for (const wait of request.waits) {
+      Object.assign(wait, { request: undefined, lastError, polls: wasHeld ? 0 : wait.polls + 1 });
+      this.#pause(wait, nextMultiple(endedAtMs + GATHER_MS, wasHeld ? GATHER_MS : pollPauseMs(wait.polls)));
     }
   }
+  #pause(wait, untilMs) {
+    const others = this.#paused.get(untilMs);
+    if (others !== undefined)
+      return void others.push(wait);
+    const waits = [wait];
+    this.#paused.set(untilMs, waits);
+    const ask = () => {
+      this.#paused.delete(untilMs);
+      this.#askAll(waits, "later");
+    };
+    setTimeout(ask, untilMs - performance.now()).unref();
+  }
 }
-function fetchResults(nodes, topic, tasks) {
-  return nodes.requestOnce({
+function pollPauseMs(polls) {
+  return 2 ** Math.min(10, 5 + Math.floor(polls / 4));
+}
+function nextMultiple(ms, stepMs) {
+  return Math.ceil(ms / stepMs) * stepMs;
+}
+function groupByTopic(waits) {
+  const groups = new Map(waits.map(({ topic }) => [topic, []]));
+  for (const wait of waits)
+    groups.get(wait.topic).push(wait);
+  return groups;
+}
+function isLineAbout(waits, line) {
+  const { indexes, results } = line;
+  if (!Array.isArray(indexes) || !Array.isArray(results))
+    return false;
+  return indexes.length === results.length && indexes.every((index) => Number.isInteger(index) && (index in waits));
+}
+function takeAnswer(waits, { indexes, results, knownEnds, dueInMs }) {
+  for (const [at, result] of results.entries()) {
+    const wait = waits[indexes?.[at] ?? at];
+    wait.knownEnd = knownEnds?.[at];
+    if (result !== null) {
+      wait.request?.waits.delete(wait);
+      wait.end(result);
+    } else if (wait.knownEnd && performance.now() + (dueInMs?.[at] ?? 0) > wait.untilMs)
+      wait.end(wait.knownEnd);
+  }
+}
+function resultsRequest(topic, tasks) {
+  return {
     path: "tasks/results?knownEnds",
     body: { topic, ids: tasks.map(({ id }) => id), ...errorRequest(tasks) },
     read: ({ results, knownEnds, dueInMs }) => Array.isArray(results) && results.length === tasks.length ? { results, knownEnds, dueInMs } : undefined
-  });
+  };
 }
 function checkedWaitTimeout(given) {
   const timeout = TIMEOUT.type.parse(given);
@@ -6555,25 +6610,16 @@ function timeoutError(timeoutMs, lastError = "") {
 function bytesOf({ id }) {
   return Buffer.byteLength(JSON.stringify(id));
 }
-var import_promises7, REQUEST_LIMITS2, PACES;
+var HOLD_MS, HOLD_MS_MIN = 100, REQUESTS_MAX2 = 64, PROMPT_REQUESTS = 8, GATHER_MS = 8;
 var init_waits = __esm(() => {
+  init_task_results();
   init_errors();
   init_values();
   init_split();
   init_options();
   init_send_error();
   init_with_error();
-  import_promises7 = require("node:timers/promises");
-  REQUEST_LIMITS2 = {
-    countMax: 2000,
-    bytesMax: 900000
-  };
-  PACES = [
-    { pauseMs: 25, ageMaxMs: 300 },
-    { pauseMs: 75, ageMaxMs: 1500 },
-    { pauseMs: 300, ageMaxMs: 7500 },
-    { pauseMs: 1000, ageMaxMs: Infinity }
-  ];
+  HOLD_MS = { first: 1000, later: 4000 };
 });
 
 // src/sdk/client/client.ts
@@ -8969,7 +9015,7 @@ class TaskServer {
       if (waitMs <= 0)
         return;
       leftMs -= waitMs;
-      await import_promises8.setTimeout(waitMs);
+      await import_promises7.setTimeout(waitMs);
       await yieldToEventLoop();
     }
   }
@@ -9108,7 +9154,7 @@ function refuseToSend() {
 function sha2562(text) {
   return import_node_crypto8.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer;
+var import_node_crypto8, import_promises7, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer;
 var init_http = __esm(() => {
   init_apps();
   init_responses();
@@ -9122,7 +9168,7 @@ var init_http = __esm(() => {
   init_request();
   init_escape();
   import_node_crypto8 = require("node:crypto");
-  import_promises8 = require("node:timers/promises");
+  import_promises7 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
   NOT_OPEN = {
     status: 503,

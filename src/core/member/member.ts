@@ -212,6 +212,9 @@ export class Member {
       case "rows-written":
         state.unreported.rowsWritten(state.rows.takeWriteResult(event));
         return;
+      case "ids-awaited":
+        state.rows.awaitIds(event.hashes);
+        return;
       case "check-result":
         takeCheckResult(state, event);
         return;

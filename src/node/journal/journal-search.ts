@@ -12,6 +12,7 @@
  * A row records how one task ended. Its `end` is its `JournalOutcome`, and a `TaskEnd` is a row as an operator sees it.
  * But `topic.ends()` returns the first and the end offset of the log.
  */
+import { RecentMap } from "../../core/collections/recent-map.ts";
 import {
   JournalOutcome,
   isDeadOrParked,
@@ -84,11 +85,14 @@ const SEARCH_MS = 2_000;
 const PAGE_MS = 500;
 const PAGE_TASKS_MAX = 1_000;
 const SOON_READS = 4;
+const JUST_READ_BYTES = 256 * 1024;
 
 type Page = Omit<HistoryPage, "topics">;
 
 export class JournalSearch {
   readonly blocks = new JournalBlocks();
+  /** By offset: the records for which a client has waited, so that its answer needs no second read. `Journal` fills it. */
+  readonly justRead = new RecentMap<number, DecodedRecord>(JUST_READ_BYTES);
   readonly #options: JournalSearchOptions;
   readonly #reader: JournalReader;
 
@@ -207,8 +211,10 @@ export class JournalSearch {
   async *recordsAt(offsets: readonly number[]): AsyncGenerator<Chunk["records"][number]> {
     let chunk: LazyChunk = { from: 0, to: 0, recordAt: () => null };
     for (const offset of offsets) {
-      if (offset >= 0 && (offset < chunk.from || offset >= chunk.to)) chunk = await this.#reader.chunkWith(offset);
-      const record = chunk.recordAt(offset) ?? (await this.#options.oldRecordAt?.(offset));
+      const kept = this.justRead.get(offset);
+      if (!kept && offset >= 0 && (offset < chunk.from || offset >= chunk.to))
+        chunk = await this.#reader.chunkWith(offset);
+      const record = kept ?? chunk.recordAt(offset) ?? (await this.#options.oldRecordAt?.(offset));
       if (record) yield { offset, record };
     }
   }

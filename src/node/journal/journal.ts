@@ -87,6 +87,8 @@ export class Journal {
   readonly start: JournalStart;
   readonly throughput: ThroughputReader;
   readonly pace = new TailReadPacer();
+  /** Gets each record that `#follow` reads. Returns whether a client waits for one of its rows. */
+  onRecord: (entry: JournalEntry) => boolean = () => false;
   /** How many journal records this node still has to read. */
   unread = 0;
   /** The journal's end offset at the last read; -1 until the broker has responded. */
@@ -358,6 +360,7 @@ export class Journal {
         }
         if (this.start.startsOver(part)) {
           this.search.blocks.beginAgainAt(0);
+          this.search.justRead.clear();
           position = await this.#findReplayStart();
           last = null;
           continue;
@@ -401,6 +404,7 @@ export class Journal {
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
     } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
     this.search.blocks.beginAgainAt(from ?? 0);
+    this.search.justRead.clear();
     this.#checkpoints.lostFrom(from ?? 0);
     this.window.lostFrom(from ?? 0);
     return from ?? 0;
@@ -468,6 +472,8 @@ export class Journal {
       // A checkpoint must have the ids of all topics, because starting nodes read it instead of the rows.
       if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
       entries.push(this.#rows.toEntry(offset, record));
+      if (blocks !== undefined && this.onRecord(entries.at(-1)!))
+        this.search.justRead.set(offset, record, storedBytesOf(each));
     }
     return entries;
   }

@@ -22,6 +22,8 @@ const BUSY_PAUSE_MS = 60;
  * a row of a decision, this many reads have no pause.
  */
 const READS_AFTER_DECISION = 8;
+/** Longer than an announcement takes to reach all nodes: see `operations/waits/held-requests.ts`. */
+const NO_PAUSES_MS = 50;
 const CALM_PAUSE_MS = 600;
 const CATCH_UP_MS = 240;
 const CALM_AFTER_READS = 8;
@@ -37,6 +39,9 @@ export class TailReadPacer {
   #calmReads = 0;
   /** How many further reads have no pause, because of an operator's decision. */
   #eagerReads = 0;
+  #noPausesUntil = -Infinity;
+  #pause: PromiseWithResolvers<void> | null = null;
+  /** `#pause`, if that is long. */
   #longPause: PromiseWithResolvers<void> | null = null;
   #nextRead: PromiseWithResolvers<void> | null = null;
   #nextDecision = Promise.withResolvers<void>();
@@ -95,6 +100,12 @@ export class TailReadPacer {
     this.#longPause?.resolve();
   }
 
+  /** Ends any pause, and makes none for a moment, because a client waits for a row that may just have been written. */
+  skipPauses(): void {
+    this.#noPausesUntil = performance.now() + NO_PAUSES_MS;
+    this.#pause?.resolve();
+  }
+
   /** Ends a long pause, and waits briefly for the read after it. */
   async catchUp(): Promise<void> {
     this.hurry();
@@ -103,12 +114,12 @@ export class TailReadPacer {
   }
 
   async pause(recordsRead: number): Promise<void> {
-    if (this.#eagerReads > 0) return;
-    if (this.#calmReads < CALM_AFTER_READS || this.#neededTo > this.#readTo)
-      return Bun.sleep(recordsRead > 1 ? BUSY_PAUSE_MS : PAUSE_MS);
-    this.#longPause = Promise.withResolvers();
-    await endsWithin(this.#longPause.promise, CALM_PAUSE_MS);
-    this.#longPause = null;
+    if (this.#eagerReads > 0 || performance.now() < this.#noPausesUntil) return;
+    const isLong = this.#calmReads >= CALM_AFTER_READS && this.#neededTo <= this.#readTo;
+    this.#pause = Promise.withResolvers();
+    this.#longPause = isLong ? this.#pause : null;
+    await endsWithin(this.#pause.promise, isLong ? CALM_PAUSE_MS : recordsRead > 1 ? BUSY_PAUSE_MS : PAUSE_MS);
+    this.#pause = this.#longPause = null;
   }
 }
 

@@ -78,6 +78,8 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return void journal.write(effect);
     case "rows-awaited":
       return journal.pace.hurry();
+    case "awaited-ids-written":
+      return peers.announce({ type: "written", hashes: effect.hashes });
     case "journal-lacks":
       return journal.recordLackingRows(effect);
     case "find-journal-end":

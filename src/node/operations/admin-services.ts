@@ -25,6 +25,7 @@ import { ResultSearch } from "./task-status/result-search.ts";
 import { StatusRounds } from "./task-status/rounds.ts";
 import { StatusSearch } from "./task-status/status-search.ts";
 import { CancelledFollowUps } from "./actions/cancel/cancelled-follow-ups.ts";
+import { HeldRequests } from "./waits/held-requests.ts";
 
 export class AdminServices implements AsyncDisposable {
   readonly node: NodeHandle;
@@ -39,6 +40,7 @@ export class AdminServices implements AsyncDisposable {
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
   readonly counter: TaskCounter;
+  readonly heldRequests: HeldRequests;
   readonly shareTurns = new ShareTurns();
   /** Writes the tasks that applications send through this node. */
   readonly sendQueue: SendQueue<OutgoingTask>;
@@ -85,6 +87,7 @@ export class AdminServices implements AsyncDisposable {
     });
     const recentRuns = new RecentRuns(node, (topic, ids, onSome) => tickSearch.find(topic, ids, onSome));
     this.monitor = this.#stack.use(new CellMonitor(node, recentRuns));
+    this.heldRequests = this.#stack.use(new HeldRequests(node));
     this.keySearch = new KeySearch(this);
     this.counter = new TaskCounter({
       node,

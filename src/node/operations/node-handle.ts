@@ -24,6 +24,7 @@ import type { LaterTopics } from "../delay/later-topics.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { CellClock } from "../membership/cell-clock.ts";
 import type { Coordination } from "../membership/coordination.ts";
+import type { Peers } from "../membership/peers.ts";
 import type { UnresolvedTaskReconciler } from "../unresolved/reconciler.ts";
 import type { ScheduleManager } from "../schedules/schedule-manager.ts";
 import type { BatchHasher } from "../hashing/batch-hasher.ts";
@@ -79,6 +80,7 @@ export interface RuntimeServices {
   readonly learnIdentity: (topic: string) => Promise<void>;
   readonly consumption: Consumption;
   readonly journal: Journal;
+  readonly peers: Peers;
   readonly later: LaterTopics;
   readonly unresolvedTasks: UnresolvedTaskReconciler;
   readonly runner: Runner;

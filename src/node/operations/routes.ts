@@ -14,8 +14,9 @@ import { searchRoute } from "./search/route.ts";
 import { statusShareRoute, taskStatusRoute } from "./task-status/routes.ts";
 import { activityRoute } from "./task/activity.ts";
 import { taskStoryRoute } from "./task/story-route.ts";
-import { historyRoute, taskResultsRoute, taskRoute } from "./task/routes.ts";
+import { historyRoute, taskRoute } from "./task/routes.ts";
 import { tasksRoute } from "./send/route.ts";
+import { taskResultsRoute } from "./waits/route.ts";
 
 /** The first function returns null while the node is starting. Routes that need the services then respond with 503. */
 export function adminRoutes(services: () => AdminServices | null, startingOn: () => string): readonly Route[] {

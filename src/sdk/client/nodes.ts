@@ -37,6 +37,10 @@ export interface NodeRequest<Answer> {
   readonly body?: unknown;
   /** Gets the last line of the response, parsed as JSON. Returns undefined if it is not what a node would send. */
   readonly read: (answer: Readonly<Record<string, unknown>>) => Answer | undefined;
+  /** Gets each complete line of a successful response as it arrives, parsed as JSON. */
+  readonly onLine?: (line: Readonly<Record<string, unknown>>) => void;
+  /** Aborts a request whose answer is no longer needed. That does not count against the node. */
+  readonly signal?: AbortSignal;
   /** The limit for the whole request. By default it is `SILENCE_MS`, which suits a response in one piece. */
   readonly timeoutMs?: number;
   readonly takesAnyStatus?: boolean;
@@ -117,7 +121,7 @@ export class Nodes {
   }
 
   async #send<Answer>(asked: NodeRequest<Answer>, index: number, controller: AbortController): Promise<Answer> {
-    const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
+    const { path, body, read, onLine, signal, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
     const url = node[index]!;
     const { url: base, login } = splitLogin(url.href);
@@ -127,6 +131,7 @@ export class Nodes {
     const timer = abortAfter(timeoutMs);
     const silence = abortAfter(SILENCE_MS);
     this.#inFlight.add(controller);
+    signal?.addEventListener("abort", () => controller.abort(new Error("the answer is no longer needed")));
     try {
       const response = await fetchFromNode(new URL(path, base), {
         ...request,
@@ -134,7 +139,7 @@ export class Nodes {
         trust: this.#trust,
         signal: controller.signal,
       });
-      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh()));
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined) throw errorForResponse(url, response.status, fields, node.length > 1);
@@ -142,6 +147,7 @@ export class Nodes {
     } catch (thrown) {
       const why = controller.signal.aborted ? (controller.signal.reason as Error).message : describeError(thrown);
       const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
+      if (signal?.aborted) throw error;
       this.#hasLostContact = error !== thrown;
       if (error.retriable && this.#current === index) this.#current = (index + 1) % node.length;
       throw error;
@@ -170,13 +176,24 @@ export class Nodes {
   }
 }
 
-async function readLastLine({ body }: Response, onChunk: () => void): Promise<string> {
-  const chunks: Uint8Array[] = [];
+async function readLastLine(
+  { body, ok }: Response,
+  onChunk: () => void,
+  onLine: NodeRequest<unknown>["onLine"],
+): Promise<string> {
+  const decoder = new TextDecoder();
+  let [last, unfinished] = ["", ""];
   for await (const chunk of body ?? []) {
     onChunk();
-    chunks.push(chunk);
+    const lines = decoder.decode(chunk, { stream: true }).split("\n");
+    lines[0] = unfinished + lines[0]!;
+    unfinished = lines.pop()!;
+    for (const line of lines.filter((each) => each.trim() !== "")) {
+      last = line;
+      if (ok) onLine?.(parseObjectOrEmpty(line));
+    }
   }
-  return Buffer.concat(chunks).toString().trimEnd().split("\n").at(-1)!;
+  return unfinished.trim() === "" ? last : unfinished;
 }
 
 /** Returns the error for a response that is not a success. A node lists its `paths` if it does not know a route. */

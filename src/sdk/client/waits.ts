@@ -1,66 +1,60 @@
 /**
- * The client's `wait`: polls a node until tasks have ended. Most tasks end soon, so a wait is polled less often as it
- * gets older. The waits of a topic that have about the same age form a group, and share one series of requests. Each
- * group has its own interval. So a new wait does not cause more requests for the old ones, and is not delayed by them.
+ * The client's `wait`. A node holds a request open, and adds a line to the response as soon as a task has ended.
+ *
+ * A new wait is asked about at once, so many waits would soon need many connections. Therefore all requests end at the
+ * same moments, and the waits that are still open share the next ones. Example: waits begin at 0.2 s and at 0.7 s, each
+ * with its own request. Both requests end at 1 s. The next has both waits, and ends at 4 s, like those of all older waits.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { idForUrl } from "../../admin/requests/id-for-url.ts";
 import type { TaskResult } from "../../admin/api/task-answer.ts";
+import { RESULTS_REQUEST_LIMITS, type ResultsAnswer } from "../../admin/api/task-results.ts";
 import { VouchError } from "../../util/errors.ts";
 import { shown } from "../../util/values.ts";
-import { WakeUp } from "../../util/waiting.ts";
 import { split } from "../../backends/task-log/split.ts";
-import type { Nodes } from "./nodes.ts";
+import type { NodeRequest, Nodes } from "./nodes.ts";
 import { TIMEOUT } from "./options.ts";
 import { badInput } from "../../tasks/sending/send-error.ts";
 import { asAsked, errorRequest } from "./with-error.ts";
 
-/** With these, a request stays below a node's limit of 1 MiB. */
-export const REQUEST_LIMITS: { readonly countMax: number; readonly bytesMax: number } = {
-  countMax: 2_000,
-  bytesMax: 900_000,
-};
-/** A wait begins in the first group, and moves to the next when it is older than `ageMaxMs`. */
-const PACES = [
-  { pauseMs: 25, ageMaxMs: 300 },
-  { pauseMs: 75, ageMaxMs: 1_500 },
-  { pauseMs: 300, ageMaxMs: 7_500 },
-  { pauseMs: 1_000, ageMaxMs: Infinity },
-] as const;
+/** A wait's first request ends at a multiple of the first time, and its later ones at a multiple of the second. */
+const HOLD_MS = { first: 1_000, later: 4_000 } as const;
+const HOLD_MS_MIN = 100;
+/** Further requests are not held. Bun's `fetch` has 256 connections for the whole application. */
+const REQUESTS_MAX = 64;
+/** Beyond this many first requests, each delays the next by 2 ms more. So about 40 fit into a second. */
+const PROMPT_REQUESTS = 8;
+/** Requests that end at the same moment return within about this time. */
+const GATHER_MS = 8;
 
 interface Wait {
+  readonly topic: string;
   readonly id: string;
   readonly withError: boolean;
-  readonly sinceMs: number;
   readonly untilMs: number;
   readonly end: (how: TaskResult | Error) => void;
-  group: Group;
+  /** Its request in flight, if it has one. */
+  request?: OpenRequest | undefined;
+  /** How many of its requests in a row were not held. */
+  polls: number;
   /** What went wrong with its last request; "" if nothing did. */
   lastError: string;
   /** The answer at the timeout, if the id's last try has ended and another of its records is delayed. */
   knownEnd?: TaskResult | null | undefined;
 }
 
-interface ResultsAnswer {
-  readonly results: readonly (TaskResult | null)[];
-  readonly knownEnds?: readonly (TaskResult | null)[];
-  /** For how long each known end will stand, unless someone acts. */
-  readonly dueInMs?: readonly number[];
-}
-
-interface Group {
-  readonly topic: string;
-  /** An index of `PACES`. */
-  readonly pace: number;
+interface OpenRequest {
+  /** Those that the node has not answered, and whose caller has not stopped waiting. */
   readonly waits: Set<Wait>;
-  /** Ends the pause of a group that has become empty, whose timer would keep the process alive. */
-  readonly wakeUp: WakeUp;
+  readonly controller: AbortController;
 }
 
 export class Waits {
   readonly #nodes: Nodes;
-  /** The groups that poll, by pace and topic. */
-  readonly #groups = new Map<string, Group>();
+  readonly #open = new Set<Wait>();
+  #new: Wait[] = [];
+  /** The waits between two requests, by the time of the next. */
+  readonly #paused = new Map<number, Wait[]>();
+  readonly #requests = { first: 0, later: 0 };
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
@@ -71,99 +65,133 @@ export class Waits {
     return new Promise((resolve, reject) => {
       const end = (how: TaskResult | Error): void => {
         clearTimeout(timer);
-        const { waits, wakeUp } = wait.group;
-        if (waits.delete(wait) && waits.size === 0) wakeUp.wake();
+        this.#open.delete(wait);
+        // A request for nobody would keep the process alive.
+        if (wait.request?.waits.delete(wait) && wait.request.waits.size === 0) wait.request.controller.abort();
         if (how instanceof Error) reject(how);
         else resolve(asAsked(how, withError));
       };
       const timer = setTimeout(() => end(wait.knownEnd ?? timeoutError(timeoutMs, wait.lastError)), timeoutMs);
-      const group = this.#groupFor(topic, 0);
-      const sinceMs = performance.now();
-      const untilMs = sinceMs + timeoutMs;
-      const wait: Wait = { id: idForUrl(id), withError, sinceMs, untilMs, end, group, lastError: "no answer yet" };
-      group.waits.add(wait);
+      const untilMs = performance.now() + timeoutMs;
+      const wait: Wait = { topic, id: idForUrl(id), withError, untilMs, end, polls: 0, lastError: "" };
+      this.#open.add(wait);
+      if (this.#new.push(wait) > 1) return;
+      const ask = (): void => this.#askAll(this.#new.splice(0), "first");
+      if (this.#requests.first < PROMPT_REQUESTS) setImmediate(ask);
+      else setTimeout(ask, 2 * (this.#requests.first - PROMPT_REQUESTS));
     });
   }
 
   close(): void {
     const error = new VouchError("closed", "the client was closed before the task had ended");
-    for (const { waits } of this.#groups.values()) for (const { end } of waits) end(error);
+    for (const { end } of this.#open) end(error);
     this.#nodes.abort();
   }
 
-  /** The caller must add a wait synchronously. A new group that is still empty at its first poll is deleted. */
-  #groupFor(topic: string, pace: number): Group {
-    const key = `${pace} ${topic}`;
-    const known = this.#groups.get(key);
-    if (known !== undefined) return known;
-    const group: Group = { topic, pace, waits: new Set(), wakeUp: new WakeUp() };
-    this.#groups.set(key, group);
-    void this.#poll(key, group);
-    return group;
+  #askAll(waits: readonly Wait[], turn: keyof typeof HOLD_MS): void {
+    const open = waits.filter((wait) => this.#open.has(wait));
+    for (const [topic, all] of groupByTopic(open))
+      for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS)) void this.#ask(topic, some, turn);
   }
 
   /** Never rejects. */
-  async #poll(key: string, group: Group): Promise<void> {
-    const { topic, pace, waits, wakeUp } = group;
-    const { pauseMs } = PACES[pace]!;
-    // A wait that comes from a faster group has just been asked about.
-    await (pace === 0 ? sleep(0) : wakeUp.wait(pauseMs));
-    while (waits.size > 0) {
-      for (const some of split([...waits], bytesOf, REQUEST_LIMITS)) {
-        if (waits.size === 0) break;
-        const lastError = await this.#fetchResults(topic, some);
-        for (const wait of some) wait.lastError = lastError;
-        this.#moveToSlowerGroup(group, some);
-      }
-      if (waits.size > 0) await wakeUp.wait(pauseMs);
-    }
-    this.#groups.delete(key);
-  }
-
-  #moveToSlowerGroup({ topic, pace, waits }: Group, asked: readonly Wait[]): void {
-    const oldBeforeMs = performance.now() - PACES[pace]!.ageMaxMs;
-    for (const wait of asked) {
-      // A wait that has ended is no longer in its group.
-      if (wait.sinceMs >= oldBeforeMs || !waits.delete(wait)) continue;
-      wait.group = this.#groupFor(topic, pace + 1);
-      wait.group.waits.add(wait);
-    }
-  }
-
-  /** Returns what went wrong, or "". */
-  async #fetchResults(topic: string, waits: readonly Wait[]): Promise<string> {
+  async #ask(topic: string, waits: readonly Wait[], turn: keyof typeof HOLD_MS): Promise<void> {
+    const request: OpenRequest = { waits: new Set(waits), controller: new AbortController() };
+    for (const wait of waits) wait.request = request;
+    const nowMs = performance.now();
+    const hasRoom = this.#requests.first + this.#requests.later < REQUESTS_MAX;
+    const holdMs = hasRoom ? Math.ceil(nextMultiple(nowMs + HOLD_MS_MIN, HOLD_MS[turn]) - nowMs) : 0;
+    let [wasHeld, lastError] = [false, ""];
+    const { path, body, read } = resultsRequest(topic, waits);
+    this.#requests[turn]++;
     try {
-      const found = await fetchResults(this.#nodes, topic, waits);
-      for (const [index, result] of found.results.entries()) {
-        const wait = waits[index]!;
-        wait.knownEnd = found.knownEnds?.[index];
-        const isDueTooLate = performance.now() + (found.dueInMs?.[index] ?? 0) > wait.untilMs;
-        if (result !== null) wait.end(result);
-        else if (wait.knownEnd && isDueTooLate) wait.end(wait.knownEnd);
-      }
-      return "";
+      await this.#nodes.requestOnce({
+        path: `${path}&holdMs=${holdMs}`,
+        body,
+        signal: request.controller.signal,
+        onLine(line) {
+          if (!isLineAbout(waits, line)) return;
+          wasHeld = true;
+          takeAnswer(waits, line);
+        },
+        read(last) {
+          const answer = wasHeld ? undefined : read(last);
+          if (answer !== undefined) takeAnswer(waits, answer);
+          return wasHeld || answer;
+        },
+      });
     } catch (thrown) {
       const { code, message, retriable } = thrown as VouchError;
-      if (!retriable) for (const { end } of waits) end(new VouchError(code, message));
-      return message;
+      if (!retriable) for (const { end } of request.waits) end(new VouchError(code, message));
+      [wasHeld, lastError] = [false, message];
     }
+    this.#requests[turn]--;
+    const endedAtMs = performance.now();
+    for (const wait of request.waits) {
+      Object.assign(wait, { request: undefined, lastError, polls: wasHeld ? 0 : wait.polls + 1 });
+      this.#pause(wait, nextMultiple(endedAtMs + GATHER_MS, wasHeld ? GATHER_MS : pollPauseMs(wait.polls)));
+    }
+  }
+
+  #pause(wait: Wait, untilMs: number): void {
+    const others = this.#paused.get(untilMs);
+    if (others !== undefined) return void others.push(wait);
+    const waits = [wait];
+    this.#paused.set(untilMs, waits);
+    const ask = (): void => {
+      this.#paused.delete(untilMs);
+      this.#askAll(waits, "later");
+    };
+    setTimeout(ask, untilMs - performance.now()).unref();
   }
 }
 
-/** One request. The ids are those of `idForUrl`, and within `REQUEST_LIMITS`. @throws VouchError */
-export function fetchResults(
-  nodes: Nodes,
+/** After a failure, or if the node is full or of the last release. It doubles every fourth time, from 32 ms to 1 s. */
+function pollPauseMs(polls: number): number {
+  return 2 ** Math.min(10, 5 + Math.floor(polls / 4));
+}
+
+function nextMultiple(ms: number, stepMs: number): number {
+  return Math.ceil(ms / stepMs) * stepMs;
+}
+
+function groupByTopic(waits: readonly Wait[]): Map<string, Wait[]> {
+  const groups = new Map(waits.map(({ topic }): [string, Wait[]] => [topic, []]));
+  for (const wait of waits) groups.get(wait.topic)!.push(wait);
+  return groups;
+}
+
+function isLineAbout(waits: readonly Wait[], line: object): line is ResultsAnswer {
+  const { indexes, results } = line as Record<string, unknown>;
+  if (!Array.isArray(indexes) || !Array.isArray(results)) return false;
+  return indexes.length === results.length && indexes.every((index) => Number.isInteger(index) && index in waits);
+}
+
+function takeAnswer(waits: readonly Wait[], { indexes, results, knownEnds, dueInMs }: ResultsAnswer): void {
+  for (const [at, result] of results.entries()) {
+    const wait = waits[indexes?.[at] ?? at]!;
+    wait.knownEnd = knownEnds?.[at];
+    if (result !== null) {
+      // The node ends the response by itself, and an abort would cost the connection.
+      wait.request?.waits.delete(wait);
+      wait.end(result);
+    } else if (wait.knownEnd && performance.now() + (dueInMs?.[at] ?? 0) > wait.untilMs) wait.end(wait.knownEnd);
+  }
+}
+
+/** A request that the node answers at once. The ids are those of `idForUrl`, and within `RESULTS_REQUEST_LIMITS`. */
+export function resultsRequest(
   topic: string,
   tasks: readonly Pick<Wait, "id" | "withError">[],
-): Promise<ResultsAnswer> {
-  return nodes.requestOnce({
+): NodeRequest<ResultsAnswer> {
+  return {
     path: "tasks/results?knownEnds",
     body: { topic, ids: tasks.map(({ id }) => id), ...errorRequest(tasks) },
     read: ({ results, knownEnds, dueInMs }) =>
       Array.isArray(results) && results.length === tasks.length
         ? ({ results, knownEnds, dueInMs } as ResultsAnswer)
         : undefined,
-  });
+  };
 }
 
 export function checkedWaitTimeout(given: unknown): number {

@@ -1,6 +1,7 @@
 /** Fuzz targets for the messages between nodes. An accepted message must survive another encoding and decoding. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { decodeAwaited, encodeAwaited } from "../../../src/node/peers/wire/awaited-frame.ts";
 import { decodeClock, encodeClock } from "../../../src/node/peers/wire/clock-frame.ts";
 import { decodeMessage, messageBytesMax, MessageEncoder } from "../../../src/node/peers/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../../src/node/peers/wire/frame.ts";
@@ -71,6 +72,19 @@ export const hello: Target = {
     const found = unlessProtocolError(() => decodeHello(input));
     if (found?.type === "refused") assert.match(found.reason, /^[ -~]*$/);
     else if (found?.hello) assert.deepEqual(decodeHello(encodeHello(found.type, found.hello)), found);
+    return found !== null;
+  },
+};
+
+export const awaitedIds: Target = {
+  samples: () => [
+    encodeAwaited({ type: "awaited", hashes: Uint32Array.of(7, 2 ** 32 - 1) }),
+    encodeAwaited({ type: "written", hashes: new Uint32Array(2_000) }),
+  ],
+  mutate: mutateMsgpack,
+  run(input) {
+    const found = unlessProtocolError(() => decodeAwaited(input));
+    if (found !== null) assert(Bun.deepEquals(decodeAwaited(encodeAwaited(found)), found));
     return found !== null;
   },
 };

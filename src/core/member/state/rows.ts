@@ -5,7 +5,8 @@
  * Suppose that a node committed offset 7, and died before it wrote the row. Kafka would never deliver 7 again, no row
  * would ever be written, and a duplicate of the task would run. So the order is fixed (J2):
  *
- * 1. `ended` collects the task. Rows are batched for `rowDelayMs`, or for longer if nobody waits for them.
+ * 1. `ended` collects the task. Rows are batched for `rowDelayMs`, or for longer if nobody waits for them. If
+ *    a client waits for one of them, they are due at once.
  * 2. `advance` writes all collected rows. Only one write is in flight, and it is repeated until it is acknowledged.
  * 3. `takeWriteResult` passes the rows to their partitions, whose commits can then pass the tasks.
  *
@@ -39,6 +40,7 @@ import { isDeadOrDelayed, type PositionedTask, LocalTaskState, UNKNOWN_TASK } fr
 import type { PartitionState } from "../partition/partition-state.ts";
 import { GONE_AFTER_MS, LostRows } from "../../journal/lost-rows.ts";
 import type { SharedState } from "../shared-state.ts";
+import { AwaitedIds } from "./awaited-ids.ts";
 
 const LOST = "The journal does not have this record. So this partition's commits cannot pass tasks with an id.";
 const WRITE_AGAIN_MS = 500;
@@ -157,7 +159,8 @@ export class Rows {
   #number = 0; // of the last write
   #hasIds = false;
   #isLazy = true;
-  /** The sender of a decision waits for one of the rows. */
+  readonly #awaitedIds = new AwaitedIds();
+  /** A client or the sender of a decision waits for one of the rows. */
   #isAwaited = false;
   #writtenAt = -Infinity;
 
@@ -203,6 +206,7 @@ export class Rows {
     const last = tasks.count === 0 ? null : tasks.ranges[tasks.ranges.length - 1]!;
     tasks.count++;
     this.#count++;
+    if (hasId && !this.#awaitedIds.isEmpty) this.#isAwaited ||= this.#hasAwaitedId(partitionId, offset);
     if (last?.end === outcome && last.offset + last.count === offset && last.runMs === runMs && last.at === now) {
       last.count++;
       return;
@@ -212,6 +216,24 @@ export class Rows {
     if (outcome === JournalOutcome.postponed && this.#state.partitions.get(partitionId)?.requeued.decisionAt(offset))
       this.#isAwaited = true;
     this.#isLazy &&= outcome === JournalOutcome.executed && hasLazyRows(this.#state, partitionId);
+  }
+
+  /** A short task often ends before this node hears that a client waits for it. So its row may be here already. */
+  awaitIds(hashes: Uint32Array): void {
+    this.#awaitedIds.add(hashes, this.#state.ctx.now);
+    this.#isAwaited ||= this.#awaitedIds.findIn(this.#others).length > 0;
+    for (const [partitionId, { withIds }] of this.#ended)
+      for (const { offset, count } of withIds.flatMap(({ ranges }) => ranges))
+        for (let i = 0; i < count && !this.#isAwaited; i++)
+          this.#isAwaited = this.#hasAwaitedId(partitionId, offset + i);
+  }
+
+  #hasAwaitedId(partitionId: PartitionId, offset: number): boolean {
+    const { partitions, revoked } = this.#state;
+    const partition = partitions.get(partitionId);
+    if (partition !== undefined && partition.stateOf(offset) !== LocalTaskState.absent)
+      return this.#awaitedIds.has(partition.hashes[2 * partition.slot(offset) + 1]!);
+    return this.#awaitedIds.has((revoked.get(partitionId, offset) ?? UNKNOWN_TASK).hashLo);
   }
 
   #withRoom(partitionId: PartitionId, hasId: boolean): EndedTasks {
@@ -255,7 +277,7 @@ export class Rows {
     if (decision?.isMark) this.#cancelsUnwritten += all.length;
     this.#hasIds = true;
     this.#isLazy = false;
-    this.#isAwaited ||= isAwaited(decision);
+    this.#isAwaited ||= isAwaited(decision) || all.some(({ hashLo }) => this.#awaitedIds.has(hashLo));
   }
 
   /** The row of a duplicate or a conflict names the record that came first. */
@@ -301,6 +323,7 @@ export class Rows {
       return [];
     }
     this.#writing = null;
+    if (!this.#awaitedIds.isEmpty) this.#announceWritten(writing.rows);
     // Any partition may have waited for room.
     if (this.roomForCancels <= 0) for (const partition of this.#state.partitions.values()) partition.touch();
     for (const rows of writing.rows) {
@@ -313,6 +336,13 @@ export class Rows {
     }
     this.#applyWritten();
     return writing.rows;
+  }
+
+  #announceWritten(rows: readonly JournalRows[]): void {
+    const { ctx } = this.#state;
+    const hashes = this.#awaitedIds.findIn(rows);
+    if (hashes.length > 0) ctx.emit({ type: "awaited-ids-written", hashes });
+    this.#awaitedIds.expire(ctx.now);
   }
 
   /**

@@ -20,7 +20,8 @@ export interface Route<Context = void> {
   /** How the 404 response lists this route. Internal routes and the dashboard's files have none, and are not listed. */
   readonly usage?: string;
   /**
-   * Exempts the route from the rate limit, for routes that programs poll or send tasks to. Open routes are exempt too.
+   * Exempts the route from the limits on requests and streams, for routes that programs poll or send tasks to. Open
+   * routes are exempt too.
    */
   readonly unlimited?: true;
   /** May throw an `HttpError`, or a `VouchError`: the code "usage" becomes 400, and "unavailable" becomes 503. */

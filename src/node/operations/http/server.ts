@@ -106,7 +106,7 @@ function callRoute(
     seesPayloads: maySeePayloads(access) && !isClient,
     async stream(contentType, chunks) {
       if (request.method === "HEAD") return new Response(null, { headers: { "content-type": contentType } });
-      const onEnd = limits.openStream(caller);
+      const onEnd = route.unlimited ? () => undefined : limits.openStream(caller);
       server.timeout(request, STREAM_IDLE_SECONDS);
       // A stream does not outlive the token that opened it.
       return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });

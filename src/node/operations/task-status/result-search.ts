@@ -41,7 +41,6 @@ export class ResultSearch {
    */
   async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node } = this.#sources;
-    await node.parts.journal.pace.catchUp();
     const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
     const withoutRows = tasks.flatMap(({ id, offsets }) => (offsets.length === 0 ? id : []));
     const forgotten = this.#forgotten.filter(topic, withoutRows);

@@ -1,19 +1,13 @@
-/** The routes `/task`, `/history` and `/tasks/results`. */
+/** The routes `/task` and `/history`. */
 import { parseHistoryPath } from "../../../admin/api/history.ts";
 import type { TaskQuestion } from "../../../admin/api/task-answer.ts";
 import { shown } from "../../../util/values.ts";
-import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
-import { readBody } from "../http/body.ts";
-import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
+import { HttpError, json, type Route } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
-import { addError, type LastErrors } from "../task-status/last-errors.ts";
-import type { ResultSearch } from "../task-status/result-search.ts";
 import { type LocatedQuestion, ROWS_AT_MAX } from "./task-query.ts";
 
 interface RouteContext {
-  readonly node: NodeWith<"task" | "history" | "names" | "cellClock">;
-  readonly results: ResultSearch;
-  readonly lastErrors: LastErrors;
+  readonly node: NodeWith<"task" | "history">;
 }
 
 export const taskRoute: Route<RouteContext> = {
@@ -43,31 +37,6 @@ export const historyRoute: Route<RouteContext> = {
     const question = parseHistoryPath(query, Date.now());
     if (typeof question === "string") throw new HttpError(400, question);
     return json(await node.history(question));
-  },
-};
-
-export const taskResultsRoute: Route<RouteContext> = {
-  path: "/tasks/results",
-  usage: "/tasks/results",
-  access: "act",
-  forClients: true,
-  forReaders: true,
-  // Clients poll this route, and that must not use up the rate limit that their cancels need.
-  unlimited: true,
-  async respond({ request, query }, { node, results, lastErrors }) {
-    const { topic, ids, withError } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
-    requireTopic(topic, node.names.topics);
-    const found = await results.find(topic, ids, query.has("knownEnds"));
-    const outcomes = found.map(({ result, knownEnd }) => (result ?? knownEnd)?.outcome);
-    const errors = withError ? await lastErrors.find(topic, ids, outcomes) : [];
-    const knownEnds = found.map(({ knownEnd }, at) => addError(knownEnd, errors[at]));
-    // A duration, because the client's clock can differ.
-    const nowMs = node.cellClock.nowMs();
-    const dueInMs = found.map(({ plannedForMs }) => Math.max(0, (plannedForMs ?? nowMs) - nowMs));
-    return json({
-      results: found.map(({ result }, at) => addError(result, errors[at])),
-      ...(knownEnds.some(Boolean) && { knownEnds, dueInMs }),
-    });
   },
 };
 

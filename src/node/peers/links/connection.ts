@@ -13,6 +13,7 @@
 import type { Socket } from "bun";
 import assert from "node:assert/strict";
 import { describeError, VouchError } from "../../../util/errors.ts";
+import { awaitedBytesMax } from "../wire/awaited-frame.ts";
 import { clockBytesMax } from "../wire/clock-frame.ts";
 import { messageBytesMax } from "../wire/codec.ts";
 import { FrameParser } from "../wire/frame.ts";
@@ -247,7 +248,10 @@ export class Connection {
 
   #limitOf(kind: number): number {
     if (this.#state === "hello") return helloBytesMax(kind);
-    return Math.min(messageBytesMax(kind) || clockBytesMax(kind), this.#settings.frameBytesMax);
+    return Math.min(
+      messageBytesMax(kind) || clockBytesMax(kind) || awaitedBytesMax(kind),
+      this.#settings.frameBytesMax,
+    );
   }
 
   #write(bytes: Uint8Array): number {

@@ -13,6 +13,7 @@ import { codeOf, describeError, listenError, VouchError } from "../../../util/er
 import { Periodic } from "../../../util/waiting.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
+import { awaitedBytesMax, type AwaitedFrame, decodeAwaited } from "../wire/awaited-frame.ts";
 import { clockBytesMax, type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";
@@ -34,6 +35,7 @@ export interface EndpointHandlers {
   /** `receiverBootId`: the process that the sender meant. A message for an earlier process must be refused (R2). */
   onMessage(link: Link, receiverBootId: string, message: PeerMessage): void;
   onClock?(link: Link, frame: ClockFrame): void;
+  onAwaited?(link: Link, frame: AwaitedFrame): void;
   onClosed(link: Link, reason: string): void;
   /** An accepted socket closed before its handshake was complete. */
   onRefused(remoteAddress: string, reason: string): void;
@@ -251,6 +253,9 @@ export class PeerEndpoint {
     if (clockBytesMax(kind) > 0) {
       const frame = decodeClock(body);
       this.#handlers.onClock?.(link, frame);
+    } else if (awaitedBytesMax(kind) > 0) {
+      const frame = decodeAwaited(body);
+      this.#handlers.onAwaited?.(link, frame);
     } else {
       const { receiverBootId, message } = decodeMessage(body);
       this.#handlers.onMessage(link, receiverBootId, message);

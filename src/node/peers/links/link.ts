@@ -4,6 +4,7 @@
  */
 import type { Incarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
+import { type AwaitedFrame, encodeAwaited } from "../wire/awaited-frame.ts";
 import { type ClockFrame, encodeClock } from "../wire/clock-frame.ts";
 import { MessageEncoder } from "../wire/codec.ts";
 import type { Connection } from "./connection.ts";
@@ -35,6 +36,10 @@ export class Link {
 
   sendClock(frame: ClockFrame): void {
     if (this.#connection.state === "open") this.#connection.send(encodeClock(frame));
+  }
+
+  sendAwaited(frame: AwaitedFrame): void {
+    if (this.#connection.state === "open") this.#connection.send(encodeAwaited(frame));
   }
 
   get unsentBytes(): number {

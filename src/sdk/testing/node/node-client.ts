@@ -7,7 +7,8 @@ import { Nodes } from "../../client/nodes.ts";
 import { type ClientSettings, clientSettings } from "../../client/options.ts";
 import { StatusCalls } from "../../client/status-calls.ts";
 import { type Change, type ChangeResult, Changes, fetchStory } from "../../client/task-actions.ts";
-import { bytesOf, fetchResults, REQUEST_LIMITS } from "../../client/waits.ts";
+import { RESULTS_REQUEST_LIMITS } from "../../../admin/api/task-results.ts";
+import { bytesOf, resultsRequest } from "../../client/waits.ts";
 import { asAsked } from "../../client/with-error.ts";
 import type { ActionProgress, ActionRequest, TaskActionResult } from "../../../admin/api/actions.ts";
 import { idForUrl } from "../../../admin/requests/id-for-url.ts";
@@ -79,8 +80,8 @@ export class NodeClient {
     const found: FoundResult[] = [];
     const asked = names.map(({ topic, id, withError }, index) => ({ topic, id: idForUrl(id), withError, index }));
     for (const [topic, all] of Map.groupBy(asked, ({ topic }) => topic)) {
-      for (const some of split(all, bytesOf, REQUEST_LIMITS)) {
-        const { results, knownEnds } = await fetchResults(this.#nodes, topic, some);
+      for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS)) {
+        const { results, knownEnds } = await this.#nodes.requestOnce(resultsRequest(topic, some));
         for (const [at, { index, withError }] of some.entries()) {
           const take = (answer?: TaskResult | null): TaskResult | null => (answer ? asAsked(answer, withError) : null);
           found[index] = { result: take(results[at]), knownEnd: take(knownEnds?.[at]) };

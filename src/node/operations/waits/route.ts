@@ -1,0 +1,95 @@
+/** The route of `client.wait`. With `holdMs`, the response stays open, and gets a line whenever ids have ended. */
+import { HOLD_MS_MAX, type ResultsAnswer } from "../../../admin/api/task-results.ts";
+import { escapedJson } from "../../../util/escape.ts";
+import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
+import { readBody } from "../http/body.ts";
+import { json, numberParameter, requireTopic, type Route } from "../http/route.ts";
+import type { NodeWith } from "../node-handle.ts";
+import { addError, type LastErrors } from "../task-status/last-errors.ts";
+import type { ResultSearch } from "../task-status/result-search.ts";
+import type { HeldRequests } from "./held-requests.ts";
+
+interface RouteContext {
+  readonly node: NodeWith<"names" | "cellClock", "journal">;
+  readonly results: ResultSearch;
+  readonly lastErrors: LastErrors;
+  readonly heldRequests: HeldRequests;
+}
+
+interface Question extends ReturnType<typeof readResultsRequest> {
+  readonly bytes: number;
+  readonly takesKnownEnds: boolean;
+}
+
+export const taskResultsRoute: Route<RouteContext> = {
+  path: "/tasks/results",
+  usage: "/tasks/results",
+  access: "act",
+  forClients: true,
+  forReaders: true,
+  // `HeldRequests` has its own limits. Waits must not use up those that a client's cancels need.
+  unlimited: true,
+  async respond(call, context) {
+    const { request, query, signal } = call;
+    const { node, heldRequests } = context;
+    const body = await readBody(request, BODY_BYTES_MAX);
+    const question = { ...readResultsRequest(body), bytes: body.length, takesKnownEnds: query.has("knownEnds") };
+    const holdMs = numberParameter(query, "holdMs", [0, HOLD_MS_MAX]) ?? 0;
+    requireTopic(question.topic, node.names.topics);
+    if (heldRequests.hasRoom(question)) {
+      if (holdMs > 0)
+        return call.stream(
+          "application/x-ndjson",
+          toLines(question, heldRequests.hold(question, holdMs, signal), context),
+        );
+      heldRequests.announce(question);
+    }
+    await node.parts.journal.pace.catchUp();
+    return json(await lookUp(question, context));
+  },
+};
+
+/** A line has only news: an end, or a known end that has come, changed or gone. If ids stay open, the last has none. */
+async function* toLines(
+  question: Question,
+  looks: AsyncIterable<readonly number[]>,
+  context: RouteContext,
+): AsyncGenerator<string, void> {
+  const ended = new Set<number>();
+  const toldKnownEnds = new Map<number, string>();
+  for await (const worthALook of looks) {
+    const open = worthALook.filter((index) => !ended.has(index));
+    const found = await lookUp({ ...question, ids: open.map((index) => question.ids[index]!) }, context);
+    const news = [...open.keys()].filter((at) => {
+      if (found.results[at]) return ended.add(open[at]!);
+      const knownEnd = found.knownEnds?.[at] ? JSON.stringify([found.knownEnds[at], found.dueInMs![at]! > 0]) : "";
+      return knownEnd !== (toldKnownEnds.get(open[at]!) ?? "") && toldKnownEnds.set(open[at]!, knownEnd);
+    });
+    const pick = <T>(column: readonly T[]): T[] => news.map((at) => column[at]!);
+    const known = found.knownEnds && { knownEnds: pick(found.knownEnds), dueInMs: pick(found.dueInMs!) };
+    if (news.length > 0) yield toLine({ indexes: pick(open), results: pick(found.results), ...known });
+    if (ended.size > 0 && ended.size === question.ids.length) return;
+  }
+  yield toLine({ indexes: [], results: [] });
+}
+
+function toLine(answer: ResultsAnswer): string {
+  return `${escapedJson(answer)}\n`;
+}
+
+async function lookUp(
+  { topic, ids, withError, takesKnownEnds }: Question,
+  { node, results, lastErrors }: RouteContext,
+): Promise<ResultsAnswer> {
+  const found = await results.find(topic, ids, takesKnownEnds);
+  const outcomes = found.map(({ result, knownEnd }) => (result ?? knownEnd)?.outcome);
+  const errors = withError ? await lastErrors.find(topic, ids, outcomes) : [];
+  const knownEnds = found.map(({ knownEnd }, at) => addError(knownEnd, errors[at]));
+  // A duration, because the client's clock can differ.
+  const nowMs = node.cellClock.nowMs();
+  const dueInMs = found.map(({ plannedForMs }) => Math.max(0, (plannedForMs ?? nowMs) - nowMs));
+  return {
+    results: found.map(({ result }, at) => addError(result, errors[at])),
+    ...(knownEnds.some(Boolean) && { knownEnds, dueInMs }),
+  };
+}
