@@ -114,9 +114,7 @@ export class Coalescing {
     // Most tasks succeed at once, so a first attempt gets its own entry only here.
     if (last?.outcome === "open")
       this.#firstAttempts.set(last.task, { readTo: last.readTo, firstAttemptMs: last.firstAttemptMs });
-    // By id and not by position: a second record of a task that has failed is a repeat too.
-    const id = typeof record.knownId === "string" ? record.knownId : String(record.offset);
-    const task = toSafeInteger(Bun.hash.wyhash(id, BigInt(key)));
+    const task = hashTask(record, key);
     const thisAttempt = { readTo: home.position, firstAttemptMs: Math.floor(this.#options.cellMs()) };
     const first = this.#firstAttempts.get(task) ?? (isRepeat ? COVERS_NOTHING : thisAttempt);
     const { readTo, firstAttemptMs } = kind === "coalescible" ? first : COVERS_NOTHING;
@@ -133,16 +131,36 @@ export class Coalescing {
     return run;
   }
 
-  /** Returns the run that covers this task, or null if the task needs a run of its own. */
-  readonly findCover = (partitionId: PartitionId, offset: number): FirstRun | null => {
+  /**
+   * Returns the run that covers this task, or null if the task needs a run of its own. A task in doubt must have failed
+   * here: only then does this node know when its effect has settled.
+   */
+  readonly findCover = (partitionId: PartitionId, offset: number, isInDoubt: boolean): FirstRun | null => {
+    const found = this.#findLastRun(partitionId, offset);
+    if (found === null) return null;
+    const { record, key, run } = found;
+    if (!isInTime(record, run) || hashContent(record, this.#seed) !== run.content) return null;
+    if (this.#classify(partitionId, record) !== "coalescible") return null;
+    if (isInDoubt && this.#firstAttempts.get(hashTask(record, key)) === undefined) return null;
+    return { partition: run.partition, offset: run.offset, atMs: run.firstAttemptMs, payloadHi: 0, payloadLo: 0 };
+  };
+
+  /** Whether the task is coalescible, and equals the last run of its key, which has not succeeded. */
+  readonly repeatsLastRun = (partitionId: PartitionId, offset: number): boolean => {
+    const found = this.#findLastRun(partitionId, offset);
+    if (found === null || found.run.outcome === "succeeded") return false;
+    const { record, run } = found;
+    return hashContent(record, this.#seed) === run.content && this.#classify(partitionId, record) === "coalescible";
+  };
+
+  #findLastRun(partitionId: PartitionId, offset: number): { record: TaskRecord; key: number; run: Run } | null {
     const record = this.#options.fetched(partitionId)?.get(offset) ?? null;
     const home = record === null ? undefined : this.#findHome(partitionId, record);
     if (record === null || home === undefined || record.key === null) return null;
-    const run = this.#lastRuns.get(this.#hashKey(partitionId, record, home));
-    if (run === undefined || !isInTime(record, run) || hashContent(record, this.#seed) !== run.content) return null;
-    if (this.#classify(partitionId, record) !== "coalescible") return null;
-    return { partition: run.partition, offset: run.offset, atMs: run.firstAttemptMs, payloadHi: 0, payloadLo: 0 };
-  };
+    const key = this.#hashKey(partitionId, record, home);
+    const run = this.#lastRuns.get(key);
+    return run === undefined ? null : { record, key, run };
+  }
 
   /** Returns `#gatherUntil` for the records of this partition, or undefined if its topic has no `gatherMs`. */
   gatheringIn(partitionId: PartitionId): ((record: TaskRecord) => number) | undefined {
@@ -193,6 +211,12 @@ export class Coalescing {
     const seed = Bun.hash.wyhash(`${homeIdOf(partitionId, record)} ${ownership}`, this.#seed);
     return toSafeInteger(Bun.hash.wyhash(record.key!, seed));
   }
+}
+
+/** By id and not by position: a second record of a task that has failed is a repeat too. */
+function hashTask(record: TaskRecord, key: number): number {
+  const id = typeof record.knownId === "string" ? record.knownId : String(record.offset);
+  return toSafeInteger(Bun.hash.wyhash(id, BigInt(key)));
 }
 
 /** Whether the run has succeeded, and its task's first attempt began after this task was sent and due. */

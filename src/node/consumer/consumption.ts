@@ -54,7 +54,7 @@ export interface ConsumptionOptions {
   readonly later: Pick<LaterTopics, "own" | "pause" | "restoreRecords" | "computeWaits" | "deleteFinished">;
   /** The dead-letter topics whose records are calls of `onFailed`. */
   readonly failureTopics?: ReadonlySet<string>;
-  readonly coalescing?: Pick<Coalescing, "appliesTo" | "findCover" | "gatheringIn">;
+  readonly coalescing?: Pick<Coalescing, "appliesTo" | "findCover" | "repeatsLastRun" | "gatheringIn">;
   readonly post: (event: CoreEvent) => void;
   /** Called while `record` still returns the records of the partitions that a rebalance takes away. */
   readonly beforeRevoke?: () => void;
@@ -434,6 +434,7 @@ export class Consumption {
           ...hashed,
           keyAt: this.#keyAt,
           findCover: coalescing?.appliesTo(partitionId) ? coalescing.findCover : undefined,
+          repeatsLastRun: coalescing?.repeatsLastRun,
           logEpoch,
           logEnd,
           mayFollowElection,

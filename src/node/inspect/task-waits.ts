@@ -104,6 +104,7 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
 
   "key-rate": (context) =>
     `the limit of ${limitText({ perSecond: gatesOf(context).limits!.limit.perSecond })} for its key`,
+  "key-delay": () => "its key's delay: the last run with that key has failed or snoozed",
   "key-concurrency": keySlotsText,
   "key-former-owner": (context) => `${keySlotsText(context)}: some may still run on the partition's former owner`,
   "key-predecessor": (context) => {

@@ -75,6 +75,7 @@ export const WAIT_KINDS = {
 
   // Its key.
   "key-rate": "planned",
+  "key-delay": "planned",
   "key-concurrency": "behind",
   "key-predecessor": "behind",
   "key-rival": "behind",
@@ -129,6 +130,7 @@ export const FOLLOWS_FAILURE: ReadonlySet<WaitReason> = new Set([
   "circuit-breaker",
   "failing",
   "key-breaker",
+  "key-delay",
   "settling",
   "settling-before-move",
   "side-write",

@@ -89,6 +89,10 @@ export class WaitFinder {
     if (why !== "rate" && partition.keys!.isBehind(offset) && (gate.queueIn(partition)?.holders ?? 0) > 0)
       return { reason: "key-predecessor" };
     if (why === "outage") return { reason: "circuit-breaker" };
+    // A task that is not delayed itself can be queued behind one that is.
+    const delayed = why === null ? gate.queueIn(partition)!.first : offset;
+    const until = gates.delays.delayedUntil(gate, partition, delayed);
+    if (why === "delay" || (why === null && until > 0)) return { reason: "key-delay", until };
     if (why === "key-breaker" || (why === null && gate.isHeldBack)) return { reason: "key-breaker" };
     if (why === null) return { reason: this.#whyNoSlot(partition) };
     // Admitted tasks count against their key's limits before they start. If 3 of 10 run, and 7 wait for a slot, then it

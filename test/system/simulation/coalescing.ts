@@ -23,6 +23,7 @@ export function withCoalesce(random: Random, settings: SimulationSettings, mayDr
     trouble: failsOnOneNode ? null : settings.trouble,
     perKey: { ...settings.perKey, concurrency: 1 },
     keys: settings.keys || random.pick([1, 1, 3]),
+    snoozes: settings.snoozes || random.pick([0, 0.15, 0.4]),
   };
 }
 

@@ -111,6 +111,7 @@ const repairKafka = ({ kafka: { brokers } }: Simulation): void => {
 };
 const failWrites = (cell: Simulation): void => void (cell.kafka.brokers.sendTrouble.failed = 1);
 const sendHealthy = (cell: Simulation): void => void cell.produce(0, "healthy", 1, { key: "other" });
+const sendWithoutId = (cell: Simulation): void => void cell.produce(0, null, 1, { key: "acme" });
 const sendAnother = (cell: Simulation): void => void cell.produce(1, ID, 2);
 
 const takes = (ms: number) => () => Bun.sleep(ms);
@@ -171,6 +172,11 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
     work: (_, { key }) => String(key) === "acme" && refuseConnection(),
     options: { concurrency: 2 },
     begin: inTurn(others(100, "acme"), sendHealthy, send),
+  },
+  "key-delay": {
+    work: failCleanly,
+    options: { coalesce: true, ...SLOW_RETRY },
+    begin: inTurn(sendWithoutId, sendWithoutId, send),
   },
   "key-rival": {
     ...busy(ORDERED),

@@ -52,6 +52,17 @@ export const coalescingScenes: Record<string, Scene> = {
     bench.finish(Object.assign(bench.run(a, 2, "k"), { payload: 1 }), "success");
     coalesceSecond(bench, a);
   },
+  "R30: a task in doubt is covered by a run that began before its effect": (bench, isBad) => {
+    const a = bench.node("a");
+    send(bench);
+    send(bench);
+    const doubtful = Object.assign(bench.run(a, 1, "k"), { payload: 1 });
+    bench.finish(doubtful, "unknown");
+    const covering = start(bench, a);
+    doubtful.effectAt = covering.startedAt + (isBad ? 1 : -1);
+    bench.finish(covering, "success");
+    coalesceSecond(bench, a);
+  },
   "R30: a retry covers a task that was sent after the first attempt": (bench, isBad) => {
     const a = bench.node("a");
     send(bench);

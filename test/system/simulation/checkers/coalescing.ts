@@ -1,7 +1,8 @@
 /**
  * R30, from the receiver's side. I1 and I5 demand that every task ends, and accept a coalesced one as ended. This
  * checker demands a real run for each of those. So after every send, a successful run with its key and payload begins,
- * unless the task was cancelled, died, or was parked or dropped in doubt.
+ * unless the task was cancelled, died, or was parked or dropped in doubt. And no effect of a covered task's own runs
+ * comes after the covering run has begun (R31).
  */
 import { isGenerated } from "../coalescing.ts";
 import type { HistoryEventOf } from "../history.ts";
@@ -19,6 +20,9 @@ export function coveredTasksHaveARun(world: World): Observer {
   let setForwardMs = 0;
   /** An operator has set the offsets back with a new dedup epoch, which makes every record a new task. */
   let rewoundAt = 0;
+
+  /** The runs of the tasks that were covered afterwards. */
+  const superseded = new Set<number>();
 
   const firstAttemptOf = (run: Run): Run => {
     const runs = world.runsByTask.get(run.taskId)!;
@@ -42,6 +46,8 @@ export function coveredTasksHaveARun(world: World): Observer {
     if (last === undefined) return "its key has not run on that node";
     if (last.outcome !== "success") return `the last run of its key has not succeeded: ${describeRun(last)}`;
     if (last.payload !== send.payload) return `the last run of its key had another payload: ${describeRun(last)}`;
+    const late = world.runsByTask.get(send.taskId)?.find((run) => isUnreported(run) && last.startedAt < run.effectAt && run.effectAt < Infinity);
+    if (late !== undefined) return `its own run had an effect after the covering run began: ${describeRun(late)}`;
     const first = firstAttemptOf(last);
     const dueAt = send.runAt - 2 - setForwardMs - (world.settings.drifts ? DRIFT * send.runAt : 0);
     if (first.startedAt >= Math.max(send.at, dueAt)) return null;
@@ -55,6 +61,7 @@ export function coveredTasksHaveARun(world: World): Observer {
     );
     const why = whyNot(send, last);
     if (why !== null) violated("R30", `${node} has coalesced ${taskId} at ${world.now}, but ${why}`);
+    for (const run of world.runsByTask.get(taskId) ?? []) superseded.add(run.number);
   };
 
   return {
@@ -66,6 +73,12 @@ export function coveredTasksHaveARun(world: World): Observer {
         setForwardMs += Math.max(0, Number.parseInt(event.detail));
       else if (event.type === "fault" && event.kind === "replay") rewoundAt = event.at;
       else if (event.type === "dropped" && event.reason === "coalesced") judge(event);
+      else if (event.type === "effect" && superseded.has(event.run))
+        violated("R30", `${event.taskId} has an effect at ${event.at}, after it was coalesced`);
     },
   };
+}
+
+function isUnreported({ outcome }: Run): boolean {
+  return outcome !== "success";
 }

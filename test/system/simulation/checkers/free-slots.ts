@@ -24,6 +24,7 @@ import { DueRecords } from "./due-records.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { waitAt } from "./liveness.ts";
 import { type UnfinishedTask, UnfinishedTasks, type SlotUse } from "./unfinished-tasks.ts";
+import { keyDelaysOf } from "./key-delays.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
 import { isCommitted, keyWaitsOf } from "./order.ts";
 import { refusedCallsOf } from "./refused-calls.ts";
@@ -45,6 +46,7 @@ class FreeSlots implements Observer {
   readonly #stopped: ReturnType<typeof stoppedPartitions>;
   readonly #limits: ReturnType<typeof operatorLimitsOf>;
   readonly #order: ReturnType<typeof keyWaitsOf>;
+  readonly #keyDelays: ReturnType<typeof keyDelaysOf>;
   readonly #refusedCalls: ReturnType<typeof refusedCallsOf>;
   readonly #afterCrashes: ReturnType<typeof afterCrashesOf>;
   /** Since when each task could have started. Each start of another task moves this time by one claim and commit. */
@@ -76,6 +78,7 @@ class FreeSlots implements Observer {
     this.#stopped = stoppedPartitions(world);
     this.#limits = operatorLimitsOf(world);
     this.#order = keyWaitsOf(world);
+    this.#keyDelays = keyDelaysOf(world);
     this.#refusedCalls = refusedCallsOf(world);
     this.#afterCrashes = afterCrashesOf(world);
   }
@@ -282,6 +285,7 @@ class FreeSlots implements Observer {
       if (key === null) return false;
       const ofKey = ofTopic.filter((use) => use.key === key);
       if (this.#tasks.isKeyBreakerOpen(task.topic, key, ofKey.length > 0)) return true;
+      if (this.#keyDelays.isDelayed(partition, offset)) return true;
       const finished = this.#finishedSuspects(partition, key);
       if (settings.isOrdered && finished.some((earlier) => earlier < offset)) return true;
       const suspects = this.#suspectsOf(task.topic, key) + finished.length;

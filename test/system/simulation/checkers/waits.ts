@@ -6,6 +6,7 @@ import type { Observer, Run, SimulationSettings, World } from "../observer.ts";
 import { FIRST_TOPIC, partitionOf, topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, recordsOf, violated } from "./checker.ts";
+import { keyDelaysOf } from "./key-delays.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
 import { keyWaitsOf } from "./order.ts";
 import { pacedChecksOf } from "./paced-checks.ts";
@@ -58,6 +59,7 @@ export function healthyTasksStart(world: World): Observer {
   const records = recordsOf(world);
   const keys = keyWaitsOf(world);
   const busyKeys = busyKeysOf(world);
+  const keyDelays = keyDelaysOf(world);
   const pacedChecks = pacedChecksOf(world);
   const refusedCalls = refusedCallsOf(world);
   const limits = operatorLimitsOf(world);
@@ -142,7 +144,7 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   /**
-   * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28), a refused batch
+   * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28, R30), a refused batch
    * (R23d), or the circuit breaker (R23e).
    */
   const isLimited = ({ record: { partition, offset, runAt, taskId } }: Waiting): boolean => {
@@ -153,6 +155,7 @@ export function healthyTasksStart(world: World): Observer {
     if (!moved.has(taskId) && offset < Math.min(skippedBelow[partition] ?? 0, world.committed[partition] ?? 0))
       return true;
     if (keys.isBehind(partition, offset) || busyKeys.isLimited(partition, offset)) return true;
+    if (keyDelays.isDelayed(partition, offset)) return true;
     const node = runAt > 0 || moved.has(taskId) ? undefined : world.owner[partition];
     if (refusedCalls.holdsBack(topicOf(partition, world.settings), node)) return true;
     const hasBreaker = trouble?.kind === "timeout" && !hasCheck && onUnknown !== "execute";

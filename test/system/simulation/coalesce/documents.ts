@@ -4,7 +4,7 @@ import { createClient } from "../../../../src/sdk/client/client.ts";
 import type { NodeConfig } from "../../../../src/config/option-table.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell } from "../receivers/default-cell.ts";
+import { type CellPlan, inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 
 export class Documents {
@@ -73,10 +73,11 @@ export interface Plan {
   readonly second?: (documents: Documents) => object;
   readonly config?: Partial<NodeConfig>;
   readonly nodes?: number;
+  readonly world?: CellPlan["world"];
 }
 
 export function withDocuments(
-  { definition, second, config = {}, nodes }: Plan,
+  { definition, second, config = {}, nodes, world }: Plan,
   play: (documents: Documents) => Promise<void>,
 ): void {
   const documents = new Documents();
@@ -92,7 +93,7 @@ export function withDocuments(
     documents.cell = cell;
     for (const name of cell.names) cell.configure(name, config);
   };
-  inDefaultCell({ definitions, nodes, hasHttp: true, withNotes: true, prepare }, (cell) =>
+  inDefaultCell({ definitions, nodes, world, hasHttp: true, withNotes: true, prepare }, (cell) =>
     runApplication(cell, () => play(documents)),
   );
 }

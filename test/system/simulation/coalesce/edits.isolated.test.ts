@@ -88,10 +88,12 @@ test.each([false, true])("nor does a second record of a task that has died; afte
 
 test("a retry covers what was sent before its first attempt", () => {
   withDocuments({ definition: () => RETRY_FIRST }, async (documents) => {
-    documents.handler = severalSteps(documents, () => new NothingHappened("no"));
-    await documents.sendAtOnce(Array(5).fill({ payload: 1, key: "doc" }));
-    await Bun.sleep(100_000);
-    expect(documents.runs.map(({ task }) => task.offset)).toEqual([0, 0]);
+    documents.handler = (_, { attempt }) => attempt === 1 && Promise.reject(new NothingHappened("no"));
+    const ids = await documents.sendAtOnce(Array(5).fill({ payload: 1, key: "doc" }));
+    await Bun.sleep(400_000);
+    // Untried tasks go first.
+    expect(documents.runs.map(({ task }) => task.offset)).toEqual([0, 1, 2, 3, 4, 0]);
+    for (const id of ids) expect(await documents.client.status(FIRST_TOPIC, id)).toMatchObject({ state: "executed" });
   });
 });
 

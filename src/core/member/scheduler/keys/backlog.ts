@@ -24,6 +24,8 @@ const VERDICT_MS = 5_000;
 export class Backlog {
   /** How many tasks the next pull asks for: what the key starts in a few seconds. */
   portion = 1;
+  /** With `coalesce`: this node has moved every task there, and each equalled the failed last run of its key (R30). */
+  areAllEqual = true;
   /** A task has gone to the backlog or come from it since the last pull. */
   #owesPull = false;
   #isMoving = false;
@@ -48,7 +50,8 @@ export class Backlog {
     if (this.#pulledAt > -Infinity)
       this.#expectedMs = now < this.#pulledAt + PULL_MS / 2 ? EXPECTED_SOON_MS : EXPECTED_MS;
     this.#last = { partition, offset, at: now };
-    this.#away = Math.max(0, this.#away - 1);
+    if (this.#away === 0) this.areAllEqual = false;
+    else this.#away--;
     this.#owesPull = true;
     this.#changedAt = now;
     this.#pulledAt = -Infinity;

@@ -4,9 +4,12 @@
  * which runs are repeats.
  */
 import { isLater } from "../../../protocol/identity.ts";
+import type { FirstRun } from "../../../protocol/rows.ts";
+import { hasEndedElsewhere } from "../../ended-elsewhere.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import { Flag, LocalTaskState } from "../../partition/task-life.ts";
 import type { SharedState } from "../../shared-state.ts";
+import { awaitsRetryInDoubt } from "./delay-condition.ts";
 import type { KeyGate } from "./key-gate.ts";
 
 /**
@@ -14,20 +17,36 @@ import type { KeyGate } from "./key-gate.ts";
  *
  * A task is judged only when its turn has come. With the payloads "on", "off" and "on", the first run would otherwise
  * cover the third task while "off" still waits for a slot, or in the key's backlog, and the key would end as "off".
+ *
+ * `settledAtMs`: by the cell's clock, from when no run of the key that has ended here can have an effect.
  */
-export function endCoveredTasks(state: SharedState, gate: KeyGate, partition: PartitionState): void {
-  const { findCover } = partition.fetching;
-  if (findCover === undefined || partition.stopped !== "" || !state.mayStart()) return;
+export function endCoveredTasks(state: SharedState, gate: KeyGate, partition: PartitionState, settledAtMs: number): void {
+  if (!partition.fetching.coalesces || partition.stopped !== "" || !state.mayStart()) return;
   if (gate.running + gate.count("admitted") > 0 || gate.isBehindBacklog(partition, state.ctx.now)) return;
   for (let queue = gate.queueIn(partition); queue?.queued; queue = gate.queueIn(partition)) {
     const { first } = queue;
-    // Only a valid grant proves that no other node has the task, and that no earlier run of it is in doubt (R9).
-    if (partition.stateOf(first) !== LocalTaskState.granted) return;
-    if (partition.leaseGenerations[partition.slot(first)] !== state.leaseGeneration) return;
-    const run = findCover(partition.partitionId, first);
+    const run =
+      partition.stateOf(first) === LocalTaskState.adopted
+        ? findCoverInDoubt(state, partition, first, settledAtMs)
+        : findCover(state, partition, first);
     if (run === null) return;
     state.endCovered(partition, first, run);
   }
+}
+
+function findCover(state: SharedState, partition: PartitionState, offset: number): FirstRun | null {
+  // Only a valid grant proves that no other node has the task, and that no earlier run of it is in doubt (R9).
+  if (partition.stateOf(offset) !== LocalTaskState.granted) return null;
+  if (partition.leaseGenerations[partition.slot(offset)] !== state.leaseGeneration) return null;
+  return partition.fetching.findCover!(partition.partitionId, offset, false);
+}
+
+/** Whether the task's own run had an effect no longer matters once a run has succeeded that began after that effect. */
+function findCoverInDoubt(state: SharedState, partition: PartitionState, offset: number, settledAtMs: number): FirstRun | null {
+  if (state.ctx.now < partition.doubts.get(offset)!.settlesAt || hasEndedElsewhere(state, partition, offset)) return null;
+  if (!awaitsRetryInDoubt(state, partition, offset)) return null;
+  const run = partition.fetching.findCover!(partition.partitionId, offset, true);
+  return run !== null && run.atMs >= settledAtMs ? run : null;
 }
 
 /** Whether a task that starts may have had an attempt before, on any node. A snooze is no attempt. */

@@ -18,6 +18,7 @@ import type { PartitionState } from "../../partition/partition-state.ts";
 import { moveToSideTopic } from "../../side-topics.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { readAheadEnd, untriedInReach } from "../next-tasks.ts";
+import { repeatsLastRun } from "./delay-condition.ts";
 import type { KeyGate } from "./key-gate.ts";
 
 /**
@@ -107,8 +108,10 @@ export class Overflow {
           moveToSideTopic(state, partition, at, { outcome, at: partition.waits.startsAt.get(at)! });
           continue;
         }
+        const backlog = gate.openBacklog();
+        backlog.areAllEqual &&= repeatsLastRun(partition, at);
         moveToSideTopic(state, partition, at, { outcome, at: now + DUE_MS, isBacklog: true });
-        gate.openBacklog().moved(false, now);
+        backlog.moved(false, now);
       }
     }
   }
