@@ -21,6 +21,7 @@ import { zombiesOf } from "./zombies.ts";
 const READ_MS = 20_000;
 
 interface AskedCheck {
+  readonly at: number;
   answer: "executed" | "not-executed" | "unknown" | "threw" | "none";
   truth: boolean;
 }
@@ -29,7 +30,7 @@ class Doubles implements Observer {
   readonly #world: World;
   readonly #zombies: ReturnType<typeof zombiesOf>;
   readonly #checks = new Map<number, AskedCheck>();
-  readonly #lastCheck = new Map<string, AskedCheck>();
+  readonly #checksOfRecord = new Map<string, AskedCheck[]>();
   /** The ids of tasks whose requeued record was due before a replay, and so has no verified journal offset. */
   readonly #withoutOffset = new Set<string>();
   readonly #lostAt: number[] = []; // the times at which the cell lost its grant table
@@ -51,9 +52,9 @@ class Doubles implements Observer {
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "check-start") {
-      const check: AskedCheck = { answer: "none", truth: false };
+      const check: AskedCheck = { at: event.at, answer: "none", truth: false };
       this.#checks.set(event.check, check);
-      this.#lastCheck.set(keyOf(event.partition, event.offset), check);
+      this.#checksOfRecord.getOrInsert(keyOf(event.partition, event.offset), []).push(check);
     } else if (event.type === "check-end") {
       Object.assign(this.#checks.get(event.check)!, { answer: event.answer, truth: event.truth });
       this.#checks.delete(event.check);
@@ -197,10 +198,13 @@ class Doubles implements Observer {
       first.outcome === "died" ||
       (wasLost && (sameRecord || this.#recordedAt(first) + READ_MS > second.startedAt));
     if (!inDoubt) return null;
-    const check = this.#lastCheck.get(keyOf(second.partition, second.offset));
+    // A late effect is judged when further checks may have followed. They have not let the second run start.
+    const lastCheck = ({ partition, offset }: Run): AskedCheck | undefined =>
+      this.#checksOfRecord.get(keyOf(partition, offset))?.findLast(({ at }) => at <= second.startedAt);
+    const check = lastCheck(second);
     // A wrong answer about the original record counts too. Its dead letter then states that nothing happened, so an
     // operator may redrive it.
-    const checks = [check, this.#lastCheck.get(keyOf(first.partition, first.offset))];
+    const checks = [check, lastCheck(first)];
     const wasWrong = checks.some((asked) => asked?.answer === "not-executed" && asked.truth);
     if (wasWrong && !checkIsTruthful) return "the check was wrong";
     const knows = check !== undefined && (check.answer === "executed" || check.answer === "not-executed");
