@@ -4,6 +4,10 @@ import type { PartitionState } from "./partition/partition-state.ts";
 import type { SharedState } from "./shared-state.ts";
 
 /** All tasks below the watermark are committed. -1, for a partition that the grant table lacks, is no final phase. */
-export function hasEndedElsewhere(state: SharedState, { partitionId, watermark }: PartitionState, offset: number): boolean {
+export function hasEndedElsewhere(
+  state: SharedState,
+  { partitionId, watermark }: PartitionState,
+  offset: number,
+): boolean {
   return offset < watermark || isFinalPhase(state.table.partitions.get(partitionId)?.phaseOf(offset) ?? -1);
 }

@@ -46,7 +46,9 @@ export function coveredTasksHaveARun(world: World): Observer {
     if (last === undefined) return "its key has not run on that node";
     if (last.outcome !== "success") return `the last run of its key has not succeeded: ${describeRun(last)}`;
     if (last.payload !== send.payload) return `the last run of its key had another payload: ${describeRun(last)}`;
-    const late = world.runsByTask.get(send.taskId)?.find((run) => isUnreported(run) && last.startedAt < run.effectAt && run.effectAt < Infinity);
+    const late = world.runsByTask
+      .get(send.taskId)
+      ?.find((run) => isUnreported(run) && last.startedAt < run.effectAt && run.effectAt < Infinity);
     if (late !== undefined) return `its own run had an effect after the covering run began: ${describeRun(late)}`;
     const first = firstAttemptOf(last);
     const dueAt = send.runAt - 2 - setForwardMs - (world.settings.drifts ? DRIFT * send.runAt : 0);

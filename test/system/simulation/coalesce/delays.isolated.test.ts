@@ -9,7 +9,9 @@ import { withDocuments } from "./documents.ts";
 beforeAll(loadKeyHash);
 
 const equal = (count: number) => Array.from({ length: count }, () => ({ payload: "doc", key: "doc" }));
-const retrying = (attempts: number, ...delaysMs: number[]) => ({ definition: () => ({ retry: { attempts, delaysMs } }) });
+const retrying = (attempts: number, ...delaysMs: number[]) => ({
+  definition: () => ({ retry: { attempts, delaysMs } }),
+});
 const fail = (): never => {
   throw new NothingHappened("no");
 };
@@ -120,7 +122,8 @@ test("a key's delay holds while the checks of 50 failing keys wait for their tur
   const definition = () => ({ onError: "unknown", check: () => "not-executed" });
   withDocuments({ definition }, async (documents) => {
     const repairedAtMs = Date.now() + 50_000;
-    documents.handler = (task) => (Date.now() < repairedAtMs ? Promise.reject(new Error("503")) : documents.index(task));
+    documents.handler = (task) =>
+      Date.now() < repairedAtMs ? Promise.reject(new Error("503")) : documents.index(task);
     await Promise.all(Array.from({ length: 50 }, (_, i) => documents.editOften(10, 4_000, `doc-${i}`)));
     await Bun.sleep(90_000);
     // Each key runs at 0 s, at 30 s, and after the repair.

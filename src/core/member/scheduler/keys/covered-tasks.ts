@@ -20,7 +20,12 @@ import type { KeyGate } from "./key-gate.ts";
  *
  * `settledAtMs`: by the cell's clock, from when no run of the key that has ended here can have an effect.
  */
-export function endCoveredTasks(state: SharedState, gate: KeyGate, partition: PartitionState, settledAtMs: number): void {
+export function endCoveredTasks(
+  state: SharedState,
+  gate: KeyGate,
+  partition: PartitionState,
+  settledAtMs: number,
+): void {
   if (!partition.fetching.coalesces || partition.stopped !== "" || !state.mayStart()) return;
   if (gate.running + gate.count("admitted") > 0 || gate.isBehindBacklog(partition, state.ctx.now)) return;
   for (let queue = gate.queueIn(partition); queue?.queued; queue = gate.queueIn(partition)) {
@@ -42,8 +47,14 @@ function findCover(state: SharedState, partition: PartitionState, offset: number
 }
 
 /** Whether the task's own run had an effect no longer matters once a run has succeeded that began after that effect. */
-function findCoverInDoubt(state: SharedState, partition: PartitionState, offset: number, settledAtMs: number): FirstRun | null {
-  if (state.ctx.now < partition.doubts.get(offset)!.settlesAt || hasEndedElsewhere(state, partition, offset)) return null;
+function findCoverInDoubt(
+  state: SharedState,
+  partition: PartitionState,
+  offset: number,
+  settledAtMs: number,
+): FirstRun | null {
+  if (state.ctx.now < partition.doubts.get(offset)!.settlesAt || hasEndedElsewhere(state, partition, offset))
+    return null;
   if (!awaitsRetryInDoubt(state, partition, offset)) return null;
   const run = partition.fetching.findCover!(partition.partitionId, offset, true);
   return run !== null && run.atMs >= settledAtMs ? run : null;
