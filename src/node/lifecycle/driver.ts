@@ -19,6 +19,8 @@ export interface DrivenCore {
   step(event: CoreEvent, now: number, more: boolean): readonly CoreEffect[];
   /** True if the events so far have left no work that needs the fast timer. */
   isIdle?(): boolean;
+  /** When the next waiting task is due. Infinity if none waits. */
+  nextDueAt?(): number;
 }
 
 export interface DriverOptions {
@@ -66,6 +68,9 @@ export class Driver {
   #running = false;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #timerMs = 0;
+  #timerAt = 0;
+  /** When the timer has last found a task due. */
+  #lastDueAt = -Infinity;
   /** True if an event has come since the timer last fired, and the core still has work. It selects the fast timer. */
   #busy = false;
 
@@ -127,6 +132,22 @@ export class Driver {
     this.#busy &&= this.#options.core.isIdle?.() !== true;
     // An idle node has the slow timer. Work that these events have started must not wait for it.
     if (this.#running && this.#busy && this.#timerMs > BUSY_INTERVAL_MS) this.#arm(BUSY_INTERVAL_MS);
+    if (this.#running) this.#armForDueTask();
+  }
+
+  /**
+   * Lets the timer fire when a task is due, and not up to 100 ms later. Each such event can cost a commit, so they keep
+   * the distance of the fast timer: of tasks that are due at 0, 5 and 12 ms, the last two start together at 20 ms.
+   */
+  #armForDueTask(): void {
+    const dueAt = Math.max(this.#nextDueAt, this.#lastDueAt + BUSY_INTERVAL_MS);
+    if (dueAt >= this.#timerAt) return;
+    const waitMs = Math.ceil(dueAt - this.#options.now());
+    if (waitMs > 0) this.#arm(waitMs);
+  }
+
+  get #nextDueAt(): number {
+    return this.#options.core.nextDueAt?.() ?? Infinity;
   }
 
   get #mustYield(): boolean {
@@ -166,11 +187,14 @@ export class Driver {
   #arm(delayMs: number): void {
     clearTimeout(this.#timer);
     this.#timerMs = delayMs;
+    this.#timerAt = this.#options.now() + delayMs;
     this.#timer = setTimeout(() => this.#handleTimer(), delayMs);
   }
 
   #handleTimer(): void {
     const wasBusy = this.#busy;
+    const now = this.#options.now();
+    if (this.#nextDueAt <= now) this.#lastDueAt = now;
     this.#options.onTimer();
     this.#queue.push({ type: "timer" });
     this.#schedule();

@@ -374,6 +374,7 @@ export class RunningNode implements AsyncDisposable {
     let lastDeadline = -Infinity;
     return {
       isIdle: core.isIdle?.bind(core),
+      nextDueAt: core.nextDueAt?.bind(core),
       step(event, now, more) {
         const effects = core.step(event, now, more);
         const deadline = core.isolationDeadline();

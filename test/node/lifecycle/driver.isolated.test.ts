@@ -207,6 +207,30 @@ test("the timer fires often while events arrive, and rarely otherwise", async ()
   }
 });
 
+test("the timer fires when a task is due, but for that reason only once in the busy interval", async () => {
+  jest.useFakeTimers();
+  try {
+    const dueTimes = [150, 155, 162, 333];
+    const startTimes: number[] = [];
+    let now = 0;
+    const step = (): CoreEffect[] => {
+      for (; dueTimes[0]! <= now; dueTimes.shift()) startTimes.push(now);
+      return [];
+    };
+    const core = { step, nextDueAt: () => dueTimes[0] ?? Infinity };
+    const driver = new Driver({ core, now: () => now, carryOut() {}, preStepHooks: [], onTimer() {}, onFault });
+    drivers.push(driver);
+    driver.start();
+    while (++now < 500) {
+      jest.advanceTimersByTime(1);
+      await Promise.resolve();
+    }
+    expect(startTimes).toEqual([150, 170, 170, 333]);
+  } finally {
+    jest.useRealTimers();
+  }
+});
+
 test("after the stop no event is handled, not even those that the last step posted", async () => {
   const { driver, log } = make(() => [dial], { carryOut: (_effect, self) => (self.post(lost), self.stop()) });
   driver.start();

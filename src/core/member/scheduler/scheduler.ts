@@ -129,6 +129,11 @@ export class Scheduler {
     }
   }
 
+  /** When a task, a write or a key's gate is due next. Infinity if nothing waits for a time. */
+  get nextDeadline(): number {
+    return this.#deadlines.lowest;
+  }
+
   /** Whether a partition or a topic waits for the next pass. */
   get hasWoken(): boolean {
     return this.#state.active.changed.length + this.#state.slots.changed.length > 0;
