@@ -14,7 +14,7 @@ import { Plot } from "./plot.tsx";
 import { ReplayOffer } from "./replay-offer.tsx";
 import { BoundsPicker } from "./bounds-picker.tsx";
 
-const POLL_MS = 5_000;
+const POLL_MS = 2_000;
 const HOUR_MS = 3_600_000;
 const HOURS = [1, 6, 24];
 
@@ -63,7 +63,10 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
     day.unknown.filter(([fromMs, toMs]) => part !== null || fromMs > day.fromMs || hasCountsBefore(day, toMs)),
   );
   const [endedText, failedText] = [figure(ended, isUnknown), figure(failed, isUnknown || touches(day.gaps))];
-  const when = part === null ? `in ${hours} h` : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
+  const when =
+    part === null
+      ? `in ${hours} h; failures lag a minute`
+      : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
   const pointedAt = (times: Throughput["starts"], verb: string): string[] =>
     times
       .filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs)

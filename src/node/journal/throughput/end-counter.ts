@@ -46,8 +46,13 @@ export class EndCounter {
       const end = ends[i] ?? JournalOutcome.executed;
       if (end === JournalOutcome.executed || end === JournalOutcome.checked) return isNewId(i);
       // This row has an id even if the task has none, and the task's own row then has only its position.
-      if (end === JournalOutcome.executedElsewhere) return isNewId(i) && (hashes.length === 0 || isNewPosition(i));
-      if (end === JournalOutcome.duplicate) return isNewId(i) && noteAt(rows.notes, i)?.coalesced === true;
+      if (end === JournalOutcome.executedElsewhere) return isNewPosition(i) && (hashes.length === 0 || isNewId(i));
+      if (end === JournalOutcome.duplicate) {
+        if (noteAt(rows.notes, i)?.coalesced === true) return isNewId(i);
+        // "Executed elsewhere" can repeat this row too. Its id must stay new: the row of the run can come later.
+        isNewPosition(i);
+        return false;
+      }
       // An id that has failed can be sent again, or rerun. That is another record, and another end.
       return FAILURES.has(end) && isNewPosition(i);
     };

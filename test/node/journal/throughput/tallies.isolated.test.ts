@@ -254,6 +254,15 @@ test.each<[string, number, Row[]]>([
     ],
   ],
   [
+    "a duplicate whose rows come first",
+    1,
+    [
+      [1, "a", "duplicate"],
+      [1, "a", "executedElsewhere"],
+      [0, "a", "executed"],
+    ],
+  ],
+  [
     "a conflict",
     1,
     [
