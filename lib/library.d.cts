@@ -1009,6 +1009,15 @@ export declare interface LongWait {
     readonly nodeId?: string;
 }
 
+/** The missed runs that nobody has triggered since. The times are as `vouch trigger --at` takes them. */
+export declare interface MissedRuns {
+    readonly count: number;
+    /** Set if the count has stopped at its limit. */
+    readonly hasMore?: true;
+    readonly first: string;
+    readonly last: string;
+}
+
 /** Why a task has moved to `<topic>.later`. A task that only waits for its `run-at` has no reason. */
 export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down", "outage", "no-check-answer", "key", "reschedule"];
 
@@ -2112,6 +2121,8 @@ export declare interface ScheduleRun {
      * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or has no note of it.
      */
     readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
+    /** Set if an operator has triggered it without a time. */
+    readonly isExtra?: true;
 }
 
 /** The state of a schedule (a recurring task) as JSON, in a node's status, the overview and the report about a task. */
@@ -2136,8 +2147,10 @@ export declare interface ScheduleStatus {
     };
     /** How many ticks this node has skipped since its start. Not in the overview. */
     readonly skippedTotal?: number;
-    /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
+    /** Only in the overview: up to five regular runs and five triggered ones, the newest last. Missing while unknown. */
     readonly runs?: readonly ScheduleRun[];
+    /** Only in the overview, and while the last of them is among the last five regular runs, or a day old at most. */
+    readonly missed?: MissedRuns;
 }
 
 export declare interface SchemaIssue {

@@ -31,6 +31,8 @@ export interface Problem {
   readonly detail: string;
   /** What to do; "" if `text` says it. */
   readonly advice: string;
+  /** Only if the problem is that tasks fail: their topics. */
+  readonly failing?: readonly string[];
 }
 
 export interface TopicOverview {
@@ -49,6 +51,8 @@ export interface TopicOverview {
   readonly perMinute: number;
   /** The share of the last minute's attempts that failed, from 0 to 1. */
   readonly failingShare: number;
+  /** The commonest error of the latest attempts. Only while some fail, or tasks are retrying. */
+  readonly error?: string;
   readonly running: number;
   /** How many handlers may run in the whole cell. */
   readonly slots: number;
@@ -119,7 +123,9 @@ export interface NodeOverview {
 
 export function listRecentRuns({ topics }: Pick<Overview, "topics">): ScheduleRuns[] {
   return topics.flatMap(({ topic, schedules = [] }) =>
-    schedules.flatMap(({ name, runs }) => (runs === undefined ? [] : { topic, name, runs })),
+    schedules.flatMap(({ name, runs, missed }) =>
+      runs === undefined ? [] : { topic, name, runs, ...(missed && { missed }) },
+    ),
   );
 }
 

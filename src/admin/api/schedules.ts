@@ -14,8 +14,19 @@ export interface ScheduleStatus {
   readonly blocked?: { readonly by: string; readonly skipped: number };
   /** How many ticks this node has skipped since its start. Not in the overview. */
   readonly skippedTotal?: number;
-  /** Only in the overview: up to five regular runs, the newest last. Missing while they are unknown. */
+  /** Only in the overview: up to five regular runs and five triggered ones, the newest last. Missing while unknown. */
   readonly runs?: readonly ScheduleRun[];
+  /** Only in the overview, and while the last of them is among the last five regular runs, or a day old at most. */
+  readonly missed?: MissedRuns;
+}
+
+/** The missed runs that nobody has triggered since. The times are as `vouch trigger --at` takes them. */
+export interface MissedRuns {
+  readonly count: number;
+  /** Set if the count has stopped at its limit. */
+  readonly hasMore?: true;
+  readonly first: string;
+  readonly last: string;
 }
 
 type UnfinishedState = "waiting" | "delayed" | "running" | "retrying";
@@ -29,12 +40,15 @@ export interface ScheduleRun {
    * As in `client.status`, or "missed" or "skipped". "unknown": the cell has forgotten the run, or has no note of it.
    */
   readonly state: UnfinishedState | EndState | "missed" | "skipped" | "unknown";
+  /** Set if an operator has triggered it without a time. */
+  readonly isExtra?: true;
 }
 
 export interface ScheduleRuns {
   readonly topic: string;
   readonly name: string;
   readonly runs: readonly ScheduleRun[];
+  readonly missed?: MissedRuns;
 }
 
 export function hasFailed({ state }: ScheduleRun): boolean {

@@ -4,11 +4,14 @@ import type { AlarmName } from "../api/alarm-names.ts";
 import type { NodeStatus } from "../api/node-status.ts";
 import { listText } from "../text/words.ts";
 import { ALARMS, type AlarmSummary } from "./alarm-table.ts";
+import { type CellFacts, historyOf } from "./cell-facts.ts";
 import type { ProblemWithCost } from "./problem.ts";
+import { recentSamples } from "./samples.ts";
 
 /** For an alarm from a node of a later release, whose name is unknown here. */
 const OTHER: AlarmSummary = { level: "warning", headline: "An alarm is raised on {nodes}", advice: "" };
 const UNNAMED = "other";
+const MINUTE_MS = 60_000;
 
 /** These alarms affect only the topics or partitions that are their subjects. Their cost is those topics' tasks. */
 const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
@@ -30,6 +33,7 @@ const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-han
  * some topics, which replaces `{errors}`.
  */
 export function alarmProblems(
+  facts: CellFacts,
   answered: readonly NodeStatus[],
   tasksIn: (topics: readonly string[]) => number,
   errorsOf: (messageByTopic: ReadonlyMap<string, string>) => string,
@@ -49,24 +53,33 @@ export function alarmProblems(
       level,
       text,
       detail: raised[0]!.message,
+      ...(name === "topic-fails" && { failing: [...new Set(topics)] }),
       advice: advice.replace("{errors}", () =>
         errorsOf(new Map(raised.map(({ subject, message }) => [subject, message]))),
       ),
     };
-    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, answered)))
+    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, facts, answered)))
       return { ...problem, ...inSomePartitions(topics, problem.advice), tasks: tasksIn(topics) };
     if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
     return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;
   });
 }
 
-/** Whether a partition of the topic has an owner without the alarm `topic-fails`. */
-function worksElsewhere(topic: string, answered: readonly NodeStatus[]): boolean {
-  return answered.some(
-    ({ core, topics, raised }) =>
-      core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic) &&
-      !raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic),
-  );
+/**
+ * Whether tasks of the topic succeed, or run without failing, on a node without the alarm `topic-fails`. That a node lacks the alarm proves
+ * nothing: it may have had fewer than 20 tasks. Only if its samples are unknown must that do.
+ */
+function worksElsewhere(topic: string, facts: CellFacts, answered: readonly NodeStatus[]): boolean {
+  return answered.some((status) => {
+    const { core, topics, topicStatus, raised } = status;
+    if (raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic)) return false;
+    const history = historyOf(facts, status);
+    if (history === undefined)
+      return core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic);
+    const last = recentSamples(history, topic, MINUTE_MS).findLast(({ executed, failed }) => executed + failed > 0);
+    if (last !== undefined) return last.executed > 0;
+    return topicStatus.some((each) => each.topic === topic && each.running > 0);
+  });
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { nodeIdOf, type PartitionId, toPartitionId } from "../../core/protocol/identity.ts";
 import type { CellView, MemberStatus } from "../requests/cell-status.ts";
-import type { NodeStatus } from "../api/node-status.ts";
+import type { Crash, NodeStatus } from "../api/node-status.ts";
 import type { PartitionBacklog } from "../api/partition-backlog.ts";
 import type { NodeBlockers } from "../api/partition-blockers.ts";
 import type { ScheduleRuns } from "../api/schedules.ts";
@@ -53,6 +53,8 @@ export interface CellFacts extends CellView {
   readonly recentRuns?: readonly ScheduleRuns[];
   /** The newest first. */
   readonly lost: readonly LostNode[];
+  /** From the coordinator, for a day: the crashes of nodes that have not started again, the newest first. */
+  readonly withoutReturn?: readonly Crash[];
   /** The id of the node that collected the facts, if it cannot reach the coordinator; otherwise "". */
   readonly cutOff: string;
   /** The name of `<group>.cell`, if Kafka says that it does not exist. */
@@ -73,13 +75,16 @@ export interface Census {
   readonly absent: readonly AbsentNode[];
   /** The last loss of each node that has not come back. */
   readonly gone: readonly LostNode[];
+  /** The newest of the other nodes that have crashed in the last day, and stayed away. */
+  readonly away: readonly Crash[];
   /** By topic: the partitions that no responding node owns. Empty while there is a hidden node, which may own them. */
   readonly unowned: ReadonlyMap<string, readonly PartitionId[]>;
 }
 
+const AWAY_MAX = 10;
 const NOT_SERVING = `${ANSWERED}503: `;
 
-export function takeCensus({ members, lost }: CellFacts): Census {
+export function takeCensus({ members, lost, withoutReturn = [] }: CellFacts): Census {
   const answered = members.flatMap(({ nodeId, status }) => (status?.nodeId === nodeId ? [status] : []));
   const absent = members.flatMap(({ nodeId, url, status, error }): AbsentNode[] => {
     if (status?.nodeId === nodeId) return [];
@@ -93,7 +98,9 @@ export function takeCensus({ members, lost }: CellFacts): Census {
     hasReturned || members.some((member) => member.nodeId === nodeId);
   const gone = [...Map.groupBy(lost, ({ nodeId }) => nodeId).values()].map(([last]) => last!).filter((n) => !isBack(n));
   const unowned = absent.some(({ kind }) => kind === "hidden") ? new Map() : findUnowned(answered);
-  return { answered, absent, gone, unowned };
+  const named = new Set([...members, ...gone].map(({ nodeId }) => nodeId));
+  const away = withoutReturn.filter(({ nodeId }) => !named.has(nodeId)).slice(0, AWAY_MAX);
+  return { answered, absent, gone, away, unowned };
 }
 
 /**

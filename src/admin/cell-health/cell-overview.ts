@@ -4,6 +4,7 @@ import type { CellView } from "../requests/cell-status.ts";
 import { ownEntry, type NodeStatus } from "../api/node-status.ts";
 import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
 import { type CellFacts, type Census, takeCensus, ownedBy } from "./cell-facts.ts";
+import { commonestError } from "./commonest-error.ts";
 import { nodeOverviews } from "./node-overview.ts";
 import type { Overview, Summary, TopicOverview } from "../api/overview.ts";
 import { findProblems } from "./problems.ts";
@@ -71,11 +72,15 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const backlog = { topic, left, running: sum("running"), oldest, ...(limit !== undefined && { limit }) };
   const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
     ({ skippedTotal: _ofOneNode, ...schedule }) => {
-      const runs = facts.recentRuns?.find((each) => each.topic === topic && each.name === schedule.name)?.runs;
-      return { ...schedule, ...(runs && { runs }) };
+      const { runs, missed } =
+        facts.recentRuns?.find((each) => each.topic === topic && each.name === schedule.name) ?? {};
+      return { ...schedule, ...(runs && { runs }), ...(missed && { missed }) };
     },
   );
   const failuresOf = [...new Set(shares.flatMap((share) => share.failuresOf ?? []))];
+  const { failingShare } = rates.attempts(topic);
+  const retries = countRetrying(topic, census);
+  const error = failingShare > 0 || retries.retrying ? commonestError(topic, facts) : "";
   return {
     ...backlog,
     ...(failuresOf.length > 0 && { failuresOf }),
@@ -84,10 +89,11 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
       ? { doneInMs: null, stuck: false }
       : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
     perMinute: facts.ended?.get(topic) ?? 0,
-    failingShare: rates.attempts(topic).failingShare,
+    failingShare,
+    ...(error !== "" && { error }),
     slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),
     open: unresolvedCounts(topic, answered),
-    ...countRetrying(topic, census),
+    ...retries,
     pause,
     ...(schedules.length > 0 && { schedules }),
     waits: waitTexts(topic, facts, census),

@@ -1,17 +1,21 @@
-/** Finds the errors that the overview quotes: the commonest one of the last minute's attempts, and that of a check. */
+/** Finds the errors that the overview quotes: the commonest one of the latest attempts, and that of a check. */
 import { escapeText } from "../../util/escape.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
-import { recentSamples } from "./samples.ts";
+import { KEPT_MS, recentSamples } from "./samples.ts";
 
 const MINUTE_MS = 60_000;
 
-/** Returns "" if no node has reported an error of the topic. */
-export function commonestError(topic: string, { histories }: CellFacts): string {
+/** Returns "" if no node has reported an error of the topic. Between two retries, a minute can have no attempt. */
+export function commonestError(topic: string, facts: CellFacts): string {
+  return commonestWithin(MINUTE_MS, topic, facts) || commonestWithin(KEPT_MS, topic, facts);
+}
+
+function commonestWithin(ms: number, topic: string, { histories }: CellFacts): string {
   const counts = new Map<string, number>();
   for (const history of histories) {
     for (const { topic: failing, error, share } of history.errors ?? []) {
       if (failing !== topic) continue;
-      const failures = recentSamples(history, topic, MINUTE_MS).reduce((sum, { failed }) => sum + failed, 0);
+      const failures = recentSamples(history, topic, ms).reduce((sum, { failed }) => sum + failed, 0);
       if (failures > 0) counts.set(error, (counts.get(error) ?? 0) + share * failures);
     }
   }

@@ -58,7 +58,7 @@ export function findProblems(
     ...leaderProblems(census),
     ...journalReadProblems(census),
     ...(slowMember === undefined ? [] : [slowMember]),
-    ...alarmProblems(census.answered, tasksIn, errorsOf).filter(
+    ...alarmProblems(facts, census.answered, tasksIn, errorsOf).filter(
       ({ alarm }) => alarm !== "verdicts" || !areVerdictsExplained,
     ),
     ...stoppedProblems(census),
@@ -86,7 +86,10 @@ export function findProblems(
   const quota = all.find(({ alarm }) => alarm === "quota");
   const headlines = [...new Set([crashes, costliest, slowMember, quota])].flatMap((each) => each?.text ?? []);
   return {
-    problems: all.map(({ level, text, advice, detail }) => problem(level, text, advice, detail)),
+    problems: all.map(({ level, text, advice, detail, failing }) => ({
+      ...problem(level, text, advice, detail),
+      ...(failing && { failing }),
+    })),
     headline: headlines.length === 0 ? undefined : headlines.join(". "),
   };
 }
@@ -177,7 +180,7 @@ function stoppedProblems({ answered }: Census): Problem[] {
   return [problem("error", text, "See the node's log, and docs/operate/troubleshooting.md.", stopped[0]!.why)];
 }
 
-function absenceProblems({ absent, gone }: Census): Problem[] {
+function absenceProblems({ absent, gone, away }: Census): Problem[] {
   const silent = absent.filter(({ kind }) => kind === "silent");
   const problems: Problem[] = [];
   const advice = "Look at the process and its log. The other nodes take over its tasks.";
@@ -188,6 +191,12 @@ function absenceProblems({ absent, gone }: Census): Problem[] {
   if (gone.length > 0) {
     const text = `${idsText(gone)} left without a clean stop, ${durationText(gone[0]!.agoMs)} ago`;
     problems.push(problem("warning", text, `It was killed, has crashed, or is cut off. ${advice}`));
+  }
+  if (away.length > 0) {
+    const text = `${idsText(away)} left without a clean stop, ${durationText(away[0]!.agoMs)} ago`;
+    problems.push(
+      problem("notice", text, "Start it again, unless another node has replaced it. This shows for a day."),
+    );
   }
   return problems;
 }

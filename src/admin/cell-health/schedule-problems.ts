@@ -3,7 +3,8 @@
  * alert rule fires for them.
  */
 import type { Problem, TopicOverview } from "../api/overview.ts";
-import { hasFailed, type ScheduleRun, timeOfRun } from "../api/schedules.ts";
+import { hasFailed, type ScheduleRun, type ScheduleStatus } from "../api/schedules.ts";
+import { missedCountText } from "../text/schedule-text.ts";
 import { counted } from "../text/words.ts";
 import { problem } from "./problem.ts";
 
@@ -14,7 +15,7 @@ const NAMED_MAX = 3;
 
 export function scheduleProblems(topics: readonly TopicOverview[]): Problem[] {
   const all = topics.flatMap(({ topic, schedules = [] }) =>
-    schedules.flatMap(({ name, runs = [] }) => [...failedRun(topic, name, runs), ...missedRun(topic, name, runs)]),
+    schedules.flatMap((schedule) => [...failedRuns(topic, schedule), ...missedRuns(topic, schedule)]),
   );
   const sorted = [...all.filter(({ level }) => level === "warning"), ...all.filter(({ level }) => level === "notice")];
   if (sorted.length <= NAMED_MAX + 1) return sorted;
@@ -23,24 +24,27 @@ export function scheduleProblems(topics: readonly TopicOverview[]): Problem[] {
   return [...sorted.slice(0, NAMED_MAX), problem(more[0]!.level, text, "Look at the last runs of each schedule.")];
 }
 
-function failedRun(topic: string, name: string, runs: readonly ScheduleRun[]): Problem[] {
-  const last = runs.findLast(({ state }) => state !== "skipped");
-  if (last === undefined || !hasFailed(last)) return [];
-  const what =
-    last.state === "retrying"
-      ? "It goes on by itself, and an extra run could do its work twice."
-      : "Rerun or close it: an extra run would be for the present time.";
-  const advice = `${what} To see why: vouch task ${last.id} --topic ${topic}`;
-  return [problem("warning", `The last run of the schedule ${name} in ${topic} is ${last.state}`, advice)];
+/** An extra run replaces no regular one, so its success does not hide that the last regular one has failed. */
+function failedRuns(topic: string, { name, runs = [] }: ScheduleStatus): Problem[] {
+  const sent = runs.filter(({ state }) => state !== "skipped");
+  const last = new Set([sent.findLast(({ isExtra }) => !isExtra), sent.at(-1)].filter((run) => run !== undefined));
+  return [...last].filter(hasFailed).map(({ id, state, isExtra }: ScheduleRun) => {
+    const what =
+      state === "retrying"
+        ? "It goes on by itself, and an extra run could do its work twice."
+        : "Rerun or close it: an extra run would be for the present time.";
+    const text = `${isExtra ? "An extra" : "The last"} run of the schedule ${name} in ${topic} is ${state}`;
+    return problem("warning", text, `${what} To see why: vouch task ${id} --topic ${topic}`);
+  });
 }
 
-/** After an outage, the newest run is always sent. So the newest missed one is the last but one. */
-function missedRun(topic: string, name: string, runs: readonly ScheduleRun[]): Problem[] {
-  const missed = runs.at(-2);
-  if (missed?.state !== "missed") return [];
-  const isFrequent = Date.parse(runs.at(-1)!.at) - Date.parse(missed.at) < DEPLOY_MS;
-  const hasMore = runs.at(-3)?.state === "missed";
-  const text = `The schedule ${name} in ${topic} has missed ${hasMore ? "several runs" : "a run"}`;
-  const advice = `To run ${hasMore ? "the last of them" : "it"}: vouch trigger ${topic} ${name} --at ${timeOfRun(missed)}`;
-  return [problem(isFrequent ? "notice" : "warning", text, advice)];
+function missedRuns(topic: string, { name, runs = [], missed }: ScheduleStatus): Problem[] {
+  if (missed === undefined) return [];
+  const times = runs.filter(({ isExtra }) => !isExtra).map(({ at }) => Date.parse(at));
+  const isFrequent = times.at(-1)! - times.at(-2)! < DEPLOY_MS;
+  if (isFrequent && !runs.some(({ state }) => state === "missed")) return [];
+  const { count, first, last } = missed;
+  const text = `The schedule ${name} in ${topic} has missed ${missedCountText(missed)}`;
+  const purpose = count === 1 ? "To run it" : `They were due from ${first} to ${last}. To run the last of them`;
+  return [problem(isFrequent ? "notice" : "warning", text, `${purpose}: vouch trigger ${topic} ${name} --at ${last}`)];
 }

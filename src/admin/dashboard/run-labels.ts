@@ -3,15 +3,17 @@ import type { ScheduleRun } from "../api/schedules.ts";
 
 const HALF_A_YEAR_MS = 183 * 86_400_000;
 
-export function labelRuns(runs: readonly Pick<ScheduleRun, "at">[], nowMs: number): string[] {
-  const dates = runs.map(({ at }) => new Date(at));
+export function labelRuns(runs: readonly Pick<ScheduleRun, "at" | "isExtra">[], nowMs: number): string[] {
+  const dates = runs.flatMap(({ at, isExtra }) => (isExtra ? [] : new Date(at)));
   const isOnePerDay = new Set(dates.map((date) => date.toDateString())).size === dates.length;
   const timeStyle = dates.some((date) => date.getSeconds() > 0) ? "medium" : "short";
-  return dates.map((date) => {
+  return runs.map(({ at, isExtra }) => {
+    const date = new Date(at);
     const year = nowMs - date.getTime() > HALF_A_YEAR_MS ? "numeric" : undefined;
     const day = date.toLocaleDateString("en-GB", { day: "numeric", month: "short", year });
-    if (isOnePerDay) return day;
+    if (isOnePerDay && !isExtra) return day;
     const time = date.toLocaleTimeString("en-GB", { timeStyle });
-    return date.toDateString() === new Date(nowMs).toDateString() ? time : `${day} ${time}`;
+    const label = date.toDateString() === new Date(nowMs).toDateString() ? time : `${day} ${time}`;
+    return isExtra ? `extra ${label}` : label;
   });
 }

@@ -1,6 +1,10 @@
 /** Describes a schedule in one sentence, for `vouch status` and `vouch task`. */
 import { ageText, counted } from "./words.ts";
-import type { TopicSchedule } from "../api/schedules.ts";
+import type { MissedRuns, TopicSchedule } from "../api/schedules.ts";
+
+export function missedCountText({ count, hasMore }: MissedRuns): string {
+  return count === 1 ? "a run" : `${hasMore ? "over " : ""}${counted(count, "run")}`;
+}
 
 export function scheduleText({ topic, name, cron, timeZone, next, last, blocked }: TopicSchedule): string {
   const due =

@@ -285,6 +285,8 @@ export interface ScheduleRecord {
   /** The times of the last ticks that were not sent: after an outage or a pause, and for `overlap: "skip"`. */
   readonly missedMs?: readonly number[];
   readonly skippedMs?: readonly number[];
+  /** The last outages and pauses, the oldest first: all ticks from `fromMs` to `toMs` were missed. */
+  readonly outages?: readonly { readonly fromMs: number; readonly toMs: number }[];
   /** The times of the last ticks that an operator has triggered, in the order of the commands. */
   readonly triggeredMs?: readonly number[];
   /** Absent in dedup epoch 0. No tick that is scheduled after `atMs` was sent in an earlier epoch than this one. */

@@ -200,6 +200,7 @@ const isSchedule = isShaped<ScheduleRecord>({
   sinceMs: orAbsent(isCount),
   missedMs: orAbsent(areCounts),
   skippedMs: orAbsent(areCounts),
+  outages: orAbsent(listOf(isShaped({ fromMs: isCount, toMs: isCount }))),
   triggeredMs: orAbsent(areCounts),
   epochStart: orAbsent(isShaped<NonNullable<ScheduleRecord["epochStart"]>>({ dedupEpoch: isCount, atMs: isCount })),
   skipped: orAbsent(

@@ -3,6 +3,7 @@ import { listRecentRuns, type Overview, type Problem } from "../../admin/api/ove
 import { hasFailed, type ScheduleRun, type ScheduleRuns, timeOfRun } from "../../admin/api/schedules.ts";
 import type { TaskStory } from "../../admin/api/task-story.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { missedCountText } from "../../admin/text/schedule-text.ts";
 import type { CellClient } from "./cell-client.ts";
 import type { NextCommand } from "./next-command.ts";
 
@@ -21,9 +22,11 @@ export function recentRunsText(
   next: NextCommand,
   said: readonly Problem[] = [],
 ): string {
-  const lines = schedules.flatMap(({ topic, name, runs }) => {
+  const lines = schedules.flatMap(({ topic, name, runs, missed }) => {
     if (runs.length === 0) return [];
-    const states = runs.map(({ state }) => (state === "unknown" ? "?" : state)).join(", ");
+    const states = runs
+      .map(({ state, isExtra }) => `${state === "unknown" ? "?" : state}${isExtra ? " (extra)" : ""}`)
+      .join(", ");
     const commandFor = (run: ScheduleRun): string[] => {
       const ends = [` ${topic} ${name} --at ${timeOfRun(run)}`, ` ${run.id} --topic ${topic}`];
       if (said.some(({ advice }) => ends.some((end) => advice.endsWith(end)))) return [];
@@ -31,7 +34,9 @@ export function recentRunsText(
       return hasFailed(run) ? [`  ${run.state}: ${next("task", [run.id], ["--topic", topic])}`] : [];
     };
     const head = `Last runs of ${name} in ${topic}, up to ${timeOfRun(runs.at(-1)!)}: ${states}`;
-    return [wrap(head, TERMINAL_COLUMNS), ...runs.flatMap(commandFor)];
+    const all =
+      missed && missed.count > 1 ? `. Missed: ${missedCountText(missed)}, from ${missed.first} to ${missed.last}` : "";
+    return [wrap(head + all, TERMINAL_COLUMNS), ...runs.flatMap(commandFor)];
   });
   return lines.join("\n");
 }

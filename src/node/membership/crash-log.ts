@@ -24,6 +24,7 @@ export interface CrashLogOptions {
 
 /** The list must fit into one node of ZooKeeper. */
 const PROCESSES_MAX = 1_000;
+const DAY_MS = 86_400_000;
 
 /** A process that the kernel kills can log nothing, so its successor says where to look. */
 const KILL_CAUSES =
@@ -41,9 +42,18 @@ export class CrashLog {
 
   /** The newest first. */
   get recent(): readonly Crash[] {
+    return this.#crashes(isRecentCrash);
+  }
+
+  /** The crashes of the last day after which no process with that node's id has started, the newest first. */
+  get withoutReturn(): readonly Crash[] {
+    return this.#crashes(isWithoutReturn);
+  }
+
+  #crashes(isWanted: (record: ProcessRecord, nowMs: number) => boolean): Crash[] {
     const nowMs = this.#options.cellMs();
     return this.#processes
-      .filter((record) => isRecentCrash(record, nowMs))
+      .filter((record) => isWanted(record, nowMs))
       .map(({ incarnation, lostAtMs }) => ({
         nodeId: nodeIdOf(incarnation),
         agoMs: Math.max(0, Math.round(nowMs - lostAtMs!)),
@@ -72,8 +82,8 @@ export class CrashLog {
    */
   get predecessors(): readonly Incarnation[] {
     const row = [this.#options.incarnation];
-    for (const { incarnation, successor } of this.#processes.toReversed())
-      if (successor === row[0]) row.unshift(incarnation);
+    const recent = this.#processes.filter((record) => !isOldCrash(record, this.#options.cellMs()));
+    for (const { incarnation, successor } of recent.toReversed()) if (successor === row[0]) row.unshift(incarnation);
     return row.slice(0, -1);
   }
 
@@ -91,7 +101,9 @@ export class CrashLog {
       successor === undefined || successor === this.#options.incarnation;
     return others
       .filter(isFree)
-      .findLast(({ incarnation, lostAtMs }) => lostAtMs !== undefined && !presentIds.has(nodeIdOf(incarnation)));
+      .findLast(
+        (record) => isRecentCrash(record, this.#options.cellMs()) && !presentIds.has(nodeIdOf(record.incarnation)),
+      );
   }
 
   /** Call this with each topic list that the node reads. If a process has vanished, this stores the time. */
@@ -122,7 +134,7 @@ export class CrashLog {
       const { processes: before = [] } = list;
       const after = change(this.#withLosses(before));
       if (after === before) return list;
-      const kept = after.filter((record) => record.lostAtMs === undefined || isRecentCrash(record, cellMs()));
+      const kept = after.filter((record) => !isOldCrash(record, cellMs()) || isWithoutReturn(record, cellMs()));
       return { ...list, processes: kept.slice(-PROCESSES_MAX) };
     });
     this.#processes = written.processes ?? [];
@@ -148,4 +160,13 @@ export class CrashLog {
 /** A time that lies far ahead is from a wrong clock. */
 function isRecentCrash({ lostAtMs }: ProcessRecord, nowMs: number): boolean {
   return lostAtMs !== undefined && Math.abs(nowMs - lostAtMs) < CRASH_SHOWN_MS;
+}
+
+function isOldCrash(record: ProcessRecord, nowMs: number): boolean {
+  return record.lostAtMs !== undefined && !isRecentCrash(record, nowMs);
+}
+
+function isWithoutReturn({ incarnation, lostAtMs, successor }: ProcessRecord, nowMs: number): boolean {
+  const hasReturned = successor !== undefined && nodeIdOf(successor) === nodeIdOf(incarnation);
+  return lostAtMs !== undefined && Math.abs(nowMs - lostAtMs) < DAY_MS && !hasReturned;
 }

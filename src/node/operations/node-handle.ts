@@ -21,6 +21,7 @@ import type { NodeBlockers } from "../../admin/api/partition-blockers.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../../admin/api/task-answer.ts";
 import type { Consumption } from "../consumer/consumption.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
+import type { CrashLog } from "../membership/crash-log.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { CellClock } from "../membership/cell-clock.ts";
 import type { Coordination } from "../membership/coordination.ts";
@@ -67,6 +68,7 @@ export interface RuntimeServices {
   readonly self: MemberInfo;
   readonly coordination: Coordination;
   readonly topics: CellTopics;
+  readonly crashes: Pick<CrashLog, "withoutReturn">;
   /** For each topic that waits for its `startAt`: what an operator must do. */
   readonly waitingTopics: ReadonlyMap<string, string>;
   readonly pauses: PauseManager;

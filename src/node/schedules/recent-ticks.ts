@@ -9,6 +9,8 @@ import type { Cron } from "../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
 
 export const RECENT_TICKS = 5;
+/** The topic list must fit into one ZooKeeper node. */
+const OUTAGES_MAX = 3;
 
 /** Returns the last ticks after `afterMs` and up to `untilMs`, the oldest first. Each costs milliseconds. */
 export function listLastTicks(ticks: Cron, afterMs: number, untilMs: number): number[] {
@@ -30,6 +32,17 @@ export function withUnsentTicks(
 ): ScheduleRecord {
   const times = [...(record[kind] ?? []), ...listLastTicks(ticks, record.throughMs, untilMs)];
   return { ...record, [kind]: times.slice(-RECENT_TICKS) };
+}
+
+/** Notes that the ticks after the record's `throughMs` and up to `untilMs` were missed. There is at least one. */
+export function withOutage(record: ScheduleRecord, ticks: Cron, untilMs: number): ScheduleRecord {
+  const noted = withUnsentTicks(record, "missedMs", ticks, untilMs);
+  const outage = { fromMs: ticks.after(record.throughMs), toMs: noted.missedMs!.at(-1)! };
+  return { ...noted, outages: [...(record.outages ?? []), outage].slice(-OUTAGES_MAX) };
+}
+
+export function isInOutage({ outages = [] }: ScheduleRecord, tickMs: number): boolean {
+  return outages.some(({ fromMs, toMs }) => fromMs <= tickMs && tickMs <= toMs);
 }
 
 /** The state of a tick of which the cell has neither a row nor a record. */

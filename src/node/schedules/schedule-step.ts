@@ -8,7 +8,7 @@
  */
 import { Cron } from "../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
-import { withUnsentTicks } from "./recent-ticks.ts";
+import { withOutage, withUnsentTicks } from "./recent-ticks.ts";
 
 /** A tick that is older than this was missed. */
 export const MISSED_AFTER_MS = 60_000;
@@ -75,7 +75,7 @@ export function step(stored: ScheduleRecord | undefined, own: OwnSchedule, conte
   const wasMissed = firstMs < Math.max(openSinceMs, nowMs - MISSED_AFTER_MS);
   const tickMs = wasMissed ? own.ticks.newest(record.throughMs, nowMs)! : firstMs;
   if (openTick === "none") {
-    if (tickMs > firstMs) record = withUnsentTicks(record, "missedMs", own.ticks, tickMs - 1);
+    if (tickMs > firstMs) record = withOutage(record, own.ticks, tickMs - 1);
     return { ...record, throughMs: tickMs, lastMs: tickMs, sending: journal };
   }
   // An earlier tick is unfinished, so all due ticks are skipped.

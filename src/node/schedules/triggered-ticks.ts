@@ -1,6 +1,7 @@
 /** Which times an operator may trigger, and how a schedule's record remembers them (R29a). It has no I/O. */
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
 import { tickTimeText } from "../../tasks/records/tick.ts";
+import { isInOutage } from "./recent-ticks.ts";
 import type { OwnSchedule } from "./schedule-step.ts";
 
 /** A regular tick that is sent late. No row of the journal below `checkedTo` forbids its run. */
@@ -46,13 +47,20 @@ export function extraTickMs(record: ScheduleRecord | undefined, nowMs: number): 
   return ms + 1 - (ms % 2);
 }
 
+export function isExtraTick(tickMs: number): boolean {
+  return tickMs % 2 === 1;
+}
+
 /** The triggered ticks that the next one replaces, unless one of them is unfinished. */
 export function oldTriggeredTicks(record: ScheduleRecord | undefined): readonly number[] {
   return record?.triggeredMs?.slice(0, 1 - TRIGGERED_MIN) ?? [];
 }
 
 export function withTriggeredTick(record: ScheduleRecord, tickMs: number, ended: readonly number[]): ScheduleRecord {
-  const kept = (record.triggeredMs ?? []).filter((ms) => ms !== tickMs && !ended.includes(ms));
+  // Only this list says which ticks of an outage were made up.
+  const kept = (record.triggeredMs ?? []).filter(
+    (ms) => ms !== tickMs && (!ended.includes(ms) || isInOutage(record, ms)),
+  );
   const isOther = (ms: number): boolean => ms !== tickMs;
   return {
     ...record,

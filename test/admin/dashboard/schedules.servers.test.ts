@@ -98,3 +98,33 @@ test("with hashed ids, the page of a scheduled run replays it for its own time",
   await tab.shows(/1 (ran|refused)/, tab.dialog);
   expect([node.bank.paid, tab.faults]).toEqual([["2100-03-02T03:00", "2100-03-02T03:00"], []]);
 });
+
+test("31 missed runs show with their period, also after the last is made up, and so does an extra run that dies", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell);
+  node.jumpToMonth("04-02T09:00");
+  await using context = await browser.newContext({ viewport: WIDE, timezoneId: "UTC" });
+  await using tab = await Tab.open(context, node.url);
+  const [headline, runs] = [tab.page.locator("h1"), tab.page.locator(".scheduled")];
+  await tab.shows("The schedule nightly in payouts has missed 31 runs", headline);
+  await tab.shows(/Missed: 31 runs, from 2 Mar.* to 1 Apr/, runs);
+
+  await tab.press("Run the last of them");
+  await tab.dialog.getByLabel("Your name").fill("Ada");
+  await tab.press("Trigger it");
+  await tab.press("Done");
+  await tab.shows("has missed 30 runs", headline);
+  await tab.shows(/1 Apr ✓.*Missed: 30 runs, from 2 Mar.* to 31 Mar/, runs);
+  expect(await node.vouch("status")).toStartWith(
+    "The schedule nightly in payouts has missed 30 runs They were due from 2100-03-02T03:00:00Z to 2100-03-31T03:00:00Z.",
+  );
+
+  node.bank.answer = "declines";
+  await node.vouch("trigger", "payouts", "nightly");
+  await tab.shows(/2 Apr ✓extra 09:0\d dead/, runs);
+  await tab.shows("An extra run of the schedule nightly in payouts is dead", tab.page.locator(".health"));
+  for (const argv of [["status"], ["task", "nightly"]])
+    expect(await node.vouch(...argv)).toContain("executed, executed, dead (extra). Missed: 30 runs, from 2100-03-02");
+  expect([await tab.problems(), tab.faults]).toEqual([[], []]);
+});

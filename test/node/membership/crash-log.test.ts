@@ -50,6 +50,28 @@ test("crashes that no node has seen are counted for ten minutes, and clean stops
   expect(cell.list.processes).toEqual([]);
 });
 
+test("a crashed node that stays away is known for a day, also to a new process, which does not follow it", async () => {
+  const cell = new Cell();
+  await cell.start("b/1");
+  await (await cell.start("a/1")).stop();
+  cell.nowMs += 23 * 3_600_000;
+  const a = await cell.start("a/2");
+  expect([a.withoutReturn, a.recent, a.predecessors]).toEqual([[{ nodeId: "b", agoMs: 23 * 3_600_000 }], [], []]);
+  cell.nowMs += 3_600_000;
+  expect(a.withoutReturn).toEqual([]);
+  await a.stop();
+  expect(cell.list.processes).toEqual([]);
+});
+
+test("a crashed node that returns after an hour leaves no trace, and starts as after a clean stop", async () => {
+  const cell = new Cell();
+  await cell.start("b/1");
+  await cell.start("a/1");
+  cell.nowMs += 3_600_000;
+  const b = await cell.start("b/2", ["a/1"]);
+  expect([b.withoutReturn, b.predecessors]).toEqual([[], []]);
+});
+
 test("a node that has only lost its session is no crash once it is back, and a calm cell writes nothing", async () => {
   const cell = new Cell();
   const a = await cell.start("a/1");

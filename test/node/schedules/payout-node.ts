@@ -52,6 +52,8 @@ export async function startPayouts(
     overview,
     /** Moves the clock to this time of March 2100, such as "02T03:00". */
     jumpTo: (time: string): void => void (aheadMs = Date.parse(`2100-03-${time}:00Z`) - Date.now()),
+    /** The same for a later month, such as "04-02T09:00". */
+    jumpToMonth: (time: string): void => void (aheadMs = Date.parse(`2100-${time}:00Z`) - Date.now()),
     /** Waits until the last runs have these states, with spaces between them. */
     untilRuns: (expected: string): Promise<void> =>
       waitUntil(

@@ -58,8 +58,29 @@ test("a schedule that ticks each minute shows its missed runs, and the cell stay
   await node.untilRuns("missed missed missed executed");
   expect(await node.overview()).toMatchObject({
     sentence: expect.stringMatching(/^All well/),
-    problems: [{ level: "notice", text: "The schedule often in payouts has missed several runs" }],
+    problems: [{ level: "notice", text: "The schedule often in payouts has missed 3 runs" }],
   });
+});
+
+test("the missed runs of two outages add up, stay for a day, and those that were made up stay so", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, { schedules: { hourly: { cron: "0 * * * *" } } });
+  const says = (text: string): Promise<void> =>
+    waitUntil(text, async () => (await node.overview()).sentence.includes(text), 60_000, 50);
+  node.jumpTo("02T01:30");
+  await says("has missed 12 runs");
+  node.jumpTo("02T04:30");
+  await says("has missed 14 runs");
+  const times = Array.from({ length: 12 }, (_, i) => new Date(Date.parse("2100-03-02T00:00Z") - i * 3_600_000));
+  for (const time of [
+    "2100-03-02T03:00:00Z",
+    "2100-03-02T02:00:00Z",
+    ...times.slice(0, -1).map((at) => at.toISOString()),
+  ])
+    await node.vouch("trigger", "payouts", "hourly", "--at", time);
+  await says("has missed a run");
+  expect((await node.overview()).problems[0]!.advice).toEndWith("--at 2100-03-01T13:00:00Z");
 });
 
 test("a run that is skipped for a retrying one is not called missed", async () => {

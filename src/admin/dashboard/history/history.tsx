@@ -34,11 +34,6 @@ function hoursToShow({ ended, failed }: Throughput): number {
   return HOURS.find((hours) => first < 0 || hours * HOUR_MS >= (ended.length - first) * STEP_MS)!;
 }
 
-function hasCountsBefore(day: Throughput, ms: number): boolean {
-  const { ended, failed } = countsIn(day, { sinceMs: day.fromMs, untilMs: STEP_MS * Math.floor(ms / STEP_MS) });
-  return ended + failed > 0;
-}
-
 function figure(value: number, isTooLow: boolean): string {
   if (!isTooLow) return count(value);
   return value === 0 ? "?" : `≥ ${count(value)}`;
@@ -59,9 +54,7 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
   const touches = (spans: Throughput["unknown"]): boolean =>
     spans.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
   // The sum of the whole view does not lack the time before the history began.
-  const isUnknown = touches(
-    day.unknown.filter(([fromMs, toMs]) => part !== null || fromMs > day.fromMs || hasCountsBefore(day, toMs)),
-  );
+  const isUnknown = touches(day.unknown.filter(([fromMs]) => part !== null || fromMs > day.fromMs));
   const [endedText, failedText] = [figure(ended, isUnknown), figure(failed, isUnknown || touches(day.gaps))];
   const when =
     part === null

@@ -75,7 +75,7 @@ function unresolvedFailuresNotice(topics: readonly TopicOverview[], sentence: st
   return headline && { level: "notice", detail: "", ...headline };
 }
 
-function Advice({
+export function Advice({
   of: { detail, advice },
   isOpen = false,
 }: {

@@ -2,13 +2,14 @@
 import type { VNode } from "preact";
 import type { TopicOverview } from "../../api/overview.ts";
 import { hasFailed, type ScheduleRun, type ScheduleStatus, timeOfRun } from "../../api/schedules.ts";
+import { missedCountText } from "../../text/schedule-text.ts";
 import { counted } from "../../text/words.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import type { RunHint } from "../hint.ts";
 import { Section } from "../parts/layout.tsx";
 import { RunBadges } from "../parts/run-badges.tsx";
-import { TaskLink, Text, TopicLink } from "../parts/text.tsx";
+import { Clock, TaskLink, Text, TopicLink } from "../parts/text.tsx";
 import { linkTo } from "../route.ts";
 import { labelRuns } from "../run-labels.ts";
 
@@ -29,7 +30,8 @@ export function ScheduledRuns({ topics }: { readonly topics: readonly TopicOverv
     schedules.filter(hasRun).map((schedule) => ({ topic, schedule })),
   );
   if (all.length === 0) return null;
-  const rank = ({ schedule }: (typeof all)[number]): number => (schedule.runs?.some(needsOperator) ? 0 : 1);
+  const rank = ({ schedule }: (typeof all)[number]): number =>
+    schedule.missed || schedule.runs?.some(needsOperator) ? 0 : 1;
   const shown = all.toSorted((a, b) => rank(a) - rank(b)).slice(0, SHOWN_MAX);
   const more = all.length - shown.length;
   const aside = more > 0 && <span class="muted">{counted(more, "more schedule")} in the topics</span>;
@@ -53,7 +55,7 @@ export function ScheduledRuns({ topics }: { readonly topics: readonly TopicOverv
 }
 
 export function LastRuns({ of, topic }: { readonly of: ScheduleStatus; readonly topic: string }): VNode | null {
-  const { name, runs = [], last } = of;
+  const { name, runs = [], last, missed } = of;
   const labels = labelRuns(runs, useCell().nowMs);
   if (!hasRun(of)) return null;
   if (runs.length === 0) {
@@ -77,6 +79,11 @@ export function LastRuns({ of, topic }: { readonly of: ScheduleStatus; readonly 
     <div class="last-runs">
       <RunBadges of={runs} topic={topic} />
       {runs.map(buttonFor)}
+      {missed !== undefined && missed.count > 1 && (
+        <span class="muted">
+          Missed: {missedCountText(missed)}, from <Clock at={missed.first} /> to <Clock at={missed.last} />
+        </span>
+      )}
     </div>
   );
 }

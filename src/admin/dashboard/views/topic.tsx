@@ -6,11 +6,12 @@ import type { TopicOverview } from "../../api/overview.ts";
 import { ActionButton, PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import { History } from "../history/history.tsx";
-import { Badge, Empty, Fact, Head, Section, Sign, useTitle } from "../parts/layout.tsx";
+import { Badge, Empty, Fact, Head, Notice, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, TaskLink, Text } from "../parts/text.tsx";
 import { CallsBadge, waitReasonItems, deadLetterLinks, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { Times } from "../parts/topic-times.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
+import { Advice } from "./health.tsx";
 import { LastRuns } from "./scheduled-runs.tsx";
 
 /** A tick counts as late only after this time, because a node learns of another node's tick with a delay of seconds. */
@@ -18,7 +19,8 @@ const LATE_MS = 5_000;
 
 export function TopicView({ query }: ViewProps): VNode {
   const name = query.get("name") ?? "";
-  const topic = useCell().overview.topics.find((each) => each.topic === name);
+  const { topics, problems } = useCell().overview;
+  const topic = topics.find((each) => each.topic === name);
   useTitle(name);
   const above = <a href={linkTo("")}>Topics</a>;
   if (topic === undefined) {
@@ -34,6 +36,9 @@ export function TopicView({ query }: ViewProps): VNode {
   }
   const held = waitReasonItems(topic);
   const failureLinks = deadLetterLinks([topic]);
+  const failure = problems.find(({ failing }) => failing?.includes(name));
+  const { error } = topic;
+  const namesError = error === undefined || `${failure?.text} ${failure?.advice}`.includes(error);
   return (
     <>
       <Head
@@ -49,6 +54,19 @@ export function TopicView({ query }: ViewProps): VNode {
         {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
         {topic.limit !== undefined && <Badge tone="busy">limited</Badge>}
       </Head>
+      {(failure !== undefined || !namesError) && (
+        <Notice tone={failure?.level === "error" ? "error" : "warning"}>
+          {failure !== undefined && (
+            <>
+              <b>
+                <Text of={failure.text} />
+              </b>
+              <Advice of={failure} />
+            </>
+          )}
+          {!namesError && <Text of={`The commonest error of the latest attempts is ${error}`} />}
+        </Notice>
+      )}
       <dl class="card facts large">
         {TOPIC_FACTS.map(({ name, Value }) => (
           <Fact key={name} name={name}>

@@ -27,7 +27,7 @@ import type { RecentRuns } from "./recent-runs.ts";
 
 type WatchedNode = NodeWith<
   "options" | "core" | "now" | "status",
-  "coordination" | "journal" | "runner" | "self" | "settings"
+  "coordination" | "crashes" | "journal" | "runner" | "self" | "settings"
 >;
 
 const FEED_INTERVAL_MS = 1_000;
@@ -144,7 +144,17 @@ export class CellMonitor implements Disposable {
     const missingTopic = cutOff === "" ? undefined : options.coordinator.missingTopic?.();
     const { start, throughput } = parts.journal;
     const ended = start.percent === null ? throughput.lastMinute(Date.now()) : undefined;
-    const facts: CellFacts = { leader, members, histories, ended, lost, cutOff, missingTopic, recentRuns };
+    const facts: CellFacts = {
+      leader,
+      members,
+      histories,
+      ended,
+      lost,
+      withoutReturn: parts.crashes.withoutReturn,
+      cutOff,
+      missingTopic,
+      recentRuns,
+    };
     const asked = { cell: options.cell, nodeId: options.nodeId, at: new Date(options.self.wallMs()).toISOString() };
     return {
       view: { leader, members },

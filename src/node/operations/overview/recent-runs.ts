@@ -7,13 +7,15 @@
 import { Cron } from "../../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.ts";
 import type { PolledStatus } from "../../../admin/api/polled-status.ts";
-import type { ScheduleRuns } from "../../../admin/api/schedules.ts";
+import { hasFailed, type MissedRuns, type ScheduleRun, type ScheduleRuns } from "../../../admin/api/schedules.ts";
 import { tickId } from "../../../tasks/records/tick.ts";
 import { listLastTicks, noteOfTick, RECENT_TICKS } from "../../schedules/recent-ticks.ts";
 import { progressKey } from "../../schedules/schedule-step.ts";
+import { isExtraTick } from "../../schedules/triggered-ticks.ts";
 import { endsWithin, yieldToEventLoop } from "../../../util/waiting.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { NodeWith } from "../node-handle.ts";
+import { findMissedRuns } from "./missed-runs.ts";
 
 type Statuses = ReadonlyMap<string, PolledStatus>;
 
@@ -24,6 +26,7 @@ type FindStatuses = (topic: string, ids: readonly string[], onSome: (some: Statu
 interface Times {
   readonly record: ScheduleRecord;
   readonly times: readonly number[];
+  readonly missed: MissedRuns | undefined;
 }
 
 /** A result is used again for so long, unless a schedule has moved on. */
@@ -32,6 +35,7 @@ const FRESH_MS = 3_000;
 const WAIT_MS = 1_500;
 const STALE_MS = 30_000;
 const SEARCH_MS = 10_000;
+const DAY_MS = 86_400_000;
 
 /**
  * The records for a search of ticks. A tick is never in the backlog, which is dear to read. And a search that fails, as
@@ -81,8 +85,8 @@ export class RecentRuns {
   async #search(records: readonly ScheduleRecord[]): Promise<ScheduleRuns[]> {
     const found = new Map<string, Times>();
     for (const record of records) {
-      const times = listTimes(record, this.#times.get(keyOf(record)));
-      if (times !== null) found.set(keyOf(record), { record, times });
+      const times = await listTimes(record, this.#times.get(keyOf(record)));
+      if (times !== null) found.set(keyOf(record), times);
       await yieldToEventLoop();
     }
     this.#times = found;
@@ -91,36 +95,55 @@ export class RecentRuns {
   }
 
   async #withStates(topic: string, schedules: readonly Times[]): Promise<ScheduleRuns[]> {
-    const ids = schedules.flatMap((schedule) => withLastTick(schedule).map((ms) => tickId(schedule.record.name, ms)));
+    const ids = schedules.flatMap((schedule) => withTriggered(schedule).map((ms) => tickId(schedule.record.name, ms)));
     let statuses: Statuses = new Map();
     const keep = (some: Statuses): void => void (statuses = some);
     if (ids.length > 0) await endsWithin(this.#findStatuses(topic, ids, keep).then(keep), SEARCH_MS);
     return schedules.map((schedule) => {
-      const { record } = schedule;
-      const runs = withLastTick(schedule).map((ms) => {
+      const { record, missed } = schedule;
+      const regular = withLastTick(schedule);
+      const all = withTriggered(schedule).map((ms): ScheduleRun => {
         const id = tickId(record.name, ms);
         const state = statuses.get(id)?.state ?? "unknown";
-        return { id, at: new Date(ms).toISOString(), state: state === "unknown" ? noteOfTick(record, ms) : state };
+        const at = new Date(ms).toISOString();
+        return {
+          id,
+          at,
+          state: state === "unknown" ? noteOfTick(record, ms) : state,
+          ...(isExtraTick(ms) && { isExtra: true }),
+        };
       });
+      const isAmongLast = (at: string): boolean => regular.length < RECENT_TICKS || Date.parse(at) >= regular[0]!;
+      const runs = all.filter((run) => isAmongLast(run.at) || hasFailed(run));
       // Release 0.9.0 has not noted when a schedule began. It need not have existed before the first run that is known.
-      const isKnown = ({ state, at }: (typeof runs)[number]): boolean =>
-        state !== "unknown" || Date.parse(at) === record.lastMs;
+      const isKnown = ({ state, at }: ScheduleRun): boolean => state !== "unknown" || Date.parse(at) === record.lastMs;
       while (record.sinceMs === undefined && runs.length > 0 && !isKnown(runs[0]!)) runs.shift();
-      return { topic, name: record.name, runs };
+      const isRecent = missed && (isAmongLast(missed.last) || Date.parse(missed.last) > record.throughMs - DAY_MS);
+      return { topic, name: record.name, runs, ...(isRecent && { missed }) };
     });
   }
 }
 
 /** Returns null for a cron text that only a later release can read. */
-function listTimes(record: ScheduleRecord, known: Times | undefined): readonly number[] | null {
+async function listTimes(record: ScheduleRecord, known: Times | undefined): Promise<Times | null> {
+  if (known !== undefined && progressKey(known.record) === progressKey(record)) return { ...known, record };
   const { cron, timeZone, sinceMs = 0, throughMs } = record;
-  if (known?.record.throughMs === throughMs) return known.times;
+  const notesOf = ({ missedMs, outages, triggeredMs }: ScheduleRecord): unknown => [missedMs, outages, triggeredMs];
   try {
-    const newer = listLastTicks(new Cron(cron, timeZone), known?.record.throughMs ?? sinceMs, throughMs);
-    return [...(known?.times ?? []), ...newer].slice(-RECENT_TICKS);
+    const ticks = new Cron(cron, timeZone);
+    const newer = listLastTicks(ticks, known?.record.throughMs ?? sinceMs, throughMs);
+    const hasSameNotes = known !== undefined && Bun.deepEquals(notesOf(known.record), notesOf(record));
+    const missed = hasSameNotes ? known.missed : await findMissedRuns(record, ticks);
+    return { record, times: [...(known?.times ?? []), ...newer].slice(-RECENT_TICKS), missed };
   } catch {
     return null;
   }
+}
+
+/** The last regular times, and the last that an operator has triggered, the oldest first. */
+function withTriggered(schedule: Times): readonly number[] {
+  const triggered = schedule.record.triggeredMs?.slice(-RECENT_TICKS) ?? [];
+  return [...new Set([...withLastTick(schedule), ...triggered])].sort((a, b) => a - b);
 }
 
 /** A deploy that changes the cron text must not hide that the last run under the old one has failed. */

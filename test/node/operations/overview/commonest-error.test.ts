@@ -81,5 +81,5 @@ test("the errors of a check do not count as those of the attempts", async () => 
   const node = await cell.start(tasks, { httpListen: LOCAL });
   await waitUntil("more checks than attempts", () => checks >= 24, 60_000);
   const { sentence } = await readJson<Overview>(fetch(`http://${node.httpAddress}/overview`));
-  expect(sentence).toBe("100 % of the attempts in orders fail, most often with Error: the bank is down");
+  expect(sentence).toBe("All attempts in orders fail, most often with Error: the bank is down");
 });

@@ -1,5 +1,7 @@
 /** Which runs the overview lists for a schedule's record, also for one that release 0.9.0 has written. */
 import { expect, test } from "bun:test";
+import { findMissedRuns } from "../../../../src/node/operations/overview/missed-runs.ts";
+import { Cron } from "../../../../src/tasks/definition/schedules/cron.ts";
 import { RecentRuns } from "../../../../src/node/operations/overview/recent-runs.ts";
 import type { ScheduleRecord } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { PolledStatus } from "../../../../src/admin/api/polled-status.ts";
@@ -46,6 +48,22 @@ test("an older release changes the cron text: the notes of the old times mark no
 test("the last run under an earlier cron text stays in view", async () => {
   const fields = { cron: "0 4 * * *", sinceMs: day(9, 12), throughMs: day(9, 12) };
   expect(await runsOf(fields, { 9: "retrying" })).toBe("09T03 retrying");
+});
+
+test("a week of missed minutes is counted up to a limit, and its period is exact", async () => {
+  const outages = [{ fromMs: day(2), toMs: day(9) - 60_000 }];
+  const record = { ...NIGHTLY, throughMs: day(9), outages, triggeredMs: [day(2), day(9) - 60_000] };
+  expect(await findMissedRuns(record, new Cron("* * * * *", "UTC"))).toEqual({
+    count: 1_000,
+    hasMore: true,
+    first: "2027-01-02T03:01:00Z",
+    last: "2027-01-09T02:58:00Z",
+  });
+});
+
+test("a made-up run that has died stays in view, however old its time is", async () => {
+  const fields = { sinceMs: day(1, 0), triggeredMs: [day(2), day(3)] };
+  expect(await runsOf(fields, { 2: "dead", 3: "executed" })).toStartWith("02T03 dead, 05T03 unknown");
 });
 
 test("a cron text that this release cannot read has no runs", async () => {
