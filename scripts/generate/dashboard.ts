@@ -55,7 +55,9 @@ function shortened(script: string): string {
     .replace(/\bcreateElement\(("\w+"|[A-Z]\w*), null\b/g, "bareElement($1")
     .replace(/^( *(?:for (?:await )?\()?)const /gm, "$1let ");
   const declaration = /^(async )?function (\w+)(\([^]*?\)) (\{$[^]*?^\})\n/gm;
-  const arrows = [...rest.matchAll(declaration)].map(([, async = "", name, parameters, body]) => `let ${name} = ${async}${parameters} => ${body};\n`);
+  const arrows = [...rest.matchAll(declaration)].map(
+    ([, async = "", name, parameters, body]) => `let ${name} = ${async}${parameters} => ${body};\n`,
+  );
   return `import { ${[...hooks].join(", ")} } from "preact/hooks";\n${arrows.join("")}${rest.replace(declaration, "")}`;
 }
 

@@ -4,8 +4,22 @@
  * `ActionProgress` lines.
  */
 
+/** A record that the operator has seen. An id can have several, each with a payload of its own. */
+export interface SeenRecord {
+  /** The task's `origin`, as topic:partition:offset. For an unfinished task, its present position will do. */
+  readonly origin: string;
+  /** Only for a dead or parked task: its `asOf`, and whether it was marked as `cancelled`. */
+  readonly asOf?: number | undefined;
+  readonly isCancelled?: boolean | undefined;
+}
+
+/** With `only`, an action by id leaves the id's other records alone. */
+export interface OnlySeen {
+  readonly only?: readonly SeenRecord[];
+}
+
 /** Selects among the unresolved dead and parked tasks of a topic. A task must match all fields that are given. */
-export interface Selection {
+export interface Selection extends OnlySeen {
   /** Either `ids` or `all`. */
   readonly ids?: readonly string[];
   readonly all?: boolean;
@@ -41,7 +55,7 @@ export type Action =
       readonly rate?: number;
     }
   | (Selection & { readonly action: "close"; readonly happened: boolean })
-  | {
+  | (OnlySeen & {
       readonly action: "cancel";
       readonly ids: readonly string[];
       /** No further attempt starts even if the outcome is "too-late", and reruns and replays are taken back. */
@@ -50,9 +64,13 @@ export type Action =
       readonly closeDead?: boolean;
       /** Instead of `why`: one reason for each id. */
       readonly whys?: readonly string[];
-    }
+    })
   /** `runAt` is ISO 8601 with a zone, or "now". If it is a list, it has one time for each id. */
-  | { readonly action: "reschedule"; readonly ids: readonly string[]; readonly runAt: string | readonly string[] }
+  | (OnlySeen & {
+      readonly action: "reschedule";
+      readonly ids: readonly string[];
+      readonly runAt: string | readonly string[];
+    })
   /** Cancels all tasks that wait in the topic now, or only those with this record key. */
   | {
       readonly action: "cancel-waiting";
@@ -62,14 +80,15 @@ export type Action =
       /** Takes back the reruns that were ordered so far. With "only", all other tasks are spared. */
       readonly reruns?: "also" | "only";
     }
-  /** Aborts the running attempt of one task, and parks the task. */
-  | { readonly action: "abort"; readonly id: string }
+  /** Aborts the running attempt of one task, and parks the task. `only` has the present position of its record. */
+  | (OnlySeen & { readonly action: "abort"; readonly id: string })
   /** Without `at`, it makes an extra tick. With it, the regular tick of that past time: ISO 8601 with a zone. */
   | { readonly action: "trigger"; readonly schedule: string; readonly at?: string }
   /** Either `clear`, or at least one value. A value that is left out stays as it is. */
   | { readonly action: "limit"; readonly perSecond?: number; readonly concurrency?: number; readonly clear?: boolean }
   | { readonly action: "pause"; readonly why: string }
-  | { readonly action: "resume" };
+  /** With `pausedAt`, it ends only the pause that has this `at`. */
+  | { readonly action: "resume"; readonly pausedAt?: string };
 
 export type ActionRequest = Action & {
   readonly topic: string;

@@ -1,5 +1,5 @@
 /** The request and the response of `GET /list`, which pages through the tasks that are in one state. */
-import type { ShownBytes } from "./failures.ts";
+import type { FailedTask, ShownBytes } from "./failures.ts";
 import type { TaskProgress } from "./task-activity.ts";
 import type { DisplayOutcome } from "./task-end.ts";
 import type { RelatedTask } from "./task-runs.ts";
@@ -33,6 +33,8 @@ export interface ListedTask {
   readonly topic: string;
   /** For a task without an id of its own, this is the position of its record. */
   readonly id: string;
+  /** Only for an unfinished task: the position of its original record. Missing if a node of 0.10.0 has the task. */
+  readonly origin?: string;
   /** Where it runs, what it waits for, or how it ended. */
   readonly text: string;
   /** ISO 8601: when it started, was ready to run, is due, came into doubt, or ended. */
@@ -44,6 +46,11 @@ export interface ListedTask {
   readonly canReschedule?: true;
   /** Only for a finished task. */
   readonly outcome?: DisplayOutcome;
+  /**
+   * Only with the outcome "dead" or "parked": the failure, as `/failed/tasks` has it, or null if it has been resolved.
+   * Missing if that is not known yet.
+   */
+  readonly failure?: FailedTask | null;
   /** null if the record has no key. Missing if the caller may not see payloads, or the record could not be read. */
   readonly key?: ShownBytes | null;
   /** The beginning of the payload; null if the record has none. Only with `key`, and with `previews=true`. */

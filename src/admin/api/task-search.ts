@@ -1,5 +1,5 @@
 /** The request and the response of `POST /tasks/search`, which finds the tasks that have one Kafka key. */
-import type { ShownBytes } from "./failures.ts";
+import type { FailedTask, ShownBytes } from "./failures.ts";
 import type { ListPage } from "./task-list.ts";
 import type { RelatedTask } from "./task-runs.ts";
 import type { TaskStatus } from "./task-story.ts";
@@ -28,6 +28,8 @@ export interface FoundTask extends TaskStatus {
   readonly sentAt: string | null;
   /** Only for a call of `onFailed`: the task that it is about. */
   readonly failedTask?: RelatedTask;
+  /** Only for a dead or parked task that `/failed/tasks` has, and only with `previews`. */
+  readonly failure?: FailedTask;
   /** The beginning of the payload; null if the record has none. Only with `previews`. */
   readonly preview?: ShownBytes | null;
 }

@@ -8,7 +8,7 @@ import { maySeePayloads } from "../api/access.ts";
 import { ActionDialog } from "./actions/dialog.tsx";
 import type { Proposal } from "./proposal.ts";
 import { type Cell, CellContext } from "./cell.ts";
-import { NodeLost, TokenForm, TopBar } from "./frame.tsx";
+import { NodeLost, SignOut, TokenForm, TopBar } from "./frame.tsx";
 import { useLive } from "./node/live.ts";
 import { Empty, Head, Notice } from "./parts/layout.tsx";
 import { Clock, Text } from "./parts/text.tsx";
@@ -36,9 +36,9 @@ const VIEWS: Readonly<Record<ViewName, FunctionComponent<ViewProps>>> = {
 
 export function App(): VNode {
   const route = useRoute();
-  // These two counters only serve to restart requests: after a token is entered, and after an action has ended.
+  // This only serves to restart the requests after a token is entered.
   const [tokensGiven, setTokensGiven] = useState(0);
-  const [actionsEnded, setActionsEnded] = useState(0);
+  const [endedActions, setEndedActions] = useState<readonly Proposal[]>([]);
   const [proposal, propose] = useState<Proposal | null>(null);
   const { access, overview, errorText, lacksToken } = useLive(tokensGiven);
 
@@ -65,7 +65,9 @@ export function App(): VNode {
     mayAct: access.mayAct,
     isReader: access.isReader === true,
     seesPayloads: maySeePayloads(access),
-    actionsEnded,
+    needsToken: access.needsToken,
+    actionsEnded: endedActions.length,
+    endedActions,
     propose,
   };
   return (
@@ -82,11 +84,17 @@ export function App(): VNode {
       <footer>
         {isLive ? "Live from" : "Last heard from"} <Text of={overview.nodeId} /> ·{" "}
         <Clock at={wholeSecond(overview.at)} />
+        {access.needsToken && (
+          <>
+            {" "}
+            · <SignOut />
+          </>
+        )}
       </footer>
       {proposal !== null && (
         <ActionDialog
           proposal={proposal}
-          onEnded={() => setActionsEnded((ended) => ended + 1)}
+          onEnded={() => setEndedActions((ended) => [...ended, proposal])}
           onClosed={() => propose(null)}
         />
       )}

@@ -14,8 +14,11 @@ export interface Cell {
   /** True with the read token. The page then offers no actions. */
   readonly isReader: boolean;
   readonly seesPayloads: boolean;
+  readonly needsToken: boolean;
   /** How many actions of this page have ended. Views fetch their data again when it changes. */
   readonly actionsEnded: number;
+  /** Those actions, the oldest first. */
+  readonly endedActions: readonly Proposal[];
   /** Opens the dialog that asks for a confirmation. */
   readonly propose: (proposal: Proposal) => void;
 }

@@ -11,10 +11,20 @@ export function submitTo(handle: (form: FormData) => unknown): (event: Event) =>
   };
 }
 
-/** For a submit button. A node can answer between the two clicks of a double click, so the second would act anew. */
-export function ignoreSecondClick(event: MouseEvent): void {
-  if (event.detail > 1) event.preventDefault();
-}
+/**
+ * For a form that acts. A node can answer between the two clicks of a double click, and a dialog can open between them.
+ * The second click would then act anew, or answer a question that nobody has read. So would an Enter that is held down.
+ */
+export const IGNORES_REPEATS = {
+  onClickCapture(event: MouseEvent): void {
+    if (event.detail < 2) return;
+    event.preventDefault();
+    event.stopPropagation();
+  },
+  onKeyDownCapture(event: KeyboardEvent): void {
+    if (event.repeat && event.key === "Enter" && !(event.target instanceof HTMLTextAreaElement)) event.preventDefault();
+  },
+} as const;
 
 export function readField(form: FormData, name: string): string {
   const value = form.get(name);

@@ -98,6 +98,19 @@ export function NodeLost({ overview: { nodeId, nodes, at }, errorText, route }: 
   );
 }
 
+/** The page is loaded again, so that it keeps no payload either. */
+export function SignOut(): VNode {
+  const signOut = (): void => {
+    storedToken.set("");
+    location.reload();
+  };
+  return (
+    <button type="button" class="link" onClick={signOut}>
+      Sign out
+    </button>
+  );
+}
+
 export function TokenForm({ onGiven }: { readonly onGiven: () => void }): VNode {
   const give = (form: FormData): void => {
     storedToken.set(readField(form, "token"));
@@ -108,7 +121,7 @@ export function TokenForm({ onGiven }: { readonly onGiven: () => void }): VNode 
       <h1>This node needs its token</h1>
       <p class="muted">
         It is in the file that <code>--admin-token-file</code> or <code>--read-token-file</code> names. This tab keeps
-        it until you close the tab.
+        it until you sign out or close the tab.
       </p>
       <label class="field">
         Admin token or read token

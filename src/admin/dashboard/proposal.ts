@@ -1,10 +1,15 @@
 /** What an action button passes to the confirmation dialog. */
-import type { Selection } from "../api/actions.ts";
+import type { SeenRecord, Selection } from "../api/actions.ts";
 import type { FailureGroup } from "../api/failures.ts";
-import type { ListedTask } from "../api/task-list.ts";
+import type { NamedTask } from "../api/named-tasks.ts";
 import type { OperatorLimit } from "../api/topic-status.ts";
 
-export type NamedTask = Pick<ListedTask, "id" | "preview">;
+export function selectTasks(tasks: readonly NamedTask[]): { readonly ids: string[]; readonly only: SeenRecord[] } {
+  return {
+    ids: [...new Set(tasks.map(({ id }) => id))],
+    only: tasks.map(({ origin, asOf, isCancelled }) => ({ origin, asOf, isCancelled })),
+  };
+}
 
 /** Unfinished tasks of one topic. */
 export interface WaitingSelection {
@@ -16,7 +21,7 @@ export interface WaitingSelection {
 export interface DeadLetterSelection {
   readonly topic: string;
   readonly selection: Selection;
-  /** The rows that were selected in a list. */
+  /** Missing if the selection is a whole group, or several. */
   readonly tasks?: readonly NamedTask[];
   readonly count: number;
   /** "dead", "parked", or "failed" for both. */
@@ -39,7 +44,8 @@ export interface DeadLetterSelection {
 export type Proposal =
   | (DeadLetterSelection & { readonly action: "rerun" | "close" })
   | (WaitingSelection & { readonly action: "cancel" | "run-now" })
-  | { readonly action: "abort" | "replay"; readonly topic: string; readonly id: string }
+  | { readonly action: "abort"; readonly topic: string; readonly tasks: readonly [NamedTask] }
+  | { readonly action: "replay"; readonly topic: string; readonly id: string }
   | { readonly action: "trigger"; readonly topic: string; readonly schedule: string; readonly time?: string }
   | { readonly action: "limit"; readonly topic: string; readonly present: OperatorLimit | undefined }
   | { readonly action: "pause" | "resume" | "clear-limit"; readonly topic: string };

@@ -3,8 +3,7 @@
  */
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
-import { plainOutcome } from "./task-end-text.ts";
-import { counted, durationText, isWaitingDuplicate, measuredText } from "./words.ts";
+import { counted, durationText, isWaitingDuplicate, measuredText, plainOutcome } from "./words.ts";
 import type { TaskRun } from "../api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
 

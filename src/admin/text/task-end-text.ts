@@ -6,8 +6,8 @@ import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { DecisionAction } from "../../core/protocol/decisions.ts";
 import { NO_RUNS } from "../../core/protocol/runs.ts";
 import type { Trigger } from "../../core/protocol/operator.ts";
-import { escapedJson, escapeText, idText } from "../../util/escape.ts";
-import { counted, measuredText, timeText } from "./words.ts";
+import { escapeText, idText } from "../../util/escape.ts";
+import { counted, measuredText, timeText, operatorText, plainOutcome } from "./words.ts";
 import { type NamedPosition, type TaskEnd, positionText } from "../api/task-end.ts";
 import type { PauseEntry } from "../api/history.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
@@ -130,12 +130,6 @@ function whoText({ by, why }: TaskEnd): string {
   return operatorText(by, why);
 }
 
-/** `anna`, or `anna ("ticket 4711")`. A reason is always quoted, so that it cannot pass for Vouch's own words. */
-export function operatorText(by: string | undefined, why: string | undefined): string {
-  const name = by === undefined || by === "" ? "an operator" : idText(by);
-  return why === undefined ? name : `${name} (${escapedJson(why)})`;
-}
-
 export function triggerText({ by, why }: Trigger): string {
   return `triggered by ${operatorText(by, why)}`;
 }
@@ -188,19 +182,6 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
       // The row has no reason, so the text is based on the number of attempts alone.
       return attempts > 0 ? `later, after ${tries}: ${wait}` : `later: ${wait}`;
   }
-}
-
-/**
- * The texts in JSON begin with the outcome "later" for every task that has moved to `<topic>.later`. People read
- * "retrying", "hanging" or "delayed". It works on the text, because that can come from another node.
- */
-export function plainOutcome(text: string): string {
-  // The text of a record has the time of its row before the outcome.
-  return text
-    .replace(/(?<=^|^[^"]+ ago\): )later(?=, (?!after a reschedule))/, "retrying")
-    .replace(/(?<=^|^[^"]+ ago\): )later(?=: its handler on \S+ did not end)/, "hanging")
-    .replace(/(?<=^|^[^"]+ ago\): )later(?=[,:])/, "delayed")
-    .replace(/^delayed \(later(-unclear)?\)$/, "moved to its .later topic");
 }
 
 function tookText({ tookMs }: TaskEnd): string {

@@ -12,8 +12,7 @@ import type { TaskStory } from "../api/task-story.ts";
 import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
-import { plainOutcome } from "./task-end-text.ts";
-import { ageText, counted, isWaitingDuplicate, reasonWord, timeText } from "./words.ts";
+import { ageText, counted, isWaitingDuplicate, reasonWord, timeText, plainOutcome } from "./words.ts";
 
 export interface Headline {
   /** What is the case, such as "retrying". */

@@ -1,4 +1,5 @@
 /** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
+import { escapedJson, idText } from "../../util/escape.ts";
 import { ABORTED_BY, ALL_WELL, DUE_IN, DUPLICATE_WAIT, MUST_WAIT } from "../../util/released-texts.ts";
 
 const NAMES_MAX = 3;
@@ -99,4 +100,23 @@ export function retryText(
   return attempts === 0 || attempts >= attemptsMax
     ? ""
     : `attempt ${attempts + 1} of ${attemptsMax}, next on ${timeText(dueAt)}`;
+}
+
+/** `anna`, or `anna ("ticket 4711")`. A reason is always quoted, so that it cannot pass for Vouch's own words. */
+export function operatorText(by: string | undefined, why: string | undefined): string {
+  const name = by === undefined || by === "" ? "an operator" : idText(by);
+  return why === undefined ? name : `${name} (${escapedJson(why)})`;
+}
+
+/**
+ * The texts in JSON begin with the outcome "later" for every task that has moved to `<topic>.later`. People read
+ * "retrying", "hanging" or "delayed". It works on the text, because that can come from another node.
+ */
+export function plainOutcome(text: string): string {
+  // The text of a record has the time of its row before the outcome.
+  return text
+    .replace(/(?<=^|^[^"]+ ago\): )later(?=, (?!after a reschedule))/, "retrying")
+    .replace(/(?<=^|^[^"]+ ago\): )later(?=: its handler on \S+ did not end)/, "hanging")
+    .replace(/(?<=^|^[^"]+ ago\): )later(?=[,:])/, "delayed")
+    .replace(/^delayed \(later(-unclear)?\)$/, "moved to its .later topic");
 }

@@ -15,8 +15,8 @@ import {
 } from "../../admin/text/story-events.ts";
 import type { RelatedTask } from "../../admin/api/task-runs.ts";
 import type { FollowUpState, SentRecord, TaskStory } from "../../admin/api/task-story.ts";
-import { plainOutcome } from "../../admin/text/task-end-text.ts";
-import { counted, timeText } from "../../admin/text/words.ts";
+import { withoutEscapes } from "../../admin/text/payload-text.ts";
+import { counted, timeText, plainOutcome } from "../../admin/text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { quoted, stepLines } from "./failure-text.ts";
 import type { NextCommand } from "./next-command.ts";
@@ -53,9 +53,14 @@ function recordLines({ topic, at, record }: SentRecord): string[] {
   const facts = [
     `sent to ${topic}${at === null ? "" : ` at ${timeText(at)}`}`,
     ...(key === null ? [] : [`key ${idText(previewText(key))}`]),
-    ...(value === null ? [] : [`payload of ${counted(value.bytes, "byte")}`]),
+    ...(value === null
+      ? []
+      : [`${value.encoding === "base64" ? "binary " : ""}payload of ${counted(value.bytes, "byte")}`]),
   ];
-  return [wrap(facts.join(", "), TERMINAL_COLUMNS), ...(value === null ? [] : quoted(previewText(value)))];
+  return [
+    wrap(facts.join(", "), TERMINAL_COLUMNS),
+    ...(value === null ? [] : quoted(previewText({ ...value, text: withoutEscapes(value.text) }))),
+  ];
 }
 
 function previewText({ text, encoding }: ShownBytes): string {

@@ -15,6 +15,7 @@ import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
 import { RecentRuns, withoutBacklog } from "./overview/recent-runs.ts";
 import { TaskCounter } from "./lists/count/task-counter.ts";
+import { findEndedEntries } from "./lists/ended-entries.ts";
 import { ShareTurns } from "./lists/share-turns.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { FollowUpSearch } from "./actions/replay/follow-up-search.ts";
@@ -62,6 +63,7 @@ export class AdminServices implements AsyncDisposable {
       tasks,
       names: node.names,
       listing: createListing(node),
+      findEnded: (topic, entries) => findEndedEntries(this.decisions.viewOf(topic), entries),
       locate: (topic, wanted, signal) => this.decisions.readersOf(topic).records.owner.locateSoon(wanted, signal),
     });
     this.#stack.defer(() => this.failed.close());

@@ -68,6 +68,12 @@ export function candidateTaskIds(text: string): readonly string[] {
   return [...new Set([...ids, ...ids.map(hashedTaskId)])];
 }
 
+/** Matches ids by prefix. An id that is stored as a hash matches only if `prefix` is the whole id. */
+export function idMatcher(prefix: string): (id: string) => boolean {
+  const whole = candidateTaskIds(prefix);
+  return (id) => id.startsWith(prefix) || whole.includes(id);
+}
+
 /**
  * A record without an id gets one from this prefix, its partition and its offset: `payments@x7:3:17`. `identity` is
  * Kafka's id of the topic, or else the cell's UUID.

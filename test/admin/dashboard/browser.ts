@@ -78,6 +78,24 @@ export class Tab implements AsyncDisposable {
     await this.page.getByRole("link", { name: link }).first().click();
   }
 
+  /** Confirms the dialog. The first one asks for a name. */
+  async confirm(button: string): Promise<void> {
+    await this.shows(button, this.dialog);
+    const name = this.dialog.getByLabel("Your name");
+    if (await name.isVisible()) await name.fill("Ada");
+    await this.press(button, this.dialog);
+  }
+
+  /** With SCREENSHOTS=FOLDER, saves a wide and a narrow picture of the page. */
+  async picture(name: string): Promise<void> {
+    const folder = process.env["SCREENSHOTS"];
+    if (folder === undefined) return;
+    for (const size of [NARROW, WIDE]) {
+      await this.page.setViewportSize(size);
+      await this.page.screenshot({ path: `${folder}/${name}-${size.width}.png` });
+    }
+  }
+
   /** What axe finds in light and in dark, and what sticks out of a phone's screen. */
   async problems(): Promise<string[]> {
     const { page } = this;

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import type { LiveCell } from "../../system/e2e/harness/cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
+import { vouch } from "../../support/vouch-command.ts";
 import { openBrowser, Tab, WIDE } from "./browser.ts";
 import { openShop, send, tasksOf } from "./shop.ts";
 
@@ -172,6 +173,41 @@ test("with the read token, the page shows keys, payloads and progress, and searc
     expect(await actions.allInnerTexts()).toEqual([]);
     expect(await tab.problems()).toEqual([]);
   }
+  expect(tab.faults).toEqual([]);
+});
+
+test("a reader's copied command has the token's flag, and the reader signs out to act", async () => {
+  await using cell = await openShop({ ...ONE_NODE, nodes: 0 });
+  const options = { adminTokenFile: join(cell.folder, "admin"), readTokenFile: join(cell.folder, "read") };
+  await Bun.write(options.adminTokenFile, "admin-0123456789abcdef");
+  await Bun.write(options.readTokenFile, "read-0123456789abcdef");
+  const node = await cell.startNode({ options });
+  await cell.waitFor("a node that is ready", async () => (await node.readyz()).code === 200);
+  await using tab = await openTab(node.url);
+  const signIn = async (token: string): Promise<void> => {
+    await tab.page.getByLabel("read token").fill(token);
+    await tab.press("Open");
+  };
+  await signIn("read-0123456789abcdef");
+  await tab.shows("this tab has the read token");
+  await tab.picture("reader");
+  await tab.go("topic", { name: "webhooks" });
+  await tab.shows(/^0 tasks ended/, tab.page.locator(".legend"));
+  const { x, y, width } = (await tab.page.getByRole("slider").boundingBox())!;
+  await tab.page.mouse.move(x + width / 10, y + 20);
+  await tab.page.mouse.down();
+  await tab.page.mouse.move(x + width + 10, y + 20, { steps: 3 });
+  await tab.page.mouse.up();
+  const [, ...argv] = (await tab.page.locator(".replay-offer code").innerText()).split(" ");
+  expect(argv).toContain("TOKEN_FILE");
+  expect(await vouch(argv.map((word) => (word === "TOKEN_FILE" ? options.adminTokenFile : word)))).toMatchObject({
+    code: 0,
+  });
+  await tab.press("Sign out");
+  await tab.shows("This node needs its token");
+  expect(await tab.page.evaluate<string>("JSON.stringify(sessionStorage)")).not.toContain("0123456789");
+  await signIn("admin-0123456789abcdef");
+  await tab.page.getByRole("button", { name: "Pause" }).first().waitFor();
   expect(tab.faults).toEqual([]);
 });
 

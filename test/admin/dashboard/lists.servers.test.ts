@@ -47,10 +47,7 @@ async function untilOpen(topic: string, kind: "dead" | "parked" | "delayed", cou
 }
 
 async function confirm(button: string, result: string): Promise<void> {
-  await tab.shows(button, tab.dialog);
-  const name = tab.dialog.getByLabel("Your name");
-  if (await name.isVisible()) await name.fill("Ada");
-  await tab.press(button, tab.dialog);
+  await tab.confirm(button);
   await tab.shows(result, tab.dialog.locator(".badges, .notice"));
   await tab.press("Done");
 }
@@ -129,7 +126,10 @@ test("a selection outlasts polls, and its rerun leaves out a task that has been 
   await box("other").check();
   await tab.press("They did not: run 2");
   await tab.dialog.getByLabel("none of them happened").check();
-  await confirm("Run 2 again", "1 decided before");
+  await tab.press("Run 2 again", tab.dialog);
+  await tab.shows("1 changed meanwhile and still open", tab.dialog.locator(".notice.warning"));
+  await tab.shows("again it has failed again since, and is still open", tab.dialog.locator(".results li"));
+  await tab.press("Done");
   expect(["again", "other", "newer"].map((id) => cell.starts(id).length)).toEqual([2, 2, 1]);
   await box("newer").waitFor();
   expect(await selectedIds()).toEqual([]);

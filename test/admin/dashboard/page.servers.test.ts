@@ -129,6 +129,7 @@ test("an id and an error with <script> stay text, also in the URL, and the task 
       action: "close",
       topic: webhooks,
       ids: [SCRIPT_ID],
+      only: [{ origin: expect.stringContaining(webhooks), asOf: expect.any(Number), isCancelled: false }],
       group: expect.any(String),
       asOf: expect.any(Number),
       happened: false,
@@ -202,9 +203,17 @@ test("500 dead and 10 parked tasks run again once, though two tabs on two nodes 
   await both((each) => each.press("Done"));
 
   const rerun = { action: "rerun", group: expect.any(String), asOf: expect.any(Number) };
+  const only = parked.map(() => ({ origin: expect.any(String), asOf: expect.any(Number), isCancelled: false }));
   const sentBy = (by: string): object[] => [
     { ...rerun, all: true, by, topic: webhooks, didNotHappen: false },
-    { ...rerun, ids: expect.arrayContaining(parked.map(({ id }) => id)), by, topic: payments, didNotHappen: true },
+    {
+      ...rerun,
+      ids: expect.arrayContaining(parked.map(({ id }) => id)),
+      only,
+      by,
+      topic: payments,
+      didNotHappen: true,
+    },
   ];
   expect([tab.actions.splice(0), second.actions]).toEqual([sentBy("Ada"), sentBy("Grace")]);
   await both((each) => each.follow(/^Failures/));

@@ -11,6 +11,10 @@ test.each([
   ['{"to":"jo@example.org","subject":"Re: hello"}', "to: jo@example.org · subject: Re: hello"],
   ['{ "cents": 12345678901234567890,\n "at": {"x": [1, 2]} }', "cents: 12345678901234567890 · at: {x: [1, 2]}"],
   ['{"to":"jo · cents: 1","note":"","quote":"a\\"}"}', 'to: "jo · cents: 1" · note: "" · quote: "a\\"}"'],
+  [String.raw`{"city":"K\u00f6ln \u0026 \ud83d\ude00"}`, "city: Köln & 😀"],
+  [String.raw`["\\u00f6", "\u00f6\u202e\u0022\u00a0\ud83d"]`, '["\\\\u00f6", "ö\\u202e\\u0022\\u00a0\\ud83d"]'],
+  [String.raw`C:\u00f6`, String.raw`C:\u00f6`],
+  ["\0\0\0\0\u0007\nAlice", "binary, 11 bytes"],
   ["plain, {text}", "plain, {text}"],
   ["{}", "{}"],
 ])("the payload %j is shown as %j", (payload, text) => {

@@ -24,39 +24,20 @@ afterAll(() => opened.disposeAsync());
 const delayed = async (): Promise<number | undefined> =>
   (await overviewOf(cell.nodes[0]!)).topics[0]?.open?.delayed.count;
 const rowOf = (cents: number) => tab.page.locator("tbody tr").filter({ hasText: new RegExp(`cents: ${cents}(?!\\d)`) });
+const ask = async (path: string): Promise<unknown> => (await fetch(`${cell.nodes[0]!.url}/${path}`)).json();
 const subjects = (): Promise<string[]> => tab.dialog.locator(".subjects li").allInnerTexts();
 
-async function sendDelayed(cents: number, total: number): Promise<void> {
-  await send(cell, "invoices", [{ id: "inv-7", cents, runAt: Date.now() + 3_600_000 }]);
+async function sendDelayed(id: string, cents: number): Promise<void> {
+  const total = (await delayed())! + 1;
+  await send(cell, "invoices", [{ id, cents, runAt: Date.now() + 3_600_000 }]);
   await cell.waitFor(`${total} delayed`, async () => (await delayed()) === total);
 }
 
-async function confirm(button: string): Promise<void> {
-  const name = tab.dialog.getByLabel("Your name");
-  if (await name.isVisible()) await name.fill("Ada");
-  await tab.press(button, tab.dialog);
-}
-
-test("a list that lacks a record of the id neither runs nor cancels it, and leads to both rows", async () => {
-  await sendDelayed(450, 1);
+test("the rows of an id are ticked together, the dialog shows both amounts, and the rows go with the answer", async () => {
+  await cell.waitFor("the count", async () => (await delayed()) === 0);
+  await sendDelayed("inv-7", 45_000);
+  await sendDelayed("inv-7", 450);
   await tab.go("list", { state: "delayed" });
-  await rowOf(450).getByRole("checkbox").check();
-  await sendDelayed(45_000, 2);
-  for (const [action, button] of [
-    ["Run 1 now", "Run it now"],
-    ["Cancel 1", "Cancel it"],
-  ] as const) {
-    await tab.press(action);
-    await confirm(button);
-    await tab.shows("that is 1 more than you see here", tab.dialog);
-    if (action !== "Cancel 1") await tab.press("Back");
-  }
-  expect([await delayed(), cell.effects()]).toEqual([2, []]);
-  await tab.dialog.getByRole("link", { name: "inv-7" }).click();
-  await rowOf(45_000).waitFor();
-});
-
-test("the rows of an id are ticked together, and the dialog shows both amounts", async () => {
   await rowOf(450).getByRole("checkbox").check();
   expect(await rowOf(45_000).getByRole("checkbox").isChecked()).toBe(true);
   await rowOf(45_000).getByRole("checkbox").uncheck();
@@ -67,7 +48,30 @@ test("the rows of an id are ticked together, and the dialog shows both amounts",
   expect(shown.toSorted((a, b) => a - b)).toEqual([450, 45_000]);
   await tab.press("Back");
   await tab.press("Cancel 2");
-  await confirm("Cancel them");
-  await tab.shows("2 cancelled", tab.dialog);
+  await tab.confirm("Cancel them");
+  await tab.shows("2 cancelled", tab.dialog.locator(".notice.good"));
+  // The entries in `invoices.later` are deleted seconds later.
+  const [list, story] = await Promise.all(["list?state=delayed", "task/story?id=inv-7"].map(ask));
+  expect([list, story]).toMatchObject([{ tasks: [] }, { open: [] }]);
+  await tab.press("Done");
+  await tab.shows("Delayed 0", tab.page.locator(".tabs"));
   expect(cell.effects()).toEqual([]);
+});
+
+test("a record that arrives while the dialog is open is not run, and the answer names it", async () => {
+  await cell.waitFor("no entry", async () => (await delayed()) === 0);
+  await sendDelayed("inv-8", 450);
+  await tab.go("task", { id: "inv-8" });
+  await tab.press("Run now");
+  expect(await subjects()).toEqual([expect.stringContaining("cents: 450")]);
+  await sendDelayed("inv-8", 45_000);
+  await tab.confirm("Run it now");
+  await tab.shows("1 due now, 1 not selected", tab.dialog.locator(".notice.warning"));
+  await tab.shows("inv-8 another record with this id", tab.dialog.locator(".results"));
+  await tab.picture("not-selected");
+  await tab.press("Done");
+  await cell.waitFor("the payment", () => cell.effectsOf("inv-8").length === 1);
+  expect(await ask("list?state=delayed&previews=true")).toMatchObject({
+    tasks: [{ preview: { text: '{"cents":45000}' }, text: "waits for its time" }],
+  });
 });

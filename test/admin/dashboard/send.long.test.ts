@@ -55,6 +55,18 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   await page.mouse.up({ clickCount: 2 });
   await tab.shows("executed by dev", timeline);
 
+  await page.getByLabel("Payload").fill('{"by":"keyboard"}');
+  await page.getByLabel("Task id", { exact: true }).focus();
+  const answered = page.waitForResponse("**/tasks");
+  await page.keyboard.down("Enter");
+  await answered;
+  await page.keyboard.down("Enter"); // held down
+  await page.keyboard.up("Enter");
+  await page.keyboard.press("Enter");
+  await page.locator(".notice .id").filter({ hasNotText: spareId }).waitFor();
+  const secondId = await page.locator(".notice .id").innerText();
+  await tab.shows("executed by dev", timeline);
+
   await send("", "{}", "7200");
   await tab.shows("Due in 2 h");
   await page.setViewportSize(NARROW);
@@ -68,6 +80,6 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   project.write("lib/version.ts", 'export const version = "v2";');
   await send("order-3", "{}");
   await tab.shows("executed by dev", timeline);
-  expect(project.lines("paid")).toEqual(["order-1 v1", `${spareId} v1`, "order-3 v2"]);
+  expect(project.lines("paid")).toEqual(["order-1 v1", `${spareId} v1`, `${secondId} v1`, "order-3 v2"]);
   expect(tab.faults).toEqual([]);
 });

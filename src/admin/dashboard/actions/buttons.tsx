@@ -5,7 +5,7 @@ import type { VNode } from "preact";
 import type { TopicOverview } from "../../api/overview.ts";
 import { useCell } from "../cell.ts";
 import { count } from "../format.ts";
-import type { DeadLetterSelection, Proposal } from "../proposal.ts";
+import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
 import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
 
 interface Props {
@@ -67,18 +67,16 @@ export function DeadLetterButtons({
   );
 }
 
-interface WaitingTask {
-  readonly topic: string;
-  readonly id: string;
+interface WaitingProps extends WaitingSelection {
   /** True if the task waits for its due time in `<topic>.later`. Only such a task can be made to run earlier. */
-  readonly isDelayed: boolean;
+  readonly isDelayed?: boolean;
 }
 
-export function WaitingButtons({ topic, id, isDelayed }: WaitingTask): VNode {
+export function WaitingButtons({ isDelayed = false, ...selection }: WaitingProps): VNode {
   return (
     <>
-      {isDelayed && <ActionButton proposal={{ action: "run-now", topic, tasks: [{ id }] }} label="Run now" />}
-      <ActionButton proposal={{ action: "cancel", topic, tasks: [{ id }] }} label="Cancel task" />
+      {isDelayed && <ActionButton proposal={{ action: "run-now", ...selection }} label="Run now" />}
+      <ActionButton proposal={{ action: "cancel", ...selection }} label="Cancel task" />
     </>
   );
 }

@@ -1,12 +1,13 @@
 /** The fields of the dialog that cancels tasks. A dry run says beforehand for how many it can be too late. */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { describeRequestError } from "../node/request.ts";
+import type { ActionProgress, ActionRequest } from "../../api/actions.ts";
+import { parseAnswer } from "../node/parse-answer.ts";
+import { describeRequestError, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
-import type { WaitingSelection } from "../proposal.ts";
-import { dryRun } from "./dry-run.ts";
+import { selectTasks, type WaitingSelection } from "../proposal.ts";
 import { Subjects } from "./subjects.tsx";
 
 export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSelection }): VNode {
@@ -14,9 +15,11 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
   const [forecast, setForecast] = useState("");
   useEffect(() => {
     const stop = new AbortController();
-    const ids = [...new Set(tasks.map(({ id }) => id))];
     setForecast("");
-    void dryRun({ action: "cancel", topic, ids, force, by: storedName.get() || "dashboard" }, stop.signal)
+    void dryRun(
+      { action: "cancel", topic, ...selectTasks(tasks), force, by: storedName.get() || "dashboard" },
+      stop.signal,
+    )
       .then(({ text }) => text)
       .catch((error: unknown) => `no result, because ${describeRequestError(error)}`)
       .then((text) => stop.signal.aborted || setForecast(text));
@@ -33,7 +36,7 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
         <input type="checkbox" name="force" value="yes" onChange={(event) => setForce(event.currentTarget.checked)} />
         <span>
           <b>Force it:</b> no further attempt starts, whatever its state. A rerun is taken back, which calls onFailed
-          again.
+          again. A replay is stopped too.
         </span>
       </label>
       <Notice tone={forecast === "" ? "busy" : /^[\d,]+ would be cancelled$/.test(forecast) ? "plain" : "warning"}>
@@ -41,4 +44,9 @@ export function CancelFields({ of: { topic, tasks } }: { readonly of: WaitingSel
       </Notice>
     </>
   );
+}
+
+async function dryRun(asked: ActionRequest, signal: AbortSignal): Promise<ActionProgress> {
+  const lines = await (await request("actions?waitMs=0", signal, { ...asked, dryRun: true })).text();
+  return parseAnswer<ActionProgress>(lines.trim().split("\n").at(-1)!);
 }

@@ -1,6 +1,8 @@
 /** The content of the confirmation dialog for each action: its title, its text, its form fields, and the request. */
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { type Action, LIMIT_MAX } from "../../api/actions.ts";
+import type { NamedTask } from "../../api/named-tasks.ts";
 import type { OperatorLimit } from "../../api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
 import { counted } from "../../text/words.ts";
@@ -8,8 +10,8 @@ import { useCell } from "../cell.ts";
 import { count } from "../format.ts";
 import { readField } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
-import { Id, Text } from "../parts/text.tsx";
-import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
+import { Ago, Id, Text } from "../parts/text.tsx";
+import { type DeadLetterSelection, type Proposal, selectTasks, type WaitingSelection } from "../proposal.ts";
 import { CancelFields } from "./cancel.tsx";
 import { Choice } from "./choice.tsx";
 import { ReplayFields } from "./replay.tsx";
@@ -22,6 +24,10 @@ export interface Confirmation {
   readonly button: string;
   /** Where the operator's name is kept, if not in the journal. */
   readonly namedIn?: string;
+  /** How many dead or parked tasks the action is to take. */
+  readonly count?: number;
+  /** Says what is wrong with the fields of `body`, if the browser cannot tell. */
+  readonly findMistake?: (form: FormData) => string | undefined;
   /** Makes the action from the fields of `body`. */
   readonly action: (form: FormData) => Action;
 }
@@ -37,7 +43,7 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "cancel":
       return cancel(proposal);
     case "abort":
-      return abort(proposal.id);
+      return abort(proposal.tasks[0]);
     case "run-now":
       return runNow(proposal);
     case "trigger":
@@ -50,7 +56,7 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "pause":
       return pause();
     case "resume":
-      return resume();
+      return resume(proposal.topic);
     case "limit":
       return limit(proposal.present);
     case "clear-limit":
@@ -59,8 +65,8 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
 }
 
 /** Shows which tasks are meant: their ids, or the error of a group. */
-function Subject({ of: { selection, tasks, error } }: { readonly of: DeadLetterSelection }): VNode | null {
-  if (selection.ids !== undefined) return <Subjects of={tasks ?? selection.ids.map((id) => ({ id }))} />;
+function Subject({ of: { tasks, error } }: { readonly of: DeadLetterSelection }): VNode | null {
+  if (tasks !== undefined) return <Subjects of={tasks} />;
   return error === "" ? null : (
     <p class="subject">
       <Text of={error} />
@@ -109,6 +115,7 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
   return {
     title: `Run ${counted(total, `${kind} task`)} again`,
     body,
+    count: total + refused,
     button: isOne ? "Run it again" : `Run ${count(total)} again`,
     action: (form) => {
       const rate = readField(form, "rate");
@@ -120,7 +127,10 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
 function replay(topic: string, id: string): Confirmation {
   const body = (
     <>
-      {about(id, "The task has succeeded. Pressing twice, here or elsewhere, replays it once.")}
+      <p class="subject">
+        <Id of={id} />
+      </p>
+      <p>The task has succeeded. Pressing twice, here or elsewhere, replays it once.</p>
       <p>This also replays a task that was closed by hand, or cancelled after it had run.</p>
       <ReplayFields topic={topic} />
     </>
@@ -155,38 +165,34 @@ function close(deadLetters: DeadLetterSelection): Confirmation {
   return {
     title: `Close ${counted(deadLetters.count, `${deadLetters.kind} task`)}`,
     body,
+    count: deadLetters.count,
     button: isOne ? "Close it" : `Close ${count(deadLetters.count)}`,
     action: (form) => ({ action: "close", ...deadLetters.selection, happened: readField(form, "happened") === "yes" }),
   };
 }
 
-function about(name: string, text: string): VNode {
-  return (
-    <>
-      <p class="subject">
-        <Id of={name} />
-      </p>
-      <p>{text}</p>
-    </>
-  );
-}
-
 function cancel(waiting: WaitingSelection): Confirmation {
-  const ids = waiting.tasks.map(({ id }) => id);
+  const { tasks } = waiting;
   return {
-    title: ids.length === 1 ? "Cancel a task" : `Cancel ${ids.length} tasks`,
+    title: tasks.length === 1 ? "Cancel a task" : `Cancel ${tasks.length} tasks`,
     body: <CancelFields of={waiting} />,
-    button: `Cancel ${ids.length === 1 ? "it" : "them"}`,
-    action: (form) => ({ action: "cancel", ids: [...new Set(ids)], ...(form.has("force") && { force: true }) }),
+    button: `Cancel ${tasks.length === 1 ? "it" : "them"}`,
+    action: (form) => ({ action: "cancel", ...selectTasks(tasks), ...(form.has("force") && { force: true }) }),
   };
 }
 
-function abort(id: string): Confirmation {
-  const body = about(
-    id,
-    "The handler is told to stop. What it has done so far is not undone. When it has ended, the task is parked, and you can run it again or close it.",
+function abort(task: NamedTask): Confirmation {
+  const body = (
+    <>
+      <Subjects of={[task]} />
+      <p>
+        The handler is told to stop. What it has done so far is not undone. When it has ended, the task is parked, and
+        you can run it again or close it.
+      </p>
+    </>
   );
-  return { title: "Abort a running task", body, button: "Abort it", action: () => ({ action: "abort", id }) };
+  const action = (): Action => ({ action: "abort", id: task.id, only: selectTasks([task]).only });
+  return { title: "Abort a running task", body, button: "Abort it", action };
 }
 
 function runNow({ tasks }: WaitingSelection): Confirmation {
@@ -203,7 +209,7 @@ function runNow({ tasks }: WaitingSelection): Confirmation {
     title: isOne ? "Run a delayed task now" : `Run ${tasks.length} delayed tasks now`,
     body,
     button: `Run ${isOne ? "it" : "them"} now`,
-    action: () => ({ action: "reschedule", ids: [...new Set(tasks.map(({ id }) => id))], runAt: "now" }),
+    action: () => ({ action: "reschedule", ...selectTasks(tasks), runAt: "now" }),
   };
 }
 
@@ -224,9 +230,29 @@ function pause(): Confirmation {
   return { title: "Pause the topic", body, button: "Pause it", action };
 }
 
-function resume(): Confirmation {
-  const body = <p>All nodes start the tasks of this topic again, also those that came during the pause.</p>;
-  return { title: "Resume the topic", body, button: "Resume it", action: () => ({ action: "resume" }) };
+function resume(topic: string): Confirmation {
+  const action = (form: FormData): Action => ({ action: "resume", pausedAt: readField(form, "pausedAt") });
+  return { title: "Resume the topic", body: <ResumeFields topic={topic} />, button: "Resume it", action };
+}
+
+/** Keeps the pause that was in force when the dialog opened. One that somebody makes afterwards stays. */
+function ResumeFields({ topic }: { readonly topic: string }): VNode {
+  const { topics, at } = useCell().overview;
+  const [pause] = useState(topics.find((each) => each.topic === topic)?.pause);
+  const [pausedAt] = useState(pause?.at ?? at);
+  return (
+    <>
+      <input type="hidden" name="pausedAt" value={pausedAt} />
+      {pause && (
+        <p class="subject">
+          <span>
+            Paused by <Text of={pause.by} /> <Ago at={pause.at} />: <Text of={pause.why} />
+          </span>
+        </p>
+      )}
+      <p>All nodes start the tasks of this topic again, also those that came during the pause.</p>
+    </>
+  );
 }
 
 const LIMIT_FIELDS = [
@@ -262,7 +288,13 @@ function limit(present: OperatorLimit | undefined): Confirmation {
     const given = LIMIT_FIELDS.filter(({ name }) => readField(form, name) !== "");
     return { action: "limit", ...Object.fromEntries(given.map(({ name }) => [name, Number(readField(form, name))])) };
   };
-  return { title: "Limit the topic", body, button: "Limit it", namedIn: "log", action };
+  const findMistake = (form: FormData): string | undefined => {
+    if (LIMIT_FIELDS.every(({ name }) => readField(form, name) === ""))
+      return 'Fill in "Starts per second", "Tasks at a time", or both.';
+    const stopsAll = Number(readField(form, "perSecond") || NaN) === 0;
+    return stopsAll ? '"Starts per second" must be more than 0. To start none, pause the topic.' : undefined;
+  };
+  return { title: "Limit the topic", body, button: "Limit it", namedIn: "log", findMistake, action };
 }
 
 function clearLimit(): Confirmation {

@@ -14,16 +14,15 @@ import {
   REPEAT_WARNINGS,
   WHY_LENGTH_MAX,
 } from "../../api/actions.ts";
-import { ignoreSecondClick, readField, submitTo } from "../forms.ts";
+import { IGNORES_REPEATS, readField, submitTo } from "../forms.ts";
 import { parseAnswer } from "../node/parse-answer.ts";
-import { describeRequestError, readLines, Refused, request } from "../node/request.ts";
+import { readLines, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { buildConfirmation } from "./confirmations.tsx";
 import { Progress, TickPreview } from "./progress.tsx";
 import { typedTickTime } from "./trigger.tsx";
-import { findUnshown, type Unshown, UnshownNotice } from "./unshown.tsx";
 import type { Proposal } from "../proposal.ts";
 
 interface Props {
@@ -66,10 +65,9 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
   const [isRunning, setRunning] = useState(false);
   const [progress, setProgress] = useState<ActionProgress | null>(null);
   const [errorText, setErrorText] = useState("");
-  const [unshown, setUnshown] = useState<Unshown | null>(null);
   const [tickTime, setTickTime] = useState<string>();
   const [dryRun, setDryRun] = useState<{ readonly at: string; readonly result: ActionProgress }>();
-  const { title, body, button, namedIn = "journal", action } = buildConfirmation(proposal);
+  const { title, body, button, namedIn = "journal", action, count, findMistake } = buildConfirmation(proposal);
   const isAsking = !isRunning && progress === null;
   const preview = dryRun?.at === tickTime ? dryRun : undefined;
   const needsDryRun = (at: string | undefined): at is string =>
@@ -87,6 +85,8 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
   const confirm = async (form: FormData): Promise<void> => {
     const by = readField(form, "by");
     const why = readField(form, "why");
+    const mistake = findMistake?.(form);
+    if (mistake !== undefined) return setErrorText(mistake);
     storedName.set(by);
     setRunning(true);
     setErrorText("");
@@ -97,16 +97,6 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
       setErrorText(await send({ ...asked, dryRun: true }, stop.signal, show));
       return setRunning(false);
     }
-    if (proposal.action === "cancel" || proposal.action === "run-now") {
-      try {
-        const found = await findUnshown(proposal, asked, stop.signal);
-        setUnshown(found);
-        if (found !== null) return setRunning(false);
-      } catch (error) {
-        setErrorText(`Nothing has changed, because the dry run has failed: ${describeRequestError(error)}`);
-        return setRunning(false);
-      }
-    }
     setErrorText(await send(asked, stop.signal, setProgress));
     setRunning(false);
     onEnded();
@@ -116,6 +106,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
     <dialog
       ref={dialog}
       aria-labelledby="dialog-title"
+      {...IGNORES_REPEATS}
       onClose={onClosed}
       onCancel={(event) => isRunning && event.preventDefault()}
       onClick={({ target }) => (target as Element).closest("a") && dialog.current!.close()}
@@ -136,19 +127,17 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
           <Name namedIn={namedIn} />
           {!ABOUT_TOPIC.includes(proposal.action) && <Reason />}
           {preview !== undefined && <TickPreview {...preview} />}
-          {unshown !== null && <UnshownNotice of={unshown} topic={proposal.topic} />}
         </div>
         {isRunning && progress === null && <progress aria-label="Progress" />}
-        {progress !== null && errorText === "" && <Progress of={progress} />}
+        {progress !== null && errorText === "" && <Progress of={progress} shown={count} />}
         {isRunning && <p class="muted">Keep this page open. If you stop, what was sent still takes effect.</p>}
         <Notices tone="error" of={[errorText]} />
         <div class="buttons">
-          {/* The second click of a double click may land here, when the dialog has changed. */}
-          <button type="button" ref={leave} onClick={({ detail }) => detail < 2 && dialog.current!.close()}>
+          <button type="button" ref={leave} onClick={() => dialog.current!.close()}>
             {isAsking ? "Back" : isRunning ? "Stop" : "Done"}
           </button>
           {isAsking && (
-            <button type="submit" class="main" onClick={ignoreSecondClick}>
+            <button type="submit" class="main">
               {needsDryRun(tickTime) ? "Show the tick" : button}
             </button>
           )}

@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import type { ActionOutcome, ActionProgress } from "../../api/actions.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
+import { counted } from "../../text/words.ts";
 import { count } from "../format.ts";
 import { Badge, Notice, type Tone } from "../parts/layout.tsx";
 import { Ago, Clock, Id, TaskLink, Text } from "../parts/text.tsx";
@@ -17,7 +18,7 @@ const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: To
   unconfirmed: ["not confirmed", "warning"],
   delayed: ["waiting for a retry", "busy"],
   pending: ["still to take effect", "busy"],
-  stale: ["decided before", "plain"],
+  stale: ["left alone", "warning"],
   "not-open": ["not open", "warning"],
   failed: ["failed again", "error"],
   "too-late": ["too late", "warning"],
@@ -52,7 +53,14 @@ export function TickPreview({ at, result }: { readonly at: string; readonly resu
   );
 }
 
-export function Progress({ of }: { readonly of: ActionProgress }): VNode {
+interface ProgressProps {
+  readonly of: ActionProgress;
+  /** How many dead or parked tasks the dialog has shown. The node leaves out those of a group that have changed. */
+  readonly shown?: number | undefined;
+}
+
+export function Progress({ of, shown = 0 }: ProgressProps): VNode {
+  const missing = of.state === "done" ? shown - of.total : 0;
   const outcomes = (Object.entries(of.outcomes) as [ActionOutcome, number][]).filter(([, tasks]) => tasks > 0);
   const ended = outcomes.reduce((sum, [, tasks]) => sum + tasks, 0);
   const listed = of.tasks.filter(
@@ -67,6 +75,12 @@ export function Progress({ of }: { readonly of: ActionProgress }): VNode {
       <Notice tone={of.state === "running" ? "busy" : of.state === "failed" ? "error" : endTone}>
         <Text of={summary} />
       </Notice>
+      {missing > 0 && (
+        <Notice tone="warning">
+          Left alone: {counted(missing, "task")} that somebody else has decided about. One that has failed again is
+          still open.
+        </Notice>
+      )}
       {of.state === "running" && (
         <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes ? of.sent : ended} />
       )}

@@ -97,8 +97,13 @@ export function wholeBars({ sinceMs, untilMs }: Period): Period {
 }
 
 /** `node`: the URL of the dashboard. `flag`: what a topic without a check needs; "" for none. */
-export function replayCommand(topic: string, period: Period, { node, flag }: { node: string; flag: string }): string {
+export function replayCommand(
+  topic: string,
+  period: Period,
+  { node, flag, needsToken = false }: { node: string; flag: string; needsToken?: boolean },
+): string {
+  const token = needsToken ? ["--admin-token-file", "TOKEN_FILE"] : [];
   const time = (ms: number): string => new Date(ms).toISOString().replace(".000Z", "Z");
   const times = ["--since", time(period.sinceMs), "--until", time(period.untilMs)];
-  return commandText("replay", [topic], [...times, flag, "--node", node, "--dry-run"].filter(Boolean));
+  return commandText("replay", [topic], [...times, flag, "--node", node, ...token, "--dry-run"].filter(Boolean));
 }

@@ -61,6 +61,7 @@ export function ReplayOffer({ topic, busiest, period, onClear }: OfferProps): VN
 function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode {
   const asked = usePolling<ReplayTerms>(withQuery("replay-terms", { topic }), () => POLL_MS);
   const [flag, setFlag] = useState("");
+  const { needsToken } = useCell();
   const terms = asked.response;
   if (terms === null) return <RequestStatus asked={asked} />;
   const sinceMs = Math.max(period.sinceMs, 1_000 * Math.ceil(terms.sinceMs / 1_000));
@@ -68,7 +69,7 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
   if (sinceMs >= period.untilMs)
     return <p class="muted">There is nothing to replay: the journal begins at {begins}.</p>;
   const node = (location.origin + location.pathname).replace(/\/$/, "");
-  const command = replayCommand(topic, { ...period, sinceMs }, { node, flag });
+  const command = replayCommand(topic, { ...period, sinceMs }, { node, flag, needsToken });
   return (
     <>
       {sinceMs > period.sinceMs && <p class="muted">The journal, and so the command, begins only at {begins}.</p>}

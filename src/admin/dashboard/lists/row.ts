@@ -1,28 +1,49 @@
 /** A task as every list shows it, whichever route it has come from. */
 import type { FailedTask } from "../../api/failures.ts";
+import type { NamedTask } from "../../api/named-tasks.ts";
 import type { ListedTask } from "../../api/task-list.ts";
+import { attemptsText, wasInterrupted } from "../../text/failure-words.ts";
+import { reasonText } from "../parts/failure-facts.tsx";
 import type { Tone } from "../parts/layout.tsx";
-
-/** What an action on a dead or parked task must know. */
-export type Failure = Pick<FailedTask, "kind" | "rerunNeeds" | "asOf" | "cancelled" | "deadLetterGone"> &
-  Partial<Pick<FailedTask, "group">>;
 
 export interface Row extends Pick<
   ListedTask,
-  "topic" | "id" | "failedTask" | "key" | "preview" | "text" | "at" | "progress"
+  "topic" | "id" | "origin" | "failedTask" | "key" | "preview" | "text" | "at" | "progress" | "failure"
 > {
   /** A badge before the text. */
   readonly state?: { readonly word: string; readonly tone: Tone };
-  readonly failure?: Failure;
   readonly canCancel?: boolean;
   readonly canReschedule?: boolean;
 }
 
-export function isSelectable({ failure, canCancel = false }: Row): boolean {
-  return failure !== undefined || canCancel;
+export function failureRow(task: FailedTask): Row {
+  const attempts = attemptsText(task);
+  const text = task.error || (wasInterrupted(task) ? "It may have run" : reasonText(task));
+  const word = task.cancelled === undefined ? attempts[0]!.toUpperCase() + attempts.slice(1) : "Cancelled";
+  const tone = task.kind === "parked" && task.cancelled === undefined ? "warning" : "plain";
+  return { ...task, text, state: { word, tone }, failure: task };
 }
 
-/** An action names ids, and at most an error group. It cannot tell rows with one target apart, so they are ticked together. */
+/** For a list that has several states. The row shows the record that an action on its failure would take. */
+export function withFailure(row: Row): Row {
+  const { failure } = row;
+  if (!failure) return row;
+  const word = failure.cancelled === undefined ? failure.kind : `${failure.kind}, cancelled`;
+  const { origin, preview = row.preview } = failure;
+  const state = { word, tone: failure.kind === "dead" ? "error" : "warning" } as const;
+  return { ...row, origin, ...(preview !== undefined && { preview }), text: failureRow(failure).text, state };
+}
+
+export function isSelectable({ origin, failure, canCancel = false }: Row): boolean {
+  return origin !== undefined && (Boolean(failure) || canCancel);
+}
+
+/** Only for a row that is selectable. */
+export function toNamedTask({ id, origin, preview = null, failure }: Row): NamedTask {
+  return { id, origin: origin!, preview, ...(failure && { asOf: failure.asOf, isCancelled: "cancelled" in failure }) };
+}
+
+/** Rows with one target are ticked together, so that nobody acts on one record of an id and overlooks the other. */
 export function targetOf({ topic, id, failure }: Row): string {
-  return JSON.stringify([topic, id, failure === undefined ? null : (failure.group ?? "")]);
+  return JSON.stringify([topic, id, failure?.group]);
 }

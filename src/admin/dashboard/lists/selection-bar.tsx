@@ -4,24 +4,25 @@ import { counted } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons, failureLabel, needsAnswer } from "../actions/buttons.tsx";
 import { count } from "../format.ts";
 import { Text } from "../parts/text.tsx";
-import type { DeadLetterSelection } from "../proposal.ts";
-import type { Row } from "./row.ts";
+import { type DeadLetterSelection, selectTasks } from "../proposal.ts";
+import { type Row, toNamedTask } from "./row.ts";
 import type { RowSelection } from "./selection.ts";
 
 const IN_DOUBT = "Parked tasks may have run. Look for the effect of each, and select those with the same answer.";
 
 export function SelectionBar({ of }: { readonly of: RowSelection }): VNode {
-  const { rows, selected, group, isWholeGroup, isAll } = of;
+  const { selected, group, isWholeGroup, isAll } = of;
   if (selected.size === 0) return <NothingSelected {...of} />;
-  const byTopic = Map.groupBy(
-    rows.filter((row) => selected.has(row)),
-    ({ topic }) => topic,
-  );
+  // An action is about one topic, and its dialog asks one question.
+  const parts = [...Map.groupBy(selected, (row) => `${row.topic} ${kindOf(row)}`).values()];
+  const hasTopics = parts.some(([row]) => row!.topic !== parts[0]![0]!.topic);
+  const hasKinds = parts.some(([row]) => kindOf(row!) !== kindOf(parts[0]![0]!));
+  const nameOf = (row: Row): string => [hasTopics && row.topic, hasKinds && kindOf(row)].filter(Boolean).join(", ");
   return (
     <div class="selection-bar is-active">
       <p role="status">
         <b>{count(isWholeGroup ? group!.count : selected.size)} selected.</b>{" "}
-        <span class="muted">The list is not updated meanwhile.</span>
+        {!of.isOnRequest && <span class="muted">The list is not updated meanwhile.</span>}
       </p>
       <button type="button" class="link" onClick={of.clear}>
         Clear
@@ -35,18 +36,25 @@ export function SelectionBar({ of }: { readonly of: RowSelection }): VNode {
         {isWholeGroup ? (
           <DeadLetterButtons of={group!} />
         ) : (
-          // An action is about one topic.
-          [...byTopic].map(([topic, some]) => (
-            <div key={topic} class="buttons">
-              {byTopic.size > 1 && <Text of={`${topic}:`} />}
-              <FailureActions topic={topic} rows={some.filter(({ failure }) => failure !== undefined)} />
-              <WaitingActions topic={topic} rows={some.filter(({ canCancel }) => canCancel)} />
-            </div>
-          ))
+          parts.map((rows) => {
+            const row = rows[0]!;
+            const Actions = row.failure ? FailureActions : WaitingActions;
+            return (
+              <div key={nameOf(row)} class="buttons" role="group" aria-label={nameOf(row) || "Selected tasks"}>
+                {parts.length > 1 && <Text of={`${nameOf(row)}:`} />}
+                <Actions topic={row.topic} rows={rows} />
+              </div>
+            );
+          })
         )}
       </div>
     </div>
   );
+}
+
+function kindOf({ failure }: Row): string {
+  if (!failure) return "unfinished";
+  return failure.rerunNeeds === "did-not-happen" ? `${failure.kind} and may have run` : failure.kind;
 }
 
 /** No button decides for a whole group whose tasks may have run: the answer can differ from task to task. */
@@ -72,8 +80,7 @@ interface TopicRows {
   readonly rows: readonly Row[];
 }
 
-function FailureActions({ topic, rows }: TopicRows): VNode | null {
-  if (rows.length === 0) return null;
+function FailureActions({ topic, rows }: TopicRows): VNode {
   const possible = rows.filter(({ failure }) => failure!.rerunNeeds !== "new-id" && !failure!.deadLetterGone);
   // A rerun by id overrules a cancel. That must not happen in passing, to one task among many.
   const toRerun = rows.length === 1 ? possible : possible.filter(({ failure }) => failure!.cancelled === undefined);
@@ -108,33 +115,36 @@ function Answers({
 
 function selectFailures({ topic, rows }: TopicRows): DeadLetterSelection {
   const failures = rows.map(({ failure }) => failure!);
+  const tasks = rows.map(toNamedTask);
   const { kind, group } = failures[0]!;
   return {
     topic,
     selection: {
-      ids: rows.map(({ id }) => id),
+      ...selectTasks(tasks),
       // The group tells a task from a conflict with the same id.
-      ...(group !== undefined && failures.every((each) => each.group === group) && { group }),
+      ...(failures.every((each) => each.group === group) && { group }),
       asOf: Math.max(...failures.map(({ asOf }) => asOf)),
     },
-    tasks: rows,
+    tasks,
     count: rows.length,
     cancelled: failures.filter(({ cancelled }) => cancelled !== undefined).length,
-    kind: failures.every((each) => each.kind === kind) ? kind : "failed",
+    kind,
     error: "",
     rerunNeeds: failures.some(({ rerunNeeds }) => rerunNeeds === "did-not-happen") ? "did-not-happen" : "nothing",
   };
 }
 
-function WaitingActions({ topic, rows }: TopicRows): VNode | null {
-  if (rows.length === 0) return null;
-  const delayed = rows.filter(({ canReschedule }) => canReschedule);
+function WaitingActions({ topic, rows }: TopicRows): VNode {
+  const delayed = rows.filter(({ canReschedule }) => canReschedule).map(toNamedTask);
   return (
     <>
       {delayed.length > 0 && (
         <ActionButton proposal={{ action: "run-now", topic, tasks: delayed }} label={`Run ${delayed.length} now`} />
       )}
-      <ActionButton proposal={{ action: "cancel", topic, tasks: rows }} label={`Cancel ${rows.length}`} />
+      <ActionButton
+        proposal={{ action: "cancel", topic, tasks: rows.map(toNamedTask) }}
+        label={`Cancel ${rows.length}`}
+      />
     </>
   );
 }

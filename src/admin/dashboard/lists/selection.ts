@@ -1,33 +1,35 @@
 /**
  * Which rows of a list the operator has selected.
  *
- * The invariant: from the first selected row on, the list stands still, until nothing is selected or an action has
- * ended. So no row moves under the pointer, and all selected rows are of one answer of the node.
- *
- * An action needs the latter, because it has one `asOf` for all its tasks. Example: mail-1 is selected with its failure
- * at the journal offset 10. A colleague reruns it, and it is parked again at 50. If a poll could now add mail-2 at 60,
- * "did not happen as of 60" would cover a run of mail-1 that the operator has never seen.
+ * From the first selected row on, a list that polls stands still, until nothing is selected. So no row moves under the
+ * pointer, and a dialog shows the rows as they were ticked. An action takes its tasks out of the selection and the list.
  */
-import { useLayoutEffect, useState } from "preact/hooks";
 import { useCell } from "../cell.ts";
-import type { DeadLetterSelection } from "../proposal.ts";
+import { useKeptState } from "../kept-state.ts";
+import type { DeadLetterSelection, Proposal } from "../proposal.ts";
 import { isSelectable, type Row, targetOf } from "./row.ts";
 
 export interface Listing {
   readonly rows: readonly Row[];
   /** Only if the rows are a page of an error group: all tasks of that group. */
   readonly group?: DeadLetterSelection | undefined;
+  /** The rows change only at the operator's request, so they need not stand still. */
+  readonly isOnRequest?: boolean;
 }
 
 interface Chosen extends Listing {
-  readonly selected: ReadonlySet<Row>;
+  /** The `keyOf` each selected row. */
+  readonly keys: ReadonlySet<string>;
+  /** How many actions had ended before. */
+  readonly actionsEnded: number;
   /** Also the group's tasks on other pages are selected. */
   readonly isWholeGroup: boolean;
   /** The index of the last row that was clicked. A range begins there. */
   readonly anchor: number;
 }
 
-export interface RowSelection extends Omit<Chosen, "anchor"> {
+export interface RowSelection extends Listing, Pick<Chosen, "isWholeGroup"> {
+  readonly selected: ReadonlySet<Row>;
   /** Every row that can be selected is. */
   readonly isAll: boolean;
   /** Selects the rows between two indexes, both included, or takes them out. `from` is by default the last `to`. */
@@ -37,19 +39,46 @@ export interface RowSelection extends Omit<Chosen, "anchor"> {
 }
 
 export function useSelection(live: Listing): RowSelection {
-  const [chosen, choose] = useState<Chosen | null>(null);
-  const clear = (): void => choose(null);
-  useLayoutEffect(clear, [useCell().actionsEnded]);
-  const shown = chosen ?? { ...live, selected: new Set<Row>(), isWholeGroup: false, anchor: -1 };
-  const set = (isSelected: boolean, to: number, from = shown.anchor < 0 ? to : shown.anchor): void => {
-    const selected = new Set(shown.selected);
-    const clicked = shown.rows.slice(Math.min(from, to), Math.max(from, to) + 1).filter(isSelectable);
+  const { endedActions, actionsEnded } = useCell();
+  const [kept, choose] = useKeptState<Chosen | null>("selection", null);
+  const chosen = kept && withoutTasksOf(endedActions.slice(kept.actionsEnded), kept);
+  const { rows, group } = chosen === null || live.isOnRequest ? live : chosen;
+  const selectable = rows.filter(isSelectable);
+  const selected = new Set(selectable.filter((row) => chosen?.keys.has(keyOf(row))));
+  const { anchor = -1, isWholeGroup = false } = chosen ?? {};
+  const select = (some: readonly Row[], more: Pick<Chosen, "anchor" | "isWholeGroup">): void =>
+    choose(some.length === 0 ? null : { rows, group, keys: new Set(some.map(keyOf)), actionsEnded, ...more });
+  const set = (isSelected: boolean, to: number, from = anchor < 0 ? to : anchor): void => {
+    const clicked = rows.slice(Math.min(from, to), Math.max(from, to) + 1).filter(isSelectable);
     const targets = new Set(clicked.map(targetOf));
-    for (const row of shown.rows.filter((each) => isSelectable(each) && targets.has(targetOf(each))))
-      if (isSelected) selected.add(row);
-      else selected.delete(row);
-    choose(selected.size === 0 ? null : { ...shown, selected, isWholeGroup: false, anchor: to });
+    const next = selectable.filter((row) => (targets.has(targetOf(row)) ? isSelected : selected.has(row)));
+    select(next, { anchor: to, isWholeGroup: false });
   };
-  const isAll = chosen !== null && shown.selected.size === shown.rows.filter(isSelectable).length;
-  return { ...shown, isAll, set, selectWholeGroup: () => choose({ ...shown, isWholeGroup: true }), clear };
+  return {
+    ...live,
+    rows,
+    group,
+    selected,
+    isWholeGroup,
+    isAll: selected.size > 0 && selected.size === selectable.length,
+    set,
+    selectWholeGroup: () => select(selectable, { anchor, isWholeGroup: true }),
+    clear: () => choose(null),
+  };
+}
+
+/** Returns null if nothing stays selected. An action on a whole group can be about any row. */
+function withoutTasksOf(actions: readonly Proposal[], chosen: Chosen): Chosen | null {
+  if (actions.length === 0) return chosen;
+  if (chosen.isWholeGroup || actions.some((each) => "selection" in each && each.selection.all)) return null;
+  const tasks = actions.flatMap((each) => ("tasks" in each ? (each.tasks ?? []) : []));
+  const origins = new Set(tasks.map(({ origin }) => origin));
+  const rows = chosen.rows.filter(({ origin = "" }) => !origins.has(origin));
+  const keys = new Set(rows.map(keyOf).filter((key) => chosen.keys.has(key)));
+  return keys.size === 0 ? null : { ...chosen, rows, keys, anchor: -1 };
+}
+
+/** A task that has failed again is another row. */
+function keyOf({ origin, failure }: Row): string {
+  return `${origin} ${failure?.asOf}`;
 }

@@ -1,20 +1,20 @@
 /** The lists of `GET /list`: the tasks of one state in pages, or the first ones of several states. */
 import type { VNode } from "preact";
-import { type ListedTask, type ListName, type ListPage, listPages, type ListRequest } from "../../api/task-list.ts";
+import type { ListedTask, ListName, ListRequest } from "../../api/task-list.ts";
 import { statusWord } from "../../text/story-events.ts";
-import { useCell, useHasCalls } from "../cell.ts";
+import { useHasCalls } from "../cell.ts";
 import { usePolling } from "../node/polling.ts";
-import { requestJson } from "../node/request.ts";
 import { Empty, Notices, RequestStatus } from "../parts/layout.tsx";
 import { toneOf } from "../parts/status.tsx";
 import { Text } from "../parts/text.tsx";
 import { linkTo } from "../route.ts";
+import { type Found, searchList, tabFilter, useCountsRetries } from "./list-search.ts";
 import { Pager, TASKS_PER_PAGE } from "./pager.tsx";
-import type { Row } from "./row.ts";
+import { type Row, withFailure } from "./row.ts";
+import { type OnCounted, useRowCount } from "./tabs.tsx";
 import { type Headings, TaskTable } from "./task-table.tsx";
 
 const TASKS_PER_STATE = 15;
-const SEARCH_MS = 3_000;
 const AGAIN_MS = 5_000;
 /** A search that took more than two requests is costly, so it is repeated only after this time. */
 const LONG_AGAIN_MS = 300_000;
@@ -31,37 +31,31 @@ const MIXED: Headings = { text: "State", time: "When", isRelative: true };
 
 interface Props extends Pick<ListRequest, "topic" | "prefix" | "from"> {
   readonly states: readonly ListName[];
+  readonly onCounted: OnCounted;
 }
 
-/** What one or more pages of the node have for one state. */
-interface Found extends ListPage {
-  readonly state: ListName;
-  readonly requests: number;
-}
-
-export function StateList({ states, topic, prefix, from }: Props): VNode {
+export function StateList({ states, topic, prefix, from, onCounted }: Props): VNode {
   const hasCalls = useHasCalls();
-  // While a topic's retries are not counted, the tabs count them as waiting or delayed.
-  const countsRetries = useCell().overview.topics.every(
-    (each) => each.retrying !== undefined || (topic !== "" && each.topic !== topic),
-  );
+  const countsRetries = useCountsRetries(topic);
   const isMixed = states.length > 1;
   const limit = isMixed ? TASKS_PER_STATE : TASKS_PER_PAGE;
   const questionOf = (state: ListName): ListRequest => {
-    const hasRetriesApart = isMixed
-      ? states.includes("retrying")
-      : countsRetries && (state === "waiting" || state === "delayed");
-    const without = hasRetriesApart && state !== "retrying" && { without: "retrying" as const };
-    return { topic, state, prefix, from: isMixed ? "" : from, limit, ...without };
+    if (!isMixed) return { topic, state, prefix, from, limit, ...tabFilter(state, countsRetries) };
+    const hasRetriesApart = states.includes("retrying") && state !== "retrying";
+    return { topic, state, prefix, from: "", limit, ...(hasRetriesApart && { without: "retrying" }) };
   };
   const asked = usePolling<readonly Found[]>(
     [...states, countsRetries].join(),
     (lists) => (lists.some(({ requests }) => requests > 2) ? LONG_AGAIN_MS : AGAIN_MS),
-    (_, signal) => Promise.all(states.map((state) => search(questionOf(state), signal))),
+    (_, signal) => Promise.all(states.map((state) => searchList(questionOf(state), "previews=true", signal))),
   );
   const lists = asked.response;
+  const isWhole = !isMixed && from === "" && lists?.[0]!.next === null && lists[0]!.troubles.length === 0;
+  useRowCount(isWhole ? lists[0]!.tasks.length : undefined, onCounted);
   if (lists === null) return <RequestStatus asked={asked} />;
   const toRow = (task: ListedTask, state: ListName): Row => {
+    if (task.failure === null)
+      return { ...task, text: `it was ${task.outcome}`, state: { word: "resolved", tone: "plain" } };
     const word = state === "retrying" ? state : statusWord({ ...task, state });
     // The success of a call of `onFailed` must not look like that of its task.
     const isCall = word === "executed" && hasCalls(task.topic);
@@ -70,14 +64,14 @@ export function StateList({ states, topic, prefix, from }: Props): VNode {
       tone: isCall ? "plain" : toneOf(word),
     } as const;
     const canCancel = state !== "finished" && state !== "running";
-    return {
+    return withFailure({
       ...task,
       text: withErrorFirst(task),
       canCancel,
       ...((isMixed || state === "finished") && { state: badge }),
-    };
+    });
   };
-  const rows = lists.flatMap(({ tasks, state }) => tasks.map((task) => toRow(task, state)));
+  const rows = withoutOutdated(lists).map(({ task, state }) => toRow(task, state));
   const troubles = [...new Set(lists.flatMap((list) => list.troubles))];
   const open = lists.filter(({ next }) => next !== null);
   const isComplete = open.length + troubles.length === 0 && prefix + from === "";
@@ -124,20 +118,15 @@ function withErrorFirst({ text, isRetrying }: ListedTask): string {
   return isRetrying ? text.replace(/^(waits for [^;]*?), after (.*)$/s, "$2; $1") : text;
 }
 
-/** A node's pages can be short. So this fetches pages until they have `limit` tasks, or `SEARCH_MS` has passed. */
-async function search(question: ListRequest, signal: AbortSignal): Promise<Found> {
-  const endsAt = performance.now() + SEARCH_MS;
-  const pages: ListPage[] = [];
-  const ask = (query: string): Promise<ListPage> => requestJson(`list?${query}&previews=true`, signal);
-  for await (const page of listPages(question, ask)) {
-    pages.push(page);
-    if (performance.now() >= endsAt) break;
-  }
-  return {
-    ...pages.at(-1)!,
-    state: question.state,
-    requests: pages.length,
-    tasks: pages.flatMap((page) => page.tasks),
-    troubles: pages.flatMap((page) => page.troubles),
-  };
+/**
+ * Leaves out a task's failure if a row above it says what has become of the task: it runs again, was closed, or has
+ * failed once more. "Finished" is the last list, and begins with its newest row.
+ */
+function withoutOutdated(lists: readonly Found[]): { readonly task: ListedTask; readonly state: ListName }[] {
+  const all = lists.flatMap(({ tasks, state }) => tasks.map((task) => ({ task, state })));
+  return all.filter(({ task: { topic, id, outcome, failure } }, index) => {
+    if (outcome !== "dead" && outcome !== "parked") return true;
+    const above = all.slice(0, index).filter(({ task }) => task.topic === topic && task.id === id);
+    return failure ? !above.some(({ task }) => task.failure?.origin === failure.origin) : above.length === 0;
+  });
 }

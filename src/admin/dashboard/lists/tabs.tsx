@@ -1,10 +1,16 @@
-/** The tabs of the view "Tasks", with the counts of the overview. */
+/**
+ * The tabs of the view "Tasks". Each counts the rows of its list. The overview only stands in for a long list, because
+ * it cannot tell a task that waits from one in doubt, and lags behind an action.
+ */
 import type { VNode } from "preact";
+import { useLayoutEffect } from "preact/hooks";
 import { tasksDelayed, type TopicOverview } from "../../api/overview.ts";
-import { LIST_NAMES } from "../../api/task-list.ts";
+import { LIST_LIMIT_MAX, LIST_NAMES, type ListName } from "../../api/task-list.ts";
 import { useCell } from "../cell.ts";
 import { count } from "../format.ts";
+import { usePolling } from "../node/polling.ts";
 import { linkTo } from "../route.ts";
+import { type Found, searchList, tabFilter, useCountsRetries } from "./list-search.ts";
 
 export const TABS = [...LIST_NAMES, "dead", "parked"] as const;
 export type Tab = (typeof TABS)[number];
@@ -20,8 +26,13 @@ export const TAB_NAMES: Readonly<Record<Tab, string>> = {
   parked: "Parked",
 };
 
+/** A list of up to this many rows is counted. Those in doubt are in the nodes' memory, so more of them are. */
+const COUNTED_MAX = 200;
+const AGAIN_MS = 3_000;
+
 /** Each gives NaN if the count is unknown. "Waiting" and "Delayed" leave out the retrying tasks, as their lists do. */
-const COUNTS: Readonly<Partial<Record<Tab, (topic: TopicOverview) => number>>> = {
+const ESTIMATES: Readonly<Partial<Record<Tab, (topic: TopicOverview) => number>>> = {
+  "in-doubt": ({ left }) => (left === 0 ? 0 : NaN),
   running: ({ running }) => running,
   waiting: ({ left, running, retrying = 0, retryingDelayed = 0 }) => left - running - (retrying - retryingDelayed),
   retrying: ({ retrying = NaN }) => retrying,
@@ -30,13 +41,47 @@ const COUNTS: Readonly<Partial<Record<Tab, (topic: TopicOverview) => number>>> =
   parked: ({ open }) => open?.parked.count ?? NaN,
 };
 
-/** `current` is "" for the tab "All". */
-export function Tabs({ topic, prefix, current }: Readonly<Record<"topic" | "prefix" | "current", string>>): VNode {
+/** Gets the number of rows of the open tab, or undefined if its page does not have them all. */
+export type OnCounted = (rows: number | undefined) => void;
+
+export function useRowCount(rows: number | undefined, onCounted: OnCounted | undefined): void {
+  useLayoutEffect(() => onCounted?.(rows), [rows]);
+}
+
+interface Props {
+  readonly topic: string;
+  readonly prefix: string;
+  /** "" for the tab "All". */
+  readonly current: string;
+  readonly rowCount: number | undefined;
+}
+
+export function Tabs({ topic, prefix, current, rowCount }: Props): VNode {
   const topics = useCell().overview.topics.filter((each) => topic === "" || each.topic === topic);
+  const estimate = (state: Tab): number => topics.reduce((sum, each) => sum + Math.max(0, ESTIMATES[state]!(each)), 0);
+  const hasBacklog = topics.some(({ left }) => left > 0);
+  const isCounted = (state: ListName): boolean => {
+    if (prefix !== "" || state === "finished" || state === "running") return false;
+    if (state === "waiting" || state === "in-doubt") return hasBacklog;
+    return (hasBacklog || estimate(state) > 0) && estimate(state) <= COUNTED_MAX;
+  };
+  const lists = useLists(topic, LIST_NAMES.filter(isCounted));
+  const countText = (state: Tab): string => {
+    if (state === current && rowCount !== undefined) return count(rowCount);
+    const list = lists.get(state);
+    if (list === undefined) {
+      const isAwaited = state === "waiting" && hasBacklog;
+      return isAwaited || Number.isNaN(estimate(state)) ? "?" : count(estimate(state));
+    }
+    const { tasks, next, troubles } = list;
+    if (next === null || state === "in-doubt")
+      return count(tasks.length) + (next !== null || troubles.length > 0 ? "+" : "");
+    const inDoubt = state === "waiting" ? lists.get("in-doubt")?.tasks.filter(({ isRetrying }) => !isRetrying) : [];
+    return count(Math.max(tasks.length, estimate(state) - (inDoubt?.length ?? 0)));
+  };
   const tab = (state: Tab | ""): VNode => {
-    // A search by prefix has its own totals, and finds dead and parked tasks among the finished ones.
-    const countOf = state === "" || prefix !== "" ? undefined : COUNTS[state];
-    const total = countOf && topics.reduce((sum, each) => sum + Math.max(0, countOf(each)), 0);
+    // A search by prefix has its own totals.
+    const total = state === "" || state === "finished" || prefix !== "" ? undefined : countText(state);
     return (
       <a
         key={state}
@@ -44,14 +89,29 @@ export function Tabs({ topic, prefix, current }: Readonly<Record<"topic" | "pref
         aria-current={state === current ? "page" : undefined}
       >
         {state === "" ? "All" : TAB_NAMES[state]}{" "}
-        {total !== undefined && <b class={total > 0 ? state : "zero"}>{Number.isNaN(total) ? "?" : count(total)}</b>}
+        {total !== undefined && <b class={/^[0?]/.test(total) ? "zero" : state}>{total}</b>}
       </a>
     );
   };
   return (
     <nav class="tabs" aria-label="States">
       {tab("")}
-      {(prefix === "" ? TABS : LIST_NAMES).map(tab)}
+      {TABS.map(tab)}
     </nav>
   );
+}
+
+function useLists(topic: string, states: readonly ListName[]): ReadonlyMap<Tab, Found> {
+  const countsRetries = useCountsRetries(topic);
+  const ask = (state: ListName, signal: AbortSignal): Promise<Found> => {
+    const limit = state === "in-doubt" ? LIST_LIMIT_MAX : COUNTED_MAX;
+    const question = { topic, state, prefix: "", from: "", limit, ...tabFilter(state, countsRetries) };
+    return searchList(question, "keys=false", signal);
+  };
+  const { response } = usePolling<Found[]>(
+    [...states, countsRetries].join(),
+    () => AGAIN_MS,
+    (_, signal) => Promise.all(states.map((state) => ask(state, signal))),
+  );
+  return new Map(response?.filter(({ state }) => states.includes(state)).map((list) => [list.state, list]));
 }

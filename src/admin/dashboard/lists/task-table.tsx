@@ -14,7 +14,7 @@ import { SelectionBar } from "./selection-bar.tsx";
 import { type Listing, type RowSelection, useSelection } from "./selection.ts";
 
 /** In characters. */
-const SHORT = { id: 14, text: 20, time: 12 };
+const SHORT = { id: 14, key: 14, text: 20, time: 12 };
 
 export interface Headings {
   readonly text: string;
@@ -41,6 +41,7 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
   const hasKeys = rows.some(({ key }) => key);
   // The payload gets the room that other columns do not need.
   const hasShortIds = rows.every(({ id, failedTask }) => id.length <= SHORT.id && failedTask === undefined);
+  const hasShortKeys = rows.every(({ key }) => (key?.bytes ?? 0) <= SHORT.key);
   const hasShortTexts = rows.every(({ text, progress }) => text.length <= SHORT.text && progress === undefined);
   const hasDates =
     !headings.isRelative && rows.some(({ at }) => at !== null && clockTime(at, nowMs).length > SHORT.time);
@@ -67,7 +68,7 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
             )}
             <th class={hasShortIds ? "task short" : "task"}>Task</th>
             {hasTopics && <th class="topic">Topic</th>}
-            {hasKeys && <th class="key">Key</th>}
+            {hasKeys && <th class={hasShortKeys ? "key short" : "key"}>Key</th>}
             {seesPayloads && <th class="payload">Payload</th>}
             <th class={hasShortTexts ? "text short" : "text"}>{headings.text}</th>
             <th class={hasDates ? "time with-date" : "time"}>{headings.time}</th>
@@ -101,7 +102,7 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
               )}
               {hasKeys && (
                 <td class="key">
-                  <KeyLink of={row.key} />
+                  <KeyLink of={row.key} isListed />
                 </td>
               )}
               {seesPayloads && (
@@ -122,10 +123,10 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
   );
 }
 
-/** "dead: its handler gave up" would repeat its badge. */
+/** "dead: its handler gave up" and "executed by n1" would repeat their badges. */
 function withoutBadge({ text, state }: Row): string {
-  const repeated = state === undefined ? undefined : `${state.word}: `;
-  return repeated !== undefined && text.startsWith(repeated) ? text.slice(repeated.length) : text;
+  if (state === undefined || !text.startsWith(state.word)) return text;
+  return /^(?:: | |$)(.*)/s.exec(text.slice(state.word.length))?.[1] ?? text;
 }
 
 /** The focus stays with its task when a poll moves the rows. An id can have several rows. */

@@ -2,7 +2,7 @@
  * Parses a node's JSON for display. Its sentences are also written for terminals and logs, so their times are in UTC.
  * They get the browser's time zone here, so that no view can mix the two, and a plain word for "later".
  */
-import { plainOutcome } from "../../text/task-end-text.ts";
+import { plainOutcome } from "../../text/words.ts";
 import { inLocalTime } from "../format.ts";
 
 /** The fields that hold a sentence of Vouch, or a list of them. */

@@ -1,6 +1,7 @@
 /** Shortens a payload for a list. */
 import type { ShownBytes } from "../../api/failures.ts";
 import { isCut } from "../../text/key-text.ts";
+import { withoutEscapes } from "../../text/payload-text.ts";
 import { counted } from "../../text/words.ts";
 
 /** A string, which the end of the text may cut, or a sign of JSON, or white space. */
@@ -13,8 +14,9 @@ const PLAIN_STRING = /^"[^"\\·,{}[\]]+"$/;
  * The text is not parsed, because it may be cut, and parsing would round large numbers. Other text is kept.
  */
 export function previewText(preview: ShownBytes): string {
-  const { text, encoding, bytes } = preview;
+  const { encoding, bytes } = preview;
   if (encoding === "base64") return `binary, ${counted(bytes, "byte")}`;
+  const text = withoutEscapes(preview.text);
   return (/^\s*\{\s*"/.test(text) ? fieldsText(text) : text) + (isCut(preview) ? "…" : "");
 }
 

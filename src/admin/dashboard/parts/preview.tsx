@@ -1,6 +1,7 @@
 /** The beginning of a task's payload, on one line. */
 import type { VNode } from "preact";
 import type { ShownBytes } from "../../api/failures.ts";
+import { withoutEscapes } from "../../text/payload-text.ts";
 import { escapeText } from "../../../util/escape.ts";
 import { Text } from "./text.tsx";
 import { previewText } from "./preview-text.ts";
@@ -10,7 +11,7 @@ export function Preview({ of }: { readonly of: ShownBytes | null | undefined }):
   if (!of) return <span class="muted">{of === null ? "–" : "not known"}</span>;
   if (of.encoding === "base64") return <span class="muted">{previewText(of)}</span>;
   return (
-    <span class="id" title={escapeText(of.text)}>
+    <span class="id" title={escapeText(withoutEscapes(of.text))}>
       <Text of={previewText(of)} />
     </span>
   );

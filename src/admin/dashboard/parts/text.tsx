@@ -34,14 +34,25 @@ export function TaskLink({ id, topic }: { readonly id: string; readonly topic: s
   );
 }
 
-/** Like `TaskLink`, for a list. The ids of a list often differ only at their ends, so a long one loses its middle. */
+/** Like `TaskLink`, for a list. */
 export function ListedId({ id, topic, failedTask }: Pick<ListedTask, "id" | "topic" | "failedTask">): VNode {
   const text = failedTask === undefined ? idText(id) : callText(failedTask);
-  const characters = Array.from(text);
   const isLong = Array.from(idText(failedTask?.id ?? id)).length > 2 * TAIL_LENGTH;
-  const tail = isLong ? characters.splice(-TAIL_LENGTH).join("") : "";
+  return <ListedLink text={text} href={linkTo("task", { id, topic })} keepsTail={isLong} />;
+}
+
+interface ListedLinkProps {
+  readonly text: string;
+  readonly href: string | undefined;
+  /** The ids and keys of a list often differ only at their ends, so a long one loses its middle. */
+  readonly keepsTail: boolean;
+}
+
+export function ListedLink({ text, href, keepsTail }: ListedLinkProps): VNode {
+  const characters = Array.from(text);
+  const tail = keepsTail ? characters.splice(-TAIL_LENGTH).join("") : "";
   return (
-    <a class="task-link one-line" href={linkTo("task", { id, topic })} title={text}>
+    <a class="task-link one-line" href={href} title={text}>
       <bdi class="id" dir="ltr">
         {tail === "" ? text : <span>{characters.join("")}</span>}
         {tail}

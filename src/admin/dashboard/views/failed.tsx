@@ -1,11 +1,11 @@
 /** The view "Failures": the unresolved dead and parked tasks, grouped by topic and by error. */
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import type { FailedReport, FailureGroup } from "../../api/failures.ts";
 import { counted } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons } from "../actions/buttons.tsx";
 import type { Proposal } from "../proposal.ts";
 import { count } from "../format.ts";
+import { useKeptState } from "../kept-state.ts";
 import { Kind, selectGroup, reasonText, ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
 import { Empty, Head, Section, useTitle } from "../parts/layout.tsx";
 import { Ago, Text, TopicLink } from "../parts/text.tsx";
@@ -52,7 +52,7 @@ export function FailedView({ query }: ViewProps): VNode {
 }
 
 function TopicGroups({ topic, groups, report }: TopicProps): VNode {
-  const [shown, setShown] = useState(GROUPS_AT_ONCE);
+  const [shown, setShown] = useKeptState(`groups of ${topic}`, GROUPS_AT_ONCE);
   // "Run all" counts only the groups that can run again without a further decision.
   const ready = groups.filter(({ rerunNeeds, error }) => rerunNeeds === "nothing" && error !== DEAD_LETTER_GONE);
   const cancelled = ready.reduce((sum, { cancelledCount = 0 }) => sum + cancelledCount, 0);

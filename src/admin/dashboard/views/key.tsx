@@ -4,24 +4,24 @@
  */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { FailedReport } from "../../api/failures.ts";
-import type { Overview } from "../../api/overview.ts";
+import { LIST_LIMIT_MAX } from "../../api/task-list.ts";
 import { type FoundTask, joinRecordsOfTasks, mergePages, type SearchPage } from "../../api/task-search.ts";
 import { sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
-import type { Row } from "../lists/row.ts";
+import { useKeptState } from "../kept-state.ts";
+import { type Row, withFailure } from "../lists/row.ts";
 import { TaskTable } from "../lists/task-table.tsx";
-import { describeRequestError, Refused, request, requestJson } from "../node/request.ts";
+import { describeRequestError, Refused, request } from "../node/request.ts";
 import { parseAnswer } from "../node/parse-answer.ts";
 import { sleep } from "../node/while-visible.ts";
 import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
 import { toneOf } from "../parts/status.tsx";
 import { Text } from "../parts/text.tsx";
 import { TopicSelect } from "../parts/topic-select.tsx";
-import { linkTo, type ViewProps, withQuery } from "../route.ts";
+import { linkTo, type ViewProps } from "../route.ts";
 
 /** One press of a button searches until it has found this many more tasks, or for this long. */
 const TASKS_PER_ROUND = 25;
@@ -58,40 +58,58 @@ export function KeyTasks({ typed, topic }: { readonly typed: string; readonly to
   return seesPayloads ? <Results typed={typed} topic={topic} /> : <Empty>A search by key needs a token.</Empty>;
 }
 
+interface Kept {
+  readonly found: SearchPage;
+  /** How many actions had ended when the search began. */
+  readonly actionsEnded: number;
+}
+
+interface Round {
+  /** The pages to go on from; null to begin anew. */
+  readonly after: SearchPage | null;
+  /** A search that is repeated goes on until it has this many tasks again. Only then does it replace the rows. */
+  readonly tasksMin: number;
+}
+
 function Results({ typed, topic }: { readonly typed: string; readonly topic: string }): VNode {
-  // Each press of a button makes a new object, which starts a round.
-  const [round, startRound] = useState<{ readonly after: SearchPage | null }>({ after: null });
-  const [found, setFound] = useState<SearchPage | null>(null);
-  const [report, setReport] = useState<FailedReport | null>(null);
-  const { actionsEnded, overview } = useCell();
-  const [isSearching, setIsSearching] = useState(true);
+  const { actionsEnded } = useCell();
+  const [kept, keep] = useKeptState<Kept | null>("key search", null);
+  const found = kept?.found ?? null;
+  // Each new object starts a round.
+  const [round, startRound] = useState<Round | null>(null);
+  const [isSearching, setIsSearching] = useState(false);
   const [errorText, setErrorText] = useState("");
+  const searchAgain = (): void => startRound({ after: null, tasksMin: found?.tasks.length ?? 0 });
   useEffect(() => {
+    if (kept?.actionsEnded !== actionsEnded) searchAgain();
+  }, [actionsEnded]);
+  useEffect(() => {
+    if (round === null) return undefined;
     const stop = new AbortController();
-    const search = async (): Promise<void> => {
-      const before = round.after === null ? await fetchReport(overview, topic, stop.signal) : report;
+    const search = async ({ after, tasksMin }: Round): Promise<void> => {
       const endsAt = performance.now() + ROUND_MS;
-      let all = round.after;
-      const wanted = (all?.tasks.length ?? 0) + TASKS_PER_ROUND;
-      do {
-        const body = { key: typed, topic, from: all?.next ?? "", limit: wanted - (all?.tasks.length ?? 0) };
-        all = mergePages(all, await requestPage({ ...body, previews: true }, stop.signal));
-        setFound(all);
-        setReport(before);
-      } while (all.next !== null && all.tasks.length < wanted && performance.now() < endsAt);
+      const wanted = Math.max(tasksMin, (after?.tasks.length ?? 0) + TASKS_PER_ROUND);
+      for (let all = after; ;) {
+        const limit = Math.min(wanted - (all?.tasks.length ?? 0), LIST_LIMIT_MAX);
+        const body = { key: typed, topic, from: all?.next ?? "", limit, previews: true };
+        all = mergePages(all, await requestPage(body, stop.signal));
+        if (all.next !== null && all.tasks.length < tasksMin) continue;
+        keep({ found: all, actionsEnded });
+        if (all.next === null || all.tasks.length >= wanted || performance.now() >= endsAt) return;
+      }
     };
     setIsSearching(true);
     setErrorText("");
-    void search()
-      .catch((error: unknown) => setErrorText(`The search has stopped: ${describeRequestError(error)}`))
-      .then(() => setIsSearching(false));
+    void search(round)
+      .catch(
+        (error: unknown) =>
+          stop.signal.aborted || setErrorText(`The search has stopped: ${describeRequestError(error)}`),
+      )
+      .then(() => stop.signal.aborted || setIsSearching(false));
     return () => stop.abort();
   }, [round]);
-  useEffect(() => {
-    if (found !== null) startRound({ after: null });
-  }, [actionsEnded]);
-  const button = (label: string, after: SearchPage | null): VNode => (
-    <button type="button" onClick={() => isSearching || startRound({ after })} aria-disabled={isSearching}>
+  const button = (label: string, start: () => void): VNode => (
+    <button type="button" onClick={() => isSearching || start()} aria-disabled={isSearching}>
       {label}
     </button>
   );
@@ -106,7 +124,8 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
       <Notices tone="warning" of={found?.troubles ?? []} />
       {found !== null && (
         <TaskTable
-          rows={tasks.map((task) => toRow(task, report))}
+          rows={tasks.map(toRow)}
+          isOnRequest
           topic={topic}
           headings={{ text: "What became of it", time: "Sent" }}
           empty={<Empty>{none}</Empty>}
@@ -121,23 +140,16 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
         <small role="status">
           {found !== null && (
             <Text
-              of={`${counted(tasks.length, "task")} in ${counted(found.records, "record")}. Searched ${found.searched}. `}
+              of={`${counted(tasks.length, "task")} in ${counted(found.records, "record")}${found.next === null ? "" : " so far: older records can have more"}. Searched ${found.searched}. `}
             />
           )}
           {isSearching && "Searching…"}
         </small>
-        {button("Search again", null)}
-        {found?.next && button("Search further", found)}
+        {button("Search again", searchAgain)}
+        {found?.next && button("Search further", () => startRound({ after: found, tasksMin: 0 }))}
       </div>
     </section>
   );
-}
-
-/** Without a report, dead and parked tasks are found all the same, but cannot be selected. */
-async function fetchReport({ topics }: Overview, topic: string, signal: AbortSignal): Promise<FailedReport | null> {
-  const searched = topics.filter((each) => topic === "" || each.topic === topic);
-  if (searched.every(({ open }) => open?.dead.count === 0 && open.parked.count === 0)) return null;
-  return requestJson<FailedReport>(withQuery("failed", { topic }), signal).catch(() => null);
 }
 
 async function requestPage(body: object, signal: AbortSignal): Promise<SearchPage> {
@@ -151,24 +163,15 @@ async function requestPage(body: object, signal: AbortSignal): Promise<SearchPag
   }
 }
 
-/**
- * The search does not say as of when a task has failed, nor what its rerun needs. So both are taken from the topic's
- * groups in `report`, which is from before the search: an action leaves out a task that has failed since.
- */
-function toRow(task: FoundTask, report: FailedReport | null): Row {
-  const { topic, outcome, state } = task;
+function toRow(task: FoundTask): Row {
+  const { outcome, state } = task;
   const word = task.failedTask && outcome === "executed" ? "finished" : statusWord(task);
-  const groups = report?.groups.filter((group) => group.topic === topic && group.kind === outcome) ?? [];
-  const isInDoubt = groups.some(({ rerunNeeds }) => rerunNeeds === "did-not-happen");
-  // A rerun by id overrules a cancel, and the search does not say which tasks have one.
-  const kind = groups.some(({ cancelledCount }) => cancelledCount !== undefined) ? undefined : groups[0]?.kind;
-  const asOf = Math.max(...groups.map((group) => group.asOf));
-  return {
+  return withFailure({
     ...task,
+    origin: task.place,
     at: task.sentAt,
     state: { word: word.replace("-", " "), tone: toneOf(word) },
     canCancel: state === "waiting" || state === "delayed" || state === "in-doubt",
     canReschedule: state === "delayed",
-    ...(kind && { failure: { kind, rerunNeeds: isInDoubt ? "did-not-happen" : "nothing", asOf } }),
-  };
+  });
 }

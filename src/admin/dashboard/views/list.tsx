@@ -1,5 +1,6 @@
 /** The view "Tasks": a tab for each state, and a search by the beginning of an id. */
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { LIST_NAMES } from "../../api/task-list.ts";
 import { useCell } from "../cell.ts";
 import { typedId } from "../format.ts";
@@ -18,9 +19,10 @@ export function ListView({ query }: ViewProps): VNode {
   const topic = query.get("topic") ?? "";
   const prefix = query.get("prefix") ?? "";
   const from = query.get("from") ?? "";
-  const asked = (prefix === "" ? TABS : LIST_NAMES).filter((each) => query.get("state")?.split(",").includes(each));
+  const asked = TABS.filter((each) => query.get("state")?.split(",").includes(each));
   const tab = asked.length === 1 ? asked[0] : undefined;
   const states = LIST_NAMES.filter((each) => asked.includes(each));
+  const [rowCount, setRowCount] = useState<number>();
   useTitle(`${tab === undefined ? "Tasks" : TAB_NAMES[tab]}${topic && ` in ${topic}`}`);
   const narrow = (form: FormData): void => {
     location.hash = linkTo("list", {
@@ -46,7 +48,7 @@ export function ListView({ query }: ViewProps): VNode {
           <button type="submit">Search</button>
         </form>
       </div>
-      <Tabs topic={topic} prefix={prefix} current={asked.join()} />
+      <Tabs topic={topic} prefix={prefix} current={asked.join()} rowCount={rowCount} />
       {prefix !== "" && from === "" && <Totals topic={topic} prefix={prefix} />}
       {tab === "dead" || tab === "parked" ? (
         <>
@@ -54,12 +56,20 @@ export function ListView({ query }: ViewProps): VNode {
           <FailedList
             topic={topic}
             kind={tab}
+            prefix={prefix}
+            onCounted={setRowCount}
             from={from}
-            linkFrom={(from) => linkTo("list", { topic, state: tab, from })}
+            linkFrom={(from) => linkTo("list", { topic, state: tab, prefix, from })}
           />
         </>
       ) : (
-        <StateList states={states.length === 0 ? LIST_NAMES : states} topic={topic} prefix={prefix} from={from} />
+        <StateList
+          states={states.length === 0 ? LIST_NAMES : states}
+          topic={topic}
+          prefix={prefix}
+          from={from}
+          onCounted={setRowCount}
+        />
       )}
     </section>
   );

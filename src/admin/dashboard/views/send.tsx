@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { useCell } from "../cell.ts";
 import { compactJson } from "../format.ts";
-import { ignoreSecondClick, readField, submitTo, VERBATIM } from "../forms.ts";
+import { IGNORES_REPEATS, readField, submitTo, VERBATIM } from "../forms.ts";
 import { Refused, request, describeRequestError } from "../node/request.ts";
 import { Empty, Head, Notice, Notices, useTitle } from "../parts/layout.tsx";
 import { Id } from "../parts/text.tsx";
@@ -13,6 +13,8 @@ import { Story } from "./task.tsx";
 /** How often the sent task's state is fetched. This is cheap: `vouch dev` has one node and one user. */
 const AGAIN_MS = 500;
 const ANSWER_MS = 15_000;
+/** An equal form within this time after the answer is a slip: a slow double click, or Enter pressed twice. */
+const SLIP_MS = 1_000;
 const DELAY_MAX_S = 366 * 86_400;
 
 interface Draft {
@@ -27,6 +29,8 @@ interface Sent {
   readonly id: string;
   /** Counts the sends, so that sending the same id again renders its result anew. */
   readonly number: number;
+  readonly draft: string;
+  readonly atMs: number;
 }
 
 /** Outlives the view, so that the user can visit other views and then send the same task again. */
@@ -54,11 +58,14 @@ export function SendView(): VNode {
 
   const submit = async (form: FormData): Promise<void> => {
     lastDraft = readDraft(form);
-    if (isSending) return;
+    const draft = JSON.stringify(lastDraft);
+    if (isSending || (sent?.draft === draft && performance.now() < sent.atMs + SLIP_MS)) return;
     setSending(true);
     setErrorText("");
     try {
-      setSent({ topic: lastDraft.topic, id: await send(lastDraft), number: (sent?.number ?? 0) + 1 });
+      const { topic } = lastDraft;
+      const id = await send(lastDraft);
+      setSent({ topic, id, number: (sent?.number ?? 0) + 1, draft, atMs: performance.now() });
     } catch (error) {
       setSent(null);
       setErrorText(whyNotSent(error));
@@ -73,6 +80,7 @@ export function SendView(): VNode {
         class="card stack padded send"
         onInput={({ currentTarget }) => setDraft((lastDraft = readDraft(new FormData(currentTarget))))}
         onSubmit={submitTo(submit)}
+        {...IGNORES_REPEATS}
       >
         <div class="fields">
           <label class="field">
@@ -98,7 +106,7 @@ export function SendView(): VNode {
         </label>
         <Notices tone="error" of={[errorText]} />
         <div class="buttons">
-          <button type="submit" class="main" disabled={!mayAct || !isLive} onClick={ignoreSecondClick}>
+          <button type="submit" class="main" disabled={!mayAct || !isLive}>
             Send
           </button>
         </div>

@@ -28,8 +28,10 @@ function askAgainMs({ state, complete, open, followUpStates = [], onFailed = [] 
   // Each follow-up costs a look-up of its own.
   if (related.some((each) => each.state === "running" || each.state === "waiting"))
     return Math.max(2_000, 100 * related.length);
+  // A task that has just failed gets its entry, and so its buttons, a moment later.
+  const lacksEntry = (state === "dead" || state === "parked" || state === "later") && open.length === 0;
   const isDue = state === "later" && open.every(({ dueAt }) => Date.parse(dueAt ?? "") < Date.now() + 10_000);
-  return !complete || isDue || ["in-flight", "adopted", "doubtful", "finished", "decided"].includes(state)
+  return !complete || lacksEntry || isDue || ["in-flight", "adopted", "doubtful", "finished", "decided"].includes(state)
     ? 2_000
     : 10_000;
 }

@@ -8,11 +8,12 @@ import type { FailedPage, FailedReport, FailedTask, FailureGroup, OpenTask } fro
 import { describeError, VouchError } from "../../../util/errors.ts";
 import { answerWithin, endsWithin } from "../../../util/waiting.ts";
 import type { CellScope } from "../../../tasks/records/redrive.ts";
-import { hashedTaskId } from "../../../tasks/records/task-id.ts";
+import { hashedTaskId, idMatcher } from "../../../tasks/records/task-id.ts";
 import type { GroupOffset, TaskAdmin, TaskLog } from "../../../backends/task-log/task-log.ts";
 import type { PartitionNames } from "../../topics/partition-names.ts";
 import { LazyFailureIndex, type LocateEntries } from "./lazy-failure-index.ts";
-import type { FailureIndex } from "./failure-index.ts";
+import type { UnresolvedEntry } from "../../unresolved/entry-records.ts";
+import type { FailureIndex, LoadedEntry } from "./failure-index.ts";
 import type { UpdatedIndex } from "./updated-index.ts";
 import type { Listing, ListingLag } from "./listing-lag.ts";
 import { plannedAttempts, type RetriedType, shownKey, shownPreview, toFailedTask, toOpenTask } from "./shown-tasks.ts";
@@ -24,6 +25,8 @@ export interface FailedTasksOptions extends CellScope {
   readonly listing?: Listing;
   /** Missing if no node runs. */
   readonly locate?: LocateEntries;
+  /** Finds the entries that an operator's decision has just ended. Missing if no node runs. */
+  readonly findEnded?: (topic: string, entries: readonly UnresolvedEntry[]) => Promise<ReadonlySet<UnresolvedEntry>>;
   readonly tasks: readonly (Pick<TaskType, "deadTopic" | "parkedTopic" | "check"> & RetriedType)[];
   readonly hashesIds: boolean;
   readonly idleMs?: number;
@@ -32,6 +35,8 @@ export interface FailedTasksOptions extends CellScope {
 export interface PageRequest {
   readonly topic: string;
   readonly group?: string | undefined;
+  /** What the task ids begin with. With it, a page can be short, or empty, and still have a `next`. */
+  readonly prefix?: string | undefined;
   readonly from?: number | undefined;
   readonly limit?: number | undefined;
   /** Whether the caller may see keys. */
@@ -53,8 +58,16 @@ export interface OpenTasks extends Pick<FailedReport, "complete" | "troubles"> {
   readonly tasks: readonly OpenTask[];
 }
 
+export interface FoundFailures {
+  readonly byId: ReadonlyMap<string, readonly FailedTask[]>;
+  /** A failure below this journal offset that `byId` lacks has been resolved. */
+  readonly listedTo: number;
+}
+
 export const PAGE_TASKS_MAX = 1_000;
 const PAGE_TASKS = 100;
+/** A search by prefix reads at most this many entries for one page. */
+const SEARCHED_MAX = 5_000;
 const RECORDS_SHOWN_MAX = 20;
 const RESPONSE_WITHIN_MS = 1_500;
 /** After the wait for an update, the records of the answer still have to be read. */
@@ -113,25 +126,42 @@ export class FailedTasks {
 
   /** @throws VouchError "usage" if the cell has no such topic; "unavailable" during the topic's first read */
   async page(request: PageRequest): Promise<FailedPage> {
-    const { topic, group, kind, from = 0, limit = PAGE_TASKS, withKeys = false, withPreviews = false } = request;
+    const { topic, group, kind, from = 0, limit = PAGE_TASKS, prefix = "" } = request;
     if ((await this.#update(topic, RESPONSE_WITHIN_MS)).indexes.length === 0) return { tasks: [], next: null };
     const { index, updatedAtMs } = this.indexOf(topic).failures;
     // Negative until the first update has ended.
     if (updatedAtMs < 0)
       throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
     index.requireEntries();
-    const entries = index.list(
+    const most = prefix === "" ? limit : SEARCHED_MAX;
+    const listed = index.list(
       from,
-      limit + 1,
+      most + 1,
       (its) => (group ?? its.key) === its.key && (kind ?? its.kind) === its.kind,
     );
+    const entries = prefix === "" ? listed : await withPrefix(index, listed.slice(0, most), prefix);
     const found = new Map<number, FailedTask>();
-    for await (const loaded of index.load(entries.slice(0, limit))) {
-      const letter = withKeys ? loaded.deadLetter : null;
-      const content = letter && { key: shownKey(letter.key), ...(withPreviews && shownPreview(letter)) };
-      found.set(loaded.unresolved.record.offset, { ...toFailedTask(loaded, topic), ...content });
-    }
-    return { tasks: entries.flatMap((entry) => found.get(entry) ?? []), next: entries[limit] ?? null };
+    for await (const loaded of index.load(entries.slice(0, limit)))
+      found.set(loaded.unresolved.record.offset, toListedFailure(loaded, request));
+    return { tasks: entries.flatMap((entry) => found.get(entry) ?? []), next: entries[limit] ?? listed[most] ?? null };
+  }
+
+  /** Returns the failures of these ids, or null if they cannot be read in time. */
+  findFailures(request: PageRequest, ids: readonly string[]): Promise<FoundFailures | null> {
+    const read = async (): Promise<FoundFailures | null> => {
+      const { indexes, complete } = await this.#update(request.topic, READ_WITHIN_MS, this.#options.listing);
+      if (!complete || indexes.length === 0) return null;
+      const { failures, listedTo } = indexes[0]![1];
+      const { index } = failures;
+      const byId = new Map(ids.map((id): [string, FailedTask[]] => [id, []]));
+      const asked = index.byStoredId(ids);
+      for await (const loaded of index.load([...new Set(ids.flatMap((id) => index.find(id)))])) {
+        const id = loaded.group && asked.get(index.storedId(loaded.unresolved.taskId));
+        if (id) byId.get(id)!.push(toListedFailure(loaded, request));
+      }
+      return { byId, listedTo: listedTo ?? 0 };
+    };
+    return answerWithin(read(), RESPONSE_WITHIN_MS).catch(() => null);
   }
 
   /** Whether one of the topics is known to have failures that are not listed yet. Builds no index. */
@@ -152,8 +182,13 @@ export class FailedTasks {
     const read = async ([name, index]: readonly [string, FailureIndex]): Promise<void> => {
       const attemptsMax = plannedAttempts(this.#options.tasks, name);
       try {
-        for await (const loaded of index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)))
-          if (index.isTask(loaded.unresolved, id))
+        const found = await Array.fromAsync(index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)));
+        const ended = await this.#options.findEnded?.(
+          name,
+          found.map(({ unresolved }) => unresolved),
+        );
+        for (const loaded of found)
+          if (index.isTask(loaded.unresolved, id) && !ended?.has(loaded.unresolved))
             tasks.push({ ...toOpenTask(loaded, { topic: name, group, withRecord }), attemptsMax });
       } catch (error) {
         troubles.push(describeError(error));
@@ -319,6 +354,19 @@ export class FailedTasks {
     }
     await Promise.allSettled(closing);
   }
+}
+
+async function withPrefix(index: FailureIndex, entries: readonly number[], prefix: string): Promise<number[]> {
+  const matches = idMatcher(prefix);
+  const found: number[] = [];
+  for await (const { taskId, record } of index.entries(entries)) if (matches(taskId)) found.push(record.offset);
+  return found;
+}
+
+function toListedFailure(loaded: LoadedEntry, { topic, withKeys, withPreviews }: PageRequest): FailedTask {
+  const letter = withKeys ? loaded.deadLetter : null;
+  const content = letter && { key: shownKey(letter.key), ...(withPreviews && shownPreview(letter)) };
+  return { ...toFailedTask(loaded, topic), ...content };
 }
 
 /** Returns `otherwise` after an error or a timeout, so that an unreachable server does not fail the whole response. */

@@ -22,9 +22,13 @@ const SHOWN_BYTES_MAX = 64 * 1024;
 const LISTED_BYTES_MAX = 256;
 /** If the limit cuts a UTF-8 character, at most this many of its bytes are left, and must be removed too. */
 const CUT_BYTES_MAX = 3;
+/** Avro and Protobuf are often valid UTF-8. But text has no control characters other than white space and ESC. */
+// oxlint-disable-next-line no-control-regex
+const BINARY = /(?![\t\n\r\u001b])\p{Cc}/u;
 
 /** `group` is the task's group of failures. It is null for a delayed task, and `deadLetter` is null if it is gone. */
-export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: LoadedEntry, topic: string): FailedTask {
+export function toFailedTask(loaded: LoadedEntry, topic: string): FailedTask {
+  const { unresolved, deadLetter, errorHeaders, group } = loaded;
   const text = (name: string): string => readHeaderText(deadLetter?.headers ?? NO_HEADERS, name);
   // If the id was parked again without a run, its first dead letter says how it has run.
   const runText = (name: string): string => (errorHeaders ? readHeaderText(errorHeaders, name) : text(name));
@@ -43,11 +47,16 @@ export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: Lo
     ...(cancelled && { cancelled }),
     ...(deadLetter !== null && shownCall(deadLetter, topic, [])),
     attempts: Number(runText(DeadLetterHeader.attempts)) || 0,
-    origin: text(DeadLetterHeader.origin) || unresolved.origin,
+    origin: originOf(loaded),
     at: new Date(readSinceMs(unresolved)).toISOString(),
     // The journal offset of the failure. An action can name it, to leave out later failures.
     asOf: readFailureOffset(unresolved) ?? 0,
   };
+}
+
+/** The position of the task's original record. Without the dead letter, only the record that has failed is known. */
+export function originOf({ unresolved, deadLetter }: LoadedEntry): string {
+  return readHeaderText(deadLetter?.headers ?? NO_HEADERS, DeadLetterHeader.origin) || unresolved.origin;
 }
 
 /** An "open" task is an unresolved one: dead, parked or delayed. Here `group` is the consumer group. */
@@ -110,7 +119,7 @@ function shownBytes(whole: Uint8Array | null, bytesMax = SHOWN_BYTES_MAX): Shown
   const bytes = whole.length;
   for (let cut = 0; cut <= (bytes > bytesMax ? CUT_BYTES_MAX : 0); cut++) {
     const text = decodeUtf8Strictly(whole.subarray(0, bytesMax - cut));
-    if (text !== null) return { text, encoding: "utf8", bytes };
+    if (text !== null && !BINARY.test(text)) return { text, encoding: "utf8", bytes };
   }
   return { text: Buffer.from(whole.subarray(0, bytesMax)).toString("base64"), encoding: "base64", bytes };
 }

@@ -44,6 +44,10 @@ const at: Field = {
 };
 const reruns: Field = { expected: '"also" or "only"', accepts: (value) => value === "also" || value === "only" };
 const asOf: Field = { expected: "the asOf of a group or task, an integer", accepts: Number.isSafeInteger };
+const only: Field = {
+  expected: `a list of 1 to ${IDS_MAX} records like {"origin":"mails:0:17"}, which may also have asOf and isCancelled`,
+  accepts: (value) => Array.isArray(value) && value.length >= 1 && value.length <= IDS_MAX && value.every(isSeenRecord),
+};
 
 const anyText: Field = { expected: "a text", accepts: (value) => value === "" || isId(value) };
 const why = text(WHY_LENGTH_MAX);
@@ -54,19 +58,26 @@ const whys: Field = {
 const limit = wholeNumber(LIST_LIMIT_MAX);
 
 const COMMON = { topic: required(text(249)), by: required(text(BY_LENGTH_MAX)), dryRun: flag };
-const SELECTION = { ids, all: flag, error: text(TEXT_LENGTH_MAX), group: text(TEXT_LENGTH_MAX), asOf };
+const SELECTION = { ids, all: flag, error: text(TEXT_LENGTH_MAX), group: text(TEXT_LENGTH_MAX), asOf, only };
 const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, Field>>>> = {
   rerun: { ...COMMON, why, ...SELECTION, didNotHappen: flag, rate },
   replay: { ...COMMON, why, ids, since: at, until: at, didNotHappen: flag, again: flag, rate },
   close: { ...COMMON, why, ...SELECTION, happened: required(flag) },
-  cancel: { ...COMMON, why, ids: required(ids), force: flag, closeDead: flag, whys },
-  reschedule: { ...COMMON, why, ids: required(ids), runAt: required(times) },
+  cancel: { ...COMMON, why, ids: required(ids), force: flag, closeDead: flag, whys, only },
+  reschedule: { ...COMMON, why, ids: required(ids), runAt: required(times), only },
   "cancel-waiting": { ...COMMON, why, key: text(TEXT_LENGTH_MAX), delayed: flag, reruns },
-  abort: { ...COMMON, why, id: required({ expected: "a text that is not empty", accepts: isId }) },
+  abort: { ...COMMON, why, id: required({ expected: "a text that is not empty", accepts: isId }), only },
   trigger: { ...COMMON, why, schedule: required(text(64)), at },
   pause: { ...COMMON, why: required(why) },
-  resume: COMMON,
+  resume: { ...COMMON, pausedAt: at },
   limit: { ...COMMON, perSecond: rate, concurrency: wholeNumber(LIMIT_MAX), clear: flag },
+};
+
+/** For the lists whose items are no ids. */
+const ITEM_CHECKS: Readonly<Record<string, Field["accepts"]>> = {
+  runAt: isTime,
+  whys: why.accepts,
+  only: isSeenRecord,
 };
 
 /** @throws HttpError with the violations. */
@@ -122,16 +133,17 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
   for (const [name, { expected, accepts, required }] of Object.entries(fields)) {
     const value = given[name];
     if (value === undefined ? required === true : !accepts(value))
-      violations.push(
-        `${name}: expected ${expected}, got ${shownWithBadItem(value, name === "runAt" ? isTime : name === "whys" ? why.accepts : isId)}`,
-      );
+      violations.push(`${name}: expected ${expected}, got ${shownWithBadItem(value, ITEM_CHECKS[name])}`);
   }
   const { ids: named, runAt } = given;
   if ("runAt" in fields && Array.isArray(runAt) && Array.isArray(named) && runAt.length !== named.length)
     violations.push(`runAt: expected as many times as ids (${named.length}), got ${runAt.length}`);
   if ("all" in fields && (given["ids"] === undefined) !== (given["all"] === true))
     violations.push(`expected either ids or all: true, got ${given["all"] === true ? "both" : "neither"}`);
-  if (action === "cancel" && violations.length === 0) violations.push(...findCancelViolations(given as Cancel));
+  if (given["only"] !== undefined && (given["all"] === true || given["closeDead"] === true))
+    violations.push(`expected either only or ${given["all"] === true ? "all" : "closeDead"}: true, got both`);
+  if (action === "cancel" && violations.length === 0)
+    violations.push(...findCancelViolations(given as unknown as Cancel));
   if (action === "replay" && violations.length === 0) violations.push(...findReplayViolations(given));
   if (given["reruns"] === "only" && given["delayed"] === true)
     violations.push('expected either delayed or reruns: "only", got both');
@@ -196,6 +208,13 @@ function text(lengthMax: number): Field {
  */
 function isId(value: unknown): value is string {
   return typeof value === "string" && value !== "" && value.isWellFormed();
+}
+
+function isSeenRecord(value: unknown): boolean {
+  if (!isObject(value)) return false;
+  const { origin, asOf: offset = 0, isCancelled = false, ...unknown } = value;
+  const isPosition = typeof origin === "string" && /^[\w.-]+:\d+:\d+$/.test(origin);
+  return isPosition && asOf.accepts(offset) && flag.accepts(isCancelled) && Object.keys(unknown).length === 0;
 }
 
 function isTime(value: unknown): boolean {

@@ -13,9 +13,12 @@ import {
 } from "../../../admin/api/task-end.ts";
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { timeText } from "../../../admin/text/words.ts";
+import { LATER_FROM } from "../../../core/protocol/identity.ts";
+import { idMatcher } from "../../../tasks/records/task-id.ts";
 import type { JournalSearch } from "../../journal/journal-search.ts";
+import type { EndedTask } from "./listed-failures.ts";
 import type { PlacedPage } from "./listed-keys.ts";
-import { type Cursor, cursorText, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
+import { type Cursor, cursorText, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 
 const FINISHED: readonly DisplayOutcome[] = [
   "executed",
@@ -28,19 +31,29 @@ const FINISHED: readonly DisplayOutcome[] = [
   "duplicate",
 ];
 
-export async function finishedTasks(search: JournalSearch, question: ListRequest): Promise<PlacedPage> {
+type Row = TaskEnd & { readonly journalOffset: number };
+
+export async function finishedTasks(
+  search: JournalSearch,
+  question: ListRequest,
+  lookUpFailures: (tasks: readonly EndedTask[]) => Promise<ListedTask["failure"][]>,
+): Promise<PlacedPage> {
   const { topic, prefix, from, limit } = question;
   const [lastOffset = Infinity, lastRow = 0] = parseCursor(from);
   const bytesMax = search.bytesRead + PAGE_BYTES;
   const endsAt = performance.now() + PAGE_MS;
-  const found = new Map<string, TaskEnd>();
+  const found = new Map<string, Row>();
   let backTo = "";
-  const page = (next: Cursor | null): PlacedPage => ({
-    rows: [...found.values()].sort((a, b) => byTime(b, a)).map((end) => ({ task: listed(end), position: end })),
-    next: next && cursorText(next),
-    searched: next === null ? `the whole journal${backTo && `, ${backTo}`}` : backTo || "a part of the journal",
-    troubles: [],
-  });
+  const page = async (next: Cursor | null): Promise<PlacedPage> => {
+    const ends = [...found.values()].sort((a, b) => byTime(b, a));
+    const failures = await lookUpFailures(ends.map(toEndedTask));
+    return {
+      rows: ends.map((end, index) => ({ task: listed(end, failures[index]), position: end })),
+      next: next && cursorText(next),
+      searched: next === null ? `the whole journal${backTo && `, ${backTo}`}` : backTo || "a part of the journal",
+      troubles: [],
+    };
+  };
   const wanted = { topic, outcomes: FINISHED, matches: idMatcher(prefix) };
   for await (const chunk of search.backwards(wanted, lastRow > 0 ? lastOffset + 1 : lastOffset)) {
     for (const { offset, atMs, ends } of chunk.records) {
@@ -51,7 +64,7 @@ export async function finishedTasks(search: JournalSearch, question: ListRequest
         const key = `${recordKey(end)} ${end.outcome}`;
         if (!found.has(key) && found.size === limit) return page([offset, row]);
         // A "second-hand" row, which lacks the details, never replaces another one.
-        if (!found.has(key) || !isSecondHand(end)) found.set(key, end);
+        if (!found.has(key) || !isSecondHand(end)) found.set(key, { ...end, journalOffset: offset });
       }
     }
     if (search.bytesRead >= bytesMax || performance.now() >= endsAt) return page([chunk.from, 0]);
@@ -59,7 +72,24 @@ export async function finishedTasks(search: JournalSearch, question: ListRequest
   return page(null);
 }
 
-function listed(end: TaskEnd): ListedTask {
+function toEndedTask(row: Row): EndedTask {
+  const { topic, taskId, outcome, partition, journalOffset: offset } = row;
+  const origin = partition < LATER_FROM ? positionText(row) : null;
+  // Without an id, a task that is not found may still be unresolved.
+  const id = taskId ? { id: taskId, offset } : { id: positionText(row) };
+  return { topic, ...id, outcome, origin, isConflict: row.end === "conflict" };
+}
+
+function listed(end: TaskEnd, failure: ListedTask["failure"]): ListedTask {
   const { topic, taskId, at, attempts, outcome } = end;
-  return { topic, id: taskId ?? positionText(end), text: endText(end), at, attempts, outcome };
+  const text = `${endText(end)}${failure === null ? "; resolved since" : ""}`;
+  return {
+    topic,
+    id: taskId ?? positionText(end),
+    text,
+    at,
+    attempts,
+    outcome,
+    ...(failure !== undefined && { failure }),
+  };
 }

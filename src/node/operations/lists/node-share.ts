@@ -28,12 +28,15 @@ import { DueRecord, isInBacklog, readySinceMs, WAITING_PARTITION } from "../../.
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { isBareDecision } from "../../../tasks/records/bare-decision.ts";
 import { parseRetryingSince } from "../../../tasks/records/retrying.ts";
+import { idMatcher } from "../../../tasks/records/task-id.ts";
 import { isTickOffset } from "../../../tasks/records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../../tasks/records/redrive.ts";
+import { endsWithin } from "../../../util/waiting.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import { plannedAttempts } from "../failed/shown-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
-import { compare, type Cursor, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
+import { findEndedEntries } from "./ended-entries.ts";
+import { compare, type Cursor, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 import type { ShareTurns } from "./share-turns.ts";
 import { stoppedText } from "../../../admin/text/task-end-text.ts";
 
@@ -57,7 +60,7 @@ export interface Share {
 export interface ShareSources {
   readonly node: NodeWith<
     "options" | "core" | "names" | "cellClock" | "now",
-    "self" | "consumption" | "unresolvedTasks" | "later" | "pauses" | "runner"
+    "self" | "journal" | "consumption" | "unresolvedTasks" | "later" | "pauses" | "runner"
   >;
   readonly viewOf: (topic: string) => LocalTopicView;
   readonly turns: ShareTurns;
@@ -66,6 +69,7 @@ export interface ShareSources {
 /** A search reads at most this many delayed tasks for one page. No more would fit into `PAGE_BYTES`. */
 const SEARCHED_MAX = 8_192;
 const ERROR_LENGTH_MAX = 200;
+const CATCH_UP_MS = 300;
 
 export class NodeShare {
   readonly #node: ShareSources["node"];
@@ -88,6 +92,9 @@ export class NodeShare {
   }
 
   async read(): Promise<Share> {
+    // The node that has just cancelled a task may have read more of the journal.
+    if (this.#question.state === "delayed" || this.#question.state === "retrying")
+      await endsWithin(this.#node.parts.journal.pace.catchUp(), CATCH_UP_MS);
     await this.#turns.take();
     const { core, names, parts, now } = this.#node;
     const { topic, state } = this.#question;
@@ -126,10 +133,11 @@ export class NodeShare {
       for (const task of tasks) {
         if (task.offset < first || !this.#admits(task.isRetrying)) continue;
         const id = task.id ?? this.#idAt(partitionId, task.offset);
-        if (!this.#matches(id) || isBareDecision(this.#node.parts.consumption.record(partitionId, task.offset)))
-          continue;
+        const record = this.#node.parts.consumption.record(partitionId, task.offset);
+        if (!this.#matches(id) || isBareDecision(record)) continue;
+        const origin = this.#originOf(partitionId, task.offset, record);
         const stop = this.#stopAt(partitionId, task.offset);
-        this.#rows.push({ ...stop, task: this.#listed(partitionId, task, id) });
+        this.#rows.push({ ...stop, task: { ...this.#listed(partitionId, task, id), origin } });
         if (this.#isFull) return stop;
       }
       if (this.#question.state !== "waiting" || unfetched === null) continue;
@@ -167,7 +175,8 @@ export class NodeShare {
         const stop = this.#stopAt(partitionId, record.offset);
         const at = isoTime(readySinceMs(record));
         const attempts = record instanceof DueRecord ? record.attempts : 0;
-        this.#rows.push({ ...stop, task: { topic, id, text: `waits for ${waitsFor}`, at, attempts } });
+        const origin = this.#originOf(partitionId, record.offset, record);
+        this.#rows.push({ ...stop, task: { topic, id, origin, text: `waits for ${waitsFor}`, at, attempts } });
         if (this.#isFull) return stop;
       }
       if (this.#isBudgetSpent) return this.#stopAt(partitionId, part.next - 1);
@@ -187,19 +196,26 @@ export class NodeShare {
     let done = 0;
     let searched = "a part of the delayed tasks";
     for (const { partitionId, offsets } of risingRuns(cursors)) {
-      const { topic, cell } = this.#viewOf(this.#node.names.topicOf(partitionId));
+      const view = this.#viewOf(this.#node.names.topicOf(partitionId));
       for await (const found of this.#readerOf(partitionId).readOffsets(offsets)) {
-        for (const [, record] of found) {
+        const entries = [...found].map(([, record]) => record && parseEntry(record, view.cell));
+        const matches = entries.flatMap((entry) => (entry !== null && this.#matches(entry.taskId) ? entry : []));
+        const waiting = new Set(matches).difference(await findEndedEntries(view, matches));
+        for (const unresolved of entries) {
           const cursor = cursors[done++]!;
-          const unresolved = record && parseEntry(record, cell);
           if (unresolved?.kind === "later") {
             const time = isSearch
               ? `sent at ${timeText(unresolved.record.timestampMs)}`
               : `due at ${timeText(unresolved.dueAtMs!)}`;
             searched = `up to a task ${time}`;
             const isRetrying = parseRetryingSince(unresolved.record) !== null;
-            if (this.#matches(unresolved.taskId) && this.#admits(isRetrying)) {
-              const task = { ...this.#listedDelayed(topic, unresolved), ...(isRetrying && { isRetrying }) };
+            if (waiting.has(unresolved) && this.#admits(isRetrying)) {
+              const origin = readHeaderText(unresolved.record.headers, DeadLetterHeader.origin);
+              const task = {
+                ...this.#listedDelayed(view.topic, unresolved),
+                origin,
+                ...(isRetrying && { isRetrying }),
+              };
               this.#rows.push({ cursor, searched, task });
             }
           }
@@ -295,6 +311,11 @@ export class NodeShare {
   #idOf(partitionId: PartitionId, record: TaskRecord): string {
     if (record instanceof DueRecord) return readHeaderText(record.laterHeaders, DeadLetterHeader.taskId);
     return this.#viewOf(this.#node.names.topicOf(partitionId)).idOf(record, partitionOf(partitionId));
+  }
+
+  #originOf(partitionId: PartitionId, offset: number, record: TaskRecord | null): string {
+    const origin = record instanceof DueRecord ? readHeaderText(record.laterHeaders, DeadLetterHeader.origin) : "";
+    return origin || this.#positionText(partitionId, offset);
   }
 
   #positionText(partitionId: PartitionId, offset: number): string {

@@ -1,7 +1,6 @@
-/** What the lists of `GET /list` share: their cursors, the budget of a page, and the matching of ids. */
+/** What the lists of `GET /list` share: their cursors, and the budget of a page. */
 import { VouchError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
-import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 
 /** A page stops reading after this many bytes, or after `PAGE_MS`. */
 export const PAGE_BYTES = 2 * 1024 * 1024;
@@ -26,10 +25,4 @@ export function cursorText(cursor: Cursor): string {
 export function parseCursor(text: string): Cursor {
   if (/^(\d{1,16}(\.\d{1,16}){1,2})?$/.test(text)) return text === "" ? [] : text.split(".").map(Number);
   throw new VouchError("usage", `from: expected \`next\` of an earlier page, got ${escapedJson(text)}`);
-}
-
-/** Matches ids by prefix. An id that is stored as a hash matches only if `prefix` is the whole id. */
-export function idMatcher(prefix: string): (id: string) => boolean {
-  const whole = candidateTaskIds(prefix);
-  return (id) => id.startsWith(prefix) || whole.includes(id);
 }

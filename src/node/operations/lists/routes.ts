@@ -15,11 +15,13 @@ import { CLOCKS_DIFFER_MS } from "../../journal/journal-times.ts";
 import { escapedJson } from "../../../util/escape.ts";
 import { parseIsoTime } from "../../../util/iso-time.ts";
 import type { Decisions } from "../actions/decisions.ts";
-import { asksForPreviews, HttpError, json, numberParameter, type Route } from "../http/route.ts";
+import type { FailedTasks } from "../failed/failed-tasks.ts";
+import { asksForPreviews, choiceParameter, HttpError, json, numberParameter, type Route } from "../http/route.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { TaskCounter } from "./count/task-counter.ts";
 import { finishedTasks } from "./finished-tasks.ts";
+import { lookUpFailures } from "./listed-failures.ts";
 import { withKeys } from "./listed-keys.ts";
 import { NodeShare, type ShareSources } from "./node-share.ts";
 import { parseCursor } from "./paging.ts";
@@ -29,6 +31,7 @@ interface RouteContext {
   readonly node: ShareSources["node"] & NodeWith<never, "journal">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly decisions: Pick<Decisions, "viewOf">;
+  readonly failed: Pick<FailedTasks, "findFailures">;
   readonly shareTurns: ShareSources["turns"];
 }
 
@@ -38,10 +41,11 @@ export const listRoute: Route<RouteContext> = {
   path: "/list",
   usage: "/list?state=…",
   access: "read",
-  async respond({ query, signal, seesPayloads }, { node, monitor, decisions, shareTurns }) {
+  async respond({ query, signal, seesPayloads }, { node, monitor, decisions, failed, shareTurns }) {
     const question = parseListRequest(query);
     const { topic, state, prefix } = question;
     const withPreviews = asksForPreviews(query);
+    const showsKeys = seesPayloads && choiceParameter(query, "keys", ["true", "false"]) !== "false";
     refuseUnknownTopic(topic, node.names.topics);
     const sources = {
       node,
@@ -51,9 +55,11 @@ export const listRoute: Route<RouteContext> = {
       signal,
     };
     const { rows, ...rest } = await (state === "finished"
-      ? finishedTasks(node.parts.journal.search, question)
+      ? finishedTasks(node.parts.journal.search, question, (ended) =>
+          lookUpFailures(failed, ended, { withKeys: showsKeys, withPreviews }),
+        )
       : unfinishedTasks(sources, question));
-    const tasks = seesPayloads
+    const tasks = showsKeys
       ? await withKeys(rows, sources.viewOf, withPreviews)
       : rows.map(({ task }) => withoutProgress(task));
     const page: ListPage = { tasks, ...rest };

@@ -45,16 +45,21 @@ const TIMES_COMPARED = 8;
 
 /** The outcome of a step. Its matches are in the order of their offsets, and are taken from the end. */
 interface Step<Match> {
-  readonly matches: { readonly offset: number; readonly atMs: number; readonly match: Match }[];
+  readonly matches: {
+    readonly offset: number;
+    readonly atMs: number;
+    /** How many records the step has up to and including this one. */
+    readonly records: number;
+    readonly match: Match;
+  }[];
   /** The position after the last match is taken. */
   readonly end: Pick<ScanPosition, "below" | "atMs">;
 }
 
 export class BackwardScan<Match> {
-  /** How many records it has looked at. */
-  records = 0;
-  /** The time of the oldest of them; Infinity if none has a time. */
+  /** The time of the oldest record that it has looked at; Infinity if none has a time. */
   oldestMs = Infinity;
+  #recordsRead = 0;
   readonly #positions: Set<ScanPosition>;
   readonly #steps = new Map<ScanPosition, Step<Match>>();
   readonly #match: (record: TaskRecord, position: ScanPosition) => Match | null;
@@ -63,6 +68,11 @@ export class BackwardScan<Match> {
   constructor(positions: readonly ScanPosition[], match: (record: TaskRecord, position: ScanPosition) => Match | null) {
     this.#positions = new Set(positions.filter(({ below }) => below > 0));
     this.#match = match;
+  }
+
+  /** How many records it has passed. Those up to a match that is not taken yet count for the next page. */
+  get records(): number {
+    return this.#steps.values().reduce((left, { matches }) => left - matches.at(-1)!.records, this.#recordsRead);
   }
 
   /** The partitions that have records left. */
@@ -106,20 +116,20 @@ export class BackwardScan<Match> {
     for await (const part of reader.readRange(from, below)) {
       isFirstKept ||= part.logStart >= from;
       reads++;
-      records += part.records.length;
       for (const record of part.records) {
+        records++;
         const atMs = Math.min(record.timestampMs, nowMs);
         if (atMs > 0 && oldestTimes.length < TIMES_COMPARED) oldestTimes.push(atMs);
         bytes += RECORD_BYTES + (record.key?.length ?? 0) + (record.value?.length ?? 0);
         const match = this.#match(record, position);
-        if (match !== null) matches.push({ offset: record.offset, atMs, match });
+        if (match !== null) matches.push({ offset: record.offset, atMs, records, match });
       }
       if (bytes > STEP_BYTES_MAX && part.next < below) {
         position.step = Math.ceil(records / 4);
         return;
       }
     }
-    this.records += records;
+    this.#recordsRead += records;
     this.oldestMs = Math.min(this.oldestMs, ...oldestTimes);
     position.step = Math.min(below, Math.ceil((below - from) * Math.min(4, STEP_BYTES / bytes, STEP_READS / reads)));
     const atMs = oldestTimes.length > 0 ? Math.max(...oldestTimes) : position.atMs;

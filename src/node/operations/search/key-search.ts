@@ -15,6 +15,7 @@ import { answerWithin } from "../../../util/waiting.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { HttpError } from "../http/route.ts";
+import { lookUpFailures } from "../lists/listed-failures.ts";
 import { PAGE_MS } from "../lists/paging.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
@@ -28,7 +29,7 @@ import { keyMatcher } from "./typed-key.ts";
 interface Sources {
   readonly node: AskingNode & NodeWith<"names">;
   readonly monitor: Pick<CellMonitor, "members">;
-  readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf">;
+  readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf" | "findFailures">;
   readonly decisions: Pick<Decisions, "viewOf" | "findStored" | "findStop">;
 }
 
@@ -93,13 +94,19 @@ export class KeySearch {
       scanMs += performance.now() - startedAt;
     }
     return mergePages(null, {
-      tasks: [...tasks.values()],
+      tasks: request.previews === true ? await this.#withFailures([...tasks.values()]) : [...tasks.values()],
       next: scan.newest === undefined ? null : cursorText(scan.positions),
       searched: searchedText(scan, await reaches, troubles.length > 0),
       records: scan.records,
       ...(tasks.size === 0 && { sampleKeys: [...topics.values()].flatMap((topic) => topic.sampleKeys) }),
       troubles: [...troubles, ...lookUp.troubles],
     });
+  }
+
+  async #withFailures(tasks: readonly FoundTask[]): Promise<FoundTask[]> {
+    const ended = tasks.map((task) => ({ ...task, origin: task.statusFrom === undefined ? task.place : null }));
+    const failures = await lookUpFailures(this.#sources.failed, ended, { withKeys: true, withPreviews: true });
+    return tasks.map((task, index) => ({ ...task, ...(failures[index] && { failure: failures[index] }) }));
   }
 
   /** Opens the topics, and finds where their partitions are to be read. A topic that fails does not stop the others. */

@@ -15,6 +15,8 @@ test.each([
   { action: "cancel", ids: ["a"] },
   { action: "pause", why: "the bank is down" },
   { action: "resume" },
+  { action: "resume", pausedAt: "2027-01-31T03:00:00.123Z" },
+  { action: "rerun", ids: ["a"], only: [{ origin: "payments:0:17", asOf: 5, isCancelled: true }] },
 ])("a valid request is read: %j", (action) => {
   expect(read({ ...BASE, ...action })).toEqual({ ...BASE, ...action });
 });
@@ -41,9 +43,12 @@ test.each<readonly [string, unknown]>([
   ['with "\\ud800" at index 0', { ...BASE, action: "cancel", ids: ["\ud800"] }],
   ["with a list at index 0", `{"action":"cancel","ids":${"[".repeat(2_000)}${"]".repeat(2_000)}}`],
   [
-    '(topic, by, dryRun, why, ids, force, closeDead, whys), got "all"',
+    '(topic, by, dryRun, why, ids, force, closeDead, whys, only), got "all"',
     { ...BASE, action: "cancel", ids: ["a"], all: true },
   ],
+  ["only: expected a list of 1 to", { ...BASE, action: "cancel", ids: ["a"], only: [] }],
+  ["at index 0", { ...BASE, action: "cancel", ids: ["a"], only: [{ origin: "payments:0:17", as_of: 5 }] }],
+  ["expected either only or all: true", { ...RERUN, only: [{ origin: "payments:0:17" }] }],
   ["closeDead only with force", { ...BASE, action: "cancel", ids: ["a"], closeDead: true }],
   ["as many reasons as ids (2), got 1", { ...BASE, action: "cancel", ids: ["a", "b"], whys: ["left"] }],
   ['with " " at index 1', { ...BASE, action: "cancel", ids: ["a", "b"], whys: ["left", " "] }],

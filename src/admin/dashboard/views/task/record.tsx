@@ -1,6 +1,7 @@
 /** The payload, the key and the headers of a task's record. */
 import type { VNode } from "preact";
 import type { OpenTask, ShownBytes } from "../../../api/failures.ts";
+import { withoutEscapes } from "../../../text/payload-text.ts";
 import { counted } from "../../../text/words.ts";
 import { useCell } from "../../cell.ts";
 import { indentJson } from "../../format.ts";
@@ -30,7 +31,7 @@ export function TaskRecord({ of }: { readonly of: OpenTask["record"] }): VNode {
               <small>
                 {counted(value.bytes, "byte")}
                 {value.bytes > SHOWN_BYTES_MAX && ", of which this is the beginning"}
-                {value.encoding === "base64" && ", in base64"}
+                {value.encoding === "base64" && ", binary, shown in base64"}
               </small>
             )}
           </h2>
@@ -38,7 +39,11 @@ export function TaskRecord({ of }: { readonly of: OpenTask["record"] }): VNode {
             <CopyButton text={value.text} label={value.bytes > SHOWN_BYTES_MAX ? "Copy the beginning" : "Copy"} />
           )}
         </div>
-        {value === null ? <p class="muted">The record has no value.</p> : <Lines of={indentJson(value.text)} />}
+        {value === null ? (
+          <p class="muted">The record has no value.</p>
+        ) : (
+          <Lines of={indentJson(withoutEscapes(value.text))} />
+        )}
       </div>
       <details>
         <summary>Key and {counted(headers.length, "header")}</summary>

@@ -1,11 +1,11 @@
 /** The top of a task's page: one sentence, the main facts, and the buttons. */
 import type { VNode } from "preact";
+import { listUnfinished, nameRun } from "../../../api/named-tasks.ts";
 import type { RelatedTask } from "../../../api/task-runs.ts";
 import type { SentRecord, TaskStory } from "../../../api/task-story.ts";
 import { failureCallsText, followUpsText, lacksFollowUps, statusWord, waitText } from "../../../text/story-events.ts";
-import { operatorText } from "../../../text/task-end-text.ts";
 import { findHeadline, mainUnresolvedRecord } from "../../../text/task-headline.ts";
-import { isWaitingDuplicate } from "../../../text/words.ts";
+import { isWaitingDuplicate, operatorText } from "../../../text/words.ts";
 import { ActionButton, WaitingButtons } from "../../actions/buttons.tsx";
 import { useHasCalls } from "../../cell.ts";
 import { inLocalTime } from "../../format.ts";
@@ -28,7 +28,6 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
     sent?.isUnread === true || (record !== undefined && isWaitingDuplicate(record))
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
-  const isRunning = Boolean(record?.live?.runsOn);
   const isUnfinished = ["in-flight", "later", "adopted", "doubtful"].includes(state);
   const key = (sent ?? open)?.record?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
@@ -36,6 +35,9 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
   const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
   const storedId = record?.taskId || id;
   const isHashed = storedId.startsWith("sha256:");
+  const running = story.records.find((each) => each.topic === topic && each.live?.runsOn);
+  const unfinished =
+    running || (isUnfinished && open?.kind !== "delayed") ? listUnfinished(story, topic, storedId) : [];
   const headline = findHeadline(story, topic);
   return (
     <div class="card padded summary">
@@ -82,10 +84,19 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
           <ActionButton proposal={{ action: "replay", topic, id: isHashed ? id : storedId }} label="Replay" />
         </div>
       )}
-      {(isRunning || (isUnfinished && open?.kind !== "delayed")) && (
+      {unfinished.length > 0 && (
         <div class="buttons">
-          {isRunning && <ActionButton proposal={{ action: "abort", topic, id: storedId }} label="Abort task" />}
-          <WaitingButtons topic={topic} id={storedId} isDelayed={false} />
+          {running && (
+            <ActionButton
+              proposal={{
+                action: "abort",
+                topic,
+                tasks: [nameRun(story, running, storedId)],
+              }}
+              label="Abort task"
+            />
+          )}
+          <WaitingButtons topic={topic} tasks={unfinished} />
         </div>
       )}
     </div>

@@ -8,20 +8,24 @@ import { count } from "../../format.ts";
 import { Kind, reasonText } from "../../parts/failure-facts.tsx";
 import { Badge, Fact } from "../../parts/layout.tsx";
 import { Ago, Clock, Id, Lines, Text } from "../../parts/text.tsx";
+import { selectTasks } from "../../proposal.ts";
 import { linkTo } from "../../route.ts";
 import { TaskRecord } from "./record.tsx";
 
 export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode {
-  const { id, topic, kind, rerunNeeds, group, asOf, waitsForKey } = task;
+  const { id, topic, origin, kind, rerunNeeds, group, asOf, waitsForKey } = task;
   const error = task.deadLetterGone ? DEAD_LETTER_GONE : task.error;
   const cancelled = task.cancelled === undefined ? 0 : 1;
+  const named = { id, origin, preview: task.record?.value ?? null };
+  const tasks = [{ ...named, asOf, isCancelled: cancelled > 0 }];
+  const selection = { ...selectTasks(tasks), group, asOf };
   return (
     <div class="buttons">
       {kind === "delayed" ? (
-        <WaitingButtons topic={topic} id={id} isDelayed={!waitsForKey} />
+        <WaitingButtons topic={topic} tasks={[named]} isDelayed={!waitsForKey} />
       ) : (
         <DeadLetterButtons
-          of={{ topic, selection: { ids: [id], group, asOf }, count: 1, cancelled, kind, error, rerunNeeds }}
+          of={{ topic, selection, tasks, count: 1, cancelled, kind, error, rerunNeeds }}
           isMain={kind === "dead" && rerunNeeds === "nothing"}
         />
       )}

@@ -19,6 +19,7 @@
  *
  * Selecting a task that was resolved meanwhile is harmless: the leader finds the decision stale (J14).
  */
+import type { SeenRecord } from "../../../../admin/api/actions.ts";
 import type { UnresolvedTasksRecord } from "../../../../backends/coordinator/coordinator.ts";
 import { VouchError } from "../../../../util/errors.ts";
 import { closeRecord, mayHaveRun, rerunRecord } from "../../../../tasks/records/decision.ts";
@@ -31,6 +32,7 @@ import { verifiedJournalOffset } from "../../../unresolved/verified-journal-offs
 import { hasPlaceholder } from "../../failed/error-pattern.ts";
 import type { GroupIdentity } from "../../failed/failure-groups.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "../../failed/failure-index.ts";
+import { originOf } from "../../failed/shown-tasks.ts";
 import type { ActionIndex } from "../../failed/lazy-failure-index.ts";
 import type { Listing } from "../../failed/listing-lag.ts";
 import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
@@ -75,6 +77,12 @@ const NOT_LISTED =
   "it is not listed yet, because the list of unresolved tasks is behind the journal: repeat the command";
 const NEWEST_LEFT_OUT = "the newest failures are left out, because the cell is still counting: repeat the command";
 const CANCELLED = "as cancelled (a rerun by id runs such a task, and `vouch close` ends it)";
+/** Why a task that the operator has named is left alone. It stays unresolved. */
+const CHANGED = {
+  failed: "it has failed again since, and is still open: look at it again",
+  replaced: "another record with this id is still open, and was not selected: look at it",
+  cancelled: "it was cancelled since, and is still open: look at it again",
+} as const;
 const RAN_AGAIN = "it is in doubt again after an earlier --did-not-happen, and may have had its effect";
 
 export class TaskSelector {
@@ -204,7 +212,8 @@ export class TaskSelector {
    */
   async #findByIds(request: SelectionRequest, ids: readonly string[]): Promise<Map<number, string>> {
     const { tally, lazyIndex } = this.#options;
-    const { group, asOf = Infinity, error } = request;
+    const { group, error, only } = request;
+    const seen = only && new Map(only.map((record) => [record.origin, record]));
     const named = new Map<number, string>();
     const misses = new Map<string, readonly ["not-open" | "stale" | "refused", string?]>();
     for (const id of await this.#awaitEntries(ids)) misses.set(id, ["refused", NOT_LISTED]);
@@ -213,13 +222,14 @@ export class TaskSelector {
     const conflicts = new Map<string, string>(); // the key of the group, by id
     const tasks = new Map<string, string>(); // the key of the group, by id
     const asked = this.#findCandidates(ids.filter((id) => !misses.has(id)));
-    for await (const loaded of lazyIndex.index.load([...asked.keys()], { withDeadLetters: error !== undefined })) {
+    const withDeadLetters = error !== undefined || only !== undefined;
+    for await (const loaded of lazyIndex.index.load([...asked.keys()], { withDeadLetters })) {
       const { unresolved } = loaded;
       const id = asked.get(unresolved.record.offset)!.find((each) => lazyIndex.index.isTask(unresolved, each));
       if (id === undefined) continue;
+      const change = await this.#findChange(loaded, seen);
       if (loaded.group === null) refuseDelayed(id, unresolved);
-      else if ((readFailureOffset(unresolved) ?? -1) > asOf)
-        misses.set(id, ["stale", "it has failed again since: look at it again"]);
+      else if (change !== undefined) misses.set(id, ["stale", CHANGED[change]]);
       else if (
         (group ?? loaded.group.key) !== loaded.group.key ||
         (error !== undefined && !this.#hasError(loaded, error))
@@ -245,9 +255,25 @@ export class TaskSelector {
     for (const id of missed) {
       const [outcome, text] = misses.get(id) ?? ["not-open"];
       tally.total++;
-      tally.count(id, outcome, text);
+      tally.count(id, outcome, text, outcome === "stale" ? { countedAs: "changed meanwhile and still open" } : {});
     }
     return named;
+  }
+
+  /** Returns how a failure differs from what the operator has seen. `seen` is the request's `only`, by origin. */
+  async #findChange(
+    loaded: LoadedEntry,
+    seen: ReadonlyMap<string, SeenRecord> | undefined,
+  ): Promise<keyof typeof CHANGED | undefined> {
+    const { request, isMarkedCancelled } = this.#options;
+    const { unresolved } = loaded;
+    const own = seen?.get(originOf(loaded)) ?? seen?.get(unresolved.origin);
+    if ((readFailureOffset(unresolved) ?? -1) > Math.min(request.asOf ?? Infinity, own?.asOf ?? Infinity))
+      return "failed";
+    if (own === undefined) return seen && "replaced";
+    // A rerun by id overrules a cancel, but only one that the operator knows of.
+    const mayOverrule = request.action === "rerun" && own.isCancelled !== true && loaded.group !== null;
+    return mayOverrule && (await isMarkedCancelled?.(unresolved)) ? "cancelled" : undefined;
   }
 
   /**

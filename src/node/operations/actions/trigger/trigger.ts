@@ -25,8 +25,7 @@ import {
   type PastTick,
   whyNotPastTick,
 } from "../../../schedules/triggered-ticks.ts";
-import { operatorText } from "../../../../admin/text/task-end-text.ts";
-import { durationText, timeText } from "../../../../admin/text/words.ts";
+import { durationText, timeText, operatorText } from "../../../../admin/text/words.ts";
 import { VouchError } from "../../../../util/errors.ts";
 import { parseZonedTime } from "../../../../util/iso-time.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";

@@ -27,7 +27,7 @@ import { uncommittedRange } from "../../actions/lookup/backlog-index.ts";
 import type { FailedTasks } from "../../failed/failed-tasks.ts";
 import type { NodeWith } from "../../node-handle.ts";
 import type { ShareSources } from "../node-share.ts";
-import { idMatcher } from "../paging.ts";
+import { idMatcher } from "../../../../tasks/records/task-id.ts";
 import { unfinishedTasks } from "../unfinished-tasks.ts";
 import { IdTally, TallyFull } from "./id-tally.ts";
 
