@@ -307,11 +307,12 @@ export class RunningNode implements AsyncDisposable {
     });
   }
 
-  #startRelays({ topics, settings }: NodeParts): Relays {
+  #startRelays({ topics, settings, coordination }: NodeParts): Relays {
     const { tasks, taskLog, consumer, log } = this.#options;
     return this.#relays.start(relaysOf(tasks), {
       cell: { uuid: settings.clusterUuid, group: consumer.groupId, isOnKafka: taskLog.isEmbedded !== true },
       cellTopics: () => this.#names.topics,
+      nodeCount: () => coordination.lastView.members.length,
       // A task that is sent before the cell knows where to begin could be passed over.
       types: () => tasks.filter(({ topic }) => topics.begun.includes(topic)),
       producer: () => taskLog.producer(),

@@ -24,6 +24,8 @@ export interface RelayHost<Type> {
   readonly cell: RelayCell;
   /** The topics of the cell, also those for which only other nodes have a definition. */
   cellTopics(): readonly string[];
+  /** How many nodes the cell has. */
+  nodeCount(): number;
   /** The definitions whose topics this node has begun to read. */
   types(): readonly Type[];
   /** Returns a new producer, which the relay closes. */

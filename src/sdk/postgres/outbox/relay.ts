@@ -33,8 +33,9 @@ import {
   type Census,
   clearError,
   commitBatch,
-  hasSendableRow,
+  pollTable,
   type Selection,
+  type TableState,
   takeCensus,
   takeRows,
 } from "./table.ts";
@@ -43,8 +44,13 @@ import { UndeletedRows } from "./undeleted-rows.ts";
 /** A `Pool` of pg reports there that an idle connection broke. Without a listener, that ends the process. */
 type WatchedPool = PostgresPool & Partial<Pick<PostgresClient, "on" | "off">>;
 
-/** The pause between rounds doubles from the first to the second while there is nothing to send. */
-const PAUSE_MIN_MS = 20;
+/**
+ * The pause between rounds, for each node of the cell. So the relays together poll 100 times a second, however many they
+ * are, and a row waits under 10 ms on average. A relay that has sent nothing for `QUIET_MS` polls less often.
+ */
+const PAUSE_PER_NODE_MS = { busy: 10, quiet: 25 };
+const QUIET_MS = 60_000;
+/** While rows wait that a relay cannot send, its pause doubles up to this. */
 const PAUSE_MAX_MS = 250;
 /** A poll reads all rows that are held up, as in an outage. The pause is this many times as long, up to the limit. */
 const SLOW_POLL = { factor: 4, pauseMaxMs: 2_000 };
@@ -74,7 +80,9 @@ export class Relay implements RunningRelay {
   #isStopping = false;
   #census: Census | null = null;
   #censusDueAtMs = 0;
+  #state: TableState = "empty";
   #pollMs = 0;
+  #sentAtMs = -Infinity;
   /** When a connection was first found read-only, since the last round that has succeeded. */
   #readOnlySinceMs: number | null = null;
   /** Why the last round has failed; "" if it has not. */
@@ -168,8 +176,12 @@ export class Relay implements RunningRelay {
 
   #nextPauseMs(rows: number, lastMs: number): number {
     if (this.#table.isForeign) return FAILURE_PAUSE_MS;
+    if (rows > 0) this.#sentAtMs = performance.now();
     if (rows === BATCH_ROWS) return 0;
-    const usualMs = rows > 0 ? PAUSE_MIN_MS : Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, 2 * lastMs));
+    const pace = performance.now() - this.#sentAtMs < QUIET_MS ? "busy" : "quiet";
+    const shareMs = PAUSE_PER_NODE_MS[pace] * Math.max(1, this.#node.nodeCount());
+    const backOffMs = rows === 0 && this.#state !== "empty" ? 2 * lastMs : 0;
+    const usualMs = Math.min(PAUSE_MAX_MS, Math.max(shareMs, backOffMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
 
@@ -200,7 +212,8 @@ export class Relay implements RunningRelay {
     const selection: Selection = { skippedTopics, missingIndexes };
     if (performance.now() >= this.#censusDueAtMs) await this.#updateCensus(client, types);
     const polledAtMs = performance.now();
-    const hasRow = await hasSendableRow(client, selection);
+    this.#state = await pollTable(client, selection, this.#state);
+    const hasRow = this.#state === "sendable";
     this.#pollMs = hasRow ? 0 : performance.now() - polledAtMs;
     // After the poll, which fails on a standby: that may not have the rows yet.
     await this.#confirmed.forgetDeleted(client);

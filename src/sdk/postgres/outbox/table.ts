@@ -119,11 +119,24 @@ function lockedRows(selection: Selection): string {
     LATERAL (SELECT * FROM ${OUTBOX} WHERE position = chosen.position OFFSET 0 FOR UPDATE) AS own WHERE error IS NULL`;
 }
 
-/** The poll of an idle relay. It locks no row and writes nothing. */
-export async function hasSendableRow(client: PostgresClient, selection: Selection): Promise<boolean> {
+/** "held-up": rows wait, but this relay may send none of them. Refused rows do not wait. */
+export type TableState = "empty" | "held-up" | "sendable";
+
+const WAITING_ROW = `SELECT 'held-up' AS state FROM ${OUTBOX} WHERE error IS NULL ORDER BY position LIMIT 1`;
+
+/**
+ * The poll of an idle relay. It locks no row and writes nothing. Planning the search for a sendable row costs PostgreSQL
+ * more than all the rest. So a table that was empty the last time is first asked only whether it still is.
+ */
+export async function pollTable(client: PostgresClient, selection: Selection, last: TableState): Promise<TableState> {
+  const ask = async (query: string): Promise<TableState> => {
+    const statements = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; ${query}; COMMIT`;
+    const rows = await select<{ readonly state: TableState }>(client, statements);
+    return rows.some(({ state }) => state === "sendable") ? "sendable" : (rows[0]?.state ?? "empty");
+  };
+  if (last === "empty" && (await ask(WAITING_ROW)) === "empty") return "empty";
   const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
-  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; SELECT 1 FROM (${first}) AS first; COMMIT`;
-  return (await select(client, query)).length > 0;
+  return ask(`SELECT 'sendable' AS state FROM (${first}) AS first UNION ALL (${WAITING_ROW})`);
 }
 
 /**

@@ -500,25 +500,24 @@ test.concurrent("a relay outlives a missing table, a read-only database and brok
   expect([...new Set(sent)]).toEqual(["a", "b"]);
 });
 
-test.concurrent("an idle relay makes a few queries a second, also beside a refused row", async () => {
+test.concurrent.each([
+  ["beside a refused row that holds up another", 1, ["refused", "held"], 7],
+  ["of an empty table", 1, [], 55],
+  ["of an empty table, in a cell of ten", 10, [], 7],
+])("an idle relay %s limits its queries a second", async (_, nodes, ids, limit) => {
   await using stack = new AsyncDisposableStack();
   const { url, pool } = await newDatabase(stack, serverUrl);
-  await insert(pool, ["refused", "held"]);
+  await insert(pool, ids);
   await pool.query("UPDATE vouch_outbox SET error = 'too large' WHERE id = 'refused'");
   const queriedAtMs: number[] = [];
   const own = openPool(stack, url).on("connect", (client) =>
     client.on("drain", () => queriedAtMs.push(performance.now())),
   );
-  stack.use(
-    startRelay(
-      own,
-      tasksOf(),
-      producerInto(() => undefined),
-    ),
-  );
+  const producer = producerInto(() => undefined);
+  stack.use(startRelay(own, tasksOf(), producer, { nodeCount: () => nodes }));
   await until("25 queries", () => queriedAtMs.length > 25);
   // A slow machine only makes the relay ask less often.
-  expect(15 / ((queriedAtMs[25]! - queriedAtMs[10]!) / 1_000)).toBeLessThan(7);
+  expect(15 / ((queriedAtMs[25]! - queriedAtMs[10]!) / 1_000)).toBeLessThan(limit);
 });
 
 test.concurrent.each([
