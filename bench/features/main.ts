@@ -6,10 +6,11 @@
  * Each contestant has three workers with 100 slots each, and its client in this process. They run alone, and serve
  * several rows. A row warms up, and then has its rounds. A figure is the median of the rounds; for single calls, it is
  * that of their medians, with that of their 90th percentiles in brackets. A row fails if an answer is wrong, if a task
- * does not run, or if Vouch runs one twice.
+ * does not run, if two of one key overlap, or if Vouch runs one twice.
  *
- * Vouch has its defaults, and a check. Redis writes its log as Kafka does, without waiting for the disk; PostgreSQL
- * waits. graphile-worker fetches and completes jobs in batches. For delayed tasks, it and Redis look every 10 ms.
+ * Vouch has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
+ * for the disk; PostgreSQL waits. graphile-worker fetches and completes jobs in batches, unless they have keys. For
+ * delayed tasks, it and Redis look every 10 ms.
  *
  *     --only NAMES         vouch, bullmq, graphile, kafkajs; default: all
  *     --against COMMIT     the nodes and the client of another commit take part too; can be repeated
@@ -67,7 +68,7 @@ const { values, positionals } = parseArgs({
 });
 const rows = positionals.length === 0 ? ROWS : rowsNamed(positionals, ROWS);
 const rounds = wholeNumber("rounds", values.rounds, 3);
-const sizes = { scale: Number(values.scale), bytes: wholeNumber("bytes", values.bytes, 70) };
+const sizes = { rounds, scale: Number(values.scale), bytes: wholeNumber("bytes", values.bytes, 70) };
 if (!(sizes.scale > 0 && sizes.scale <= 1_000))
   throw new UsageError(`--scale: expected a number above 0 and up to 1000, got ${JSON.stringify(values.scale)}`);
 const partitions = wholeNumber("partitions", values.partitions, 6, WORKERS - 1);
@@ -88,8 +89,8 @@ const distantStage = servers.use(await openStage(values.profile, 0, delays));
 let postgresUrl: string | undefined;
 let starts = 0;
 
-// Rows with the same setting share a start. Those with a topic of their own stay apart from the others.
-const groups = Map.groupBy(rows, ({ setting, feature }) => JSON.stringify([setting, feature === undefined]));
+// Rows with the same setting share a start.
+const groups = Map.groupBy(rows, ({ setting }) => JSON.stringify(setting));
 for (const group of groups.values())
   for (const contestant of contestants) {
     const own = group.filter(({ peers }) => contestant.kind === "vouch" || peers.includes(contestant.kind));

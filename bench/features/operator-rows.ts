@@ -2,12 +2,13 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sum } from "../harness/report.ts";
-import type { Action, NewTask, View } from "./driver.ts";
+import { type Action, expectEqual, type NewTask, type View } from "./driver.ts";
 import { ALL_PEERS, type Row, row } from "./row.ts";
 import { type Figure, msOf, type Trial } from "./trial.ts";
 import type { VouchDriver } from "./vouch.ts";
 
-const IDLE = { restMs: 6_000, ms: 3_000 };
+const IDLE = { restMs: { vouch: 8_000, peers: 2_000 }, ms: 2_000 };
+const DASHBOARDS = 10;
 const LEDGER_TASKS = join(import.meta.dir, "ledger-tasks.ts");
 
 const VIEWS: Readonly<Record<View, string>> = {
@@ -37,7 +38,7 @@ export const OPERATOR_ROWS: readonly Row[] = [
   ...Object.entries(VIEWS).map(([view, text]) =>
     row(`dashboard.${view}`, text, view === "search" ? [] : ["bullmq"], async (trial) => {
       const task = await filled(trial);
-      return trial.series({ calls: 5 }, () => msOf(() => trial.driver.view!(view as View, task)));
+      return trial.series({ calls: view === "search" ? 1 : 5 }, () => msOf(() => trial.driver.view!(view as View, task)));
     }),
   ),
   ...Object.entries(COMMANDS).map(([name, argumentsOf]) =>
@@ -46,6 +47,10 @@ export const OPERATOR_ROWS: readonly Row[] = [
       return command(trial, [name, ...argumentsOf(topic, (await filled(trial)).id), "--node", url]);
     }),
   ),
+  row("command.produce", "`vouch produce`", [], (trial) => {
+    const flags = ["--count", "1", "--partitions", "1", "--kafka-brokers", trial.parts.stage.brokers];
+    return command(trial, ["produce", "produced", ...flags]);
+  }),
   row("doctor", "`vouch doctor`", [], (trial) => {
     const cell = ["--cell", "doctor", "--kafka-group-id", "doctor", "--node-id", "n1", "--single-node"];
     const listeners = ["--peer-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"];
@@ -57,23 +62,18 @@ export const OPERATOR_ROWS: readonly Row[] = [
       ...(trial.driver as VouchDriver).serverFlags,
     ]);
   }),
-  row("rehearse", "`vouch rehearse` of a handler with one effect, with waits of 0.1 s", [], (trial) =>
-    command(trial, ["rehearse", LEDGER_TASKS, "--payload", "{}", "--later-ms", "100", "--yes"]),
+  row("rehearse", "`vouch rehearse` with one kill, and waits of 0.1 s", [], (trial) =>
+    command(trial, ["rehearse", LEDGER_TASKS, "--payload", "{}", "--kills", "1", "--later-ms", "100", "--yes"]),
   ),
   { ...row("start.1", "from a restart to the first task, one worker", ALL_PEERS, restart), setting: { workers: 1 } },
   { ...row("start.3", "the same with three", ALL_PEERS, restart), setting: { apart: "start" } },
-  {
-    ...row("idle", "CPU of three idle workers, in ms a second", ALL_PEERS, async (trial) => {
-      if (trial.isFirstRound) await Bun.sleep(IDLE.restMs);
-      return { value: ((await trial.cpuMsDuring(() => Bun.sleep(IDLE.ms))) * 1_000) / IDLE.ms };
-    }),
-    setting: { apart: "idle" },
-  },
+  { ...row("idle", "CPU of three idle workers, in ms a second", ALL_PEERS, idleCpu), setting: { apart: "idle" } },
+  { ...row("idle.dashboards", "the same, with ten open dashboards", [], dashboardsCpu), setting: { apart: "idle" } },
 ];
 
 /** Only the proxy of a distant broker counts requests. */
 export const IDLE_REQUESTS: Row = row("requests", "requests of an idle cell to Kafka, a second", [], async (trial) => {
-  if (trial.isFirstRound) await Bun.sleep(IDLE.restMs);
+  await rest(trial);
   const counts = await trial.parts.stage.network.kafkaRequests.during(() => Bun.sleep(IDLE.ms));
   return { value: (sum(Object.values(counts)) * 1_000) / IDLE.ms };
 });
@@ -120,4 +120,23 @@ async function restart(trial: Trial): Promise<Figure> {
   await trial.assertNoOtherRuns();
   await trial.untilAllWork();
   return { value };
+}
+
+/** Workers go on compiling for a while after their start. */
+function rest(trial: Trial): Promise<void> {
+  return trial.keep("rest", () => Bun.sleep(IDLE.restMs[trial.parts.kind === "vouch" ? "vouch" : "peers"]));
+}
+
+async function idleCpu(trial: Trial): Promise<Figure> {
+  await rest(trial);
+  return { value: ((await trial.cpuMsDuring(() => Bun.sleep(IDLE.ms))) * 1_000) / IDLE.ms };
+}
+
+async function dashboardsCpu(trial: Trial): Promise<Figure> {
+  const open = () => fetch(`${(trial.driver as VouchDriver).url}/events`);
+  const pages = await Promise.all(Array.from({ length: DASHBOARDS }, open));
+  for (const { status } of pages) expectEqual("the status of /events", status, 200);
+  const figure = await idleCpu(trial);
+  await Promise.all(pages.map(({ body }) => body!.cancel()));
+  return figure;
 }

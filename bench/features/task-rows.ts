@@ -2,12 +2,15 @@
 import { now } from "../harness/meter.ts";
 import { expectEqual, type Kind, type NewTask } from "./driver.ts";
 import { ALL_PEERS, type Row, row } from "./row.ts";
-import { type Figure, quantiles, randomText, type Trial } from "./trial.ts";
+import { CLOCK_SLACK_MS, type Figure, quantiles, randomText, type Trial } from "./trial.ts";
 import type { Feature } from "./work.ts";
 
 const DELAY_MS = 3_000;
 const KEYS = 100;
 const LARGE_TEXT = randomText(100_000);
+
+/** The peers need other settings for these. */
+const APART: Partial<Record<Feature, string>> = { delayed: "delayed", order: "keys", "per-key": "keys" };
 
 const withKeys = (index: number) => ({ key: `key-${index % KEYS}`, ms: 5 });
 
@@ -27,7 +30,7 @@ export const TASK_ROWS: readonly Row[] = [
   ...rowsOf("delayed", ["bullmq", "graphile"], {
     50: ["how late 50 delayed tasks start", (trial) => lateness(trial, 50, 1_000)],
     5000: ["the same for 5,000 that are due at once", (trial) => lateness(trial, 5_000, 0)],
-  }).map((each) => ({ ...each, setting: { apart: "delayed" } })),
+  }),
   ...rowsOf("retry", ["bullmq"], {
     1: ["a task that is retried after 100 ms", retryOne],
     2000: [
@@ -77,6 +80,7 @@ function rowsOf(
   return Object.entries(sizes).map(([size, [text, measure]]) => ({
     ...row(`${feature}.${size}`, text, peers, measure),
     feature,
+    setting: { apart: APART[feature] ?? "features" },
   }));
 }
 
@@ -101,8 +105,7 @@ async function lateness(trial: Trial, unscaled: number, spreadMs: number): Promi
   await Bun.sleep(firstAt + spreadMs - Date.now());
   await trial.lastStart(tasks);
   const lateMs = tasks.map(({ payload, runAt }) => trial.timeOf("starts", payload.n) - runAt!);
-  // The clocks of two processes agree only to a millisecond or two.
-  expectEqual("early tasks", lateMs.filter((ms) => ms < -5).length, 0);
+  expectEqual("early tasks", lateMs.filter((ms) => ms < -CLOCK_SLACK_MS).length, 0);
   return quantiles(lateMs);
 }
 

@@ -11,6 +11,8 @@ const START_LIMIT_MS = 60_000;
 const SERIES_MS = 1_000;
 const CALLS_MIN = 10;
 const COUNTING_MS = 30;
+/** The clocks of two processes agree only to about this. */
+export const CLOCK_SLACK_MS = 3;
 const HOUR_MS = 3_600_000;
 
 export interface Figure {
@@ -19,6 +21,7 @@ export interface Figure {
 }
 
 export interface Sizes {
+  readonly rounds: number;
   /** Multiplies the number of tasks or callers in each row that has many. */
   readonly scale: number;
   /** Of a payload's text. */
@@ -51,6 +54,7 @@ export class Trial {
   readonly #meters: readonly Meter[];
   readonly #text: string;
   readonly #kept = new Map<string, Promise<unknown>>();
+  #delayed: NewTask[] = [];
   #nextNumber = 0;
   #expectedRuns = 0;
 
@@ -114,9 +118,20 @@ export class Trial {
 
   /** Times a backlog, from its first send to its last start. */
   async backlog(feature: Feature, count: number, optionsOf?: (index: number) => TaskOptions): Promise<Figure> {
-    const run = (tasks: readonly NewTask[]) => this.msToStart(tasks, () => this.driver.sendMany(feature, tasks));
+    const run = async (tasks: readonly NewTask[]): Promise<number> => {
+      const ms = await this.msToStart(tasks, () => this.driver.sendMany(feature, tasks));
+      for (const [key, own] of Map.groupBy(tasks, (task) => task.key)) if (key !== undefined) this.#assertInTurn(own);
+      return ms;
+    };
     if (this.isFirstRound) await run(this.tasks(this.scaled(count / 2), optionsOf));
     return { value: await run(this.tasks(this.scaled(count), optionsOf)) };
+  }
+
+  #assertInTurn(tasks: readonly NewTask[]): void {
+    const runs = tasks.map(({ payload: { n } }) => ({ start: this.timeOf("starts", n), end: this.timeOf("ends", n) }));
+    runs.sort((left, right) => left.start - right.start);
+    const overlaps = runs.filter(({ start }, index) => start + CLOCK_SLACK_MS < (runs[index - 1]?.end ?? 0));
+    expectEqual("runs that overlap another of their key", overlaps.length, 0);
   }
 
   /** Returns the median and p90 of what `call` returns. Its index stays below twice the number of calls. */
@@ -147,12 +162,14 @@ export class Trial {
     return tasks;
   }
 
-  /** Sends tasks to the topic "plain" that are due in an hour. */
+  /** Returns tasks of the topic "plain" that are due in an hour. Those for the further rounds are sent with them. */
   async delayed(count: number): Promise<readonly NewTask[]> {
-    const tasks = this.tasks(count, () => ({ runAt: Date.now() + HOUR_MS }));
-    await this.driver.sendMany("plain", tasks);
-    await this.#untilStored();
-    return tasks;
+    if (this.#delayed.length < count) {
+      this.#delayed = this.tasks(count * this.parts.rounds, () => ({ runAt: Date.now() + HOUR_MS }));
+      await this.driver.sendMany("plain", this.#delayed);
+      await this.#untilStored();
+    }
+    return this.#delayed.splice(0, count);
   }
 
   /** By then the workers have stored what they did with the tasks. */

@@ -3,8 +3,8 @@ import type { EachBatchPayload, KafkaMessage } from "kafkajs";
 import type { Pool } from "pg";
 import { type Attempt, BATCH, ownWork, type Payload, PER_SECOND, POOL_SIZE, topicOf } from "./work.ts";
 
-/** graphile-worker finds delayed jobs only by polling, so it polls often where there are some. */
-const POLL_MS = { delayed: 10, otherwise: 2_000 };
+/** graphile-worker finds a job that is due, or whose key is free, only by polling. So it polls often if there are such. */
+const POLL_MS = { often: 10, usual: 2_000 };
 
 const { job, record, handle } = ownWork();
 const pool = job.topics.includes("postgres")
@@ -52,16 +52,18 @@ const PEERS: Readonly<Record<string, () => Promise<() => Promise<unknown>>>> = {
 
   async graphile() {
     const { Logger, run: start } = await import("graphile-worker");
+    const hasKeys = job.topics.includes("order") || job.topics.includes("per-key");
+    // Its settings for speed. A local queue would run the jobs of one key at the same time.
+    const batches = { localQueue: { size: job.slots + 1 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
     const runner = await start({
       connectionString: job.postgresUrl!,
       schema: job.name,
-      concurrency: job.slots,
+      concurrency: hasKeys ? POOL_SIZE : job.slots,
       maxPoolSize: POOL_SIZE,
-      pollInterval: job.topics.includes("delayed") ? POLL_MS.delayed : POLL_MS.otherwise,
+      pollInterval: hasKeys || job.topics.includes("delayed") ? POLL_MS.often : POLL_MS.usual,
       noHandleSignals: true,
       logger: new Logger(() => () => {}),
-      // Its manual's settings for speed: jobs are fetched and completed in batches.
-      preset: { worker: { localQueue: { size: job.slots + 1 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 } },
+      preset: { worker: hasKeys ? {} : batches },
       taskList: Object.fromEntries(
         job.topics.map((identifier) => [
           identifier,

@@ -19,10 +19,7 @@ export interface Job {
   readonly isTimed?: boolean;
   /** The handler returns no promise. Only for `handlerMs` 0. */
   readonly isSync?: boolean;
-  /** One in so many tasks throws at the end of its first attempt in a process. Not for `handlerMs` 0. */
-  readonly failsOneIn?: number;
   readonly hasCheck?: boolean;
-  readonly isOrdered?: boolean;
   readonly brokers?: string;
   readonly redisPort?: number;
   readonly postgresUrl?: string;
@@ -47,21 +44,15 @@ function exponentialMs(meanMs: number): number {
   return Math.round(-meanMs * Math.log1p(-Math.random()));
 }
 
-function handlerOf({ handlerMs, isUneven = false, isSync = false, failsOneIn }: Job, meter: Meter): Handler {
+function handlerOf({ handlerMs, isUneven = false, isSync = false }: Job, meter: Meter): Handler {
   const noop = ({ n }: Payload): void => {
     const at = now();
     meter.record(n, at, at);
   };
   if (handlerMs === 0) return isSync ? noop : async (payload) => noop(payload);
-  const failed = new Set<number>();
   return async ({ n }) => {
     const startedAt = now();
     await Bun.sleep(isUneven ? exponentialMs(handlerMs) : handlerMs);
-    // The failing task has another index in each block. Otherwise some partitions would have no failures.
-    if (failsOneIn !== undefined && (n + Math.floor(n / failsOneIn)) % failsOneIn === 0 && !failed.has(n)) {
-      failed.add(n);
-      throw new Error("the first attempt fails");
-    }
     meter.record(n, startedAt, now());
   };
 }

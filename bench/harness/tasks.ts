@@ -9,7 +9,6 @@ export default defineTasks<Payload>({
   topic: job.topic,
   // No node fails here, and no failed attempt has an effect. Versions without the journal still ask about a few new task ids.
   ...(job.hasCheck === true && { check: () => "not-executed" as const }),
-  ...(job.isOrdered === true && { order: "key" as const }),
   onUnknown: "park",
   onError: "retry",
   retry: { attempts: 5, delaysMs: [200] },

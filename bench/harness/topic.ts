@@ -15,8 +15,6 @@ type Ids = "none" | "numbered" | "uuid";
 interface Backlog {
   readonly topic?: string;
   readonly partitions?: number;
-  /** The key of each record. */
-  readonly keys?: readonly number[];
 }
 
 /** Has `VALUE_BYTES` as JSON. */
@@ -24,10 +22,9 @@ export function payloadOf(n: number): { readonly n: number; readonly text: strin
   return { n, text: "x".repeat(TEXT_BYTES - String(n).length) };
 }
 
-export function recordOf(n: number, ids: Ids, { partitions = BENCH_PARTITIONS, keys }: Backlog = {}): OutgoingRecord {
+export function recordOf(n: number, ids: Ids, { partitions = BENCH_PARTITIONS }: Backlog = {}): OutgoingRecord {
   return {
-    partition: (keys?.[n] ?? n) % partitions,
-    ...(keys && { key: `key-${keys[n]}` }),
+    partition: n % partitions,
     value: JSON.stringify(payloadOf(n)),
     headers: ids === "none" ? {} : { "task-id": ids === "uuid" ? crypto.randomUUID() : `task-${n}` },
   };

@@ -23,15 +23,6 @@ export async function untilReady(url: string): Promise<void> {
   throw new Error(`${url}/readyz did not answer 200 within ${READY_MS} ms`);
 }
 
-/** The CPU time that each process uses in the next seconds, in percent of one core. */
-export async function cpuPercents(pids: readonly number[], seconds: number): Promise<number[]> {
-  const before = pids.map((pid) => cpuMs(pid));
-  const began = performance.now();
-  await Bun.sleep(seconds * 1_000);
-  const wallMs = performance.now() - began;
-  return pids.map((pid, index) => (100 * (cpuMs(pid) - before[index]!)) / wallMs);
-}
-
 /** The CPU time of a process so far, or of one of its threads. The main thread has the id of the process. */
 export function cpuMs(pid: number, thread?: number): number {
   const stat = readFileSync(thread === undefined ? `/proc/${pid}/stat` : `/proc/${pid}/task/${thread}/stat`, "latin1");

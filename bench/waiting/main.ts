@@ -3,12 +3,10 @@
  *
  *     round-trips   how many it takes in a row to move 1,000 reminders
  *     reminders     in a cell of 3, they are due at once; each was sent among tasks for other hours
- *     cancel        while `--tasks` wait: the first cancel through each node, and the requests to Kafka for one cancel
  *     takeover      while `--tasks` wait: the CPU time to delay a task, and the latest due task and the slowest cancel
  *                   during rolling deploys, and then during a kill of their owner. Each time a snapshot is nearly due
  *     bulk          while `--tasks` wait: 100 calls of `cancel --waiting --key` at once through the leader, then 100 lists
  *     kill          the reminders again, and their owner is killed in the middle
- *     bullmq        the reminders with three workers of BullMQ; needs `redis-server` 7 or later
  *     memory        a node on the embedded log while `--tasks` wait, beside one that has none
  *     reads         without delays: a node joins while `--tasks` wait, and `--due` more become due in scattered order
  *
@@ -23,7 +21,7 @@
  *     --bytes N          of a payload, except in the last two parts; default: 100
  *     --lead SECONDS     from the first send until the reminders are due; default: 60. If storing them takes longer,
  *                        they are held back until all are stored
- *     --delays KIND=MS   default: kafka=10,redis=1,peers=1
+ *     --delays KIND=MS   default: kafka=10,peers=1
  *     --coordinator KIND zookeeper or kafka; default: zookeeper
  *     --against COMMIT   the cells of 3 run the sources of that commit instead
  *     --profile          each of their nodes writes a CPU profile, and is slower
@@ -33,14 +31,12 @@
  */
 import { parseArgs } from "node:util";
 import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
-import { REDIS_PROGRAM } from "../compare/redis.ts";
 import { delaysOf, delaysText, USUAL_DELAYS } from "../harness/network.ts";
-import { chosen, coordinatorOf, UsageError, wholeNumber } from "../harness/options.ts";
-import { machineText, say, sum, writeReport } from "../harness/report.ts";
+import { chosen, coordinatorOf, wholeNumber } from "../harness/options.ts";
+import { machineText, say, writeReport } from "../harness/report.ts";
 import { openStage, sourcesOf } from "../harness/stage.ts";
 import { VALUE_BYTES } from "../harness/topic.ts";
 import { BULK_CALLS, BULK_KEYS, type Burst, cancelInBulk, listInBulk } from "./bulk.ts";
-import { remindWithBullMq } from "./bullmq.ts";
 import { megabytesWith } from "./memory.ts";
 import { measureReads } from "./reads.ts";
 import type { Lateness, Reminders } from "./reminders.ts";
@@ -48,7 +44,7 @@ import { countRoundTrips } from "./round-trips.ts";
 import { type Delays, Probes, PROBES_MAX } from "./takeover.ts";
 import { WaitingCell } from "./waiting-cell.ts";
 
-const PARTS_WITH_DELAYS = ["round-trips", "reminders", "cancel", "takeover", "bulk", "kill", "bullmq"] as const;
+const PARTS_WITH_DELAYS = ["round-trips", "reminders", "takeover", "bulk", "kill"] as const;
 const PARTS = [...PARTS_WITH_DELAYS, "memory", "reads"] as const;
 const COUNTED_REMINDERS = 1_000;
 
@@ -77,8 +73,6 @@ const parts = chosen(
   PARTS.map((name) => ({ name })),
 );
 const isChosen = (part: (typeof PARTS)[number]): boolean => parts.some(({ name }) => name === part);
-if (isChosen("bullmq") && Bun.which(REDIS_PROGRAM) === null)
-  throw new UsageError(`${REDIS_PROGRAM} is not in the PATH: install it, or leave out bullmq with --only`);
 const reminders: Reminders = {
   count: wholeNumber("reminders", values.reminders, 100_000),
   among: wholeNumber("among", values.among, 4, -1),
@@ -115,8 +109,6 @@ process.stdout.write(`${JSON.stringify({ waiting: result })}\n`);
 
 async function measureWithDelays(): Promise<void> {
   const delays = delaysOf(values.delays, USUAL_DELAYS);
-  if (isChosen("cancel") && delays.kafka === 0)
-    throw new UsageError("--delays: expected kafka=1 or more, because the proxy counts a cancel's requests; got 0");
   const shape = { coordinator, root: values.against === undefined ? undefined : await sourcesOf(values.against) };
   await using stage = await openStage(values.profile, undefined, delays);
   say(`${machineText}; ${delaysText(delays)}`);
@@ -126,9 +118,11 @@ async function measureWithDelays(): Promise<void> {
     const roundTrips = await countRoundTrips(log, { ...reminders, count: COUNTED_REMINDERS });
     report({ roundTrips }, `${COUNTED_REMINDERS} reminders move in ${roundTrips} round trips in a row`);
   }
-  if (isChosen("reminders") || isChosen("cancel")) {
+  if (isChosen("reminders")) {
     await using cell = await WaitingCell.start(stage, "reminders", reminders, shape);
-    await measureCell(cell);
+    reportLateness("reminders", await cell.remind());
+    const peakMegabytes = cell.peakMegabytes();
+    report({ peakMegabytes }, `the highest peak of a node's resident memory: ${peakMegabytes.toFixed(0)} MB`);
   }
   if (isChosen("takeover")) {
     await using cell = await WaitingCell.start(stage, "takeover", { ...reminders, count: PROBES_MAX }, shape);
@@ -145,26 +139,6 @@ async function measureWithDelays(): Promise<void> {
     await using cell = await WaitingCell.start(stage, "kill", reminders, shape);
     reportLateness("kill", await cell.remind({ killsOwner: true }));
   }
-  if (isChosen("bullmq")) reportLateness("bullmq", await remindWithBullMq(stage, reminders));
-}
-
-/** These parts share one log. */
-async function measureCell(cell: WaitingCell): Promise<void> {
-  if (isChosen("reminders")) reportLateness("reminders", await cell.remind());
-  if (isChosen("cancel")) {
-    await cell.fillTo(tasks);
-    const firstCancelsMs = await cell.cancelThroughEachNode();
-    report(
-      { firstCancelsMs },
-      `${tasks} wait: the first cancel through each node takes ${firstCancelsMs.map(seconds).join(", ")}`,
-    );
-    const requestsPerCancel = await cell.requestsPerCancel();
-    const byApi = Object.entries(requestsPerCancel).map(([api, count]) => `${api} ${count.toFixed(1)}`);
-    const total = sum(Object.values(requestsPerCancel)).toFixed(1);
-    report({ requestsPerCancel }, `a cancel costs the cell ${total} requests to Kafka: ${byApi.join(", ")}`);
-  }
-  const peakMegabytes = cell.peakMegabytes();
-  report({ peakMegabytes }, `the highest peak of a node's resident memory: ${peakMegabytes.toFixed(0)} MB`);
 }
 
 async function measureTakeover(cell: WaitingCell): Promise<void> {

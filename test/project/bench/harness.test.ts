@@ -33,7 +33,7 @@ test.each([
   [["failover", "--only", "kill"], 2, "--only: expected some of kill-member, kill-leader, "],
   [["compare", "--json", "docs"], 2, '--json: expected a file, got the folder "docs"'],
   [["compare", "--svg=docs"], 2, '--svg: expected a file, got the folder "docs"'],
-  [["idle", "--delays", "kafka=ten"], 2, '--delays: expected kafka=MS, redis=MS or peers=MS, got "kafka=ten"'],
+  [["waiting", "--delays", "kafka=ten"], 2, '--delays: expected kafka=MS, redis=MS or peers=MS, got "kafka=ten"'],
   [["compare", "--tasks", "1"], 2, '--tasks: expected a whole number above 1, got "1"'],
   [["compare", "--only", "vouch", "--against", "nosuch"], 2, 'expected a commit that this clone has, got "nosuch"'],
 ])("bench %j answers without measuring", async (args, code, text) => {

@@ -1,4 +1,4 @@
-/** Pins the row of `bench waiting` that counts a cancel's requests, on real Kafka with 10 ms of delay. */
+/** Counts a cancel's requests, on real Kafka with 10 ms of delay. */
 import { expect, test } from "bun:test";
 import { USUAL_DELAYS } from "../../../../../bench/harness/network.ts";
 import { sum } from "../../../../../bench/harness/report.ts";

@@ -1,4 +1,4 @@
-/** What a node reads for a cancel while many tasks wait. `bench waiting` counts the requests on real Kafka. */
+/** What a node reads for a cancel while many tasks wait. */
 import { expect, test } from "bun:test";
 import type { AdminServices } from "../../../../../src/node/operations/admin-services.ts";
 import type { NodeConfig } from "../../../../../src/config/node-config.ts";
