@@ -9447,10 +9447,16 @@ function lockedRows(selection) {
   return `SELECT own.*, chosen.turn FROM (${positionsInTurns(selection, BATCH_ROWS)}) AS chosen,
     LATERAL (SELECT * FROM ${OUTBOX} WHERE position = chosen.position OFFSET 0 FOR UPDATE) AS own WHERE error IS NULL`;
 }
-async function hasSendableRow(client, selection) {
+async function pollTable(client, selection, last) {
+  const ask = async (query) => {
+    const statements = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; ${query}; COMMIT`;
+    const rows = await select(client, statements);
+    return rows.some(({ state }) => state === "sendable") ? "sendable" : rows[0]?.state ?? "empty";
+  };
+  if (last === "empty" && await ask(WAITING_ROW) === "empty")
+    return "empty";
   const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
-  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; SELECT 1 FROM (${first}) AS first; COMMIT`;
-  return (await select(client, query)).length > 0;
+  return ask(`SELECT 'sendable' AS state FROM (${first}) AS first UNION ALL (${WAITING_ROW})`);
 }
 async function beginWithLock(client) {
   const locked = await select(client, `${BEGIN}; ${USE_INDEXES}; SET LOCAL idle_in_transaction_session_timeout = ${LOCK_MS};
@@ -9508,7 +9514,7 @@ async function clearError(client, error, topics) {
       SELECT position FROM ${OUTBOX} WHERE error = $1 AND topic = ANY ($2) FOR UPDATE SKIP LOCKED)`, [error, topics]);
 }
 var INSERT, LOCK_MS = 5000, BATCH_ROWS = 1000, CANDIDATE_ROWS, BATCH_BYTES2 = 2000000, ROW_BYTES_MAX, USE_INDEXES = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off", IS_SENDABLE = `error IS NULL AND NOT EXISTS (
-  SELECT FROM refused WHERE key = own.key AND topic = own.topic AND position + 0 < own.position OFFSET 0)`;
+  SELECT FROM refused WHERE key = own.key AND topic = own.topic AND position + 0 < own.position OFFSET 0)`, WAITING_ROW;
 var init_table = __esm(() => {
   init_payload();
   init_layout();
@@ -9518,6 +9524,7 @@ var init_table = __esm(() => {
     $6::text::timestamptz, $7::text::json)`;
   CANDIDATE_ROWS = 4 * BATCH_ROWS;
   ROW_BYTES_MAX = 8 * TASK_BYTES_MAX;
+  WAITING_ROW = `SELECT 'held-up' AS state FROM ${OUTBOX} WHERE error IS NULL ORDER BY position LIMIT 1`;
 });
 
 // src/sdk/postgres/outbox/enqueued-follow-ups.ts
@@ -10378,7 +10385,9 @@ class Relay {
   #isStopping = false;
   #census = null;
   #censusDueAtMs = 0;
+  #state = "empty";
   #pollMs = 0;
+  #sentAtMs = -Infinity;
   #readOnlySinceMs = null;
   #failure = "";
   #censusFailure = "";
@@ -10463,9 +10472,14 @@ class Relay {
   #nextPauseMs(rows, lastMs) {
     if (this.#table.isForeign)
       return FAILURE_PAUSE_MS;
+    if (rows > 0)
+      this.#sentAtMs = performance.now();
     if (rows === BATCH_ROWS)
       return 0;
-    const usualMs = rows > 0 ? PAUSE_MIN_MS5 : Math.min(PAUSE_MAX_MS6, Math.max(PAUSE_MIN_MS5, 2 * lastMs));
+    const pace = performance.now() - this.#sentAtMs < QUIET_MS2 ? "busy" : "quiet";
+    const shareMs = PAUSE_PER_NODE_MS[pace] * Math.max(1, this.#node.nodeCount());
+    const backOffMs = rows === 0 && this.#state !== "empty" ? 2 * lastMs : 0;
+    const usualMs = Math.min(PAUSE_MAX_MS6, Math.max(shareMs, backOffMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
   #watchedPool() {
@@ -10493,7 +10507,8 @@ class Relay {
     if (performance.now() >= this.#censusDueAtMs)
       await this.#updateCensus(client, types);
     const polledAtMs = performance.now();
-    const hasRow = await hasSendableRow(client, selection);
+    this.#state = await pollTable(client, selection, this.#state);
+    const hasRow = this.#state === "sendable";
     this.#pollMs = hasRow ? 0 : performance.now() - polledAtMs;
     await this.#confirmed.forgetDeleted(client);
     return hasRow ? this.#sendBatch(client, selection, types, signal) : this.#endIdleRound(skippedTopics);
@@ -10564,7 +10579,7 @@ function describeFailure(error) {
     return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }
-var PAUSE_MIN_MS5 = 20, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
+var PAUSE_PER_NODE_MS, QUIET_MS2 = 60000, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
 var init_relay2 = __esm(() => {
   init_errors();
   init_values();
@@ -10578,6 +10593,7 @@ var init_relay2 = __esm(() => {
   init_table_monitor();
   init_table();
   init_undeleted_rows();
+  PAUSE_PER_NODE_MS = { busy: 10, quiet: 25 };
   SLOW_POLL = { factor: 4, pauseMaxMs: 2000 };
 });
 

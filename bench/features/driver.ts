@@ -29,6 +29,7 @@ export interface Driver {
   expectFinished?(id: string): Promise<void>;
   cancel?(id: string): Promise<void>;
   reschedule?(id: string, runAt: number): Promise<void>;
+  /** Resolves when an operator can see that the tasks are dead. */
   untilDead?(ids: readonly string[]): Promise<void>;
   act?(action: Action, ids: readonly string[]): Promise<void>;
   /** Fetches what a dashboard shows. `task` has finished, and has a key. */

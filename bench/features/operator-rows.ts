@@ -38,7 +38,9 @@ export const OPERATOR_ROWS: readonly Row[] = [
   ...Object.entries(VIEWS).map(([view, text]) =>
     row(`dashboard.${view}`, text, view === "search" ? [] : ["bullmq"], async (trial) => {
       const task = await filled(trial);
-      return trial.series({ calls: view === "search" ? 1 : 5 }, () => msOf(() => trial.driver.view!(view as View, task)));
+      return trial.series({ calls: view === "search" ? 1 : 5 }, () =>
+        msOf(() => trial.driver.view!(view as View, task)),
+      );
     }),
   ),
   ...Object.entries(COMMANDS).map(([name, argumentsOf]) =>

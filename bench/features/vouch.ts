@@ -55,6 +55,11 @@ async function open(root: string, setting: Setting, stack: AsyncDisposableStack)
     if (!answer.ok) throw new Error(`${path} answered ${answer.status}: ${text}`);
     return text;
   };
+  /** Returns how many tasks have each outcome. */
+  const act = async (action: Action, ids: readonly string[], fields: object): Promise<Record<string, number>> => {
+    const lines = await request("/actions", { action, topic, ids, by: "bench", ...fields });
+    return (JSON.parse(lines.trim().split("\n").at(-1)!) as { outcomes: Record<string, number> }).outcomes;
+  };
   const send: Driver["send"] = (feature, { payload, ...options }) =>
     client.send(topicOf(job, feature), payload, options);
 
@@ -76,14 +81,12 @@ async function open(root: string, setting: Setting, stack: AsyncDisposableStack)
     reschedule: async (id, runAt) =>
       expectEqual("the outcome", (await client.reschedule(topic, id, runAt)).outcome, "rescheduled"),
     async untilDead(ids) {
-      const ends = await Promise.all(ids.map((id) => client.wait(topic, id)));
-      for (const { outcome } of ends) expectEqual("the outcome", outcome, "dead");
+      const isListed = async () => (await act("rerun", ids, { dryRun: true }))["pending"] === ids.length;
+      await crew.until("the list of dead tasks", isListed);
     },
     async act(action, ids) {
-      const lines = await request("/actions", { action, topic, ids, by: "bench", ...ACTION_FIELDS[action] });
-      const last = lines.trim().split("\n").at(-1)!;
-      const { outcomes } = JSON.parse(last) as { outcomes: Record<string, number> };
-      expectEqual(last.slice(0, 300), outcomes[action === "close" ? "closed" : "executed"], ids.length);
+      const outcomes = await act(action, ids, ACTION_FIELDS[action]);
+      expectEqual(JSON.stringify(outcomes), outcomes[action === "close" ? "closed" : "executed"], ids.length);
     },
     async view(view, { id, key }) {
       const requests: Record<View, Parameters<typeof request>> = {

@@ -2,7 +2,8 @@
  * Keeps the indexes of unresolved tasks that this node owns (`unresolved-task-index.ts`, one per topic) in step with
  * the journal. Without it, a dead task would never be listed, and a delayed task whose duplicate has run would wait on.
  *
- * While the node owns an index, a background loop does the following, at most every two seconds:
+ * While the node owns an index, a background loop does the following every two seconds, and sooner after an operator's
+ * rerun or close:
  * - It runs a round: it reads the new part of the journal once for all indexes, and passes each row to the index of its
  *   topic. The indexes write the resulting changes to their `<topic>.later`.
  * - It stores each index's progress in the coordinator, so that the next owner goes on from there.
@@ -22,6 +23,8 @@
  * index has an entry for each. Its `vouch-checked` is the journal offset from which rows can still change it.
  */
 import type { Coordinator, UnresolvedTasksRecord, TopicRecord } from "../../backends/coordinator/coordinator.ts";
+import { isAwaited } from "../../core/protocol/decisions.ts";
+import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { formatPartition, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { OpenAges } from "../../admin/api/topic-status.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
@@ -48,7 +51,7 @@ export interface UnresolvedTaskReconcilerOptions extends CellScope {
   readonly hasher: Pick<BatchHasher, "taskIdPair">;
   /** True with `--journal-ids hashed`: the journal has digests in place of the task ids. */
   readonly hashesIds: boolean;
-  /** The shortest pause between two rounds. */
+  /** The usual pause between two rounds. */
   readonly everyMs?: number;
   readonly log: RuntimeLog;
 }
@@ -89,6 +92,8 @@ export const NO_PROGRESS: UnresolvedTasksRecord = {
   listedTo: 0,
 };
 const ROUND_EVERY_MS = 2_000;
+/** A rerun or a close answers only when the index shows it (`DecisionRun`). Its rows shorten the pause to this. */
+const AWAITED_ROUND_EVERY_MS = 250;
 /**
  * The pause after a round is this many times as long as the round spent on old rows, but at most `PAUSE_MS_MAX`. Only
  * that work can be saved: new rows and writes cost the same however often rounds run. So do the rows that were new in
@@ -107,6 +112,8 @@ export class UnresolvedTaskReconciler {
   readonly #owned = new Map<string, OwnedIndex>();
   readonly #wakeUp = new WakeUp();
   #isRunning = false;
+  /** An operator waits for the next round. */
+  #isAwaited = false;
   /** No round has read the journal from this offset on. */
   #readTo = 0;
   /** The value of `#readTo` when the last round began. */
@@ -182,6 +189,19 @@ export class UnresolvedTaskReconciler {
     this.#wakeUp.wake();
   }
 
+  /** Call this with each part that the node reads at the journal's end. */
+  recordRead(entries: readonly JournalEntry[]): void {
+    if (this.#isAwaited || !entries.some(({ rows }) => rows.some(this.#isAwaitedHere))) return;
+    this.#isAwaited = true;
+    this.#wakeUp.wake();
+  }
+
+  readonly #isAwaitedHere = ({ decision, partitionId }: JournalRows): boolean =>
+    isAwaited(decision) &&
+    decision!.action !== "cancel" &&
+    decision!.action !== "reschedule" &&
+    this.#owned.has(this.#options.names.topics[topicIndexOf(partitionId)]!);
+
   /**
    * Returns the progress that the owner of the topic's index has stored. A new dedup epoch can have another journal, so
    * progress from another epoch is reset, and all entries are compared again.
@@ -217,9 +237,17 @@ export class UnresolvedTaskReconciler {
       const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * cost.ms * cost.old) / (cost.entries || 1));
       await this.#save().catch((error: unknown) => this.#warn("stored in the coordinator", error));
       await this.#refreshAges().catch((error: unknown) => this.#warn("searched for its oldest tasks", error));
-      if (this.#owned.size > 0) await this.#wakeUp.wait(Math.max(this.#options.everyMs ?? ROUND_EVERY_MS, pauseMs));
+      await this.#pause(pauseMs);
     }
     this.#isRunning = false;
+  }
+
+  /** An operator's rows do not shorten the pause below `leastMs`. */
+  async #pause(leastMs: number): Promise<void> {
+    const earliestAt = performance.now() + Math.max(AWAITED_ROUND_EVERY_MS, leastMs);
+    if (this.#owned.size > 0) await this.#wakeUp.wait(Math.max(this.#options.everyMs ?? ROUND_EVERY_MS, leastMs));
+    if (this.#owned.size > 0 && this.#isAwaited) await this.#wakeUp.wait(Math.max(0, earliestAt - performance.now()));
+    this.#isAwaited = false;
   }
 
   #warn(what: string, error: unknown): void {

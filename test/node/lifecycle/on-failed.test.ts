@@ -93,6 +93,8 @@ test("the task stays unresolved, its failed rerun gets a second call, and the ov
   await listed(node, "orders", "RangeError");
   await command(node, "rerun", "orders", "a");
   await committed(cell, "orders.dead", 2);
+  // A call that snoozes is committed before it is made.
+  await until(() => ids().length > 1);
   expect(ids()).toEqual(["a", "a"]);
   expect(await (await fetch(`http://${node.httpAddress}/overview`)).text()).toContain('"orders.dead"');
 });

@@ -54,7 +54,7 @@ class Owner implements AsyncDisposable {
   #stored = "";
   readonly #note = (_: string, message: string): void => void this.logged.push(message);
 
-  constructor(folder: TemporaryFolder) {
+  constructor(folder: TemporaryFolder, everyMs = 5) {
     this.#folder = folder;
     this.#log = openEmbeddedTaskLog({ directory: folder.path });
     const log = this.#note;
@@ -77,7 +77,7 @@ class Owner implements AsyncDisposable {
       hashesIds: false,
       group: "vouch",
       dedupEpoch: 0,
-      everyMs: 5,
+      everyMs,
       log,
     });
     const admin = () => {
@@ -103,13 +103,17 @@ class Owner implements AsyncDisposable {
 
   static async with(...records: readonly OutgoingRecord[]): Promise<Owner> {
     const owner = new Owner(await temporaryFolder("vouch-copies"));
-    await owner.#log.admin().createTopic(NAME, 2);
+    await owner.createTopic();
     if (records.length > 0) await owner.#log.producer().send(NAME, records);
     return owner;
   }
 
+  createTopic(): Promise<void> {
+    return this.#log.admin().createTopic(NAME, 2);
+  }
+
   /** Another node gets the partition. */
-  async start(): Promise<void> {
+  async start(settles = true): Promise<void> {
     await this.#stop();
     const real = this.#log.journal(NAME);
     const topic: DirectTopic = {
@@ -138,7 +142,7 @@ class Owner implements AsyncDisposable {
     this.#mover = new LaterTopic({ ...where, ...options, unresolved: this.unresolved });
     const commit = async () => ({ outcome: "committed" as const });
     this.#mover.own({ generation: 1, topicId: undefined, committed: null, commit });
-    await this.settled();
+    if (settles) await this.settled();
   }
 
   write(record: OutgoingRecord): Promise<void> {
@@ -324,6 +328,18 @@ test("J14: a decision deletes only the entry that it is about, and a stale one d
   const stored = await owner.reconciler.stored("orders");
   expect(open.map((copy) => verifiedJournalOffset(copy, stored))).toEqual([8, 8, 8]);
   expect(verifiedJournalOffset(open[0]!, { ...stored, checkedBelow: 0 })).toBe(0);
+});
+
+test("an operator's close is listed without the usual pause between two rounds", async () => {
+  await using owner = new Owner(await temporaryFolder("vouch-copies"), 3_600_000);
+  await owner.createTopic();
+  owner.ended("a", JournalOutcome.dead);
+  await owner.start(false);
+  await until(() => owner.reconciler.openLetters["orders"]?.dead === 1);
+  owner.decided("a", JournalOutcome.decided, 0, "dismiss");
+  owner.reconciler.recordRead(owner.journal.slice(-1));
+  await until(() => owner.reconciler.openLetters["orders"]?.dead === 0);
+  expect(await owner.compacted()).toEqual([]);
 });
 
 test("J14: the dismissal of a death deletes its entry, unless the record has ended again, in doubt", async () => {

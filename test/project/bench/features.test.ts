@@ -41,8 +41,20 @@ test.each([
       for (const { payload } of tasks) meter.record(payload.n, now() + 1, now() + 60_000);
   };
   const driver = { crew: { meters: [] }, sendMany };
-  const trial = new Trial({ kind: "vouch", scale: 1, bytes: 1, job: { tasks: 10 }, serviceMeter: meter, driver } as never);
+  const trial = new Trial({
+    kind: "vouch",
+    scale: 1,
+    bytes: 1,
+    job: { tasks: 10 },
+    serviceMeter: meter,
+    driver,
+  } as never);
   trial.isFirstRound = false;
   const checked = trial.backlog("plain", 3, () => ({ key })).then(() => trial.assertNoOtherRuns());
-  expect(await checked.then(() => null, ({ message }: Error) => message)).toBe(error);
+  expect(
+    await checked.then(
+      () => null,
+      ({ message }: Error) => message,
+    ),
+  ).toBe(error);
 });

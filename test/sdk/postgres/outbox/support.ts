@@ -77,7 +77,10 @@ export function startRelay(
 ): Relay & AsyncDisposable {
   const cellTopics = (): string[] => types.map(({ topic }) => topic);
   const cell = { uuid: "uuid-test", group: "test", isOnKafka: false };
-  const relay = new Relay({ cell, cellTopics, nodeCount: () => 1, types: () => types, producer, log() {}, ...more }, () => pool);
+  const relay = new Relay(
+    { cell, cellTopics, nodeCount: () => 1, types: () => types, producer, log() {}, ...more },
+    () => pool,
+  );
   return Object.assign(relay, { [Symbol.asyncDispose]: () => relay.stop() });
 }
 

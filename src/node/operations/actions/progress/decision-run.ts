@@ -107,9 +107,10 @@ export const IN_FLIGHT_MAX = 10_000;
 /** As many decisions may be in flight as have had a result in this time. */
 const IN_FLIGHT_MS = 5_000;
 const POLL_MS = 50;
-/** How long to wait until the list of unresolved tasks shows the action. Its owner reads the journal every 2 s. */
+/** How long to wait until the list of unresolved tasks shows the action. */
 const LISTED_WITHIN_MS = 5_000;
-const LISTED_POLL_MS = 200;
+/** The list is usually quick. So the pause between two looks at it is a share of the wait so far. */
+const LISTED_POLL = { leastMs: 10, share: 0.25, mostMs: 200 };
 /** From this many tasks on, the operator is warned if the list is still behind: its owner can need a while for them. */
 const MANY_TASKS = 100;
 const AWAITS_CHECK =
@@ -346,9 +347,10 @@ export class DecisionRun {
       !open.index.has(this.#lastClosed) &&
       !open.index.has(held) &&
       (failed === null || open.index.find(failed.id).some((entry) => entry > failed.entry));
-    const endsAtMs = performance.now() + listedWithinMs;
-    while (!isListed() && performance.now() < endsAtMs && !signal.aborted) {
-      await Bun.sleep(LISTED_POLL_MS);
+    const beganAtMs = performance.now();
+    const waitedMs = (): number => performance.now() - beganAtMs;
+    while (!isListed() && waitedMs() < listedWithinMs && !signal.aborted) {
+      await Bun.sleep(Math.min(LISTED_POLL.mostMs, LISTED_POLL.leastMs + LISTED_POLL.share * waitedMs()));
       await open.update();
     }
     if (!isListed() && tally.sent >= MANY_TASKS)
