@@ -1,5 +1,6 @@
 /** An id is sent twice with a delay, and with two amounts. An action takes only what its dialog shows. */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import type { FailedPage } from "../../../src/admin/api/failures.ts";
 import type { LiveCell } from "../../system/e2e/harness/cell.ts";
 import { openBrowser, Tab, WIDE } from "./browser.ts";
 import { openShop, overviewOf, send } from "./shop.ts";
@@ -70,8 +71,10 @@ test("a record that arrives while the dialog is open is not run, and the answer 
   await tab.shows("inv-8 another record with this id", tab.dialog.locator(".results"));
   await tab.picture("not-selected");
   await tab.press("Done");
-  await cell.waitFor("the payment", () => cell.effectsOf("inv-8").length === 1);
-  expect(await ask("list?state=delayed&previews=true")).toMatchObject({
-    tasks: [{ preview: { text: '{"cents":45000}' }, text: "waits for its time" }],
-  });
+  // Once an id has run, its other payload is parked as a conflict.
+  const failed = async (): Promise<FailedPage> =>
+    (await ask("failed/tasks?topic=invoices&previews=true")) as FailedPage;
+  await cell.waitFor("the conflict", async () => (await failed()).tasks.length > 0);
+  expect((await failed()).tasks).toMatchObject([{ reason: "conflict", preview: { text: '{"cents":45000}' } }]);
+  expect(cell.effectsOf("inv-8")).toHaveLength(1);
 });
