@@ -1,5 +1,5 @@
 /**
- * Derives the state of a task id, for `status`, `wait`, `task` and `onFailed`. They gather the facts in their own ways,
+ * Derives the state of a task id, for `status`, `wait`, `task` and `onFailed`. `task-states.ts` gathers the facts,
  * and only this file weighs them. Whether a task runs never depends on it.
  *
  * The cell keeps a state for each record, and an id can have several records. The first rule that fits decides:

@@ -10,6 +10,8 @@ import { RecordCodec } from "./record-codec.ts";
 
 /** The pause after each read, in which the node does its own work. */
 const PAUSE_MS = 1;
+/** Short, because a journal that loses its end gives the same offsets to other records. */
+const CHUNK_KEPT_MS = 1_000;
 const FIRST_STEP_RECORDS = 64;
 
 /** One read of the journal, whose records are decoded only if they are asked for. */
@@ -27,6 +29,8 @@ export class JournalReader {
   /** The calls of `chunkWith` that the next pass serves, by offset. */
   readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
   #lastPass: Promise<void> = Promise.resolve();
+  /** The chunk that a pass has read last. `untilMs` is by `performance.now`. */
+  #last: { readonly chunk: LazyChunk; readonly untilMs: number } | null = null;
 
   constructor(topic: DirectTopic, group: string, codec: RecordCodec = new RecordCodec()) {
     this.#codec = codec;
@@ -62,9 +66,12 @@ export class JournalReader {
 
   /**
    * Returns a chunk that covers this offset. Concurrent calls share one pass over the journal: a cancel looks up
-   * hundreds of tasks at once, whose rows lie close together.
+   * hundreds of tasks at once, whose rows lie close together. So do those of calls that follow each other.
    */
   chunkWith(offset: number): Promise<LazyChunk> {
+    const { chunk, untilMs = 0 } = this.#last ?? {};
+    if (chunk && chunk.from <= offset && offset < chunk.to && performance.now() < untilMs)
+      return Promise.resolve(chunk);
     if (this.#wanted.size === 0) this.#lastPass = this.#lastPass.then(() => this.#readWanted());
     return this.#wanted.getOrInsertComputed(offset, () => Promise.withResolvers()).promise;
   }
@@ -75,7 +82,10 @@ export class JournalReader {
     let chunk: LazyChunk | null = null;
     for (const [offset, { resolve, reject }] of wanted)
       try {
-        if (chunk === null || offset >= chunk.to) chunk = await this.#readLazily(offset);
+        if (chunk === null || offset >= chunk.to) {
+          chunk = await this.#readLazily(offset);
+          this.#last = { chunk, untilMs: performance.now() + CHUNK_KEPT_MS };
+        }
         resolve(chunk);
       } catch (error) {
         reject(error);

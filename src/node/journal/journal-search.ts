@@ -71,6 +71,12 @@ export interface JournalSearchOptions {
   readonly deadLetterTopicAt: (topic: string, kind: SideTopicKind, atMs: number) => string;
 }
 
+/** What a `TaskEnd` must not show. `error` is that of a dead or parked task's last run, or else "". */
+export interface RowSource {
+  readonly journalOffset: number;
+  readonly error: string;
+}
+
 interface WantedEnds extends Pick<HistoryQuery, "topic" | "outcomes"> {
   readonly sinceMs?: number;
   readonly matches: (id: string) => boolean;
@@ -128,7 +134,7 @@ export class JournalSearch {
 
   /**
    * Returns the rows of these task ids, in the order of the journal. `offsets`: the journal records that can have them,
-   * in rising order. `journalOffsets` collects where each row is.
+   * in rising order. `sources` collects more about each row.
    *
    * The dedup index keeps only the first and the newest rows of an id. So after some retries, the two rows of a
    * dismissal evict that of the death, and the task would seem to wait for its next attempt. But the dismissal names
@@ -138,7 +144,7 @@ export class JournalSearch {
     offsets: readonly number[],
     ids: readonly TaskName[],
     details?: TaskDetails[],
-    journalOffsets: Map<TaskEnd, number> = new Map(),
+    sources: WeakMap<TaskEnd, RowSource> = new WeakMap(),
   ): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
     const dismissedAt = new Set<number>();
@@ -151,14 +157,17 @@ export class JournalSearch {
           for (let i = 0; i < rows.ids.length; i++) {
             if (wanted.get(rows.topic)?.has(rows.ids[i]!) !== true) continue;
             found.push(this.#describeRow(record, rows, i, details));
-            journalOffsets.set(found.at(-1)!, offset);
+            const calls = isDeadOrParked(rows.ends[i] ?? JournalOutcome.executed) ? noteAt(rows.notes, i)?.calls : [];
+            // Attempt 0 is a check.
+            const [, , , , error = ""] = calls?.findLast(([, , attempt]) => attempt > 0) ?? [];
+            sources.set(found.at(-1)!, { journalOffset: offset, error });
             if (rows.decision?.action === "dismiss") dismissedAt.add(rows.decision.since);
           }
     };
     await read(offsets);
     if (dismissedAt.size === 0) return found;
     await read([...dismissedAt.difference(new Set(offsets))].sort((a, b) => a - b));
-    return found.sort((a, b) => journalOffsets.get(a)! - journalOffsets.get(b)!);
+    return found.sort((a, b) => sources.get(a)!.journalOffset - sources.get(b)!.journalOffset);
   }
 
   /** Returns the first rows of this task from the offset `from` on, if a few reads reach them. */

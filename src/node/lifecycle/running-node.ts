@@ -205,10 +205,10 @@ export class RunningNode implements AsyncDisposable {
   /** Returns at once, from this node's memory. `await` the result to get the journal's rows too. */
   task(id: string): InstantAnswer | null;
   task(asked: TaskQuestion | string): Promise<NodeTaskAnswer | null> | InstantAnswer | null {
-    const [core, parts, decisions] = [this.#core, this.#parts, this.#adminServices?.decisions];
+    const [core, parts, { decisions, states } = {}] = [this.#core, this.#parts, this.#adminServices ?? undefined];
     if (core === null || parts === null) return typeof asked === "string" ? null : Promise.resolve(null);
     const query = (query: TaskQuery): TaskView => withRunning(core.query(query, this.#clock.sync()), parts.runner);
-    const sources = { ...parts, names: this.#names, decisions, query, status: () => this.status()! };
+    const sources = { ...parts, names: this.#names, decisions, states, query, status: () => this.status()! };
     return typeof asked === "string" ? answerAtOnce(asked, sources) : answerTask(asked, sources);
   }
 

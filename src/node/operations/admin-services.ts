@@ -13,7 +13,7 @@ import { FailedTasks } from "./failed/failed-tasks.ts";
 import { createListing } from "./failed/listing-lag.ts";
 import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
-import { RecentRuns, withoutBacklog } from "./overview/recent-runs.ts";
+import { RecentRuns } from "./overview/recent-runs.ts";
 import { TaskCounter } from "./lists/count/task-counter.ts";
 import { findEndedEntries } from "./lists/ended-entries.ts";
 import { ShareTurns } from "./lists/share-turns.ts";
@@ -24,7 +24,7 @@ import { FailureGate } from "./on-failed/failure-gate.ts";
 import { LastErrors } from "./task-status/last-errors.ts";
 import { ResultSearch } from "./task-status/result-search.ts";
 import { StatusRounds } from "./task-status/rounds.ts";
-import { StatusSearch } from "./task-status/status-search.ts";
+import { type FoundState, TaskStates } from "./task-status/task-states.ts";
 import { CancelledFollowUps } from "./actions/cancel/cancelled-follow-ups.ts";
 import { HeldRequests } from "./waits/held-requests.ts";
 
@@ -32,9 +32,10 @@ export class AdminServices implements AsyncDisposable {
   readonly node: NodeHandle;
   readonly failed: FailedTasks;
   readonly decisions: Decisions;
+  readonly states: TaskStates;
   readonly results: ResultSearch;
   readonly lastErrors: LastErrors;
-  readonly statuses: StatusRounds;
+  readonly statuses: StatusRounds<FoundState>;
   readonly failureGate: FailureGate;
   readonly followUps: FollowUpSearch;
   readonly cancelledFollowUps: CancelledFollowUps;
@@ -74,7 +75,8 @@ export class AdminServices implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
-    this.cancelledFollowUps = new CancelledFollowUps(node, (topic) => this.decisions.readersOf(topic));
+    this.states = new TaskStates(this);
+    this.cancelledFollowUps = new CancelledFollowUps(node, this.states);
     this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);
     this.lastErrors = new LastErrors(this);
@@ -82,13 +84,7 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.failureGate.closer.close());
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
-    const tickSearch = new StatusSearch({
-      node,
-      monitor: { members: () => this.monitor.members() },
-      decisions: withoutBacklog(this.decisions),
-    });
-    const recentRuns = new RecentRuns(node, (topic, ids, onSome) => tickSearch.find(topic, ids, onSome));
-    this.monitor = this.#stack.use(new CellMonitor(node, recentRuns));
+    this.monitor = this.#stack.use(new CellMonitor(node, new RecentRuns(node, this.states)));
     this.heldRequests = this.#stack.use(new HeldRequests(node));
     this.keySearch = new KeySearch(this);
     this.counter = new TaskCounter({
@@ -98,8 +94,9 @@ export class AdminServices implements AsyncDisposable {
       viewOf: (topic) => this.decisions.viewOf(topic),
       members: () => this.monitor.members(),
     });
-    const statusSearch = new StatusSearch(this);
-    this.statuses = new StatusRounds((topic, ids, stepAside) => statusSearch.find(topic, ids, stepAside));
+    this.statuses = new StatusRounds((topic, ids, stepAside) =>
+      this.states.find(topic, ids, { wants: "progress", stepAside }),
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -24,7 +24,7 @@ import { WAITING_PARTITION } from "../../../tasks/records/later.ts";
 import { idFromPosition } from "../../../tasks/records/task-id.ts";
 import { answerWithin, rejectOnAbort } from "../../../util/waiting.ts";
 import type { ActingNode } from "../actions/lookup/topic-view.ts";
-import type { FoundEnd } from "../task-status/end-search.ts";
+import type { FoundState, TaskStates } from "../task-status/task-states.ts";
 import type { FailureLookUps } from "./failure-look-ups.ts";
 
 type Failure = DecisionTarget & {
@@ -42,20 +42,22 @@ const NOT_FOUND = 'onFailed returned "close", but no open failure of that record
 
 export class FailureCloser {
   readonly #node: ActingNode;
+  readonly #states: TaskStates;
   readonly #lookUps: FailureLookUps;
   /** The closes of a topic that come during a write share the next one. */
   #writes: SendQueue<Identified> | null = null;
 
-  constructor(node: ActingNode, lookUps: FailureLookUps) {
+  constructor({ node, states }: { readonly node: ActingNode; readonly states: TaskStates }, lookUps: FailureLookUps) {
+    this.#states = states;
     this.#node = node;
     this.#lookUps = lookUps;
   }
 
   /** `known`: what the look-up before the call has found, if there was one. If this throws, the call is retried. */
-  async dismiss(facts: FailedRecordFacts, attempt: Attempt, known: FoundEnd | null): Promise<void> {
+  async dismiss(facts: FailedRecordFacts, attempt: Attempt, known: FoundState | null): Promise<void> {
     const failed = this.#withId(facts);
     if (!failed.isDead) return attempt.log.warn(STAYS_OPEN, { taskId: failed.id });
-    let failure = known && findFailure(failed.position, known);
+    let failure = known && findFailure(failed.position, known, this.#states);
     if (failure?.isFinal !== true) failure = await this.#awaitFailure(failed, attempt);
     if (failure === null) return attempt.log.warn(NOT_FOUND, { taskId: failed.id });
     if (mayHaveRun(failure.reason)) return attempt.log.warn(STAYS_OPEN, { taskId: failed.id });
@@ -85,7 +87,7 @@ export class FailureCloser {
       attempt.signal.throwIfAborted();
       const search = Promise.race([this.#lookUps.findAnew(failed), rejectOnAbort(attempt.signal)]);
       const found = await answerWithin(search, attempt.deadlineMs - now() - BEFORE_ABORT_MS);
-      const failure = findFailure(failed.position, found);
+      const failure = findFailure(failed.position, found, this.#states);
       if (failure?.isFinal === true) return failure;
       const mayEndAgain = isUncommitted(failed.position, found);
       if (now() < (mayEndAgain ? commitUntilMs : rowUntilMs)) continue;
@@ -113,15 +115,20 @@ export class FailureCloser {
 }
 
 /** Returns how the record at this position has ended, or null if that is not known. */
-function findFailure(position: string, found: FoundEnd): Failure | null {
-  const { rows, records, journalOffsets } = found;
+function findFailure(position: string, found: FoundState, { rowSources }: TaskStates): Failure | null {
+  const { rows, records } = found;
   const own = rows.filter((row) => positionText(row) === position && !isDecisionRow(JournalOutcome[row.end]));
   const last = own.findLast((row) => !isSecondHand(row)) ?? own.at(-1);
   // A task stays listed for longer than the cell remembers its rows.
   const listed = last ? undefined : records.find((record) => record.position === position)?.failure;
   const failure =
     listed ??
-    (last && { taskId: last.taskId!, reason: last.end, origin: position, checkedTo: journalOffsets.get(last)! });
+    (last && {
+      taskId: last.taskId!,
+      reason: last.end,
+      origin: position,
+      checkedTo: rowSources.get(last)!.journalOffset,
+    });
   if (failure === undefined) return null;
   // An invalid record asks no check, so it has ended no doubt. But it has taken the id's place in the list of failures.
   const doubt = (failure.reason === "invalid" && found.state !== "executed" ? rows : own).find(isInDoubt);
@@ -135,6 +142,6 @@ function isInDoubt({ end }: TaskEnd): boolean {
   return toDedupClass(JournalOutcome[end]) === DedupClass.unknown && !isDecisionRow(JournalOutcome[end]);
 }
 
-function isUncommitted(position: string, { records }: FoundEnd): boolean {
+function isUncommitted(position: string, { records }: FoundState): boolean {
   return records.some((record) => record.position === position && record.isEntry !== true);
 }

@@ -19,9 +19,10 @@ import { type FailedRecordFacts, isAboutReplay, readFailedRecordFacts } from "..
 import { isUnfinished } from "../../../admin/task-state/id-state.ts";
 import { answerWithin } from "../../../util/waiting.ts";
 import type { ActingNode } from "../actions/lookup/topic-view.ts";
-import { type EndSources, findPlannedTime, type FoundEnd } from "../task-status/end-search.ts";
+import { findPlannedTime } from "../task-status/result-search.ts";
+import type { FoundState } from "../task-status/task-states.ts";
 import { FailureCloser } from "./failure-closer.ts";
-import { FailureLookUps, SEARCH_MS_MAX } from "./failure-look-ups.ts";
+import { type CallSources, FailureLookUps, SEARCH_MS_MAX } from "./failure-look-ups.ts";
 
 type Verdict = "call" | "skip" | "wait" | "unsure";
 
@@ -54,19 +55,19 @@ export function behindFailureGate(type: TaskType, gate: () => FailureGate): Task
 
 export class FailureGate {
   readonly closer: FailureCloser;
-  readonly #node: EndSources["node"];
+  readonly #node: CallSources["node"];
   readonly #lookUps: FailureLookUps;
   /** By topic: the present series of verdicts "unsure". A "call" ends it, and so does a minute without any. */
   readonly #unsure = new Map<string, { readonly sinceMs: number; readonly lastMs: number }>();
 
-  constructor(sources: EndSources & { readonly node: ActingNode }) {
+  constructor(sources: CallSources & { readonly node: ActingNode }) {
     this.#node = sources.node;
     this.#lookUps = new FailureLookUps(sources);
-    this.closer = new FailureCloser(sources.node, this.#lookUps);
+    this.closer = new FailureCloser(sources, this.#lookUps);
   }
 
   /** For a call that is made, returns what was found about its task id, or null. @throws Snooze if it waits */
-  async admit(call: Task<unknown>, failed: FailedRecordFacts, attempt: Attempt): Promise<FoundEnd | null | "skip"> {
+  async admit(call: Task<unknown>, failed: FailedRecordFacts, attempt: Attempt): Promise<FoundState | null | "skip"> {
     // The id that the application knows is executed, so a refund would be wrong (J17).
     if (isAboutReplay(call)) return "skip";
     if (failed.isRefused) return null;
@@ -97,7 +98,10 @@ export class FailureGate {
   }
 }
 
-function judge({ position, isParkedWithoutRun }: FailedRecordFacts, { state, rows, records, gap }: FoundEnd): Verdict {
+function judge(
+  { position, isParkedWithoutRun }: FailedRecordFacts,
+  { state, rows, records, gap }: FoundState,
+): Verdict {
   if (state === "executed") return "skip";
   if (isUnfinished(state)) return "wait";
   if (gap !== null) return "unsure";

@@ -10,9 +10,11 @@ import { type FailedRecordFacts, readFailedRecordFacts } from "../../../tasks/re
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { garbage } from "../../../util/garbage.ts";
 import { AHEAD_MAX, CallLookAhead } from "./call-look-ahead.ts";
-import { type EndSources, findEnds, type FoundEnd } from "../task-status/end-search.ts";
 import { lookUpInIndex, readsToEnd } from "../task-status/indexed-rows.ts";
 import { StatusRounds } from "../task-status/rounds.ts";
+import type { FoundState, StateSources, TaskStates } from "../task-status/task-states.ts";
+
+export type CallSources = Pick<StateSources, "node"> & { readonly states: TaskStates };
 
 /** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
 const ROUND_PAUSE_MS = 20;
@@ -27,20 +29,20 @@ const BACKLOG_MAX = 1_000_000;
 export const SEARCH_MS_MAX = 15_000;
 
 export class FailureLookUps {
-  readonly #sources: EndSources;
+  readonly #sources: CallSources;
   readonly #rounds = new StatusRounds((topic, ids) => this.#beginSearch(topic, ids), ROUND_PAUSE_MS);
   /** By `IndexedTask.key`. */
-  readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(5 * AHEAD_MAX);
+  readonly #kept = new RecentMap<string, FoundState & { readonly until: number }>(5 * AHEAD_MAX);
   /** By the topic of the failed tasks. */
   readonly #lookAheads = new Map<string, CallLookAhead>();
   /** By the same topics: the search that is running. `ended` never rejects. */
   readonly #running = new Map<string, { readonly sinceMs: number; readonly ended: Promise<unknown> }>();
 
-  constructor(sources: EndSources) {
+  constructor(sources: CallSources) {
     this.#sources = sources;
   }
 
-  async find(failed: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
+  async find(failed: FailedRecordFacts, call: RecordPosition): Promise<FoundState> {
     const { topic, position } = failed;
     const lookAhead = this.#lookAheads.getOrInsertComputed(
       topic,
@@ -67,35 +69,36 @@ export class FailureLookUps {
   }
 
   /** Takes no kept answer, for a caller that waits for a change. */
-  async findAnew({ topic, id }: FailedRecordFacts): Promise<FoundEnd> {
+  async findAnew({ topic, id }: FailedRecordFacts): Promise<FoundState> {
     return (await this.#rounds.ask(topic, [id], 0)).get(id)!;
   }
 
-  #findKeptFor({ topic, id, position }: FailedRecordFacts): FoundEnd | undefined {
+  #findKeptFor({ topic, id, position }: FailedRecordFacts): FoundState | undefined {
     const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
     // The failure's own row shows that the answer is not from before the failure.
     return kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position) ? kept : undefined;
   }
 
-  #findKept(key: string): FoundEnd | undefined {
+  #findKept(key: string): FoundState | undefined {
     const kept = this.#kept.get(key);
     return kept !== undefined && this.#sources.node.now() < kept.until ? kept : undefined;
   }
 
-  #beginSearch(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
+  #beginSearch(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, FoundState>> {
     const found = this.#search(topic, ids).finally(() => this.#running.delete(topic));
     this.#running.set(topic, { sinceMs: this.#sources.node.now(), ended: Promise.allSettled([found]) });
     return found;
   }
 
-  async #search(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
-    const { node } = this.#sources;
-    await readsToEnd(node);
+  async #search(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, FoundState>> {
+    const { node, states } = this.#sources;
+    await readsToEnd(node, { endMs: SEARCH_MS_MAX });
     const asked = new Set(ids);
     const tasks = [...asked.union(new Set(this.#takeNextIds(topic)))]
       .map((id) => lookUpInIndex(node, topic, id))
       .filter(({ id, key, offsets }) => asked.has(id) || (offsets.length > 0 && this.#findKept(key) === undefined));
-    const found = await findEnds(this.#sources, topic, tasks, { backlogMax: BACKLOG_MAX, withinMs: SEARCH_MS_MAX });
+    const wanted = tasks.map(({ id }) => id);
+    const found = await states.find(topic, wanted, { wants: "end", backlogMax: BACKLOG_MAX, withinMs: SEARCH_MS_MAX });
     garbage.fetched(tasks.length, GARBAGE_BYTES * tasks.length);
     const until = node.now() + KEPT_MS;
     for (const { id, key } of tasks) if (found.get(id)!.gap === null) this.#kept.set(key, { ...found.get(id)!, until });

@@ -6,21 +6,17 @@
  */
 import { Cron } from "../../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.ts";
-import type { PolledStatus } from "../../../admin/api/polled-status.ts";
 import { hasFailed, type MissedRuns, type ScheduleRun, type ScheduleRuns } from "../../../admin/api/schedules.ts";
 import { tickId } from "../../../tasks/records/tick.ts";
 import { listLastTicks, noteOfTick, RECENT_TICKS } from "../../schedules/recent-ticks.ts";
 import { progressKey } from "../../schedules/schedule-step.ts";
 import { isExtraTick } from "../../schedules/triggered-ticks.ts";
 import { endsWithin, yieldToEventLoop } from "../../../util/waiting.ts";
-import type { Decisions } from "../actions/decisions.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { findMissedRuns } from "./missed-runs.ts";
+import type { FoundState, TaskStates } from "../task-status/task-states.ts";
 
-type Statuses = ReadonlyMap<string, PolledStatus>;
-
-/** It calls `onSome` with the answers that it has, before it waits for a silent node. */
-type FindStatuses = (topic: string, ids: readonly string[], onSome: (some: Statuses) => void) => Promise<Statuses>;
+type Statuses = ReadonlyMap<string, FoundState>;
 
 /** The last regular times of a schedule, the oldest first. */
 interface Times {
@@ -37,32 +33,18 @@ const STALE_MS = 30_000;
 const SEARCH_MS = 10_000;
 const DAY_MS = 86_400_000;
 
-/**
- * The records for a search of ticks. A tick is never in the backlog, which is dear to read. And a search that fails, as
- * for a topic that nobody has created, finds nothing: otherwise each missed run would count as waiting there.
- */
-export function withoutBacklog(decisions: Pick<Decisions, "findStored">): Pick<Decisions, "findStored"> {
-  return {
-    async findStored(topic, { inLater }) {
-      if (inLater.length === 0) return { backlog: [], later: [] };
-      const found = await decisions.findStored(topic, { inBacklog: [], inLater }).catch(() => null);
-      return { backlog: [], later: found?.later ?? [] };
-    },
-  };
-}
-
 export class RecentRuns {
   readonly #node: NodeWith<"now", "schedules">;
-  readonly #findStatuses: FindStatuses;
+  readonly #states: TaskStates;
   /** By `keyOf`. The next search looks only at the times since. */
   #times = new Map<string, Times>();
   #last = { at: -Infinity, progress: "", runs: [] as readonly ScheduleRuns[] };
   /** Set during a search. It resolves after `WAIT_MS` at the latest. */
   #waited: Promise<unknown> | null = null;
 
-  constructor(node: NodeWith<"now", "schedules">, findStatuses: FindStatuses) {
+  constructor(node: NodeWith<"now", "schedules">, states: TaskStates) {
     this.#node = node;
-    this.#findStatuses = findStatuses;
+    this.#states = states;
   }
 
   /** Never rejects. A schedule is missing in the result while its runs are unknown. */
@@ -98,7 +80,9 @@ export class RecentRuns {
     const ids = schedules.flatMap((schedule) => withTriggered(schedule).map((ms) => tickId(schedule.record.name, ms)));
     let statuses: Statuses = new Map();
     const keep = (some: Statuses): void => void (statuses = some);
-    if (ids.length > 0) await endsWithin(this.#findStatuses(topic, ids, keep).then(keep), SEARCH_MS);
+    // A tick is never in the backlog, which is dear to read.
+    const search = this.#states.find(topic, ids, { wants: "progress", skipsBacklog: true, stepAside: keep });
+    await endsWithin(search.then(keep), SEARCH_MS);
     return schedules.map((schedule) => {
       const { record, missed } = schedule;
       const regular = withLastTick(schedule);

@@ -19,7 +19,7 @@ import { lookUpFailures } from "../lists/listed-failures.ts";
 import { PAGE_MS } from "../lists/paging.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
-import { type AskingNode, TaskLookUp } from "../task/cell-task.ts";
+import { type LookUpSources, TaskLookUp } from "../task/cell-task.ts";
 import { BackwardScan, type ScanPosition, UNREAD } from "./backward-scan.ts";
 import { statusOfMatch } from "./match-status.ts";
 import { type KeyMatch, SearchedTopic } from "./searched-topic.ts";
@@ -27,10 +27,11 @@ import { reachText, readReach, type TopicReach } from "./topic-reach.ts";
 import { keyMatcher } from "./typed-key.ts";
 
 interface Sources {
-  readonly node: AskingNode & NodeWith<"names">;
+  readonly node: LookUpSources["node"] & NodeWith<"names">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf" | "findFailures">;
-  readonly decisions: Pick<Decisions, "viewOf" | "findStored" | "findStop">;
+  readonly decisions: Pick<Decisions, "viewOf">;
+  readonly states: LookUpSources["states"];
 }
 
 const SEARCHES_MAX = 4;

@@ -1,6 +1,7 @@
-/** Reads the journal rows of many task ids at once, through this node's index of the journal. */
-import type { TaskEnd } from "../../../admin/api/task-end.ts";
+/** This node's index of the journal: where the rows of a task id are, and whether it has them all. */
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
+import { answerWithin } from "../../../util/waiting.ts";
+import { backOff } from "../actions/markers/cancel-marker-store.ts";
 import type { NodeWith } from "../node-handle.ts";
 
 export type IndexingNode = NodeWith<"core" | "names" | "now", "hasher" | "journal">;
@@ -16,6 +17,7 @@ export interface IndexedTask {
 }
 
 const CATCH_UP_MS = 1_000;
+const END_MS = 1_000;
 
 /** Finds the task in the index of the journal, which is in memory and knows only the hashes of ids. */
 export function lookUpInIndex(
@@ -30,30 +32,20 @@ export function lookUpInIndex(
   return { id, stored, offsets, key: `${topic} ${offsets.join()} ${stored[0]}` };
 }
 
-/** Returns the rows of each task, in the journal's order. `journalOffsets` collects where each row is. */
-export async function readRows(
-  node: IndexingNode,
-  topic: string,
-  tasks: readonly IndexedTask[],
-  journalOffsets?: Map<TaskEnd, number>,
-): Promise<TaskEnd[][]> {
-  const rows = await node.parts.journal.search.findByIds(
-    [...new Set(tasks.flatMap(({ offsets }) => offsets))].sort((a, b) => a - b),
-    tasks.flatMap(({ stored }) => stored.map((id) => ({ topic, id }))),
-    undefined,
-    journalOffsets,
-  );
-  const indexesOf = Map.groupBy(rows.keys(), (index) => rows[index]!.taskId);
-  return tasks.map(({ stored }) => {
-    const indexes = stored.flatMap((each) => indexesOf.get(each) ?? []);
-    return indexes.sort((a, b) => a - b).map((index) => rows[index]!);
-  });
-}
-
-/** Waits briefly until this node's index has the whole journal. Returns whether it has. */
-export async function readsToEnd({ core, parts, now }: IndexingNode): Promise<boolean> {
-  const end = await parts.journal.search.end();
-  for (const giveUpAt = now() + CATCH_UP_MS; core.ids.readTo < end && now() < giveUpAt; await Bun.sleep(10))
-    parts.journal.pace.hurry();
+/**
+ * Waits briefly until the index has the whole journal, and returns whether it has. Kafka gets `endMs` to say its end.
+ * Polls are many, so for them the journal's reader keeps its short pauses.
+ */
+export async function readsToEnd(
+  { core, parts }: IndexingNode,
+  { endMs = END_MS, isPoll = false }: { readonly endMs?: number | undefined; readonly isPoll?: boolean },
+): Promise<boolean> {
+  const end = await answerWithin(parts.journal.scan.end(), endMs).catch(() => null);
+  if (end === null) return false;
+  for (const atMs = performance.now(); core.ids.readTo < end && performance.now() < atMs + CATCH_UP_MS;) {
+    if (isPoll) parts.journal.pace.hurry();
+    else parts.journal.pace.skipPauses();
+    await backOff(atMs);
+  }
   return core.ids.readTo >= end;
 }

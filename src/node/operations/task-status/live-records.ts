@@ -32,7 +32,7 @@ export interface RecordsQuestion {
   readonly unresolved: number;
 }
 
-export interface FoundRecords {
+interface FoundRecords {
   readonly records: LiveRecord[];
   readonly troubles: string[];
 }
@@ -41,14 +41,15 @@ export const SHARE_PATH = "/tasks/status/share";
 const REQUEST_TIMEOUT_MS = 2_000;
 const UNRESOLVED_MS = 500;
 
+/** Returns the records by id. A node that gives no answer adds none. */
 export async function collectRecords(
   node: RecordsNode,
   members: readonly MemberInfo[],
   question: RecordsQuestion,
-): Promise<FoundRecords> {
+): Promise<Map<string, LiveRecord[]>> {
   const replies = askForRecords(node, members, question);
   await replies.wait();
-  return joinRecords(replies);
+  return joinRecords(replies, new Set());
 }
 
 export function askForRecords(
@@ -59,7 +60,7 @@ export function askForRecords(
   const { unresolved, ...asked } = question;
   const path = `${SHARE_PATH}?unresolved=${unresolved}`;
   const body = JSON.stringify(asked);
-  return new PeerReplies(members, async (member, signal): Promise<FoundRecords> => {
+  return new PeerReplies(asked.ids.length === 0 ? [] : members, async (member, signal): Promise<FoundRecords> => {
     if (member === node.parts.self) return { records: await findOwnRecords(node, question), troubles: [] };
     const options = { ...peerRequestOptions(node.options, signal), body };
     const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
@@ -68,8 +69,11 @@ export function askForRecords(
   });
 }
 
-export function joinRecords({ arrived }: PeerReplies<FoundRecords>): FoundRecords {
-  return { records: arrived.flatMap(({ records }) => records), troubles: arrived.flatMap(({ troubles }) => troubles) };
+/** Returns the records so far by id, and adds to `troubles`. */
+export function joinRecords({ arrived }: PeerReplies<FoundRecords>, troubles: Set<string>): Map<string, LiveRecord[]> {
+  for (const trouble of arrived.flatMap((reply) => reply.troubles)) troubles.add(trouble);
+  const records = arrived.flatMap((reply) => reply.records);
+  return Map.groupBy(records, ({ id }) => id);
 }
 
 export async function findOwnRecords(node: RecordsNode, question: RecordsQuestion): Promise<LiveRecord[]> {
@@ -114,14 +118,7 @@ async function findUnresolved({ parts }: RecordsNode, topic: string, ids: readon
 }
 
 /** A record can be seen both in Kafka and in its owner's memory. It is cancelled if either of them shows that. */
-export function withQueuedCancels<Seen extends SeenRecord>(
-  records: readonly Seen[],
-  live: readonly Pick<LiveRecord, "position" | "isUnstartedInQueue">[],
-): Seen[] {
-  const proofs = [
-    ...records.filter(({ state }) => state === "cancelled"),
-    ...live.filter((each) => each.isUnstartedInQueue),
-  ];
-  const cancelled = new Set(proofs.map(({ position }) => position));
-  return records.map((record) => (cancelled.has(record.position) ? { ...record, state: "cancelled" } : record));
+export function withQueuedCancels<Seen extends SeenRecord>(records: readonly Seen[], unstarted: Set<string>): Seen[] {
+  for (const { position, state } of records) if (state === "cancelled") unstarted.add(position);
+  return records.map((record) => (unstarted.has(record.position) ? { ...record, state: "cancelled" } : record));
 }

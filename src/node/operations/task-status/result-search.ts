@@ -1,12 +1,13 @@
-/** Serves `POST /tasks/results`, which clients poll while they wait for tasks. */
+/** Finds out how task ids have ended, for the clients that wait for them. */
 import { RecentMap } from "../../../core/collections/recent-map.ts";
 import type { TaskResult } from "../../../admin/api/task-answer.ts";
-import { deriveIdState, isEndWithoutSuccess, isUnfinished } from "../../../admin/task-state/id-state.ts";
+import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "../../../admin/task-state/id-state.ts";
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
-import { type EndSources, findEnds, findPlannedTime, type FoundEnd } from "./end-search.ts";
-import { ForgottenEnds } from "./forgotten-ends.ts";
-import { lookUpInIndex } from "./indexed-rows.ts";
+import { type IndexedTask, lookUpInIndex } from "./indexed-rows.ts";
+import { collectRecords } from "./live-records.ts";
+import { StatusRounds } from "./rounds.ts";
+import type { FoundState, StateSources, TaskStates } from "./task-states.ts";
 
 export interface FoundResult {
   /** Null unless the id has ended. */
@@ -17,40 +18,46 @@ export interface FoundResult {
   readonly plannedForMs?: number | null;
 }
 
-const UNFINISHED_MAX = 50_000;
-/** A task that has not ended is looked at again only after this time, or when it gets another row. */
-const REREAD_MS = 10_000;
-/** The same for a task that only one of its records keeps open. That record can go without a row. */
+type Sources = StateSources & { readonly states: TaskStates };
+
+const KEPT_MAX = 50_000;
+/** A task that only one of its records keeps open is searched again after this time. That record can go without a row. */
 const RESEARCH_MS = 1_000;
+/** Most tasks end before the first look at the entries. It is repeated, because their owner may have been away. */
+const LOOK_AFTER_MS = 5_000;
+/** The ids that become due during this pause share the next look. */
+const LOOK_PAUSE_MS = 200;
 const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
 
 export class ResultSearch {
-  readonly #sources: EndSources;
-  readonly #forgotten: ForgottenEnds;
-  /** By `IndexedTask.key`. */
-  readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(UNFINISHED_MAX);
+  readonly #sources: Sources;
+  /** Both are by `IndexedTask.key`. */
+  readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
+  readonly #withoutRows = new RecentMap<string, { lookAt: number; hasFailed: boolean }>(KEPT_MAX);
+  readonly #entries = new StatusRounds((topic, ids) => {
+    const { node, monitor } = this.#sources;
+    return collectRecords(node, monitor.members(), { topic, ids, unresolved: ids.length });
+  }, LOOK_PAUSE_MS);
 
-  constructor(sources: EndSources) {
+  constructor(sources: Sources) {
     this.#sources = sources;
-    this.#forgotten = new ForgottenEnds(sources);
   }
 
-  /**
-   * Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as
-   * results.
-   */
+  /** Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as results. */
   async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
-    const { node } = this.#sources;
+    const { node, states } = this.#sources;
     const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
-    const withoutRows = tasks.flatMap(({ id, offsets }) => (offsets.length === 0 ? id : []));
-    const forgotten = this.#forgotten.filter(topic, withoutRows);
-    const due = tasks.filter(({ id, offsets, key }) => {
-      if (offsets.length === 0 && !forgotten.has(id)) return false;
-      const kept = this.#unfinished.get(key);
+    const due = tasks.filter((task) => {
+      if (task.offsets.length === 0 && !this.#hasFailedLongAgo(topic, task)) return false;
+      const kept = this.#unfinished.get(task.key);
       // A result is never taken from the cache, because its id may have been sent again.
       return !kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds);
     });
-    const ends = await findEnds(this.#sources, topic, due);
+    const ends = await states.find(
+      topic,
+      due.map(({ id }) => id),
+      { wants: "end" },
+    );
     return tasks.map(({ id, key }) => {
       const found = ends.get(id);
       if (found === undefined) return this.#unfinished.get(key) ?? NOT_ENDED;
@@ -59,19 +66,52 @@ export class ResultSearch {
       const answer = { result: toResult(found), knownEnd, plannedForMs };
       // A planned time ends waits as a result does, so it is not cached either.
       if (answer.result === null && plannedForMs === null && found.gap === null)
-        this.#unfinished.set(key, { ...answer, until: node.now() + (found.record === null ? REREAD_MS : RESEARCH_MS) });
+        this.#unfinished.set(key, { ...answer, until: node.now() + RESEARCH_MS });
       if (takesKnownEnds || answer.knownEnd === null) return answer;
       return answer.knownEnd.outcome === "cancelled" ? NOT_ENDED : { result: answer.knownEnd, knownEnd: null };
     });
   }
+
+  /**
+   * A task can be dead or parked for longer than the journal keeps its rows. But nearly every id without a row is about
+   * to run, and must stay cheap. So its entry is looked for late, seldom and in the background, for the next call.
+   */
+  #hasFailedLongAgo(topic: string, { id, key }: IndexedTask): boolean {
+    const { now } = this.#sources.node;
+    const known = this.#withoutRows.get(key);
+    if (known === undefined) this.#withoutRows.set(key, { lookAt: now() + LOOK_AFTER_MS, hasFailed: false });
+    else if (now() >= known.lookAt) {
+      known.lookAt = Infinity;
+      const look = this.#entries.ask(topic, [id], Buffer.byteLength(JSON.stringify(id))).catch(() => null);
+      void look.then((found) => {
+        const entries = found?.get(id)?.filter(({ position }) => position === "") ?? [];
+        known.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
+        known.lookAt = now() + LOOK_AFTER_MS;
+      });
+    }
+    return known?.hasFailed === true;
+  }
 }
 
-function toResult({ state, record, row, gap }: FoundEnd): TaskResult | null {
+/**
+ * If a record of the id has died, and only untried ones with a `run-at` keep it open, returns when the first is due.
+ *
+ * Example: a payment is planned for next week, and "pay now" with its id dies. To wait for the planned record for a minute
+ * or an hour would only delay that news.
+ */
+export function findPlannedTime({ rows, records, gap }: FoundState): number | null {
+  if (gap !== null || !rows.some(({ outcome }) => outcome === "dead")) return null;
+  const open = withoutEnded(records, rows).filter(({ state }) => isUnfinished(state));
+  const times = open.flatMap(({ plannedForMs }) => plannedForMs ?? []);
+  return open.length > 0 && times.length === open.length ? times.reduce((a, b) => Math.min(a, b)) : null;
+}
+
+function toResult({ state, record, row, gap }: FoundState): TaskResult | null {
   if (gap !== null || !(state === "executed" || isEndWithoutSuccess(state))) return null;
   return { outcome: state, text: record === null ? endText(row!) : storedRecordText(record) };
 }
 
-function toKnownEnd({ state, record, row, rows, records, gap }: FoundEnd, topic: string): TaskResult | null {
+function toKnownEnd({ state, record, row, rows, records, gap }: FoundState, topic: string): TaskResult | null {
   if (row === null || !isEndWithoutSuccess(row.outcome) || gap === "journal" || gap === "backlog") return null;
   const { outcome } = row;
   if (record === null)

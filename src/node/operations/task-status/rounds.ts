@@ -1,14 +1,14 @@
 /**
  * Lets the requests to `POST /tasks/status` share their work, and bounds it. A search costs nearly the same for one id
  * as for hundreds. So each topic has one search at a time, a "round", and the requests that come meanwhile share the
- * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
+ * next. A round is small enough to block the event loop only briefly, and rounds get only a share of the time. Too many requests thus
  * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
  *
  * A round that only waits for a silent node does no work, so it steps aside and lets the next one begin.
  *
- * `FailureLookUps` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
+ * Other users of the look-up have instances of their own, so that polls do not hold them up.
  */
-import type { PolledStatus } from "../../../admin/api/polled-status.ts";
+import { yieldToEventLoop } from "../../../util/waiting.ts";
 import { HttpError } from "../http/route.ts";
 
 /** A search calls this with the answers that it has so far, before it waits for a silent node. */
@@ -30,18 +30,27 @@ const WEIGHT_MIN = 5;
 const BYTES_PER_WEIGHT = 256;
 const ROUND_WEIGHT_MAX = 1_000;
 const OPEN_WEIGHT_MAX = 10_000;
-const PAUSE_MS = 50;
+/**
+ * A round earns four times its duration as rest. Rounds pause only for the rest beyond `OWED_MS_MAX`, and for at most
+ * `REST_MS_MAX`. So a single call is answered at once, and a flood of small ones gets a fifth of the time.
+ */
+const REST_FACTOR = 4;
+const REST_MS_MAX = 50;
+const OWED_MS_MAX = 1_000;
 /** Each has a request open to the silent node. Beyond this number, a round holds up its topic's queue. */
 const ROUNDS_ASIDE_MAX = 64;
 
-export class StatusRounds<Status = PolledStatus> {
+export class StatusRounds<Status> {
   readonly #search: Search<Status>;
-  readonly #pauseMs: number;
+  readonly #pauseMs: number | undefined;
   readonly #queues = new Map<string, Request<Status>[]>();
   readonly #aside = new Set<readonly Request<Status>[]>();
   #openWeight = 0;
+  /** By `performance.now`: when the rounds so far would have had all their rest. */
+  #restedAtMs = 0;
 
-  constructor(search: Search<Status>, pauseMs: number = PAUSE_MS) {
+  /** With `pauseMs`, each round is followed by just that pause. */
+  constructor(search: Search<Status>, pauseMs?: number) {
     this.#pauseMs = pauseMs;
     this.#search = search;
   }
@@ -73,10 +82,20 @@ export class StatusRounds<Status = PolledStatus> {
         weight += queue[0]!.weight;
         round.push(queue.shift()!);
       }
+      const beganAtMs = performance.now();
       await new Promise<void>((letNextBegin) => void this.#run(topic, round, letNextBegin));
-      await Bun.sleep(this.#pauseMs);
+      const pauseMs = this.#pauseMs ?? this.#restAfter(beganAtMs);
+      await (pauseMs >= 1 ? Bun.sleep(pauseMs) : yieldToEventLoop());
     }
     this.#queues.delete(topic);
+  }
+
+  #restAfter(beganAtMs: number): number {
+    const nowMs = performance.now();
+    const tookMs = nowMs - beganAtMs;
+    const restedAtMs = Math.max(this.#restedAtMs, beganAtMs) + tookMs + REST_FACTOR * tookMs;
+    this.#restedAtMs = Math.min(restedAtMs, nowMs + OWED_MS_MAX + REST_MS_MAX);
+    return this.#restedAtMs - nowMs - OWED_MS_MAX;
   }
 
   /** Never rejects. */

@@ -6,10 +6,11 @@ import { HttpError, json, numberParameter, requireTopic, type Route } from "../h
 import { addError, type LastErrors } from "./last-errors.ts";
 import { findOwnRecords, type RecordsNode, SHARE_PATH } from "./live-records.ts";
 import type { StatusRounds } from "./rounds.ts";
+import type { FoundState } from "./task-states.ts";
 
 interface RouteContext {
   readonly node: RecordsNode;
-  readonly statuses: StatusRounds;
+  readonly statuses: StatusRounds<FoundState>;
   readonly lastErrors: LastErrors;
 }
 
@@ -30,7 +31,7 @@ export const taskStatusRoute: Route<RouteContext> = {
     if (ids.length > countMax) throw new HttpError(400, `ids: expected at most ${countMax}, got ${ids.length}`);
     requireTopic(topic, node.names.topics);
     const found = await statuses.ask(topic, ids, body.length);
-    const shown = ids.map((id) => (seesPayloads ? found.get(id)! : withoutText(found.get(id)!)));
+    const shown = ids.map((id) => toStatus(found.get(id)!, seesPayloads));
     if (!withError) return json({ statuses: shown });
     const states = shown.map(({ state }) => state);
     const errors = await lastErrors.find(topic, ids, states);
@@ -50,6 +51,7 @@ export const statusShareRoute: Route<RouteContext> = {
   },
 };
 
-function withoutText(status: PolledStatus): PolledStatus {
-  return status.progress === null ? status : { ...status, progress: { fraction: status.progress.fraction, text: "" } };
+function toStatus({ state, record, troubles }: FoundState, seesPayloads: boolean): PolledStatus {
+  const progress = record?.progress ? { ...record.progress, ...(!seesPayloads && { text: "" }) } : null;
+  return { state, progress, ...(troubles.length > 0 && { troubles }) };
 }

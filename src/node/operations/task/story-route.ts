@@ -4,11 +4,11 @@
  * follow-ups, its replays and its calls of `onFailed`.
  */
 import type { TaskReport } from "../../../admin/api/task-answer.ts";
+import { positionText } from "../../../admin/api/task-end.ts";
 import type { TaskStory } from "../../../admin/api/task-story.ts";
 import { collectDetails, buildTimeline } from "../../../admin/task-state/timeline.ts";
 import { firstWaits } from "../../../admin/task-state/first-waits.ts";
 import { type FollowUpFacts, followUpStates, foreignFollowUp } from "../../../admin/task-state/follow-up-states.ts";
-import { deriveIdState } from "../../../admin/task-state/id-state.ts";
 import { currentRecord, rowsOfNodes } from "../../../admin/task-state/task-merge.ts";
 import { statusOfRecord, unreadStatus } from "../../../admin/task-state/task-status.ts";
 import type { RelatedTask, TaskDetails } from "../../../admin/api/task-runs.ts";
@@ -16,28 +16,28 @@ import type { FailedTasks, OpenTasks } from "../failed/failed-tasks.ts";
 import { json, type Route } from "../http/route.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
-import type { NodeWith } from "../node-handle.ts";
 import { type IndexingNode, lookUpInIndex } from "../task-status/indexed-rows.ts";
+import { MAY_WAIT } from "../task-status/task-states.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
-import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
+import { askCellPromptly, type LookUpSources, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
 import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
-import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
-import { withStop } from "./stopped-report.ts";
+import { completeReport } from "./stored-report.ts";
 import { locateRows } from "./task-query.ts";
 
-interface RouteContext {
-  readonly node: AskingNode & ActivityNode & IndexingNode & NodeWith<"names", "waitingTopics">;
+interface RouteContext extends LookUpSources {
+  readonly node: LookUpSources["node"] & ActivityNode & IndexingNode;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles" | "partitionsOf">;
-  readonly decisions: Pick<Decisions, "findStored" | "findStop" | "viewOf">;
+  readonly decisions: Pick<Decisions, "viewOf">;
 }
 
 type FindOpen = (task: RelatedTask) => Promise<OpenTasks>;
 
 const STILL_READS = "this node still reads the dead, parked and delayed tasks: ask again";
+const NOT_SEARCHED = "a part of the backlog was not searched: if the id was sent again, that record may still run";
 /** The parent's note does not say how a follow-up was sent, and a node may have no access to the outbox. */
 const NOT_IN_CELL = "it is still in an outbox, or was removed from it, or the cell no longer remembers its id";
 
@@ -104,12 +104,17 @@ async function readRecords(
   context: RouteContext,
   withRecord: boolean,
 ): Promise<TaskReport & Pick<TaskStory, "sent" | "troubles">> {
-  const stored = await searchStoredRecords(report, tasks, context);
-  const { sent, troubles } = await readSentRecords([...stored.unread, ...report.records], {
-    ...logsOf(context),
-    withRecord,
-  });
-  return { ...(await withStop(stored.report, context.decisions)), sent, troubles: [...troubles, ...stored.troubles] };
+  const { report: whole, found } = await completeReport(report, context, tasks);
+  const known = new Set(report.records.map(positionText));
+  const unread = [...found.values()]
+    .flatMap(({ records }) => records.filter(({ position }) => !known.has(position)))
+    .flatMap(({ inBacklog: at, state }) => (at ? { ...at, taskId: null, isUnread: state !== "cancelled" } : []));
+  const { sent, troubles } = await readSentRecords([...unread, ...report.records], { ...logsOf(context), withRecord });
+  // A topic without a handler can be deleted, and then its search always fails.
+  const matters = (topic: string): boolean => report.state === "cancelled" || context.failed.handles(topic);
+  if (found.entries().some(([topic, { troubles }]) => troubles.includes(MAY_WAIT) && matters(topic)))
+    troubles.push(report.state === "unknown" ? `${MAY_WAIT}: ask again` : NOT_SEARCHED);
+  return { ...whole, sent, troubles };
 }
 
 /** The request can give the position of a record, but unresolved tasks are found by id. Then this looks again. */
@@ -152,18 +157,18 @@ async function lookUpRelated(
 async function lookUpFollowUp(
   task: RelatedTask,
   lookUp: TaskLookUp,
-  { node, decisions }: RouteContext,
+  { node, states }: RouteContext,
 ): Promise<FollowUpFacts> {
   if (!node.names.topics.includes(task.topic)) return foreignFollowUp(task.topic);
   let report = await lookUp.report(task);
   if (report.records.length === 0) {
-    const { backlog } = await decisions.findStored(task.topic, { inBacklog: [task.id], inLater: [] });
+    const found = await states.find(task.topic, [task.id], { wants: "records", skipsLater: true });
+    const { state, record, gap } = found.get(task.id)!;
     // A node may have read the record meanwhile.
     report = await lookUp.report(task);
     if (report.records.length === 0) {
-      const { state, record } = deriveIdState([], backlog ?? []);
       if (record !== null) return { status: unreadStatus(state === "cancelled" ? record.markedBy! : null) };
-      const text = backlog === null ? MAY_WAIT : NOT_IN_CELL;
+      const text = gap === null ? NOT_IN_CELL : `${MAY_WAIT}: ask again`;
       return { status: { state: "unknown", text: `unknown: ${text}` } };
     }
   }

@@ -34,6 +34,7 @@ import type { PartitionNames } from "../../topics/partition-names.ts";
 import { noteToDetails, mergeDetails, type TaskDetails } from "../../../admin/api/task-runs.ts";
 import type { TaskNotes } from "../../handlers/task-notes.ts";
 import type { Decisions } from "../actions/decisions.ts";
+import type { TaskStates } from "../task-status/task-states.ts";
 import { markOpenRows } from "./open-rows.ts";
 import { findRowHints } from "./row-hints.ts";
 
@@ -53,8 +54,9 @@ export interface LocatedQuestion extends TaskQuestion {
 }
 
 interface Sources extends Pick<LocatedQuestion, "rowsAt"> {
-  /** Undefined while the node starts. */
-  readonly decisions: Pick<Decisions, "findStored" | "viewOf"> | undefined;
+  /** Both are undefined while the node starts. */
+  readonly decisions: Pick<Decisions, "viewOf"> | undefined;
+  readonly states: TaskStates | undefined;
   readonly topics: Pick<CellTopics, "find">;
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
@@ -141,7 +143,7 @@ async function readJournal(
   sources: Sources,
   details: TaskDetails[],
 ): Promise<NodeKnowledge> {
-  const { hasher, journal, names, decisions } = sources;
+  const { hasher, journal, names, states } = sources;
   const { search, unread } = journal;
   const { record } = query;
   const hasEnded = record !== null && mayHaveEnded(record, view, sources);
@@ -163,7 +165,7 @@ async function readJournal(
   );
   const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
   const found = [
-    ...(await markOpenRows(remembered, { decisions, readRowsAt: (at) => findAt(at, sources) })),
+    ...(await markOpenRows(remembered, { states, readRowsAt: (at) => findAt(at, sources) })),
     ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources, details)))).flat(),
   ];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);

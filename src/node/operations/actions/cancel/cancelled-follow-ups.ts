@@ -12,85 +12,53 @@
  * in the backlog has a marker and no row yet. That marker is removed only after a commit, which follows the row. So the
  * markers are taken first, then the commits, and then the journal's end.
  */
-import { yieldToEventLoop } from "../../../../util/waiting.ts";
+import { VouchError } from "../../../../util/errors.ts";
 import type { FollowUpIds } from "../../../handlers/follow-ups.ts";
-import type { CancelMarkers } from "../../../pauses/cancel-markers.ts";
-import { lastKnownFate } from "../lookup/too-late.ts";
-import type { ActingNode } from "../lookup/topic-view.ts";
-import type { Commits, TopicReaders } from "../lookup/unfinished-records.ts";
+import { lookUpInIndex } from "../../task-status/indexed-rows.ts";
+import { StatusRounds } from "../../task-status/rounds.ts";
+import type { FoundState, StateSources, TaskStates } from "../../task-status/task-states.ts";
 import { ACTION_TIMEOUT_MS } from "../markers/cancel-marker-store.ts";
-import { catchUp } from "../markers/catch-up.ts";
 
-interface Question extends PromiseWithResolvers<boolean> {
-  readonly storedIds: readonly string[];
-  readonly runBeganMs: number;
-}
-
-/** What was read from `atMs` on. Without markers, nothing needs the commits. */
-interface Seen {
-  readonly atMs: number;
-  readonly markers: CancelMarkers;
-  readonly commits: Commits | null;
-}
-
-/** A search of more ids would block the event loop for too long. */
-const SEARCHED_MAX = 2_000;
+const RETRY_MS = 50;
 
 export class CancelledFollowUps {
-  readonly #node: Pick<ActingNode, "names" | "now">;
-  readonly #open: (topic: string) => TopicReaders;
-  /** By topic, while a search runs: the questions for the next one. */
-  readonly #queues = new Map<string, Question[]>();
-  readonly #seen = new Map<string, Seen>();
+  readonly #node: StateSources["node"];
+  readonly #states: TaskStates;
+  readonly #rounds = new StatusRounds((topic, ids) => this.#search(topic, ids), 0);
+  /** By topic, and by the node's clock: each cancel that had answered by then has its row in this node's index. */
+  readonly #indexedAtMs = new Map<string, number>();
 
-  constructor(node: Pick<ActingNode, "names" | "now">, open: (topic: string) => TopicReaders) {
+  constructor(node: StateSources["node"], states: TaskStates) {
     this.#node = node;
-    this.#open = open;
+    this.#states = states;
   }
 
   /** See `FindCancel`. */
   find({ topic, ids, mayBeRepeat, runBeganMs }: FollowUpIds): Promise<boolean> | null {
     if (!this.#node.names.topics.includes(topic)) return null;
-    const { view } = this.#open(topic);
-    const storedIds = ids.map((id) => view.lazyIndex.index.storedId(id));
-    if (!mayBeRepeat && storedIds.every((id) => view.locateRows(id).length === 0)) return null;
-    const question = { storedIds, runBeganMs, ...Promise.withResolvers<boolean>() };
-    if (this.#queues.has(topic)) this.#queues.get(topic)!.push(question);
-    else void this.#serve(topic, [question]);
-    return question.promise;
+    const isIndexed = !mayBeRepeat || runBeganMs < (this.#indexedAtMs.get(topic) ?? -Infinity);
+    if (isIndexed && ids.every((id) => lookUpInIndex(this.#node, topic, id).offsets.length === 0)) return null;
+    return this.#rounds.ask(topic, ids, 0).then((found) => ids.some((id) => wasCancelled(found.get(id)!)));
   }
 
-  async #serve(topic: string, queue: Question[]): Promise<void> {
-    this.#queues.set(topic, queue);
-    while (queue.length > 0) {
-      await yieldToEventLoop();
-      const questions = queue.splice(0, SEARCHED_MAX);
-      await this.#search(topic, questions).catch((error: unknown) => {
-        for (const { reject } of questions) reject(error);
-      });
+  async #search(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, FoundState>> {
+    const { now, parts } = this.#node;
+    for (const beganAtMs = now(); now() < beganAtMs + ACTION_TIMEOUT_MS;) {
+      const skipsBacklog = parts.pauses.markersOf(topic).all.length === 0;
+      const where = { skipsBacklog, skipsLater: true, withinMs: ACTION_TIMEOUT_MS };
+      const found = await this.#states.find(topic, ids, { wants: "records", ...where });
+      // Only an id that has not succeeded makes the look-up read the journal to its end.
+      const hasRead = found.values().some(({ state }) => state === "unknown");
+      if (found.values().some(({ gap }) => gap !== null)) await Bun.sleep(RETRY_MS);
+      else {
+        if (skipsBacklog && hasRead) this.#indexedAtMs.set(topic, beganAtMs);
+        return found;
+      }
     }
-    this.#queues.delete(topic);
+    throw new VouchError("unavailable", `the journal or the backlog of ${topic} was not read in time`);
   }
+}
 
-  async #search(topic: string, questions: readonly Question[]): Promise<void> {
-    const { view, records } = this.#open(topic);
-    const signal = AbortSignal.timeout(ACTION_TIMEOUT_MS);
-    let seen = this.#seen.get(topic);
-    if (seen === undefined || questions.some(({ runBeganMs }) => runBeganMs >= seen!.atMs)) {
-      const [atMs, markers] = [this.#node.now(), view.node.parts.pauses.markersOf(topic)];
-      seen = { atMs, markers, commits: markers.all.length === 0 ? null : await records.commits() };
-      await catchUp({ view, signal });
-      this.#seen.set(topic, seen);
-    }
-    const ids = new Set(questions.flatMap(({ storedIds }) => storedIds));
-    const marked = new Set<string>();
-    if (seen.commits !== null) {
-      using _ = view.lazyIndex.hold();
-      for (const { id, partition, record } of await records.inBacklog(ids, seen.commits, signal))
-        if (seen.markers.findMarker(record, partition) !== undefined) marked.add(id);
-    }
-    const rows = await view.readRows(ids);
-    const isCancelled = (id: string): boolean => marked.has(id) || lastKnownFate(rows.get(id)!) === "cancelled";
-    for (const { storedIds, resolve } of questions) resolve(storedIds.some(isCancelled));
-  }
+function wasCancelled({ row, records }: FoundState): boolean {
+  return row?.outcome === "cancelled" || records.some(({ markedBy }) => markedBy !== undefined);
 }

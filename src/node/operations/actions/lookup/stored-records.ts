@@ -2,10 +2,12 @@
  * Finds the records of some task ids that Kafka has, and that may still run or wait for an operator. It serves read
  * requests, which cannot wait as long as an action. A search that runs out of time is continued by the next.
  */
+import { carriesTask } from "../../../../core/protocol/decisions.ts";
+import { type Operator, operatorOf } from "../../../../core/protocol/operator.ts";
 import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { DedupClass } from "../../../../core/protocol/outcomes.ts";
 import type { PolledStatus } from "../../../../admin/api/polled-status.ts";
-import type { NamedPosition } from "../../../../admin/api/task-end.ts";
+import { type NamedPosition, positionText } from "../../../../admin/api/task-end.ts";
 import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
 import type { DecisionTarget } from "../../../../tasks/records/decision.ts";
 import { readHeaderText } from "../../../../tasks/records/headers.ts";
@@ -33,8 +35,10 @@ export interface StoredQuestion extends SearchLimits {
 export interface StoredRecord extends SeenRecord {
   /** As the question has it. */
   readonly id: string;
-  /** Who has set a confirmed cancel marker that covers it. Its state is "cancelled" only if it has not started. */
-  readonly markedBy?: string;
+  /** Only for a record in the topic itself. */
+  readonly inBacklog?: NamedPosition;
+  /** Who has set a cancel marker that covers it there. It is "cancelled" once that is confirmed, if it has not started. */
+  readonly markedBy?: string | undefined;
   readonly markedWhy?: string | undefined;
   /** Only for the entry of a dead task: what a decision about it needs. */
   readonly failure?: DecisionTarget;
@@ -42,6 +46,8 @@ export interface StoredRecord extends SeenRecord {
   readonly firstPark?: string;
   /** Only for a task that waits in `<topic>.later`: see `DueRecord.originalPosition`. */
   readonly original?: NamedPosition;
+  /** Only for such a task: who has stopped it with a confirmed cancel marker, or null if it can still start. */
+  readonly stop?: Operator | null;
   /** Only for a task that waits there for its `run-at`, and has never been tried: when it is due. */
   readonly plannedForMs?: number;
 }
@@ -66,11 +72,11 @@ export async function findStoredRecords(readers: TopicReaders, question: StoredQ
     const asked = view.lazyIndex.index.byStoredId(question.inBacklog);
     const found = await records.inBacklog(new Set(asked.keys()), shorten(commits, question.backlogMax), stop.signal);
     return found.map(({ id, partition, record }) => {
-      const stored = { id: asked.get(id)!, position: `${view.topic}:${partition}:${record.offset}` };
+      const inBacklog = { topic: view.topic, partition, offset: record.offset };
+      const stored = { id: asked.get(id)!, position: positionText(inBacklog), inBacklog };
       const marker = markers.findMarker(record, partition);
-      if (marker?.isConfirmed !== true) return { ...stored, state: "waiting" };
-      const isCancelled = isUntouched(records.statusOf([partition, record.offset], commits));
-      return { ...stored, state: isCancelled ? "cancelled" : "waiting", markedBy: marker.by, markedWhy: marker.why };
+      const isCancelled = marker?.isConfirmed && isUntouched(records.statusOf([partition, record.offset], commits));
+      return { ...stored, state: isCancelled ? "cancelled" : "waiting", markedBy: marker?.by, markedWhy: marker?.why };
     });
   };
   const pendingCommits = records.commits();
@@ -82,10 +88,6 @@ export async function findStoredRecords(readers: TopicReaders, question: StoredQ
   ]);
   stop.abort();
   return { backlog, later };
-}
-
-export function listRecords({ backlog, later }: StoredRecords): StoredRecord[] {
-  return [...(backlog ?? []), ...(later ?? [])];
 }
 
 export function stateOfEntry({ kind, reason, record }: UnresolvedEntry): PolledStatus["state"] {
@@ -118,9 +120,12 @@ async function searchLater(
   const rows = await view.readRows(new Set(waiting), DedupClass.unknown);
   return (await withoutCancelled(view, found, rows)).map(({ unresolved, task, due }) => {
     const original = task?.originalPosition(view.topic);
+    const mayStart = task !== null && (task.decision === null || carriesTask(task.decision.action));
+    const marker = mayStart ? view.node.parts.pauses.markersOf(view.topic).findNeededMarker(task, 0) : undefined;
     const stored = {
       id: asked.get(index.storedId(unresolved.taskId))!,
       state: stateOfEntry(unresolved),
+      ...(mayStart && { stop: marker?.isConfirmed ? operatorOf(marker) : null }),
       ...(original && { original: { topic: view.topic, partition: original[0], offset: original[1] } }),
     };
     if (due !== null) return { ...stored, position: `${formatPartition(view.topic, due[0])}:${due[1]}` };
