@@ -54,9 +54,13 @@ export async function findBrokerById(cluster: Brokers, id: number): Promise<Brok
 }
 
 export async function findGroupCoordinator(cluster: Brokers, groupId: string): Promise<Broker> {
+  return findBrokerById(cluster, await findCoordinatorId(cluster, groupId));
+}
+
+export async function findCoordinatorId(cluster: Brokers, groupId: string): Promise<number> {
   const broker = await anyBroker(cluster);
   const { coordinator } = await broker.findGroupCoordinator({ groupId, coordinatorType: GROUP_COORDINATOR });
-  return findBrokerById(cluster, coordinator.nodeId);
+  return coordinator.nodeId;
 }
 
 export interface GroupDescription {

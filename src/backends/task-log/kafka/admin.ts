@@ -2,6 +2,7 @@
  * `TaskAdmin` on Kafka: describes and creates topics, and reads a group's offsets, for nodes and commands. It connects
  * on first use, and connects again after a request has failed with `unavailable`.
  */
+import { isDeepStrictEqual } from "node:util";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { ConfigurationError, describeError, VouchError } from "../../../util/errors.ts";
@@ -25,6 +26,7 @@ import {
   anyBroker,
   describeGroup,
   findBrokerById,
+  findCoordinatorId,
   findGroupCoordinator,
   type Partitions,
   requestPartitions,
@@ -67,6 +69,8 @@ const CREATED_POLL_MS = 50;
 
 const isGroupForbidden = withCode("GROUP_AUTHORIZATION_FAILED");
 
+type PartitionLeader = TopicPartition & { readonly leader: number };
+
 interface Connected {
   readonly client: KafkaClient;
   readonly cluster: Promise<Cluster>;
@@ -84,6 +88,9 @@ export class KafkaAdmin implements TaskAdmin {
   readonly #name: string;
   readonly #onEnded: () => void;
   readonly #creator = new TopicCreator({ isDryRun: false });
+  /** By topic, and by group: see `askWhereKnown`. */
+  readonly #leaders = new Map<string, readonly PartitionLeader[]>();
+  readonly #coordinators = new Map<string, number>();
   #connected: Connected | null = null;
   #closing: Promise<void> | null = null;
 
@@ -180,12 +187,16 @@ export class KafkaAdmin implements TaskAdmin {
   }
 
   logEnds(topic: string): Promise<readonly number[]> {
-    return this.#request(`asking for the ends of ${topic} failed`, (cluster) => listLogEnds(cluster, topic));
+    return this.#request(`asking for the ends of ${topic} failed`, (cluster) =>
+      askWhereKnown(this.#leaders, topic, findLeaders(cluster, topic), (leaders) => listLogEnds(cluster, leaders)),
+    );
   }
 
   groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]> {
-    return this.#groupRequest(groupId, `asking for the commits of group ${groupId} failed`, async (cluster) =>
-      fetchCommits(await findGroupCoordinator(cluster, groupId), groupId, needed),
+    return this.#groupRequest(groupId, `asking for the commits of group ${groupId} failed`, (cluster) =>
+      askWhereKnown(this.#coordinators, groupId, findCoordinatorId(cluster, groupId), async (id) =>
+        fetchCommits(await findBrokerById(cluster, id), groupId, needed),
+      ),
     );
   }
 
@@ -298,7 +309,7 @@ async function hasLeaders(cluster: Cluster, topic: string): Promise<boolean> {
   return partitions.length > 0 && partitions.every(({ leader }) => leader >= 0);
 }
 
-async function findLeaders(cluster: Cluster, topic: string): Promise<(TopicPartition & { readonly leader: number })[]> {
+async function findLeaders(cluster: Cluster, topic: string): Promise<PartitionLeader[]> {
   const partitions = await describePartitions(cluster, topic);
   if (partitions === null) throw createErrorFromCode(ERROR.unknownTopic);
   if (partitions.some(({ leader }) => leader < 0)) throw createErrorFromCode(ERROR.noLeader);
@@ -310,11 +321,29 @@ function failForKnownTopic(thrown: unknown): never {
   throw isUnknownTopic(thrown) ? createErrorFromCode(ERROR.noLeader) : thrown;
 }
 
-async function listLogEnds(cluster: Cluster, topic: string): Promise<readonly number[]> {
+/**
+ * Saves a round trip: while `found` is under way, the brokers that it named last time are asked already. Their response
+ * counts only if it names them again, so that of a replaced leader is trusted no more than without this.
+ */
+async function askWhereKnown<Where, T>(
+  known: Map<string, Where>,
+  name: string,
+  found: Promise<Where>,
+  ask: (where: Where) => Promise<T>,
+): Promise<T> {
+  const before = known.get(name);
+  const early = before === undefined ? null : ask(before);
+  early?.catch(() => undefined);
+  const where = await found;
+  known.set(name, where);
+  return early !== null && isDeepStrictEqual(where, before) ? early : ask(where);
+}
+
+async function listLogEnds(cluster: Cluster, leaders: readonly PartitionLeader[]): Promise<readonly number[]> {
   const ends: number[] = [];
-  const asking = [...Map.groupBy(await findLeaders(cluster, topic), ({ leader }) => leader)].map(async ([id, own]) => {
+  const asking = [...Map.groupBy(leaders, ({ leader }) => leader)].map(async ([id, own]) => {
     const listed = await listOffsets(await findBrokerById(cluster, id), own, LATEST);
-    for (const { partition } of own) ends[partition] = listed.get(partitionKey(topic, partition))!;
+    for (const { topic, partition } of own) ends[partition] = listed.get(partitionKey(topic, partition))!;
   });
   await Promise.all(asking).catch(failForKnownTopic);
   return ends;

@@ -11,7 +11,7 @@ export async function catchUp({ view, signal }: Pick<ActionContext, "view" | "si
     signal.throwIfAborted();
     if (performance.now() > beganAtMs + ACTION_TIMEOUT_MS)
       throw new VouchError("unavailable", "this node is behind the journal");
-    parts.journal.pace.hurry();
+    parts.journal.pace.skipPauses();
     await backOff(beganAtMs);
   }
 }
