@@ -87,6 +87,9 @@ export function reasonWord({ reason, error }: { readonly reason: string; readonl
   return reason === "poison" && error.startsWith(`AbortError: ${ABORTED_BY}`) ? "aborted" : reason;
 }
 
+/** What the record of a cancel waits for, if an earlier decision about its task has no result yet. */
+export const DECISION_WAIT = "the result of an earlier decision about the task";
+
 /** JSON gives a waiting duplicate the state of a task in doubt, although it has never run. */
 export function isWaitingDuplicate({ text }: { readonly text: string }): boolean {
   return text.includes(`waits for ${DUPLICATE_WAIT}`);

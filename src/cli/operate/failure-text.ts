@@ -114,6 +114,7 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
           ...stepLines(decisionSteps({ ...task, rerunNeeds: "did-not-happen" }, next)),
         ]
       : [];
+  if (task.settlesAt !== undefined) details.push(`  its effect may still arrive until ${timeText(task.settlesAt)}`);
   return [...details, ...stepLines(steps), ...fallback].join("\n");
 }
 
@@ -129,11 +130,12 @@ function lostErrorLines({ reason, error }: Pick<OpenTask, "reason" | "error">): 
 type Step = readonly [label: string, command: string];
 
 /** A plain cancel of a task in doubt can be too late, and no command helps while a handler hangs. */
-function delayedSteps({ id, topic, reason }: OpenTask, next: NextCommand, isStopped: boolean): Step[] {
+function delayedSteps({ id, topic, reason, settlesAt }: OpenTask, next: NextCommand, isStopped: boolean): Step[] {
   if (reason === "hangs") return [];
   if (reason !== "later-unclear") return [["cancel it", next("cancel", [topic, id])]];
   const decide: Step = ["let its check or onUnknown decide now", next("reschedule", [topic, id], ["--now"])];
-  return isStopped ? [decide] : [decide, ["stop it", next("cancel", [topic, id], ["--force"])]];
+  const stop: Step = ["stop it", next("cancel", [topic, id], ["--force"])];
+  return [...(settlesAt === undefined ? [decide] : []), ...(isStopped ? [] : [stop])];
 }
 
 /** Returns the commands that can resolve one dead or parked task. */

@@ -11,7 +11,7 @@ import type { PartitionState } from "../../core/member/partition/partition-state
 import type { KeyGates } from "../../core/member/scheduler/keys/key-gates.ts";
 import { movesAfterCheck } from "../../core/member/retries/retry-policy.ts";
 import { ClaimVerdict } from "../../core/protocol/messages.ts";
-import { limitText, retryText, timeText } from "../../admin/text/words.ts";
+import { DECISION_WAIT, limitText, retryText, timeText } from "../../admin/text/words.ts";
 import type { TopicWait } from "../../admin/api/core-status.ts";
 import type { Wait } from "../../admin/api/task-view.ts";
 import { idText } from "../../util/escape.ts";
@@ -124,7 +124,8 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "key-commit": () => "a commit: a task with its key was moved to a side topic",
   "key-unread": () => "this node to read the other tasks that may have its key",
 
-  duplicate: () => DUPLICATE_WAIT,
+  duplicate: ({ partition, offset }) =>
+    partition.requeued.decisionAt(offset)?.action === "cancel" ? DECISION_WAIT : DUPLICATE_WAIT,
   settling: (context) => {
     const { followsFailure, settlesAt } = context.partition.doubts.get(context.offset)!;
     return followsFailure || settlesAt > context.now ? "late effects of its last attempt" : nextQuestionText(context);

@@ -1,4 +1,5 @@
 /** Completes the nodes' report about a task with the records that only Kafka has. */
+import { LATER_FROM } from "../../../core/protocol/identity.ts";
 import type { OpenTask } from "../../../admin/api/failures.ts";
 import type { TaskReport } from "../../../admin/api/task-answer.ts";
 import { positionText } from "../../../admin/api/task-end.ts";
@@ -39,7 +40,7 @@ export async function completeReport(
   const found = new Map<string, FoundState>();
   const searches = node.names.topics.map(async (topic) => {
     const isOwn = isUnknown ? (report.topic || topic) === topic : topic === first?.topic;
-    const isDelayed = isUnknown ? open.some((each) => each.topic === topic) : first?.state === "later";
+    const isDelayed = first?.state === "later" || open?.some((each) => each.topic === topic && each.kind === "delayed");
     const mayBeStopped = isDelayed && node.parts.pauses.markersOf(topic).all.length > 0;
     if (!isOwn || !(hasEnd || isUnknown || mayBeStopped)) return;
     const id = hasEnd || isUnknown ? report.id : first!.taskId || report.id;
@@ -100,7 +101,11 @@ function withoutRows(
 function withStop(report: TaskReport, stored: readonly IdRecord[]): TaskReport {
   const stops = stored.map(({ stop }) => stop).filter((stop) => stop !== undefined);
   const stopped = stops.at(-1);
-  if (report.state !== "later" || !stopped || stops.includes(null)) return report;
-  const text = `${stoppedText(stopped)}; it waits in .later, and ends when it is due`;
-  return { ...report, text, records: report.records.map((each, i) => (i === 0 ? { ...each, text, stopped } : each)) };
+  // Its records in the topic itself were not looked at.
+  const mayStart = report.records.some(({ live, partition }) => live !== null && partition < LATER_FROM);
+  if (!stopped || stops.includes(null) || mayStart) return report;
+  const waits = `${stoppedText(stopped)}; it waits in .later, and ends when it is due`;
+  const text = report.state === "later" ? waits : report.text;
+  const [first, ...others] = report.records;
+  return { ...report, text, records: first === undefined ? [] : [{ ...first, text, stopped }, ...others] };
 }

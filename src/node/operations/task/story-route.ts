@@ -3,6 +3,7 @@
  * records, its unresolved records (dead, parked or delayed), its wait, its progress and log, and what became of its
  * follow-ups, its replays and its calls of `onFailed`.
  */
+import type { OpenTask } from "../../../admin/api/failures.ts";
 import type { TaskReport } from "../../../admin/api/task-answer.ts";
 import { positionText } from "../../../admin/api/task-end.ts";
 import type { TaskStory } from "../../../admin/api/task-story.ts";
@@ -15,6 +16,7 @@ import type { RelatedTask, TaskDetails } from "../../../admin/api/task-runs.ts";
 import type { FailedTasks, OpenTasks } from "../failed/failed-tasks.ts";
 import { json, type Route } from "../http/route.ts";
 import type { Decisions } from "../actions/decisions.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import { type IndexingNode, lookUpInIndex } from "../task-status/indexed-rows.ts";
 import { MAY_WAIT } from "../task-status/task-states.ts";
@@ -79,13 +81,22 @@ export const taskStoryRoute: Route<RouteContext> = {
         buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
         replays,
       ),
-      open: unresolved.open,
+      open: unresolved.open.map((task) => withSettleTime(task, context.decisions.viewOf(task.topic))),
       ...(running && { activity: running.activity }),
       troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),
     };
     return json({ ...story, waits: firstWaits(story, rowsOfNodes(report.nodes), nowMs) } satisfies TaskStory);
   },
 };
+
+/** The task has moved to `<topic>.later` soon after its run. */
+function withSettleTime(task: OpenTask, view: LocalTopicView): OpenTask {
+  const nowMs = view.node.cellClock.nowMs();
+  const leftMs = view.lateEffectsMs({ isReserved: true, endedAgoMs: nowMs - Date.parse(task.at) });
+  return task.reason === "later-unclear" && leftMs > 0
+    ? { ...task, settlesAt: new Date(nowMs + leftMs).toJSON() }
+    : task;
+}
 
 function logsOf({ node, failed }: RouteContext): Omit<SentSource & CallSource, "withRecord" | "lookUp"> {
   return {

@@ -64,6 +64,20 @@ test("force cancels what had no effect, its dry run changes nothing, and an id c
   });
 });
 
+test("while an effect may still arrive, `task` advises no decision, and a client's repeated cancel is no duplicate", () => {
+  withBank({ hasHttp: true, effectSettleMs: 30_000, retry: { delaysMs: [DAY_MS] } }, (cell) => {
+    send(cell, ["stopped", "other"]);
+    expect(say(cell, "task", "other")).toMatch(/may still arrive until \S+ \S+ UTC stop it:/);
+    const client = () => createClient({ node: nodeUrls(cell), timeoutMs: 15_000 });
+    runApplication(cell, () => client().cancel(TOPIC, "stopped", { force: true }));
+    const text = say(cell, "task", "stopped");
+    expect(text).toMatch(/^stopped: stopped, with no further attempt.* a repeated cancel at a/);
+    expect(text).not.toMatch(/duplicate|--now|vouch cancel|attempt 2/);
+    cell.advance(20_000);
+    expect(say(cell, "task", "other")).toContain("decide now: vouch reschedule tasks other --now");
+  });
+});
+
 test("[long] a client stops 1,000 retries within its default time, although their check hangs", () => {
   withBank(
     { hasHttp: true, retry: { delaysMs: [50_000] }, check: () => Bun.sleep(25_000).then(() => "unknown") },

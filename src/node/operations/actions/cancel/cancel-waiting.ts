@@ -14,7 +14,6 @@ import { JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import type { PositionInTopic } from "../../../../core/protocol/events.ts";
 import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
-import { settlesAfterHold } from "../../../../core/protocol/settings.ts";
 import type { ActionOutcome } from "../../../../admin/api/actions.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
 import { cancelRecord, checkableCancelRecord } from "../../../../tasks/records/decision.ts";
@@ -174,11 +173,12 @@ export class CancelWaiting {
       decided.has(first) ? "claimed" : (dueStatuses.get(first.join()) ?? records.statusOf(first, commits));
     const quietMs = performance.now() - this.#lastResultAtMs;
     // A task in doubt gets its row only after its late effects and its check. One that waits in place is "may-run".
-    const settleMs = view.hasCheck ? view.settleMs : 0;
-    const maySettle = (status: RecordStatus): boolean =>
-      status === "claimed" || (status === "may-run" && settlesAfterHold({ effectSettleMs: settleMs }));
+    const extraMs: Partial<Record<RecordStatus, number>> = {
+      claimed: view.lateEffectsMs({ forCheck: true }),
+      "may-run": view.lateEffectsMs({ forCheck: true, isReserved: true }),
+    };
     const mayGetRow = (status: RecordStatus): boolean =>
-      quietMs < RESULT_WITHOUT_ROW[status][1] + (maySettle(status) ? settleMs : 0);
+      quietMs < RESULT_WITHOUT_ROW[status][1] + (extraMs[status] ?? 0);
     for (const tasks of this.#byRenewal.values())
       if (tasks.withoutResult.all().some((first) => mayGetRow(statusOf(tasks, first)))) return;
     for (const tasks of this.#byRenewal.values())

@@ -7,6 +7,7 @@ import type { IndexedRow } from "../../../../core/journal/id-index.ts";
 import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
 import { type PartitionId, toPartitionId, topicIndexOf } from "../../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../../core/protocol/offsets.ts";
+import { settlesAfterHold } from "../../../../core/protocol/settings.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
 import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../../../tasks/records/redrive.ts";
 import { idFromPosition, taskIdReader } from "../../../../tasks/records/task-id.ts";
@@ -28,6 +29,14 @@ export type ActingNode = NodeWith<
   | "settings"
   | "topics"
 >;
+
+interface LateEffects {
+  /** The action waits for the task's check, so it need not wait without one. */
+  readonly forCheck?: boolean;
+  /** The action waits for the task's attempt anyway, and a short time to settle is a part of that. */
+  readonly isReserved?: boolean;
+  readonly endedAgoMs?: number;
+}
 
 const PATIENCE_MS = 30_000;
 
@@ -65,14 +74,19 @@ export class LocalTopicView {
     };
   }
 
-  /** How long the effect of a run may still arrive, by the largest `effectSettleMs` in the cell (R31). */
-  get settleMs(): number {
-    return this.node.parts.topics.find(this.topic)?.effectSettleMs ?? 0;
+  /**
+   * How much longer an action waits for a task in doubt, because the effect of its last run may still arrive (R31). That
+   * takes the largest `effectSettleMs` in the cell.
+   */
+  lateEffectsMs({ forCheck = false, isReserved = false, endedAgoMs = 0 }: LateEffects = {}): number {
+    const effectSettleMs = this.node.parts.topics.find(this.topic)?.effectSettleMs ?? 0;
+    if ((forCheck && !this.hasCheck) || (isReserved && !settlesAfterHold({ effectSettleMs }))) return 0;
+    return Math.max(0, effectSettleMs - Math.max(0, endedAgoMs));
   }
 
-  /** How long an action waits for the next result. A task in doubt can get its result only after `settleMs`. */
+  /** How long an action waits for the next result. */
   get patienceMs(): number {
-    return PATIENCE_MS + this.settleMs;
+    return PATIENCE_MS + this.lateEffectsMs();
   }
 
   /** Whether the topic has `onFailed`, or has had it: the cell reads its dead letters as tasks. */

@@ -202,8 +202,9 @@ export class Replay {
   /** A check can miss the effect of a run that has only just ended, for up to `effectSettleMs`. */
   async #awaitLateEffects(endedMs: number): Promise<void> {
     const { view, tally, signal } = this.#context;
-    if (!view.hasCheck || this.#request.again === true || this.#request.dryRun === true) return;
-    const untilMs = performance.now() + view.settleMs - Math.max(0, view.node.cellClock.nowMs() - endedMs);
+    if (this.#request.again === true || this.#request.dryRun === true) return;
+    const endedAgoMs = view.node.cellClock.nowMs() - endedMs;
+    const untilMs = performance.now() + view.lateEffectsMs({ forCheck: true, endedAgoMs });
     while (performance.now() < untilMs) {
       signal.throwIfAborted();
       tally.activity = "waiting for late effects of the newest tasks";
