@@ -1605,6 +1605,8 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key" | "pre
     readonly attemptsMax?: number | undefined;
     /** Only for a delayed task that an operator has triggered. */
     readonly trigger?: Trigger;
+    /** Only in a story, while a late effect of the task's last run may come: until then, nothing can be decided. */
+    readonly settlesAt?: string;
     /** null unless the task is delayed. */
     readonly dueAt: string | null;
     /** null if the caller may not see payloads, or the dead letter is gone. */

@@ -25,7 +25,7 @@ import { LastErrors } from "./task-status/last-errors.ts";
 import { ResultSearch } from "./task-status/result-search.ts";
 import { StatusRounds } from "./task-status/rounds.ts";
 import { type FoundState, TaskStates } from "./task-status/task-states.ts";
-import { CancelledFollowUps } from "./actions/cancel/cancelled-follow-ups.ts";
+import { CancelledFollowUps } from "./cancelled-follow-ups.ts";
 import { HeldRequests } from "./waits/held-requests.ts";
 
 export class AdminServices implements AsyncDisposable {

@@ -56,6 +56,10 @@ export async function lookUpEntries(
   const scattered = new ScatteredReader(reader);
   const tailFrom = lastRead?.offset ?? 0;
   const unread = [...new Set(offsets)].filter((offset) => offset < tailFrom).sort((a, b) => a - b);
+  // The first read of the tail goes out beside those of the entries. Its records count after theirs.
+  const tail = reader.readRange(tailFrom, logEnd);
+  const firstPart = tail.next();
+  firstPart.catch(() => undefined); // thrown below
   while (unread.length > 0) {
     signal.throwIfAborted();
     const { records, missing } = await scattered.read(unread.slice(0, OFFSETS_PER_CALL_MAX));
@@ -65,7 +69,8 @@ export async function lookUpEntries(
   }
 
   let isSameLog = lastRead === null;
-  for await (const { records } of reader.readRange(tailFrom, logEnd)) {
+  for (let part = await firstPart; part.done !== true; part = await tail.next()) {
+    const { records } = part.value;
     signal.throwIfAborted();
     isSameLog ||= records[0]?.offset === tailFrom && computeFingerprint(records[0]) === lastRead?.fingerprint;
     if (!isSameLog) return null;

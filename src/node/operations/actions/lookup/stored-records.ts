@@ -79,12 +79,12 @@ export async function findStoredRecords(readers: TopicReaders, question: StoredQ
       return { ...stored, state: isCancelled ? "cancelled" : "waiting", markedBy: marker?.by, markedWhy: marker?.why };
     });
   };
-  const pendingCommits = records.commits();
-  const inTime = (search: typeof searchBacklog): Promise<StoredRecord[] | null> =>
-    answerWithin(pendingCommits.then(search), question.withinMs ?? SEARCH_MS).catch(() => null);
+  const commits = records.commits();
+  const inTime = (search: Promise<StoredRecord[]>): Promise<StoredRecord[] | null> =>
+    answerWithin(search, question.withinMs ?? SEARCH_MS).catch(() => null);
   const [backlog, later] = await Promise.all([
-    inTime(async (commits) => (question.inBacklog.length === 0 ? [] : searchBacklog(commits))),
-    inTime((commits) => searchLater(readers, question.inLater, commits, stop.signal)),
+    inTime(commits.then((known) => (question.inBacklog.length === 0 ? [] : searchBacklog(known)))),
+    inTime(searchLater(readers, question.inLater, commits, stop.signal)),
   ]);
   stop.abort();
   return { backlog, later };
@@ -108,7 +108,7 @@ function shorten(commits: Commits, backlogMax: number = Infinity): Commits {
 async function searchLater(
   { view, records }: TopicReaders,
   ids: readonly string[],
-  commits: Commits,
+  commits: Promise<Commits>,
   signal: AbortSignal,
 ): Promise<StoredRecord[]> {
   if (ids.length === 0) return [];

@@ -19,7 +19,7 @@ import { parseEntry, type UnresolvedEntry } from "../../../unresolved/entry-reco
 import { verifiedJournalOffset } from "../../../unresolved/verified-journal-offset.ts";
 import { BacklogIndex, type FoundRecord, type PartitionRange, uncommittedRange } from "./backlog-index.ts";
 import { lookUpEntries } from "./entry-lookup.ts";
-import { IndexOwner } from "./index-owner.ts";
+import { IndexOwner, type OwnerAnswer } from "./index-owner.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 
 /** The consumer group's commits at one moment. */
@@ -152,11 +152,11 @@ export class UnfinishedRecords {
    * but may leave out those that have none of the `keys`.
    *
    * A task that becomes due meanwhile may be found twice, but is never missed: `commits` were read before partition 0,
-   * and the ends of the due partitions are read after it.
+   * and the ends of the due partitions are read after it. Its owner is asked while the commits are still under way.
    */
   async *inLaterTopic(
     ids: ReadonlySet<string> | null,
-    commits: Commits,
+    pendingCommits: Commits | Promise<Commits>,
     signal: AbortSignal,
     keys?: readonly string[],
   ): AsyncGenerator<LaterRecord> {
@@ -164,8 +164,10 @@ export class UnfinishedRecords {
     // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
     const stored = await this.#view.node.parts.unresolvedTasks.stored(topic);
     this.listedTo = stored.listedTo;
+    const answer = ids && (await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal }));
+    const commits = await pendingCommits;
     const { entries, version, ends } =
-      (ids && (await this.#searchThroughOwner(ids, stored, signal))) ??
+      (answer && (await this.#readLocated(answer, ids, stored, signal))) ??
       (await this.#searchOwnIndex(ids, stored, signal, keys));
     for await (const unresolved of entries)
       yield { unresolved, task: DueRecord.of(unresolved.record, topic, cell.group), due: null };
@@ -186,20 +188,19 @@ export class UnfinishedRecords {
   /** Returns the entries in partition 0 of `<topic>.later` that have these stored ids. */
   async inWaitingPartition(ids: ReadonlySet<string>, signal: AbortSignal): Promise<WaitingEntries["entries"]> {
     const stored = await this.#view.node.parts.unresolvedTasks.stored(this.#view.topic);
-    const found = await this.#searchThroughOwner(ids, stored, signal);
+    const answer = await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
+    const found = answer && (await this.#readLocated(answer, ids, stored, signal));
     return (found ?? (await this.#searchOwnIndex(ids, stored, signal, undefined))).entries;
   }
 
-  /** Returns null if the owner of partition 0 cannot help, or this node has already built an index of its own. */
-  async #searchThroughOwner(
+  /** Returns null if the log no longer has what the owner has read. */
+  async #readLocated(
+    answer: OwnerAnswer,
     ids: ReadonlySet<string>,
     stored: UnresolvedTasksRecord,
     signal: AbortSignal,
   ): Promise<WaitingEntries | null> {
     const { index, later } = this.#view.lazyIndex;
-    const answer = await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
-    signal.throwIfAborted();
-    if (answer === null) return null;
     const ends = await this.#fetchEnds(later.name);
     const { logEnd } = ends[WAITING_PARTITION]!;
     const isWanted = (taskId: string): boolean => ids.has(index.storedId(taskId));

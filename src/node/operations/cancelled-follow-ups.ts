@@ -12,12 +12,12 @@
  * in the backlog has a marker and no row yet. That marker is removed only after a commit, which follows the row. So the
  * markers are taken first, then the commits, and then the journal's end.
  */
-import { VouchError } from "../../../../util/errors.ts";
-import type { FollowUpIds } from "../../../handlers/follow-ups.ts";
-import { lookUpInIndex } from "../../task-status/indexed-rows.ts";
-import { StatusRounds } from "../../task-status/rounds.ts";
-import type { FoundState, StateSources, TaskStates } from "../../task-status/task-states.ts";
-import { ACTION_TIMEOUT_MS } from "../markers/cancel-marker-store.ts";
+import { VouchError } from "../../util/errors.ts";
+import type { FollowUpIds } from "../handlers/follow-ups.ts";
+import { lookUpInIndex } from "./task-status/indexed-rows.ts";
+import { StatusRounds } from "./task-status/rounds.ts";
+import type { FoundState, StateSources, TaskStates } from "./task-status/task-states.ts";
+import { ACTION_TIMEOUT_MS } from "./actions/markers/cancel-marker-store.ts";
 
 const RETRY_MS = 50;
 
