@@ -214,7 +214,7 @@ export class BatchHasher {
 
   /** Returns the two halves of a task id's hash. */
   taskIdPair(topicIndex: number, id: string): readonly [number, number] {
-    const pair = new Uint32Array(2);
+    const pair = this.#keyPair;
     this.#taskIds[topicIndex]!.hashInto(id, pair, 0);
     return [pair[0]!, pair[1]!];
   }

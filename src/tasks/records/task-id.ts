@@ -57,15 +57,20 @@ const UUID = /^(?:urn:uuid:|\{)?([\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\}?$/i
 
 /**
  * Returns the stored task ids that an operator can mean with `text`. Its digest is one of them, because a cell can be
- * set to keep only digests. A UUID can also mean the id that consists of its 16 bytes.
+ * set to keep only digests.
  */
 export function candidateTaskIds(text: string): readonly string[] {
+  const ids = readableTaskIds(text);
+  return DIGEST.test(text) ? ids : [...new Set([...ids, ...ids.map(hashedTaskId)])];
+}
+
+/** Those of `candidateTaskIds` that a cell with readable ids writes. A UUID can also mean the id of its 16 bytes. */
+export function readableTaskIds(text: string): readonly string[] {
   const id = boundedTaskId(text);
   if (DIGEST.test(text)) return [id, text];
   const uuid = UUID.exec(text)?.[1];
-  const binary = uuid === undefined ? id : fromBytes(Buffer.from(uuid.replaceAll("-", ""), "hex"), "", () => null);
-  const ids = typeof binary === "string" ? [id, binary] : [id];
-  return [...new Set([...ids, ...ids.map(hashedTaskId)])];
+  const binary = uuid && fromBytes(Buffer.from(uuid.replaceAll("-", ""), "hex"), "", () => null);
+  return typeof binary === "string" ? [id, binary] : [id];
 }
 
 /** Matches ids by prefix. An id that is stored as a hash matches only if `prefix` is the whole id. */

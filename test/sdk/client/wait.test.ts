@@ -104,9 +104,6 @@ test("in Node.js, a thousand waits share one request, which is repeated after a 
     port: 0,
     async fetch(request) {
       if (++requests > 1) return call("/tasks/results", (await request.json()) as object);
-      // After an answer, the waits that are older than 300 ms move to a slower group. An answer at just that age would
-      // part them, so it comes when all are older.
-      await Bun.sleep(400);
       return new Response("", { status: 502 });
     },
   });
@@ -117,6 +114,37 @@ test("in Node.js, a thousand waits share one request, which is repeated after a 
     await close();
     return [...new Set(ends.map(({ outcome }) => outcome)), await open];`;
   expect([await runInNode(cell.path, "esm", program), requests]).toEqual([["executed", "closed"], 2]);
+});
+
+test("a wait goes on through a proxy that cuts a response in a line, and then buffers each", async () => {
+  const holdsMs: number[] = [];
+  using proxy = Bun.serve({
+    hostname: LOCAL.host,
+    port: 0,
+    async fetch(request) {
+      const { pathname, search, searchParams } = new URL(request.url);
+      const count = holdsMs.push(Number(searchParams.get("holdMs")));
+      if (count === 1) return new Response('{"indexes":[],"results":[]}\n{"indexes":[0],"resul');
+      const response = call(pathname + search, (await request.json()) as object);
+      if (count === 2) await client.send("orders", 1, { id: "proxied" });
+      return new Response(await (await response).text());
+    },
+  });
+  expect((await createClient({ node: proxy.url }).wait("orders", "proxied")).outcome).toBe("executed");
+  expect(Math.max(...holdsMs)).toBeLessThan(5_000);
+});
+
+test("in Node.js, waits that share a held request end one by one, and one that times out leaves nothing open", async () => {
+  const program = `
+    const { send, wait } = createClient({ node: "${node}", clientToken: "${clientToken}" });
+    const [first, second] = ["first", "second"].map((id) => wait("orders", id));
+    const outcomes = [];
+    for (const [id, ending] of Object.entries({ second, first })) {
+      await send("orders", 1, { id });
+      outcomes.push((await ending).outcome);
+    }
+    return [...outcomes, await wait("orders", "never sent", { timeoutMs: 50 }).catch((error) => error.code)];`;
+  expect(await runInNode(cell.path, "esm", program)).toEqual(["executed", "executed", "unavailable"]);
 });
 
 test("a wrong topic, time limit, token or request fails at once", async () => {

@@ -12,7 +12,8 @@
  * one is lost, or B runs the last release, the row comes at the usual pace.
  */
 import type { JournalEntry } from "../../../core/protocol/rows.ts";
-import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
+import { candidateTaskIds, readableTaskIds } from "../../../tasks/records/task-id.ts";
+import { garbage } from "../../../util/garbage.ts";
 import { WakeUp } from "../../../util/waiting.ts";
 import { NotServing } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -26,7 +27,15 @@ export interface WaitQuestion {
   readonly bytes: number;
 }
 
-interface Held {
+/** For each form in which a new row can have an id: the two words of its hash, and the index of the id. */
+interface Forms {
+  readonly highs: Uint32Array;
+  /** The low words, by which all nodes know the awaited ids. */
+  readonly hashes: Uint32Array;
+  readonly indexes: Uint32Array;
+}
+
+interface Held extends WaitQuestion, Forms {
   /** The indexes of the ids that have got a row since the last look. */
   readonly changed: Set<number>;
   readonly wakeUp: WakeUp;
@@ -41,12 +50,19 @@ const FULL =
 const LOOK_AGAIN_MS = 1_000;
 /** Such ends are rare. With thousands of ids, a look at them all can wait for the next request. */
 const LOOK_AGAIN_MS_PER_ID = 2;
+const PART_IDS = 100;
+/** A look at an id leaves as much garbage as this many records. */
+const GARBAGE_PER_LOOK = 3;
+const FILTER_SLOTS = 2 ** 20;
 
 export class HeldRequests implements Disposable {
   readonly #node: HoldingNode;
-  /** By the low word of an id's hash. */
-  readonly #waiting = new Map<number, { readonly held: Held; readonly index: number }[]>();
   readonly #all = new Set<Held>();
+  /**
+   * A counting filter of their hashes, which spares most rows a search through the requests. A `Map` would be rebuilt
+   * whenever the requests end and come again, and leave megabytes of garbage each time.
+   */
+  readonly #filter = new Uint16Array(FILTER_SLOTS);
   #idCount = 0;
   #bytes = 0;
   /** The offset after the last record that `#takeRecord` has seen. */
@@ -58,7 +74,7 @@ export class HeldRequests implements Disposable {
     const { journal, peers } = node.parts;
     journal.onRecord = (entry) => this.#takeRecord(entry);
     peers.onAwaitedWritten = (hashes) => {
-      if (hashes.some((hashLo) => this.#waiting.has(hashLo))) journal.pace.skipPauses();
+      if (hashes.some((hashLo) => this.#mayHold(hashLo))) journal.pace.skipPauses();
     };
   }
 
@@ -70,15 +86,26 @@ export class HeldRequests implements Disposable {
     return false;
   }
 
-  /** Asks all nodes to write the rows of these ids at once. Returns each id's hashes, one for each stored form. */
-  announce({ topic, ids }: WaitQuestion): readonly (readonly number[])[] {
-    const { names, parts } = this.#node;
+  /** Asks all nodes to write the rows of these ids at once. */
+  announce({ topic, ids }: WaitQuestion): Forms {
+    const { names, options, parts } = this.#node;
     const topicIndex = names.topics.indexOf(topic);
-    const hashes = ids.map((id) => candidateTaskIds(id).map((each) => parts.hasher.taskIdPair(topicIndex, each)[1]));
-    parts.peers.announce({ type: "awaited", hashes: Uint32Array.from(hashes.flat()) });
+    const formsOf = options.journalIds === "hashed" ? candidateTaskIds : readableTaskIds;
+    const [highs, lows, indexes]: [number[], number[], number[]] = [[], [], []];
+    for (const [index, id] of ids.entries()) {
+      for (const form of formsOf(id)) {
+        const [hi, lo] = parts.hasher.taskIdPair(topicIndex, form);
+        highs.push(hi);
+        lows.push(lo);
+        indexes.push(index);
+      }
+      garbage.scanned(1);
+    }
+    const hashes = Uint32Array.from(lows);
+    parts.peers.announce({ type: "awaited", hashes });
     // Nobody announces a row that is acknowledged before its writer hears of the wait.
     parts.journal.pace.skipPauses();
-    return hashes;
+    return { highs: Uint32Array.from(highs), hashes, indexes: Uint32Array.from(indexes) };
   }
 
   /**
@@ -89,27 +116,29 @@ export class HeldRequests implements Disposable {
   async *hold(question: WaitQuestion, holdMs: number, signal: AbortSignal): AsyncGenerator<readonly number[], void> {
     if (this.#isClosed) throw new NotServing("this node stops");
     const { core, now, parts } = this.#node;
-    const held: Held = { changed: new Set(), wakeUp: new WakeUp() };
-    const hashes = this.announce(question);
+    const held: Held = { ...question, ...this.announce(question), changed: new Set(), wakeUp: new WakeUp() };
     const endsAt = now() + holdMs;
     const isOver = (): boolean => now() >= endsAt || signal.aborted || this.#isClosed;
     signal.addEventListener("abort", () => held.wakeUp.wake());
-    this.#add(held, question, hashes);
+    this.#all.add(held);
+    this.#count(held, 1);
     try {
       let looksAt = -Infinity;
       do {
         const looksAtAll = now() >= looksAt;
-        const indexes = [...(looksAtAll ? question.ids.keys() : held.changed)];
+        const changed = [...held.changed];
         held.changed.clear();
         if (looksAtAll) looksAt = now() + Math.max(LOOK_AGAIN_MS, LOOK_AGAIN_MS_PER_ID * this.#idCount);
         // The look-up needs the rows in the core's index, and a busy core has other events to handle first.
         const readTo = this.#readTo;
         while (core.ids.readTo < Math.min(readTo, parts.journal.end) && !isOver()) await Bun.sleep(1);
-        if (indexes.length > 0) yield indexes;
+        if (looksAtAll) yield* this.#splitIntoLooks(held);
+        else if (changed.length > 0) yield changed;
         await held.wakeUp.wait(Math.ceil(Math.max(0, Math.min(looksAt, endsAt) - now())));
       } while (!isOver());
     } finally {
-      this.#delete(held, question, hashes);
+      this.#all.delete(held);
+      this.#count(held, -1);
     }
   }
 
@@ -118,45 +147,50 @@ export class HeldRequests implements Disposable {
     for (const { wakeUp } of this.#all) wakeUp.wake();
   }
 
-  #add(held: Held, { ids, bytes }: WaitQuestion, hashes: readonly (readonly number[])[]): void {
-    this.#all.add(held);
-    this.#idCount += ids.length;
-    this.#bytes += bytes;
-    for (const [index, ofId] of hashes.entries()) {
-      const waiter = { held, index };
-      for (const hashLo of ofId) {
-        const others = this.#waiting.get(hashLo);
-        if (others === undefined) this.#waiting.set(hashLo, [waiter]);
-        else others.push(waiter);
-      }
+  /**
+   * The ids with rows share one look, and so its reads from Kafka. The others need no read, and come in small parts,
+   * whose garbage is collected young. In one piece, 10,000 ids would make the node 100 MB larger.
+   */
+  *#splitIntoLooks({ ids, highs, hashes, indexes }: Held): Generator<readonly number[], void> {
+    const withRows = new Set(indexes.filter((_, at) => this.#node.core.ids.find(highs[at]!, hashes[at]!).length > 0));
+    if (withRows.size > 0) yield [...withRows];
+    const others = [...ids.keys()].filter((index) => !withRows.has(index));
+    for (let from = 0; from < others.length; from += PART_IDS) {
+      const part = others.slice(from, from + PART_IDS);
+      yield part;
+      garbage.scanned(GARBAGE_PER_LOOK * part.length);
     }
   }
 
-  #delete(held: Held, { ids, bytes }: WaitQuestion, hashes: readonly (readonly number[])[]): void {
-    this.#all.delete(held);
-    this.#idCount -= ids.length;
-    this.#bytes -= bytes;
-    for (const hashLo of new Set(hashes.flat())) {
-      const others = this.#waiting.get(hashLo)!.filter((waiter) => waiter.held !== held);
-      if (others.length === 0) this.#waiting.delete(hashLo);
-      else this.#waiting.set(hashLo, others);
-    }
+  #count({ ids, bytes, hashes }: Held, change: 1 | -1): void {
+    this.#idCount += change * ids.length;
+    this.#bytes += change * bytes;
+    for (const hashLo of hashes) this.#filter[hashLo % FILTER_SLOTS]! += change;
+  }
+
+  #mayHold(hashLo: number): boolean {
+    return this.#filter[hashLo % FILTER_SLOTS] !== 0;
   }
 
   #takeRecord({ offset, rows }: JournalEntry): boolean {
     this.#readTo = offset + 1;
-    if (this.#waiting.size === 0) return false;
+    if (this.#all.size === 0) return false;
     let isAwaited = false;
     for (const { hashes } of rows)
-      for (let i = 1; i < hashes.length; i += 2) {
-        const waiters = this.#waiting.get(hashes[i]!);
-        if (waiters === undefined) continue;
-        isAwaited = true;
-        for (const { held, index } of waiters) {
-          if (held.changed.size === 0) held.wakeUp.wake();
-          held.changed.add(index);
-        }
-      }
+      for (let i = 1; i < hashes.length; i += 2)
+        if (this.#mayHold(hashes[i]!)) isAwaited = this.#wake(hashes[i]!) || isAwaited;
     return isAwaited;
+  }
+
+  /** Returns whether any request has this hash. */
+  #wake(hashLo: number): boolean {
+    let isFound = false;
+    for (const { hashes, indexes, changed, wakeUp } of this.#all)
+      for (let at = hashes.indexOf(hashLo); at >= 0; at = hashes.indexOf(hashLo, at + 1)) {
+        if (changed.size === 0) wakeUp.wake();
+        changed.add(indexes[at]!);
+        isFound = true;
+      }
+    return isFound;
   }
 }

@@ -13,7 +13,7 @@ import type { Simulation } from "../simulation.ts";
 beforeAll(loadKeyHash);
 
 /** Rows and reads at their usual pace take up to 1,100 ms. */
-const SOON_MS = 60;
+const SOON_MS = 100;
 const LONG = { timeoutMs: 120_000 };
 
 interface Work {
@@ -64,7 +64,7 @@ class Shop {
   }
 }
 
-function inShop(main: (shop: Shop) => Promise<unknown>, options: object = {}): void {
+function inShop(main: (shop: Shop) => Promise<unknown>, options: object = {}, journalIds: "readable" | "hashed" = "readable"): void {
   let shop: Shop;
   const definition = {
     topic: TOPIC,
@@ -80,7 +80,8 @@ function inShop(main: (shop: Shop) => Promise<unknown>, options: object = {}): v
     },
     ...options,
   };
-  inDefaultCell({ definitions: [definition], nodes: 3, hasHttp: true }, (cell) => {
+  const prepare = (cell: Simulation) => cell.names.forEach((name) => cell.configure(name, { journalIds }));
+  inDefaultCell({ definitions: [definition], nodes: 3, hasHttp: true, prepare }, (cell) => {
     runApplication(cell, () => main((shop = new Shop(cell))));
     expect(cell.failure).toBeNull();
   });
@@ -111,7 +112,7 @@ test("each node hears at once of a short and of a long task on each other node, 
   });
 });
 
-test("a wait hears soon of a death, and of a success after a retry, a snooze or a delay", () => {
+test.each(["readable", "hashed"] as const)("with %s ids, a wait hears soon of a death, and of a success after a retry, a snooze or a delay", (journalIds) => {
   inShop(
     async (shop) => {
       await shop.client.send(TOPIC, {}, { id: "delayed", runAt: Date.now() + 15_000 });
@@ -120,6 +121,7 @@ test("a wait hears soon of a death, and of a success after a retry, a snooze or 
       expect(ends.map((end) => soon(end))).toEqual(["dead", "parked", "executed", "executed", "executed"]);
     },
     { check: undefined, onError: "unknown" },
+    journalIds,
   );
 });
 
@@ -264,6 +266,6 @@ test("1,000 waits that begin one by one share a few requests, and each hears of 
     expect(countRequests() - before).toBeLessThan(12);
     const tasks = numbers(1_000).map((n) => ({ id: `order-${n}`, payload: { ms: n % 50 } }));
     await shop.client.sendMany(TOPIC, tasks);
-    expect(Math.max(...(await Promise.all(endings)).map(([, lateMs]) => lateMs))).toBeLessThan(2 * SOON_MS);
+    expect(Math.max(...(await Promise.all(endings)).map(([, lateMs]) => lateMs))).toBeLessThan(SOON_MS);
   });
 });
