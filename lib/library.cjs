@@ -6474,8 +6474,8 @@ class Waits {
       const end = (how) => {
         clearTimeout(timer);
         this.#open.delete(wait);
-        if (wait.request?.waits.delete(wait) && wait.request.waits.size === 0)
-          wait.request.controller.abort();
+        if (wait.request !== undefined)
+          leave(wait.request, wait);
         if (how instanceof Error)
           reject(how);
         else
@@ -6507,7 +6507,7 @@ class Waits {
         this.#ask(topic, some, turn);
   }
   async#ask(topic, waits, turn) {
-    const request = { waits: new Set(waits), controller: new AbortController };
+    const request = { waits: new Set(waits), unanswered: waits.length, controller: new AbortController };
     for (const wait of waits)
       wait.request = request;
     const nowMs = performance.now();
@@ -6558,8 +6558,12 @@ class Waits {
       this.#paused.delete(untilMs);
       this.#askAll(waits, "later");
     };
-    setTimeout(ask, untilMs - performance.now()).unref();
+    setTimeout(ask, Math.max(0, untilMs - performance.now())).unref();
   }
+}
+function leave(request, wait) {
+  if (request.waits.delete(wait) && request.waits.size === 0 && request.unanswered > 0)
+    request.controller.abort();
 }
 function pollPauseMs(polls) {
   return 2 ** Math.min(10, 5 + Math.floor(polls / 4));
@@ -6584,7 +6588,7 @@ function takeAnswer(waits, { indexes, results, knownEnds, dueInMs }) {
     const wait = waits[indexes?.[at] ?? at];
     wait.knownEnd = knownEnds?.[at];
     if (result !== null) {
-      wait.request?.waits.delete(wait);
+      wait.request.unanswered--;
       wait.end(result);
     } else if (wait.knownEnd && performance.now() + (dueInMs?.[at] ?? 0) > wait.untilMs)
       wait.end(wait.knownEnd);

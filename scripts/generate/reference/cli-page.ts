@@ -141,7 +141,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/tasks/search", "POST: [finds tasks by key](http-api.md#post-taskssearch)"],
   [
     "/tasks/results",
-    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the results that a wait returns at its timeout come in the field `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000) the response stays open until all ids have ended or that time is over, and has a line of JSON whenever ids end: its `indexes` say which. A [full node](limits.md) answers at once, without `indexes`",
+    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the results that a wait returns at its timeout come in the field `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000) the response stays open until all ids have ended or that time is over, and has a line of JSON whenever ids end or change: its `indexes` say which. A [full node](limits.md) answers at once, without `indexes`",
   ],
   [
     "/tasks/status",

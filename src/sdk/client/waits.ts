@@ -45,6 +45,8 @@ interface Wait {
 interface OpenRequest {
   /** Those that the node has not answered, and whose caller has not stopped waiting. */
   readonly waits: Set<Wait>;
+  /** The node ends the response when this is 0. */
+  unanswered: number;
   readonly controller: AbortController;
 }
 
@@ -66,8 +68,7 @@ export class Waits {
       const end = (how: TaskResult | Error): void => {
         clearTimeout(timer);
         this.#open.delete(wait);
-        // A request for nobody would keep the process alive.
-        if (wait.request?.waits.delete(wait) && wait.request.waits.size === 0) wait.request.controller.abort();
+        if (wait.request !== undefined) leave(wait.request, wait);
         if (how instanceof Error) reject(how);
         else resolve(asAsked(how, withError));
       };
@@ -96,7 +97,7 @@ export class Waits {
 
   /** Never rejects. */
   async #ask(topic: string, waits: readonly Wait[], turn: keyof typeof HOLD_MS): Promise<void> {
-    const request: OpenRequest = { waits: new Set(waits), controller: new AbortController() };
+    const request: OpenRequest = { waits: new Set(waits), unanswered: waits.length, controller: new AbortController() };
     for (const wait of waits) wait.request = request;
     const nowMs = performance.now();
     const hasRoom = this.#requests.first + this.#requests.later < REQUESTS_MAX;
@@ -142,8 +143,13 @@ export class Waits {
       this.#paused.delete(untilMs);
       this.#askAll(waits, "later");
     };
-    setTimeout(ask, untilMs - performance.now()).unref();
+    setTimeout(ask, Math.max(0, untilMs - performance.now())).unref();
   }
+}
+
+/** A request for nobody would keep the process alive. But an abort costs the connection, so it is the last resort. */
+function leave(request: OpenRequest, wait: Wait): void {
+  if (request.waits.delete(wait) && request.waits.size === 0 && request.unanswered > 0) request.controller.abort();
 }
 
 /** After a failure, or if the node is full or of the last release. It doubles every fourth time, from 32 ms to 1 s. */
@@ -172,8 +178,7 @@ function takeAnswer(waits: readonly Wait[], { indexes, results, knownEnds, dueIn
     const wait = waits[indexes?.[at] ?? at]!;
     wait.knownEnd = knownEnds?.[at];
     if (result !== null) {
-      // The node ends the response by itself, and an abort would cost the connection.
-      wait.request?.waits.delete(wait);
+      wait.request!.unanswered--;
       wait.end(result);
     } else if (wait.knownEnd && performance.now() + (dueInMs?.[at] ?? 0) > wait.untilMs) wait.end(wait.knownEnd);
   }

@@ -25,6 +25,8 @@ const KEPT_MAX = 50_000;
 const RESEARCH_MS = 1_000;
 /** Most tasks end before the first look at the entries. It is repeated, because their owner may have been away. */
 const LOOK_AFTER_MS = 5_000;
+/** The time between two looks doubles up to this. */
+const LOOK_AGAIN_MS_MAX = 60_000;
 /** The ids that become due during this pause share the next look. */
 const LOOK_PAUSE_MS = 200;
 const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
@@ -33,7 +35,9 @@ export class ResultSearch {
   readonly #sources: Sources;
   /** Both are by `IndexedTask.key`. */
   readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
-  readonly #withoutRows = new RecentMap<string, { lookAt: number; hasFailed: boolean }>(KEPT_MAX);
+  readonly #withoutRows = new RecentMap<string, { readonly since: number; lookAt: number; hasFailed: boolean }>(
+    KEPT_MAX,
+  );
   readonly #entries = new StatusRounds((topic, ids) => {
     const { node, monitor } = this.#sources;
     return collectRecords(node, monitor.members(), { topic, ids, unresolved: ids.length });
@@ -79,14 +83,15 @@ export class ResultSearch {
   #hasFailedLongAgo(topic: string, { id, key }: IndexedTask): boolean {
     const { now } = this.#sources.node;
     const known = this.#withoutRows.get(key);
-    if (known === undefined) this.#withoutRows.set(key, { lookAt: now() + LOOK_AFTER_MS, hasFailed: false });
+    if (known === undefined)
+      this.#withoutRows.set(key, { since: now(), lookAt: now() + LOOK_AFTER_MS, hasFailed: false });
     else if (now() >= known.lookAt) {
       known.lookAt = Infinity;
       const look = this.#entries.ask(topic, [id], Buffer.byteLength(JSON.stringify(id))).catch(() => null);
       void look.then((found) => {
         const entries = found?.get(id)?.filter(({ position }) => position === "") ?? [];
         known.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
-        known.lookAt = now() + LOOK_AFTER_MS;
+        known.lookAt = now() + Math.min(LOOK_AGAIN_MS_MAX, now() - known.since);
       });
     }
     return known?.hasFailed === true;

@@ -27,6 +27,12 @@ export interface WaitQuestion {
   readonly bytes: number;
 }
 
+/** Some of a request's ids, which are worth a look-up. */
+export interface Look {
+  readonly indexes: readonly number[];
+  readonly haveRows: boolean;
+}
+
 /** For each form in which a new row can have an id: the two words of its hash, and the index of the id. */
 interface Forms {
   readonly highs: Uint32Array;
@@ -109,11 +115,11 @@ export class HeldRequests implements Disposable {
   }
 
   /**
-   * Yields the indexes of the ids that are worth a look: first all, and then those that may have ended. It ends after
+   * Yields all ids, and then those that may have ended. It ends after
    * `holdMs`, or when the caller has left or the node stops.
    * @throws NotServing
    */
-  async *hold(question: WaitQuestion, holdMs: number, signal: AbortSignal): AsyncGenerator<readonly number[], void> {
+  async *hold(question: WaitQuestion, holdMs: number, signal: AbortSignal): AsyncGenerator<Look, void> {
     if (this.#isClosed) throw new NotServing("this node stops");
     const { core, now, parts } = this.#node;
     const held: Held = { ...question, ...this.announce(question), changed: new Set(), wakeUp: new WakeUp() };
@@ -133,7 +139,7 @@ export class HeldRequests implements Disposable {
         const readTo = this.#readTo;
         while (core.ids.readTo < Math.min(readTo, parts.journal.end) && !isOver()) await Bun.sleep(1);
         if (looksAtAll) yield* this.#splitIntoLooks(held);
-        else if (changed.length > 0) yield changed;
+        else if (changed.length > 0) yield { indexes: changed, haveRows: true };
         await held.wakeUp.wait(Math.ceil(Math.max(0, Math.min(looksAt, endsAt) - now())));
       } while (!isOver());
     } finally {
@@ -151,13 +157,13 @@ export class HeldRequests implements Disposable {
    * The ids with rows share one look, and so its reads from Kafka. The others need no read, and come in small parts,
    * whose garbage is collected young. In one piece, 10,000 ids would make the node 100 MB larger.
    */
-  *#splitIntoLooks({ ids, highs, hashes, indexes }: Held): Generator<readonly number[], void> {
+  *#splitIntoLooks({ ids, highs, hashes, indexes }: Held): Generator<Look, void> {
     const withRows = new Set(indexes.filter((_, at) => this.#node.core.ids.find(highs[at]!, hashes[at]!).length > 0));
-    if (withRows.size > 0) yield [...withRows];
+    if (withRows.size > 0) yield { indexes: [...withRows], haveRows: true };
     const others = [...ids.keys()].filter((index) => !withRows.has(index));
     for (let from = 0; from < others.length; from += PART_IDS) {
       const part = others.slice(from, from + PART_IDS);
-      yield part;
+      yield { indexes: part, haveRows: false };
       garbage.scanned(GARBAGE_PER_LOOK * part.length);
     }
   }

@@ -7,7 +7,7 @@ import { json, numberParameter, requireTopic, type Route } from "../http/route.t
 import type { NodeWith } from "../node-handle.ts";
 import { addError, type LastErrors } from "../task-status/last-errors.ts";
 import type { ResultSearch } from "../task-status/result-search.ts";
-import type { HeldRequests } from "./held-requests.ts";
+import type { HeldRequests, Look } from "./held-requests.ts";
 
 interface RouteContext {
   readonly node: NodeWith<"names" | "cellClock", "journal">;
@@ -49,22 +49,21 @@ export const taskResultsRoute: Route<RouteContext> = {
   },
 };
 
-/** A line has only news: an end, or a known end that has come, changed or gone. If ids stay open, the last has none. */
+/**
+ * A line has the ids that have ended. It also has the open ids with rows, whose known end may have come or gone. If ids
+ * stay open, the last line has none.
+ */
 async function* toLines(
   question: Question,
-  looks: AsyncIterable<readonly number[]>,
+  looks: AsyncIterable<Look>,
   context: RouteContext,
 ): AsyncGenerator<string, void> {
   const ended = new Set<number>();
-  const toldKnownEnds = new Map<number, string>();
-  for await (const worthALook of looks) {
-    const open = worthALook.filter((index) => !ended.has(index));
+  for await (const { indexes, haveRows } of looks) {
+    const open = indexes.filter((index) => !ended.has(index));
     const found = await lookUp({ ...question, ids: open.map((index) => question.ids[index]!) }, context);
-    const news = [...open.keys()].filter((at) => {
-      if (found.results[at]) return ended.add(open[at]!);
-      const knownEnd = found.knownEnds?.[at] ? JSON.stringify([found.knownEnds[at], found.dueInMs![at]! > 0]) : "";
-      return knownEnd !== (toldKnownEnds.get(open[at]!) ?? "") && toldKnownEnds.set(open[at]!, knownEnd);
-    });
+    for (const [at, index] of open.entries()) if (found.results[at]) ended.add(index);
+    const news = [...open.keys()].filter((at) => haveRows || found.results[at]);
     const pick = <T>(column: readonly T[]): T[] => news.map((at) => column[at]!);
     const known = found.knownEnds && { knownEnds: pick(found.knownEnds), dueInMs: pick(found.dueInMs!) };
     if (news.length > 0) yield toLine({ indexes: pick(open), results: pick(found.results), ...known });

@@ -64,7 +64,11 @@ class Shop {
   }
 }
 
-function inShop(main: (shop: Shop) => Promise<unknown>, options: object = {}, journalIds: "readable" | "hashed" = "readable"): void {
+function inShop(
+  main: (shop: Shop) => Promise<unknown>,
+  options: object = {},
+  journalIds: "readable" | "hashed" = "readable",
+): void {
   let shop: Shop;
   const definition = {
     topic: TOPIC,
@@ -112,18 +116,21 @@ test("each node hears at once of a short and of a long task on each other node, 
   });
 });
 
-test.each(["readable", "hashed"] as const)("with %s ids, a wait hears soon of a death, and of a success after a retry, a snooze or a delay", (journalIds) => {
-  inShop(
-    async (shop) => {
-      await shop.client.send(TOPIC, {}, { id: "delayed", runAt: Date.now() + 15_000 });
-      const runs = (["dies", "is unclear", "fails", "snoozes"] as const).map((first) => shop.run(first, { first }));
-      const ends = await Promise.all([...runs, shop.wait("delayed")]);
-      expect(ends.map((end) => soon(end))).toEqual(["dead", "parked", "executed", "executed", "executed"]);
-    },
-    { check: undefined, onError: "unknown" },
-    journalIds,
-  );
-});
+test.each(["readable", "hashed"] as const)(
+  "with %s ids, a wait hears soon of a death, and of a success after a retry, a snooze or a delay",
+  (journalIds) => {
+    inShop(
+      async (shop) => {
+        await shop.client.send(TOPIC, {}, { id: "delayed", runAt: Date.now() + 15_000 });
+        const runs = (["dies", "is unclear", "fails", "snoozes"] as const).map((first) => shop.run(first, { first }));
+        const ends = await Promise.all([...runs, shop.wait("delayed")]);
+        expect(ends.map((end) => soon(end))).toEqual(["dead", "parked", "executed", "executed", "executed"]);
+      },
+      { check: undefined, onError: "unknown" },
+      journalIds,
+    );
+  },
+);
 
 test("a wait hears soon of a cancel, and a duplicate has its answer at once", () => {
   inShop(async (shop) => {
@@ -237,6 +244,15 @@ test("a held response has a line for each end, and an empty last line if ids sta
     expect(await (await shop.post("/tasks/results?holdMs=60000", ["slow"])).json()).toEqual({
       error: 'holdMs: expected a whole number from 0 to 5000, got "60000"',
     });
+  });
+});
+
+test("a held response says that a task is open although it has rows, so a client drops an earlier known end", () => {
+  inShop(async (shop) => {
+    await shop.client.send(TOPIC, {}, { id: "a", runAt: Date.now() + 3_600_000 });
+    await Bun.sleep(2_000);
+    const text = await (await shop.post("/tasks/results?knownEnds&holdMs=500", ["never sent", "a"])).text();
+    expect(Bun.JSONL.parse(text)[0]).toEqual({ indexes: [1], results: [null] });
   });
 });
 
