@@ -12,7 +12,8 @@ import type { DeltaMessage, PeerMessage, StateChunkMessage, StateRequestMessage 
 import type { Replica } from "./replica/replica.ts";
 import { SnapshotSender } from "./replica/snapshot-sender.ts";
 
-const REDIAL_MS = 100;
+/** The first wait is short, because a node can learn of a new leader before that leader does. */
+const REDIAL_MS = 25;
 const REDIAL_MAX_MS = 2_000;
 const DIAL_TIMEOUT_MS = 3_000;
 
