@@ -25,9 +25,7 @@ test.concurrent.each(["health", "status", "task a", "list mails", "history", "fa
     const modules = await Bun.$`${process.execPath} --preload ${preload} ${ENTRY} ${argv}`.nothrow().text();
     expect(requests).toBeGreaterThan(0);
     expect(modules).toContain("src/cli/cli.ts");
-    expect(
-      modules.match(/.*(src\/node\/lifecycle|kafkajs|node-zookeeper-client|prom-client)\/.*/)?.[0],
-    ).toBeUndefined();
+    expect(modules.match(/.*(src\/node\/lifecycle|kafkajs|node-zookeeper-client)\/.*/)?.[0]).toBeUndefined();
   },
 );
 

@@ -6,7 +6,7 @@ import { codeCell, markdownTable } from "./markdown-table.ts";
 /** The page lists the values of these labels. The values of the others depend on the cell. */
 const LISTED = ["alarm", "end", "how", "kind", "limit", "outcome", "reason", "role"];
 
-export function fullScrape(): Promise<string> {
+export function fullScrape(): string {
   const next = { id: "nightly:2027-01-01T03:00:00Z", at: "2027-01-01T03:00:00.000Z", inMs: 0 };
   const schedule = { name: "nightly", cron: "0 3 * * *", timeZone: "UTC", next, last: null, isCurrent: true };
   const status = nodeStatus({
@@ -19,8 +19,8 @@ export function fullScrape(): Promise<string> {
   return new NodeMetrics(vitals()).scrape(status);
 }
 
-export async function metricsText(): Promise<string> {
-  const scrape = await fullScrape();
+export function metricsText(): string {
+  const scrape = fullScrape();
   const metrics = [...scrape.matchAll(/^# HELP (\w+) (.+)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)/gm)];
   const rows: string[][] = [];
   const lists: string[] = [];

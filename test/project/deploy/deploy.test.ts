@@ -9,7 +9,7 @@ import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./fil
 
 const ADDED_BY_PROMETHEUS = ["job", "instance", "namespace", "pod"];
 
-const samples = [...(await fullScrape()).matchAll(/^(\w+)(?:{(.*)})? /gm)];
+const samples = [...fullScrape().matchAll(/^(\w+)(?:{(.*)})? /gm)];
 
 function matches(text: string, pattern: RegExp): string[] {
   return [...text.matchAll(pattern)].map((match) => match[1] ?? match[0]);

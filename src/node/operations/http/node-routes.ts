@@ -1,6 +1,7 @@
 /** The probes, the metrics and the status. They respond before the node has started, to show what it waits for. */
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
 import { readiness, readinessNotes, startingText } from "../../../admin/cell-health/readiness.ts";
+import { CONTENT_TYPE } from "../metrics/exposition.ts";
 import type { NodeMetrics } from "../metrics/metrics.ts";
 import { json, type Route } from "./route.ts";
 
@@ -47,7 +48,6 @@ function status(node: NodeStatus | null, startingOn: string): Response {
   return node === null ? json({ error: startingText(startingOn) }, 503) : json(node);
 }
 
-async function metrics(node: NodeState): Promise<Response> {
-  const text = await node.metrics.scrape(node.status());
-  return new Response(text, { headers: { "content-type": node.metrics.contentType } });
+function metrics(node: NodeState): Response {
+  return new Response(node.metrics.scrape(node.status()), { headers: { "content-type": CONTENT_TYPE } });
 }

@@ -1,10 +1,9 @@
 /** Serves `GET /metrics` for one node. Each scrape reads the node's status, so metrics cost nothing between scrapes. */
-import { Counter, Gauge, Registry } from "prom-client";
 import { VERDICT_BOUNDS_MS } from "../../../core/histogram.ts";
 import { ALARM_NAMES } from "../../../admin/api/alarm-names.ts";
 import type { Alarms } from "../alarms/alarms.ts";
 import type { Health } from "../alarms/health.ts";
-import { histogramText } from "./histogram-text.ts";
+import { histogramText, rowsText } from "./exposition.ts";
 import { retryingRows, unresolvedTaskRows, topicHistograms, topicRows, wholeReadRows } from "./topic-metrics.ts";
 import { counter, gauge, metricRows, type MetricRow } from "./metric-rows.ts";
 import { type NodeStatus, partitionName } from "../../../admin/api/node-status.ts";
@@ -22,36 +21,20 @@ export interface Vitals {
 }
 
 export class NodeMetrics {
-  readonly contentType: string;
   readonly #vitals: Vitals;
-  readonly #registry = new Registry();
-  readonly #metrics = new Map<string, Counter | Gauge>();
 
   constructor(vitals: Vitals) {
-    this.contentType = this.#registry.contentType;
     this.#vitals = vitals;
   }
 
-  async scrape(node: NodeStatus | null): Promise<string> {
-    for (const metric of this.#metrics.values()) metric.reset();
-    for (const row of this.#processRows()) this.#write(row);
-    if (node === null) return this.#registry.metrics();
-    for (const rowsOf of [metricRows, topicRows, unresolvedTaskRows, retryingRows, partitionRows])
-      for (const row of rowsOf(node)) this.#write(row);
-    for (const row of wholeReadRows(this.#vitals.wholeReads())) this.#write(row);
-    const histograms = [verdictHistogram(node), ...topicHistograms(node)];
-    return `${(await this.#registry.metrics()).trimEnd()}\n\n${histograms.join("\n")}`;
-  }
-
-  #write({ kind, name, help, labels, value }: MetricRow): void {
-    let metric = this.#metrics.get(name);
-    if (metric === undefined) {
-      const configuration = { name, help, labelNames: Object.keys(labels), registers: [this.#registry] };
-      metric = kind === "counter" ? new Counter(configuration) : new Gauge(configuration);
-      this.#metrics.set(name, metric);
-    }
-    // The scrape has reset all values, so this sets the value. A prom-client counter has no `set`.
-    metric.inc(labels, value);
+  scrape(node: NodeStatus | null): string {
+    if (node === null) return rowsText(this.#processRows()).join("\n");
+    const rows = [
+      this.#processRows(),
+      ...[metricRows, topicRows, unresolvedTaskRows, retryingRows, partitionRows].map((rowsOf) => rowsOf(node)),
+      wholeReadRows(this.#vitals.wholeReads()),
+    ];
+    return [...rowsText(rows.flat()), verdictHistogram(node), ...topicHistograms(node)].join("\n");
   }
 
   #processRows(): MetricRow[] {

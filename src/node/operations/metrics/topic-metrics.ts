@@ -2,7 +2,7 @@
 import { RUN_BOUNDS_MS, WAIT_BOUNDS_MS } from "../../../core/histogram.ts";
 import { isLater, partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
-import { histogramText } from "./histogram-text.ts";
+import { histogramText } from "./exposition.ts";
 import { counter, gauge, type MetricRow } from "./metric-rows.ts";
 
 const OUTCOMES = ["executed", "dropped", "dead", "parked"] as const;

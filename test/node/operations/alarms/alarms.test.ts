@@ -24,7 +24,7 @@ test("every alarm is a series from the start, and is 1 until its last cause is g
   );
   const metrics = new NodeMetrics({ ...vitals(), alarms });
   const series = async (value: number): Promise<unknown[]> =>
-    [...(await metrics.scrape(null)).matchAll(new RegExp(`^vouch_alarm{alarm="(.+)"} ${value}$`, "gm"))].map(
+    [...metrics.scrape(null).matchAll(new RegExp(`^vouch_alarm{alarm="(.+)"} ${value}$`, "gm"))].map(
       (match) => match[1],
     );
   expect(await series(0)).toEqual([...ALARM_NAMES]);

@@ -17,7 +17,7 @@ function samples(text: string): Map<string, number> {
 
 describe("metrics", () => {
   test("have the values of the status", async () => {
-    const found = samples(await metrics().scrape(nodeStatus()));
+    const found = samples(metrics().scrape(nodeStatus()));
     const expected: Record<string, number> = {
       'vouch_tasks_total{outcome="executed"}': 6,
       'vouch_tasks_total{outcome="dropped"}': 9,
@@ -45,7 +45,7 @@ describe("metrics", () => {
   });
 
   test("every counter of the status appears", async () => {
-    const found = [...samples(await metrics().scrape(nodeStatus())).values()];
+    const found = [...samples(metrics().scrape(nodeStatus())).values()];
     const { limitHits, ...counters } = coreStatus().counters;
     const wanted = [
       ...Object.values(counters),
@@ -56,7 +56,7 @@ describe("metrics", () => {
   });
 
   test("each family appears once with its help, and only counters end in _total", async () => {
-    const text = await metrics().scrape(nodeStatus());
+    const text = metrics().scrape(nodeStatus());
     const families = [...text.matchAll(/^# HELP (vouch_\S+) .{10,}\n# TYPE (\S+) (\w+)$/gm)];
     expect(families.length).toBeGreaterThan(25);
     expect(new Set(families.map(([, name]) => name)).size).toBe(text.match(/^# TYPE vouch_/gm)!.length);
@@ -66,7 +66,7 @@ describe("metrics", () => {
   });
 
   test("limits that were never reached are exported with the value 0", async () => {
-    const found = samples(await metrics().scrape(nodeStatus({}, { counters: sumCounters(newCounters(), []) })));
+    const found = samples(metrics().scrape(nodeStatus({}, { counters: sumCounters(newCounters(), []) })));
     for (const limit of [
       "deltaLogMax",
       "doubtfulMax",
@@ -81,7 +81,7 @@ describe("metrics", () => {
 
   test("a second scrape shows the new values, and only the partitions that the node still has", async () => {
     const registry = metrics();
-    await registry.scrape(nodeStatus());
+    registry.scrape(nodeStatus());
     const later = nodeStatus(
       {},
       {
@@ -92,7 +92,7 @@ describe("metrics", () => {
         counters: { ...coreStatus().counters, executed: 60 },
       },
     );
-    const found = samples(await registry.scrape(later));
+    const found = samples(registry.scrape(later));
     expect(found.get('vouch_tasks_total{outcome="executed"}')).toBe(60);
     expect(found.get("vouch_epoch")).toBe(8);
     expect(found.get('vouch_role{role="leader"}')).toBe(0);
@@ -102,12 +102,12 @@ describe("metrics", () => {
   test("two nodes in one process have separate metrics", async () => {
     const first = metrics();
     const second = metrics();
-    await first.scrape(nodeStatus());
-    expect(samples(await second.scrape(null)).has("vouch_epoch")).toBe(false);
+    first.scrape(nodeStatus());
+    expect(samples(second.scrape(null)).has("vouch_epoch")).toBe(false);
   });
 
   test("verdict times are a histogram", async () => {
-    const text = await metrics().scrape(nodeStatus());
+    const text = metrics().scrape(nodeStatus());
     const found = samples(text);
     expect(found.get('vouch_verdict_seconds_bucket{le="0.001"}')).toBe(0);
     expect(found.get('vouch_verdict_seconds_bucket{le="0.0025"}')).toBe(3);
@@ -132,7 +132,7 @@ describe("metrics", () => {
       delayedTasks: { payments: 1_234 },
       oldestOpenMs: { payments: { delayed: 1, dead: 90_000, parked: 500 } },
     });
-    expect(Object.fromEntries(samples(await metrics().scrape(status)))).toMatchObject({
+    expect(Object.fromEntries(samples(metrics().scrape(status)))).toMatchObject({
       'vouch_topic_tasks_total{topic="payments",outcome="executed"}': 43,
       'vouch_topic_tasks_total{topic="payments",outcome="parked"}': 46,
       'vouch_topic_tasks_total{topic="mails",outcome="dead"}': 0,
@@ -160,11 +160,11 @@ describe("metrics", () => {
     const alive = vitals(() => lags.shift()!);
     const registry = new NodeMetrics(alive);
     alive.health.recordStall(1_500, 1_000);
-    const first = samples(await registry.scrape(null));
+    const first = samples(registry.scrape(null));
     expect(first.get("vouch_event_loop_delay_max_seconds")).toBe(1.5);
     expect(first.get("vouch_event_loop_stalls_total")).toBe(1);
     expect(first.get('vouch_alarm{alarm="event-loop"}')).toBe(1);
     expect(first.get('vouch_alarm{alarm="verdicts"}')).toBe(0);
-    expect(samples(await registry.scrape(null)).get("vouch_event_loop_delay_max_seconds")).toBe(0);
+    expect(samples(registry.scrape(null)).get("vouch_event_loop_delay_max_seconds")).toBe(0);
   });
 });
