@@ -1,15 +1,19 @@
 /**
- * `bun run test/admin/dashboard/screenshots.ts FOLDER`: pictures of each view of a real cell on the embedded log.
+ * `bun run test/admin/dashboard/screenshots.ts FOLDER [readme]`: pictures of each view of a real cell on the embedded log.
  * Each is light and dark, wide and narrow; first of an empty cell, then of one with 100,000 failures.
  * docs/operate/dashboard.png is its `readme.png`, task.png its `story-wide-light.png`, and search.png its
- * `search-wide-light.png`.
+ * `search-wide-light.png`. With `readme`, it makes only the first.
  */
 import { join } from "node:path";
 import { NARROW, openBrowser, Tab, WIDE } from "./browser.ts";
+import { shootWorkingCell } from "./working-cell.ts";
 import { openShop, overviewOf, send, type ShopTask, tasksOf } from "./shop.ts";
 
 const folder = process.argv[2];
 if (folder === undefined) throw new Error("expected a folder for the pictures, got no argument");
+
+await shootWorkingCell(join(folder, "readme.png"));
+if (process.argv[3] === "readme") process.exit(0);
 
 const FAILURES = { first: 2_013, all: 100_000 };
 const ODD_ID = `<script>alert(1)</script>\u202e${"a-very-long-id-".repeat(14)}`;
@@ -137,10 +141,6 @@ const feeding = (async (): Promise<void> => {
 await Bun.sleep(CURVE_MS);
 
 await tab.page.goto(node.url);
-await tab.shows("wait for a decision");
-await tab.page.setViewportSize({ width: 1_200, height: 400 });
-await tab.page.screenshot({ path: join(folder, "readme.png"), fullPage: true });
-
 const failing = failHooks(FAILURES.first, FAILURES.all);
 await shoot("failing-overview", "attempts in webhooks fail");
 await failing;
