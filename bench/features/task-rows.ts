@@ -67,7 +67,7 @@ export const TASK_ROWS: readonly Row[] = [
     1000: ["1,000 of these", (trial) => trial.backlog("postgres", 1_000)],
   }),
   ...rowsOf("outbox", ["graphile"], {
-    1: ["from a commit to the start", (trial) => trial.series({ calls: 10, gapMs: 300 }, () => commit(trial, 1))],
+    1: ["from a commit to the start", commitOne],
     2000: ["the same for a commit of 2,000", async (trial) => ({ value: await commit(trial, trial.scaled(2_000)) })],
   }),
 ];
@@ -124,6 +124,12 @@ async function coalescing(trial: Trial): Promise<Figure> {
   await Bun.sleep(500);
   await trial.acceptRuns();
   return { value: Math.max(...starts) - beganAt };
+}
+
+/** The commits are 300 ms apart on average. */
+async function commitOne(trial: Trial): Promise<Figure> {
+  if (trial.isFirstRound) await trial.series({ calls: 50 }, () => commit(trial, 1));
+  return trial.series({ calls: 10, gapMs: 300 }, () => commit(trial, 1));
 }
 
 async function commit(trial: Trial, count: number): Promise<number> {

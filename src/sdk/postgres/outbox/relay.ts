@@ -45,11 +45,12 @@ import { UndeletedRows } from "./undeleted-rows.ts";
 type WatchedPool = PostgresPool & Partial<Pick<PostgresClient, "on" | "off">>;
 
 /**
- * The pause between rounds, for each node of the cell. So the relays together poll 100 times a second, however many they
- * are, and a row waits under 10 ms on average. A relay that has sent nothing for `QUIET_MS` polls less often.
+ * The pause between rounds grows with the cell, so that the database's load does not. Idle relays together poll 40 times
+ * a second. One that has sent a row in the last `BUSY_MS` polls five times as often.
  */
-const PAUSE_PER_NODE_MS = { busy: 10, quiet: 25 };
-const QUIET_MS = 60_000;
+const PAUSE_PER_NODE_MS = { idle: 25, busy: 5 };
+const BUSY_MS = 10_000;
+const PAUSE_MIN_MS = 10;
 /** While rows wait that a relay cannot send, its pause doubles up to this. */
 const PAUSE_MAX_MS = 250;
 /** A poll reads all rows that are held up, as in an outage. The pause is this many times as long, up to the limit. */
@@ -178,10 +179,10 @@ export class Relay implements RunningRelay {
     if (this.#table.isForeign) return FAILURE_PAUSE_MS;
     if (rows > 0) this.#sentAtMs = performance.now();
     if (rows === BATCH_ROWS) return 0;
-    const pace = performance.now() - this.#sentAtMs < QUIET_MS ? "busy" : "quiet";
+    const pace = performance.now() - this.#sentAtMs < BUSY_MS ? "busy" : "idle";
     const shareMs = PAUSE_PER_NODE_MS[pace] * Math.max(1, this.#node.nodeCount());
     const backOffMs = rows === 0 && this.#state !== "empty" ? 2 * lastMs : 0;
-    const usualMs = Math.min(PAUSE_MAX_MS, Math.max(shareMs, backOffMs));
+    const usualMs = Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, shareMs, backOffMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
 

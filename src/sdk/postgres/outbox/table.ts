@@ -127,6 +127,7 @@ const WAITING_ROW = `SELECT 'held-up' AS state FROM ${OUTBOX} WHERE error IS NUL
 /**
  * The poll of an idle relay. It locks no row and writes nothing. Planning the search for a sendable row costs PostgreSQL
  * more than all the rest. So a table that was empty the last time is first asked only whether it still is.
+ * If no topic is skipped, a new row counts as sendable. Should a refused row hold it up, one batch is empty.
  */
 export async function pollTable(client: PostgresClient, selection: Selection, last: TableState): Promise<TableState> {
   const ask = async (query: string): Promise<TableState> => {
@@ -134,7 +135,10 @@ export async function pollTable(client: PostgresClient, selection: Selection, la
     const rows = await select<{ readonly state: TableState }>(client, statements);
     return rows.some(({ state }) => state === "sendable") ? "sendable" : (rows[0]?.state ?? "empty");
   };
-  if (last === "empty" && (await ask(WAITING_ROW)) === "empty") return "empty";
+  if (last === "empty") {
+    if ((await ask(WAITING_ROW)) === "empty") return "empty";
+    if (selection.skippedTopics.length === 0) return "sendable";
+  }
   const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
   return ask(`SELECT 'sendable' AS state FROM (${first}) AS first UNION ALL (${WAITING_ROW})`);
 }
