@@ -8,7 +8,7 @@ import type { VouchDriver } from "./vouch.ts";
 import { topicOf } from "./work.ts";
 
 const TWO_HOURS_MS = 7_200_000;
-const BUSY = { perSecond: 200, ms: 2_500 };
+const BUSY = { perSecond: 200, ms: 2_000 };
 
 export const CALL_ROWS: readonly Row[] = [
   row("send.1", "one send", ALL_PEERS, (trial) => sends(trial, { calls: 300 })),
@@ -19,7 +19,7 @@ export const CALL_ROWS: readonly Row[] = [
     const { httpClient, topic } = trial.driver as VouchDriver;
     return sends(trial, { calls: 300 }, ({ id, payload }) => httpClient.send(topic, payload, { id }));
   }),
-  row("wait.1", "send a task and await its end", ["bullmq"], (trial) => waits(trial, { calls: 60, gapMs: 10 })),
+  row("wait.1", "send a task and await its end", ["bullmq"], (trial) => waits(trial, { calls: 40, gapMs: 10 })),
   row("wait.100", "the same, with 100 callers", ["bullmq"], (trial) =>
     waits(trial, { calls: 2_000, callers: trial.scaled(100) }),
   ),
@@ -41,8 +41,8 @@ export const CALL_ROWS: readonly Row[] = [
   row("cancel.1000", "1,000 of these at once", ["bullmq"], (trial) => changeAll(trial, cancel)),
   row("reschedule.1", "reschedule a delayed task", ["bullmq"], (trial) => changeEach(trial, reschedule)),
   row("reschedule.1000", "1,000 of these at once", ["bullmq"], (trial) => changeAll(trial, reschedule)),
-  row("nodejs.send", "one send on Node.js", ["bullmq", "kafkajs"], (trial) => callsOnNodejs(trial, "send", 300)),
-  row("nodejs.http", "the same, through a node", [], (trial) => callsOnNodejs(trial, "http", 300)),
+  row("nodejs.send", "one send on Node.js", ["bullmq", "kafkajs"], (trial) => callsOnNodejs(trial, "send", 200)),
+  row("nodejs.http", "the same, through a node", [], (trial) => callsOnNodejs(trial, "http", 200)),
   row("nodejs.wait", "send and await on Node.js", ["bullmq"], (trial) => callsOnNodejs(trial, "wait", 30)),
   row("test", "from the start of a test to the end of its first task", ["bullmq"], async (trial) => {
     return quantiles(await onNodejs(trial, "test", trial.tasks(3)));
@@ -101,16 +101,14 @@ const reschedule: Change = ({ driver }, { id, payload }) =>
 
 async function changeEach(trial: Trial, change: Change): Promise<Figure> {
   const calls = 30;
-  const tasks = await trial.delayed(2 * calls);
+  const tasks = await trial.stock(2 * calls, (all) => trial.delayed(all));
   return trial.series({ calls }, (index) => msOf(() => change(trial, tasks[index]!)));
 }
 
 async function changeAll(trial: Trial, change: Change): Promise<Figure> {
   const count = trial.scaled(1_000);
-  const tasks = await trial.delayed(trial.isFirstRound ? 2 * count : count);
-  const run = (some: readonly NewTask[]) => msOf(() => Promise.all(some.map((task) => change(trial, task))));
-  await run(tasks.slice(count));
-  return { value: await run(tasks.slice(0, count)) };
+  const tasks = await trial.stock(count, (all) => trial.delayed(all));
+  return { value: await msOf(() => Promise.all(tasks.map((task) => change(trial, task)))) };
 }
 
 /** The first half of the calls warms the process up. */

@@ -4,7 +4,7 @@
  * needs `redis-server` 7 or later, and `node`.
  *
  * Each contestant has three workers with 100 slots each, and its client in this process. They run alone, and serve
- * several rows. A row warms up, and then has its rounds. A figure is the median of the rounds; for single calls, it is
+ * several rows. Most rows warm up before their first round. A figure is the median of the rounds; for single calls, it is
  * that of their medians, with that of their 90th percentiles in brackets. A row fails if an answer is wrong, if a task
  * does not run, if two of one key overlap, or if Vouch runs one twice.
  *

@@ -92,7 +92,7 @@ async function dead(trial: Trial, count: number): Promise<readonly NewTask[]> {
 
 /** A close is timed until its answer, and the others until the last task starts. */
 async function act(trial: Trial, action: Action, count: number): Promise<Figure> {
-  const tasks = await (action === "replay" ? trial.finished(count) : dead(trial, count));
+  const tasks = await trial.stock(count, (all) => (action === "replay" ? trial.finished(all) : dead(trial, all)));
   const ids = tasks.map(({ id }) => id);
   const call = (): Promise<void> => trial.driver.act!(action, ids);
   return { value: await (action === "close" ? msOf(call) : trial.msToStart(tasks, call)) };

@@ -25,10 +25,10 @@ export const TASK_ROWS: readonly Row[] = [
     trial.series({ calls: 20 }, () => trial.sendToStart("plain", { chain: trial.scaled(10) - 1 })),
   ),
   row("fan.1000", "a task with 1,000 follow-ups", ALL_PEERS, (trial) =>
-    trial.series({ calls: 5 }, () => trial.sendToStart("plain", { fan: trial.scaled(1_000) })),
+    trial.series({ calls: 4 }, () => trial.sendToStart("plain", { fan: trial.scaled(1_000) })),
   ),
   ...rowsOf("delayed", ["bullmq", "graphile"], {
-    50: ["how late 50 delayed tasks start", (trial) => lateness(trial, 50, 1_000)],
+    50: ["how late 50 delayed tasks start", (trial) => lateness(trial, 50, 700)],
     5000: ["the same for 5,000 that are due at once", (trial) => lateness(trial, 5_000, 0)],
   }),
   ...rowsOf("retry", ["bullmq"], {
@@ -40,10 +40,10 @@ export const TASK_ROWS: readonly Row[] = [
   }),
   ...rowsOf("order", ["graphile", "kafkajs"], {
     "1key": ["200 tasks of one key, in order", (trial) => trial.backlog("order", 200, () => ({ key: "one" }))],
-    "100keys": ["1,000 of 5 ms with 100 keys", (trial) => trial.backlog("order", 1_000, withKeys)],
+    "100keys": ["500 of 5 ms with 100 keys", (trial) => trial.backlog("order", 500, withKeys)],
   }),
   ...rowsOf("per-key", ["graphile", "kafkajs"], {
-    1000: ["the same, with a limit of 1 per key", (trial) => trial.backlog("per-key", 1_000, withKeys)],
+    500: ["the same, with a limit of 1 per key", (trial) => trial.backlog("per-key", 500, withKeys)],
   }),
   ...rowsOf("concurrency", ["bullmq"], {
     1: ["one task under a limit of 10 at once", one("concurrency")],

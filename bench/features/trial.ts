@@ -8,7 +8,7 @@ import type { Feature, Payload } from "./work.ts";
 
 const START_LIMIT_MS = 60_000;
 /** A series of calls ends early after this time, but not before `CALLS_MIN`. */
-const SERIES_MS = 1_000;
+const SERIES_MS = 500;
 const CALLS_MIN = 10;
 const COUNTING_MS = 30;
 /** The clocks of two processes agree only to about this. */
@@ -49,12 +49,12 @@ type TaskOptions = Omit<Payload, "n"> & Pick<NewTask, "key" | "runAt">;
 export class Trial {
   readonly parts: Parts;
   readonly driver: Driver;
-  /** Rows warm up in their first round. */
+  /** Rows prepare and warm up in their first round. */
   isFirstRound = true;
   readonly #meters: readonly Meter[];
   readonly #text: string;
   readonly #kept = new Map<string, Promise<unknown>>();
-  #delayed: NewTask[] = [];
+  #stock: NewTask[] = [];
   #nextNumber = 0;
   #expectedRuns = 0;
 
@@ -162,14 +162,18 @@ export class Trial {
     return tasks;
   }
 
-  /** Returns tasks of the topic "plain" that are due in an hour. Those for the further rounds are sent with them. */
+  /** Sends tasks to the topic "plain" that are due in an hour. */
   async delayed(count: number): Promise<readonly NewTask[]> {
-    if (this.#delayed.length < count) {
-      this.#delayed = this.tasks(count * this.parts.rounds, () => ({ runAt: Date.now() + HOUR_MS }));
-      await this.driver.sendMany("plain", this.#delayed);
-      await this.#untilStored();
-    }
-    return this.#delayed.splice(0, count);
+    const tasks = this.tasks(count, () => ({ runAt: Date.now() + HOUR_MS }));
+    await this.driver.sendMany("plain", tasks);
+    await this.#untilStored();
+    return tasks;
+  }
+
+  /** Returns tasks that a round uses up. The first round makes those of all rounds. */
+  async stock(count: number, make: (count: number) => Promise<readonly NewTask[]>): Promise<readonly NewTask[]> {
+    if (this.isFirstRound) this.#stock = [...(await make(count * this.parts.rounds))];
+    return this.#stock.splice(0, count);
   }
 
   /** By then the workers have stored what they did with the tasks. */
