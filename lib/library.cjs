@@ -9457,8 +9457,12 @@ async function pollTable(client, selection, last) {
     const rows = await select(client, statements);
     return rows.some(({ state }) => state === "sendable") ? "sendable" : rows[0]?.state ?? "empty";
   };
-  if (last === "empty" && await ask(WAITING_ROW) === "empty")
-    return "empty";
+  if (last === "empty") {
+    if (await ask(WAITING_ROW) === "empty")
+      return "empty";
+    if (selection.skippedTopics.length === 0)
+      return "sendable";
+  }
   const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
   return ask(`SELECT 'sendable' AS state FROM (${first}) AS first UNION ALL (${WAITING_ROW})`);
 }
@@ -10480,10 +10484,10 @@ class Relay {
       this.#sentAtMs = performance.now();
     if (rows === BATCH_ROWS)
       return 0;
-    const pace = performance.now() - this.#sentAtMs < QUIET_MS2 ? "busy" : "quiet";
+    const pace = performance.now() - this.#sentAtMs < BUSY_MS ? "busy" : "idle";
     const shareMs = PAUSE_PER_NODE_MS[pace] * Math.max(1, this.#node.nodeCount());
     const backOffMs = rows === 0 && this.#state !== "empty" ? 2 * lastMs : 0;
-    const usualMs = Math.min(PAUSE_MAX_MS6, Math.max(shareMs, backOffMs));
+    const usualMs = Math.min(PAUSE_MAX_MS6, Math.max(PAUSE_MIN_MS5, shareMs, backOffMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
   #watchedPool() {
@@ -10583,7 +10587,7 @@ function describeFailure(error) {
     return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }
-var PAUSE_PER_NODE_MS, QUIET_MS2 = 60000, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
+var PAUSE_PER_NODE_MS, BUSY_MS = 1e4, PAUSE_MIN_MS5 = 10, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
 var init_relay2 = __esm(() => {
   init_errors();
   init_values();
@@ -10597,7 +10601,7 @@ var init_relay2 = __esm(() => {
   init_table_monitor();
   init_table();
   init_undeleted_rows();
-  PAUSE_PER_NODE_MS = { busy: 10, quiet: 25 };
+  PAUSE_PER_NODE_MS = { idle: 25, busy: 3 };
   SLOW_POLL = { factor: 4, pauseMaxMs: 2000 };
 });
 

@@ -46,9 +46,10 @@ type WatchedPool = PostgresPool & Partial<Pick<PostgresClient, "on" | "off">>;
 
 /**
  * The pause between rounds grows with the cell, so that the database's load does not. Idle relays together poll 40 times
- * a second. One that has sent a row in the last `BUSY_MS` polls five times as often.
+ * a second. One that has sent a row in the last `BUSY_MS` polls much more often, because this pause is the
+ * largest part of a row's delay.
  */
-const PAUSE_PER_NODE_MS = { idle: 25, busy: 5 };
+const PAUSE_PER_NODE_MS = { idle: 25, busy: 3 };
 const BUSY_MS = 10_000;
 const PAUSE_MIN_MS = 10;
 /** While rows wait that a relay cannot send, its pause doubles up to this. */
