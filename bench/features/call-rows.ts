@@ -8,6 +8,7 @@ import type { VouchDriver } from "./vouch.ts";
 import { topicOf } from "./work.ts";
 
 const TWO_HOURS_MS = 7_200_000;
+const NODEJS_LIMIT_MS = 50_000;
 const BUSY = { perSecond: 200, ms: 2_000 };
 
 export const CALL_ROWS: readonly Row[] = [
@@ -122,9 +123,12 @@ async function callsOnNodejs(trial: Trial, call: string, calls: number): Promise
 /** Returns the time of each call. */
 async function onNodejs({ parts, driver }: Trial, call: string, tasks: readonly NewTask[]): Promise<number[]> {
   const order = Response.json({ kind: parts.kind, call, topic: topicOf(parts.job, "plain"), tasks, ...driver.address });
-  const { stdout, stderr, exitCode } = await Bun.$`node ${join(import.meta.dir, "nodejs.cjs")} < ${order}`
-    .quiet()
-    .nothrow();
-  if (exitCode !== 0) throw new Error(`Node.js has failed:\n${String(stderr)}`);
-  return JSON.parse(String(stdout)) as number[];
+  const child = Bun.spawn(["node", join(import.meta.dir, "nodejs.cjs")], {
+    stdin: await order.blob(),
+    stderr: "pipe",
+    timeout: NODEJS_LIMIT_MS,
+  });
+  const [output, errors] = await Promise.all([child.stdout.text(), child.stderr.text()]);
+  if ((await child.exited) !== 0) throw new Error(`Node.js has failed, or has not ended in time:\n${errors}`);
+  return JSON.parse(output) as number[];
 }

@@ -29,6 +29,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Pool } from "pg";
 import { OUTBOX_SQL, TABLE_SQL } from "../../src/sdk/postgres/index.ts";
+import { answerWithin } from "../../src/util/waiting.ts";
 import { startPostgres } from "../../test/support/servers/postgres.ts";
 import { SLOTS } from "../harness/cell.ts";
 import { Meter, now } from "../harness/meter.ts";
@@ -47,6 +48,7 @@ const WORKERS = 3;
 const DISTANT_MS = 10;
 /** The most tasks that the rows of one start send in a round. */
 const TASKS_A_ROUND = 150_000;
+const ROUND_LIMIT_MS = 90_000;
 const TABLES_SQL = "CREATE TABLE effects (n int); CREATE TABLE done (id text PRIMARY KEY)";
 
 const text = { type: "string" } as const;
@@ -123,7 +125,7 @@ async function measureRow(contestant: Contestant, row: Row, trial: Trial): Promi
   const figures: Figure[] = [];
   for (let round = 1; round <= rounds; round++) {
     trial.isFirstRound = round === 1;
-    const measure = async (): Promise<number> => figures.push(await row.measure(trial));
+    const measure = async (): Promise<number> => figures.push(await answerWithin(row.measure(trial), ROUND_LIMIT_MS * Math.max(1, sizes.scale)));
     const requests = await trial.parts.stage.network.kafkaRequests.during(measure);
     await trial.assertNoOtherRuns();
     const counts = Object.keys(requests).length === 0 ? "" : `; requests: ${JSON.stringify(requests)}`;

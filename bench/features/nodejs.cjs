@@ -30,7 +30,8 @@ const CALLS = {
         return () => Promise.all([worker.close(), queue.close()]);
       };
     const queue = new Queue(topic, { connection });
-    const events = call === "wait" ? new QueueEvents(topic, { connection }) : undefined;
+    const lastEventId = String(Date.now() - 1);
+    const events = call === "wait" ? new QueueEvents(topic, { connection, lastEventId }) : undefined;
     await events?.waitUntilReady();
     return async ({ id, payload }) => {
       const job = await queue.add("task", payload, { jobId: id });

@@ -53,7 +53,8 @@ const bullmq: Contestant = {
           .addBulk(tasks.map((task) => ({ name: "task", data: task.payload, opts: optionsOf(feature, task) }))),
       ),
       async sendAndWait(task) {
-        events ??= new QueueEvents(plain.name, { connection }).setMaxListeners(0);
+        // Without `lastEventId`, it misses the end of a job that comes before its first read.
+        events ??= new QueueEvents(plain.name, { connection, lastEventId: String(Date.now() - 1) }).setMaxListeners(0);
         await (await send("plain", task)).waitUntilFinished(events);
       },
       expectFinished: async (id) => expectEqual("the state", await plain.getJobState(id), "completed"),
