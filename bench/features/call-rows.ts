@@ -14,7 +14,7 @@ const BUSY = { perSecond: 200, ms: 2_000 };
 export const CALL_ROWS: readonly Row[] = [
   row("send.1", "one send", ALL_PEERS, (trial) => sends(trial, { calls: 300 })),
   row("send.100", "the same, with 100 callers", ALL_PEERS, (trial) =>
-    sends(trial, { calls: 3_000, callers: trial.scaled(100) }),
+    sends(trial, { calls: 1_500, callers: trial.scaled(100) }),
   ),
   row("send.http", "one send through a node", [], (trial) => {
     const { httpClient, topic } = trial.driver as VouchDriver;

@@ -125,13 +125,14 @@ async function measureRow(contestant: Contestant, row: Row, trial: Trial): Promi
   const figures: Figure[] = [];
   for (let round = 1; round <= rounds; round++) {
     trial.isFirstRound = round === 1;
-    const measure = async (): Promise<number> => figures.push(await answerWithin(row.measure(trial), ROUND_LIMIT_MS * Math.max(1, sizes.scale)));
+    const measure = async (): Promise<number> =>
+      figures.push(await answerWithin(row.measure(trial), ROUND_LIMIT_MS * Math.max(1, sizes.scale)));
     const requests = await trial.parts.stage.network.kafkaRequests.during(measure);
-    await trial.assertNoOtherRuns();
     const counts = Object.keys(requests).length === 0 ? "" : `; requests: ${JSON.stringify(requests)}`;
     const seconds = numberText((now() - beganAt) / 1_000, 0);
     say(`${seconds} s: ${row.name}, ${contestant.name}: ${figuresText(figures.slice(-1))}${counts}`);
   }
+  await trial.assertNoOtherRuns();
   return figures;
 }
 

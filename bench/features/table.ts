@@ -24,6 +24,7 @@ export const ROWS: readonly Row[] = [
       ...row,
       name: `distant.${row.name}`,
       text: row === IDLE_REQUESTS ? row.text : `\`${row.name}\` with a server that is 10 ms away`,
+      peers: row.peers.includes("kafkajs") ? ["kafkajs"] : row.peers,
       setting: { isDistant: true },
     }),
   ),

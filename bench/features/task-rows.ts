@@ -6,6 +6,7 @@ import { CLOCK_SLACK_MS, type Figure, quantiles, randomText, type Trial } from "
 import type { Feature } from "./work.ts";
 
 const DELAY_MS = 3_000;
+const ROUND_GAP_MS = 500;
 const KEYS = 100;
 const LARGE_TEXT = randomText(100_000);
 
@@ -57,7 +58,7 @@ export const TASK_ROWS: readonly Row[] = [
     1: ["one task for a handler of batches", one("batch")],
     10000: ["10,000 in batches of 100", (trial) => trial.backlog("batch", 10_000)],
   }),
-  ...rowsOf("coalesce", ["bullmq", "graphile"], { 2000: ["100 keys, each sent 20 times", coalescing] }),
+  ...rowsOf("coalesce", ["bullmq", "graphile"], { 1000: ["100 keys, each sent 10 times", coalescing] }),
   ...rowsOf("http", ALL_PEERS, {
     1: ["one task for an HTTP service", one("http")],
     2000: ["2,000 of these", (trial) => trial.backlog("http", 2_000)],
@@ -68,7 +69,7 @@ export const TASK_ROWS: readonly Row[] = [
   }),
   ...rowsOf("outbox", ["graphile"], {
     1: ["from a commit to the start", commitOne],
-    2000: ["the same for a commit of 2,000", async (trial) => ({ value: await commit(trial, trial.scaled(2_000)) })],
+    1000: ["the same for a commit of 1,000", async (trial) => ({ value: await commit(trial, trial.scaled(1_000)) })],
   }),
 ];
 
@@ -98,11 +99,17 @@ function retryOne(trial: Trial): Promise<Figure> {
 
 async function lateness(trial: Trial, unscaled: number, spreadMs: number): Promise<Figure> {
   const count = trial.scaled(unscaled);
-  // A larger backlog needs longer to be stored.
-  const firstAt = Date.now() + Math.max(DELAY_MS, count / 2);
-  const tasks = trial.tasks(count, (index) => ({ runAt: firstAt + Math.round((index * spreadMs) / count) }));
-  await trial.driver.sendMany("delayed", tasks);
-  await Bun.sleep(firstAt + spreadMs - Date.now());
+  const tasks = await trial.stock(count, async (all) => {
+    // A larger backlog needs longer to be stored, and to run.
+    const firstAt = Date.now() + Math.max(DELAY_MS, all / 4);
+    const roundMs = spreadMs + Math.max(ROUND_GAP_MS, count / 5);
+    const runAtOf = (index: number): number =>
+      Math.round(firstAt + Math.floor(index / count) * roundMs + ((index % count) * spreadMs) / count);
+    const made = trial.tasks(all, (index) => ({ runAt: runAtOf(index) }));
+    await trial.driver.sendMany("delayed", made);
+    return made;
+  });
+  await Bun.sleep(tasks.at(-1)!.runAt! - Date.now());
   await trial.lastStart(tasks);
   const lateMs = tasks.map(({ payload, runAt }) => trial.timeOf("starts", payload.n) - runAt!);
   expectEqual("early tasks", lateMs.filter((ms) => ms < -CLOCK_SLACK_MS).length, 0);
@@ -113,7 +120,7 @@ async function lateness(trial: Trial, unscaled: number, spreadMs: number): Promi
 async function coalescing(trial: Trial): Promise<Figure> {
   const sendOften = async (task: NewTask): Promise<number> => {
     let sentAt = 0;
-    for (let count = 0; count < 20; count++) {
+    for (let count = 0; count < 10; count++) {
       sentAt = now();
       await trial.driver.send("coalesce", { ...task, id: `${task.id}-${count}`, key: task.id });
     }
