@@ -62,6 +62,15 @@ interface Run extends CoveringRun, FirstAttempt {
   readonly offset: number;
 }
 
+/** What was computed from the record of a task that waits behind a run without success. */
+interface WaitingTask {
+  /** `key` holds only for this assignment. */
+  readonly ownership: number;
+  readonly key: number;
+  /** Null if the task is not coalescible. */
+  readonly content: number | null;
+}
+
 /** Equal tasks of a key that follow each other, and wait for the `gatherMs` of the first. */
 interface Gathering {
   readonly content: number;
@@ -82,6 +91,8 @@ export class Coalescing {
   readonly #firstAttempts = new RecentMap<number, FirstAttempt>(FIRST_ATTEMPTS_MAX);
   /** By `#hashKey`. */
   readonly #gatherings = new RecentMap<number, Gathering>(GATHERINGS_MAX);
+  /** A delayed key's gate asks about its tasks several times a second. Hashing 10,000 that often would fill a core. */
+  readonly #waiting = new WeakMap<TaskRecord, WaitingTask>();
   /** Random, so that no sender can prepare two payloads with one hash. */
   readonly #seed = crypto.getRandomValues(new BigUint64Array(1))[0]!;
 
@@ -149,17 +160,24 @@ export class Coalescing {
   readonly repeatsLastRun = (partitionId: PartitionId, offset: number): boolean => {
     const found = this.#findLastRun(partitionId, offset);
     if (found === null || found.run.outcome === "succeeded") return false;
-    const { record, run } = found;
-    return hashContent(record, this.#seed) === run.content && this.#classify(partitionId, record) === "coalescible";
+    const { record, ownership, key, run } = found;
+    let waiting = this.#waiting.get(record);
+    if (waiting?.ownership !== ownership) {
+      const content = this.#classify(partitionId, record) === "coalescible" ? hashContent(record, this.#seed) : null;
+      this.#waiting.set(record, (waiting = { ownership, key, content }));
+    }
+    return waiting.content === run.content;
   };
 
-  #findLastRun(partitionId: PartitionId, offset: number): { record: TaskRecord; key: number; run: Run } | null {
+  #findLastRun(partitionId: PartitionId, offset: number): { record: TaskRecord; ownership: number; key: number; run: Run } | null {
     const record = this.#options.fetched(partitionId)?.get(offset) ?? null;
     const home = record === null ? undefined : this.#findHome(partitionId, record);
     if (record === null || home === undefined || record.key === null) return null;
-    const key = this.#hashKey(partitionId, record, home);
+    const { ownership } = home;
+    const waiting = this.#waiting.get(record);
+    const key = waiting?.ownership === ownership ? waiting.key : this.#hashKey(partitionId, record, home);
     const run = this.#lastRuns.get(key);
-    return run === undefined ? null : { record, key, run };
+    return run === undefined ? null : { record, ownership, key, run };
   }
 
   /** Returns `#gatherUntil` for the records of this partition, or undefined if its topic has no `gatherMs`. */

@@ -1,5 +1,5 @@
 /** Equal tasks share the waits of a key that fails or snoozes (R30, R31). */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { NothingHappened, Snooze } from "../../../../src/definitions.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -129,6 +129,18 @@ test("a key's delay holds while the checks of 50 failing keys wait for their tur
     // Each key runs at 0 s, at 30 s, and after the repair.
     expect(documents.runs).toHaveLength(3 * 50);
     expect(documents.indexed).toEqual(documents.versions);
+  });
+});
+
+test("tasks that wait for the delays of their keys are not hashed again meanwhile", () => {
+  withDocuments({}, async (documents) => {
+    documents.handler = () => Promise.reject(new Snooze(50_000));
+    const tasks = Array.from({ length: 20 }, (_, i) => ({ payload: "doc", key: `doc-${i}` }));
+    await documents.client.sendMany(FIRST_TOPIC, [...tasks, ...tasks]);
+    await Bun.sleep(5_000);
+    using hashes = spyOn(Bun.hash, "wyhash");
+    await Bun.sleep(5_000);
+    expect([documents.runs.length, hashes.mock.calls.length]).toEqual([20, 0]);
   });
 });
 
