@@ -61,8 +61,11 @@ export interface FollowUpIds {
   readonly runBeganMs: number;
 }
 
-/** Whether one of these ids was cancelled. Returns null if there is nothing to look up. */
-export type FindCancel = (followUp: FollowUpIds) => Promise<boolean> | null;
+/**
+ * Whether one of these ids was cancelled. Returns null if there is nothing to look up. The core is asked about the
+ * `parent`, because a run after a crash, a free repeat and a second record of a dead task are all attempt 1.
+ */
+export type FindCancel = (followUp: FollowUpIds, parent: Pick<Attempt, "partitionId" | "offset">) => Promise<boolean> | null;
 
 export interface FollowUpsOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
@@ -289,7 +292,7 @@ export class FollowUps {
   /** The first of `ids` is the follow-up's own. A task that has waited or was rerun comes as a `DueRecord`. */
   #findCancel(run: Run, attempt: Attempt, topic: string, ids: readonly string[]): Promise<boolean> | null {
     const mayBeRepeat = attempt.attempt !== 1 || attempt.parent()!.record instanceof DueRecord;
-    const found = this.#options.findCancel?.({ topic, ids, mayBeRepeat, runBeganMs: run.beganMs });
+    const found = this.#options.findCancel?.({ topic, ids, mayBeRepeat, runBeganMs: run.beganMs }, attempt);
     if (!found) return null;
     return Promise.race([found, run.aborted]).then((isCancelled) => {
       attempt.signal.throwIfAborted();

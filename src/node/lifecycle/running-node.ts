@@ -254,7 +254,10 @@ export class RunningNode implements AsyncDisposable {
         hasLease: () => this.#core?.hasLease(this.#clock.now()) === true,
         wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
         findFollowUp: (followUp, times) => this.#adminServices!.followUps.find(followUp, times),
-        findCancel: (followUp) => this.#adminServices!.cancelledFollowUps.find(followUp),
+        findCancel: (followUp, { partitionId, offset }) => {
+          const mayBeRepeat = followUp.mayBeRepeat || this.#core!.mayHaveRunBefore(partitionId, offset);
+          return this.#adminServices!.cancelledFollowUps.find({ ...followUp, mayBeRepeat });
+        },
         failureGate: () => this.#adminServices!.failureGate,
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),

@@ -70,6 +70,35 @@ test.each([
   });
 });
 
+test.each(["loses its node", "dies, and is sent again", "snoozes in its partition"] as const)(
+  "a follow-up that no node has fetched stays cancelled when its parent %s",
+  (repeat) => {
+    const definition = () => (repeat === "snoozes in its partition" ? { order: "key" } : {});
+    inShop({ definition, world: { spanMax: 64 } }, async (shop) => {
+      const sent: string[] = [];
+      shop.before = async (_, { send }) => {
+        sent.push((await send(NEW_TOPIC, 1, { key: "k" })).id);
+        if (sent.length > 1) return;
+        if (repeat === "loses its node") await Bun.sleep(20_000);
+        throw repeat === "snoozes in its partition" ? new Snooze(15_000) : new FailedForGood("no account");
+      };
+      await shop.act({ action: "pause", why: "a test" }, NEW_TOPIC);
+      for (let i = 0; i < 20; i++) await shop.client.sendMany(NEW_TOPIC, Array(50).fill({ payload: 0, key: "k" }));
+      await shop.send(["pay"], { key: "k" });
+      expect(await shop.cancel(sent, {}, NEW_TOPIC)).toEqual(["cancelled"]);
+      if (repeat === "dies, and is sent again") await shop.send(["pay"], { key: "k" });
+      if (repeat === "loses its node") {
+        shop.cell.kill(shop.cell.names[0]!);
+        shop.cell.start(shop.cell.names[0]!);
+      }
+      while (sent.length < 2) await Bun.sleep(1_000);
+      await shop.act({ action: "resume" }, NEW_TOPIC);
+      await Bun.sleep(15_000);
+      expect([shop.paid, shop.receipts]).toEqual([["pay"], []]);
+    });
+  },
+);
+
 test("a replay does not revive a follow-up that was cancelled", () => {
   inShop({}, async (shop) => {
     shop.after = (_, { send }) => send(NEW_TOPIC, 1, { id: "reminder", runAt: Date.now() + 60_000 });

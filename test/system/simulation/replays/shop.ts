@@ -9,7 +9,7 @@ import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, QUICK_RETRY, PARTITIONS } from "../receivers/default-cell.ts";
+import { type CellPlan, inDefaultCell, QUICK_RETRY, PARTITIONS } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 
 export type Replay = Omit<Extract<Action, { action: "replay" }>, "action"> & { dryRun?: boolean; why?: string };
@@ -112,10 +112,11 @@ export interface ShopPlan {
   readonly receipts?: object;
   readonly config?: Partial<NodeConfig>;
   readonly nodes?: number;
+  readonly world?: CellPlan["world"];
 }
 
 export function inShop(
-  { definition, config = {}, nodes, ...plan }: ShopPlan,
+  { definition, config = {}, nodes, world, ...plan }: ShopPlan,
   play: (shop: Shop) => Promise<void>,
 ): void {
   const shop = new Shop();
@@ -141,7 +142,7 @@ export function inShop(
     shop.cell = cell;
     for (const name of cell.names) cell.configure(name, config);
   };
-  inDefaultCell({ definitions: [payments, receipts], nodes, hasHttp: true, prepare }, (cell) =>
+  inDefaultCell({ definitions: [payments, receipts], nodes, world, hasHttp: true, prepare }, (cell) =>
     runApplication(cell, () => play(shop)),
   );
 }

@@ -3,7 +3,7 @@
  * that, because it has the records (`src/node/coalescing`). This file decides when to ask, and tells the runtime
  * which runs are repeats.
  */
-import { isLater } from "../../../protocol/identity.ts";
+import { isLater, type PartitionId } from "../../../protocol/identity.ts";
 import type { FirstRun } from "../../../protocol/rows.ts";
 import { hasEndedElsewhere } from "../../ended-elsewhere.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
@@ -71,6 +71,13 @@ export function mayBeRepeat(state: SharedState, partition: PartitionState, offse
   const slot = partition.slot(offset);
   const rows = state.ids.find(partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
   return rows.length > (isLater(partition.partitionId) ? 1 : 0);
+}
+
+/** Whether the handler of a task that runs may have been called before, also if that call has snoozed. */
+export function mayHaveRunBefore(state: SharedState, partitionId: PartitionId, offset: number): boolean {
+  const partition = state.partitions.get(partitionId);
+  if (partition?.stateOf(offset) !== LocalTaskState.executing) return true;
+  return partition.waits.runs.has(offset) || mayBeRepeat(state, partition, offset);
 }
 
 /**
