@@ -169,7 +169,10 @@ export class Coalescing {
     return waiting.content === run.content;
   };
 
-  #findLastRun(partitionId: PartitionId, offset: number): { record: TaskRecord; ownership: number; key: number; run: Run } | null {
+  #findLastRun(
+    partitionId: PartitionId,
+    offset: number,
+  ): { record: TaskRecord; ownership: number; key: number; run: Run } | null {
     const record = this.#options.fetched(partitionId)?.get(offset) ?? null;
     const home = record === null ? undefined : this.#findHome(partitionId, record);
     if (record === null || home === undefined || record.key === null) return null;

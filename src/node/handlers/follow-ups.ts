@@ -65,7 +65,10 @@ export interface FollowUpIds {
  * Whether one of these ids was cancelled. Returns null if there is nothing to look up. The core is asked about the
  * `parent`, because a run after a crash, a free repeat and a second record of a dead task are all attempt 1.
  */
-export type FindCancel = (followUp: FollowUpIds, parent: Pick<Attempt, "partitionId" | "offset">) => Promise<boolean> | null;
+export type FindCancel = (
+  followUp: FollowUpIds,
+  parent: Pick<Attempt, "partitionId" | "offset">,
+) => Promise<boolean> | null;
 
 export interface FollowUpsOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
