@@ -4,7 +4,8 @@
  *
  * While tasks succeed at a steady rate ("calm" reads), nobody waits for their rows, because the leader keeps the tasks
  * in its grant table until it has read them (J4). Then the pause is long. It is short again when somebody may be
- * waiting. Its length affects only latency, never safety.
+ * waiting, and left out when a client waits for a row.
+ * Its length affects only latency, never safety.
  */
 import { isAwaited } from "../../core/protocol/decisions.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";

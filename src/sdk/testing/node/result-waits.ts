@@ -1,7 +1,7 @@
 /**
- * The calls of a test cell's `wait`. The answers come from the node's route for clients. But a client polls by the
- * clock, which here could jump far past a task's end. So these waits ask, all together, whenever the node has read new
- * rows of the journal, which is where that route finds the ends.
+ * The calls of a test cell's `wait`. The answers come from the node's route for clients. But the clock must not jump
+ * during a request, so none is held open. These waits ask, all together, whenever the node has read new rows of the
+ * journal, which is where that route finds the ends. Each request also makes the node hurry the rows of its ids.
  */
 import type { CoreEffect } from "../../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../../core/protocol/events.ts";
