@@ -1,5 +1,7 @@
 /** Finds out how task ids have ended, for the clients that wait for them. */
 import { RecentMap } from "../../../core/collections/recent-map.ts";
+import { split } from "../../../backends/task-log/split.ts";
+import { STATUS_REQUEST_LIMITS } from "../../../admin/api/polled-status.ts";
 import type { TaskResult } from "../../../admin/api/task-answer.ts";
 import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "../../../admin/task-state/id-state.ts";
 import { endText } from "../../../admin/text/task-end-text.ts";
@@ -20,6 +22,15 @@ export interface FoundResult {
 
 type Sources = StateSources & { readonly states: TaskStates };
 
+/** The times are by the node's clock. */
+interface WithoutRows {
+  readonly id: string;
+  readonly since: number;
+  /** Infinity during a look. */
+  lookAt: number;
+  hasFailed?: boolean;
+}
+
 const KEPT_MAX = 50_000;
 /** A task that only one of its records keeps open is searched again after this time. That record can go without a row. */
 const RESEARCH_MS = 1_000;
@@ -35,7 +46,7 @@ export class ResultSearch {
   readonly #sources: Sources;
   /** Both are by `IndexedTask.key`. */
   readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
-  readonly #withoutRows = new RecentMap<string, { readonly since: number; lookAt: number; hasFailed: boolean }>(
+  readonly #withoutRows = new RecentMap<string, WithoutRows>(
     KEPT_MAX,
   );
   readonly #entries = new StatusRounds((topic, ids) => {
@@ -51,8 +62,9 @@ export class ResultSearch {
   async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node, states } = this.#sources;
     const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
+    const failedLongAgo = this.#findFailedLongAgo(topic, tasks);
     const due = tasks.filter((task) => {
-      if (task.offsets.length === 0 && !this.#hasFailedLongAgo(topic, task)) return false;
+      if (task.offsets.length === 0 && !failedLongAgo.has(task.id)) return false;
       const kept = this.#unfinished.get(task.key);
       // A result is never taken from the cache, because its id may have been sent again.
       return !kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds);
@@ -80,22 +92,36 @@ export class ResultSearch {
    * A task can be dead or parked for longer than the journal keeps its rows. But nearly every id without a row is about
    * to run, and must stay cheap. So its entry is looked for late, seldom and in the background, for the next call.
    */
-  #hasFailedLongAgo(topic: string, { id, key }: IndexedTask): boolean {
-    const { now } = this.#sources.node;
-    const known = this.#withoutRows.get(key);
-    if (known === undefined)
-      this.#withoutRows.set(key, { since: now(), lookAt: now() + LOOK_AFTER_MS, hasFailed: false });
-    else if (now() >= known.lookAt) {
-      known.lookAt = Infinity;
-      const look = this.#entries.ask(topic, [id], Buffer.byteLength(JSON.stringify(id))).catch(() => null);
-      void look.then((found) => {
-        const entries = found?.get(id)?.filter(({ position }) => position === "") ?? [];
-        known.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
-        known.lookAt = now() + Math.min(LOOK_AGAIN_MS_MAX, now() - known.since);
-      });
+  #findFailedLongAgo(topic: string, tasks: readonly IndexedTask[]): ReadonlySet<string> {
+    const now = this.#sources.node.now();
+    const failed = new Set<string>();
+    const due: WithoutRows[] = [];
+    for (const { id, key } of tasks.filter(({ offsets }) => offsets.length === 0)) {
+      const known = this.#withoutRows.get(key);
+      if (known === undefined) this.#withoutRows.set(key, { id, since: now, lookAt: now + LOOK_AFTER_MS });
+      else if (now >= known.lookAt) due.push(Object.assign(known, { lookAt: Infinity }));
+      if (known?.hasFailed === true) failed.add(id);
     }
-    return known?.hasFailed === true;
+    if (due.length > 0) for (const some of split(due, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
+    return failed;
   }
+
+  /** Never rejects. */
+  async #look(topic: string, due: readonly WithoutRows[]): Promise<void> {
+    const bytes = due.reduce((sum, known) => sum + bytesOf(known), 0);
+    const ids = due.map(({ id }) => id);
+    const found = await this.#entries.ask(topic, ids, bytes).catch(() => null);
+    const now = this.#sources.node.now();
+    for (const known of due) {
+      const entries = found?.get(known.id)?.filter(({ position }) => position === "") ?? [];
+      known.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
+      known.lookAt = now + Math.min(LOOK_AGAIN_MS_MAX, now - known.since);
+    }
+  }
+}
+
+function bytesOf({ id }: WithoutRows): number {
+  return Buffer.byteLength(JSON.stringify(id));
 }
 
 /**
