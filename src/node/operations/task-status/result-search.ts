@@ -46,9 +46,7 @@ export class ResultSearch {
   readonly #sources: Sources;
   /** Both are by `IndexedTask.key`. */
   readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
-  readonly #withoutRows = new RecentMap<string, WithoutRows>(
-    KEPT_MAX,
-  );
+  readonly #withoutRows = new RecentMap<string, WithoutRows>(KEPT_MAX);
   readonly #entries = new StatusRounds((topic, ids) => {
     const { node, monitor } = this.#sources;
     return collectRecords(node, monitor.members(), { topic, ids, unresolved: ids.length });

@@ -14,7 +14,7 @@
 import type { JournalEntry } from "../../../core/protocol/rows.ts";
 import { candidateTaskIds, readableTaskIds } from "../../../tasks/records/task-id.ts";
 import { garbage } from "../../../util/garbage.ts";
-import { WakeUp } from "../../../util/waiting.ts";
+import { WakeUp, yieldToEventLoop } from "../../../util/waiting.ts";
 import { NotServing } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
 
@@ -135,9 +135,11 @@ export class HeldRequests implements Disposable {
         const changed = [...held.changed];
         held.changed.clear();
         if (looksAtAll) looksAt = now() + Math.max(LOOK_AGAIN_MS, LOOK_AGAIN_MS_PER_ID * this.#idCount);
-        // The look-up needs the rows in the core's index, and a busy core has other events to handle first.
+        // The look-up needs the rows in the core's index. It usually has them in this pass of the event loop.
         const readTo = this.#readTo;
-        while (core.ids.readTo < Math.min(readTo, parts.journal.end) && !isOver()) await Bun.sleep(1);
+        const isBehind = (): boolean => core.ids.readTo < Math.min(readTo, parts.journal.end);
+        if (isBehind()) await yieldToEventLoop();
+        while (isBehind() && !isOver()) await Bun.sleep(1);
         if (looksAtAll) yield* this.#splitIntoLooks(held);
         else if (changed.length > 0) yield { indexes: changed, haveRows: true };
         await held.wakeUp.wait(Math.ceil(Math.max(0, Math.min(looksAt, endsAt) - now())));
