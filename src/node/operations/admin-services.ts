@@ -71,7 +71,7 @@ export class AdminServices implements AsyncDisposable {
     this.decisions = new Decisions({
       node,
       failed: this.failed,
-      task: (question, signal) => askCell(node, this.monitor.members(), question, signal),
+      task: (question, signal) => askCell(node, this.monitor.members(), question, { signal }),
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());

@@ -21,13 +21,13 @@ import type { CellMonitor } from "../overview/cell-monitor.ts";
 import { type IndexingNode, lookUpInIndex } from "../task-status/indexed-rows.ts";
 import { MAY_WAIT } from "../task-status/task-states.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
-import { askCellPromptly, type LookUpSources, TaskLookUp } from "./cell-task.ts";
+import { askCell, type LookUpSources, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
 import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { completeReport } from "./stored-report.ts";
-import { locateRows } from "./task-query.ts";
+import { type LocatedQuestion, locateRows } from "./task-query.ts";
 
 interface RouteContext extends LookUpSources {
   readonly node: LookUpSources["node"] & ActivityNode & IndexingNode;
@@ -53,10 +53,10 @@ export const taskStoryRoute: Route<RouteContext> = {
     const question = parseTaskQuestion(query);
     const findOpen: FindOpen = ({ id, topic }) =>
       failed.open({ id, topic: topic || undefined, withRecord: seesPayloads });
+    const ask = (task: LocatedQuestion): Promise<TaskReport> =>
+      askCell(node, monitor.members(), task, { signal, isPrompt: true });
     const [report, openById] = await Promise.all([
-      locateRows(question, { journal: node.parts.journal, names: node.names, decisions: context.decisions }).then(
-        (located) => askCellPromptly(node, monitor.members(), located, signal),
-      ),
+      locateRows(question, { journal: node.parts.journal, names: node.names, decisions: context.decisions }).then(ask),
       findOpen(question),
     ]);
     const [records, unresolved, related, running, replays] = await Promise.all([
@@ -67,7 +67,7 @@ export const taskStoryRoute: Route<RouteContext> = {
       findReplays(report, {
         topics: node.names.topics,
         viewOf: (topic) => context.decisions.viewOf(topic),
-        ask: (replay) => askCellPromptly(node, monitor.members(), replay, signal),
+        ask,
         nowMs: node.options.self.wallMs(),
       }),
     ]);
