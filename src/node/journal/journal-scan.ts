@@ -3,11 +3,12 @@
  * the dedup window (J13). `UnresolvedTaskReconciler` needs it to compare the rows with the delayed, dead and parked
  * tasks. A row records how one task ended, and has the 64-bit hash of its task id as two halves, `hi` and `lo`.
  */
+import type { RecentMap } from "../../core/collections/recent-map.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import { dedupClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
 import type { LogEnds, DirectTopic } from "../../backends/task-log/task-log.ts";
-import { decodeJournal } from "./format/journal-record.ts";
+import { type DecodedRecord, decodeJournal } from "./format/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { CellRecordReader } from "./journal-snapshot.ts";
 
@@ -17,13 +18,23 @@ interface Cell {
   readonly dedupEpoch: number;
 }
 
+interface Sources {
+  readonly topic: DirectTopic;
+  readonly records: CellRecordReader;
+  readonly rows: RowTranslator;
+  /** See `JournalSearch.justRead`. */
+  readonly justRead: RecentMap<number, DecodedRecord>;
+}
+
 export class JournalScan {
   readonly #topic: DirectTopic;
   readonly #records: CellRecordReader;
   readonly #rows: RowTranslator;
+  readonly #justRead: Sources["justRead"];
   readonly #cell: Cell;
 
-  constructor(topic: DirectTopic, records: CellRecordReader, rows: RowTranslator, cell: Cell) {
+  constructor({ topic, records, rows, justRead }: Sources, cell: Cell) {
+    this.#justRead = justRead;
     this.#cell = cell;
     this.#topic = topic;
     this.#records = records;
@@ -42,6 +53,13 @@ export class JournalScan {
 
   /** Leaves out what the retention has deleted. To know whether it has, call `ends` afterwards. */
   async *between(from: number, to: number): AsyncIterable<JournalEntry> {
+    let offset = from;
+    for (let record; offset < to && (record = this.#justRead.get(offset)); offset++)
+      yield this.#rows.toEntry(offset, record);
+    yield* this.#read(offset, to);
+  }
+
+  async *#read(from: number, to: number): AsyncIterable<JournalEntry> {
     for await (const { offset, record } of this.#records.between(from, to)) yield this.#rows.toEntry(offset, record);
   }
 
@@ -53,7 +71,7 @@ export class JournalScan {
     const lows = new Set(wanted.lows);
     const rows: SearchedRows["rows"][] = [];
     const epochStart = wanted.from === 0 ? await this.#findEpochStart() : 0;
-    for await (const entry of this.between(Math.max(wanted.from, epochStart), wanted.to)) {
+    for await (const entry of this.#read(Math.max(wanted.from, epochStart), wanted.to)) {
       const found = findRowsByLowHash(lows, entry);
       if (found.length > 0) rows.push(found);
     }

@@ -97,7 +97,7 @@ type Page = Omit<HistoryPage, "topics">;
 
 export class JournalSearch {
   readonly blocks = new JournalBlocks();
-  /** By offset: the records for which a client has waited, so that its answer needs no second read. `Journal` fills it. */
+  /** By offset: the records for which a client or an action has waited, so that they need no second read. `Journal` fills it. */
   readonly justRead = new RecentMap<number, DecodedRecord>(JUST_READ_BYTES);
   readonly #options: JournalSearchOptions;
   readonly #reader: JournalReader;

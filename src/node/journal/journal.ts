@@ -141,7 +141,7 @@ export class Journal {
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.start = new JournalStart({ window: this.window, checkpoints: this.#checkpoints, rows, post: options.post });
-    this.scan = new JournalScan(options.topic, records, rows, options.head);
+    this.scan = new JournalScan({ topic: options.topic, records, rows, justRead: this.search.justRead }, options.head);
     this.throughput = new ThroughputReader(options.remember);
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
@@ -472,7 +472,7 @@ export class Journal {
       // A checkpoint must have the ids of all topics, because starting nodes read it instead of the rows.
       if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
       entries.push(this.#rows.toEntry(offset, record));
-      if (blocks !== undefined && this.onRecord(entries.at(-1)!))
+      if (blocks !== undefined && (this.onRecord(entries.at(-1)!) || record.rows.some(({ decision }) => decision)))
         this.search.justRead.set(offset, record, storedBytesOf(each));
     }
     return entries;
