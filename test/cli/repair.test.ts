@@ -55,7 +55,9 @@ test("with the token, the commands show and change a whole cell through one node
   expect(await onceItSays("3 dead tasks", () => vouch("failed"))).toContain("| FailedForGood: no account for ");
   for (const whom of [[], ["--data-dir", cell.path]]) {
     const story = await onceItSays("run it again", () => vouch("task", "order-1", ...whom));
-    expect(story).toMatch(/after 1 attempt\n {2}\| FailedForGood: no account for order-1\n {2}\| +at .*repair\.test/);
+    expect(story).toMatch(
+      /after\s+1\s+attempt\n {2}\| FailedForGood: no account for order-1\n {2}\| +at .*repair\.test/,
+    );
     expect((await vouch("history", ...whom)).out).toContain("order-1");
   }
   await onceItSays("due at 2100-01-02 06:00", () => vouch("task", "tomorrow"));
