@@ -26,6 +26,7 @@ import { PartitionFollower } from "../../../backends/task-log/partition-follower
 import { backgroundReader, type NamedLog, type PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
 import { WAITING_PARTITION } from "../../../tasks/records/later.ts";
+import { BATCH_FAILED } from "../../../tasks/errors/outcome-errors.ts";
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
@@ -485,9 +486,12 @@ export class FailureIndex {
   }
 }
 
+/** Under a batch's bare cause, such as "NothingHappened: busy", an operator would rerun tasks that had their effect. */
 function patternOf({ headers }: TaskRecord, taskId: string): string {
-  const { cause, error } = DeadLetterHeader;
-  return toErrorPattern(readHeaderText(headers, cause) || readHeaderText(headers, error), taskId);
+  const error = readHeaderText(headers, DeadLetterHeader.error);
+  const cause = readHeaderText(headers, DeadLetterHeader.cause);
+  const pattern = toErrorPattern(cause || error, taskId);
+  return cause !== "" && error.includes(BATCH_FAILED) ? `${BATCH_FAILED}: ${pattern}` : pattern;
 }
 
 function hashOf(id: string): readonly [number, number] {

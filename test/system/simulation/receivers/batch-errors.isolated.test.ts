@@ -2,6 +2,8 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { batched, FailedForGood, NothingHappened, type Task } from "../../../../src/definitions.ts";
+import type { FailedReport } from "../../../../src/admin/api/failures.ts";
+import { nodeUrls } from "../http.ts";
 import { idsOf, inShop } from "../replays/shop.ts";
 
 beforeAll(loadKeyHash);
@@ -12,6 +14,7 @@ test.each([
   ["park", new NothingHappened("locked")],
   ["drop", new NothingHappened("locked")],
   ["drop", new NothingHappened("busy", { retryAfterMs: 1_000 })],
+  ["park", new NothingHappened("busy", { cause: new Response(null, { status: 429 }) })],
   ["drop", new FailedForGood("no such account")],
 ])("under onUnknown %s, no task runs twice, and all of the call are parked: %s", (onUnknown, error) => {
   const paid: string[] = [];
@@ -30,6 +33,12 @@ test.each([
     await Bun.sleep(20_000);
     expect(paid.toSorted()).toEqual(IDS.filter((id) => id !== failedCall[0]).toSorted());
     expect(await shop.failed()).toEqual([`${failedCall.length} parked`]);
-    expect(JSON.stringify(await shop.client.task(failedCall[1]!))).toContain("return one outcome for each task");
+    const story = JSON.stringify(await shop.client.task(failedCall[1]!));
+    expect(story).toContain("return one outcome for each task");
+    expect(story).not.toContain("throw NothingHappened");
+    const { groups } = (await (await fetch(`${nodeUrls(shop.cell)[0]}/failed`, {})).json()) as FailedReport;
+    expect(groups[0]!.error).toStartWith(
+      `its batch has failed, and some of its tasks may have had their effect: ${error.name}: ${error.message}`,
+    );
   });
 });
