@@ -839,6 +839,11 @@ function isReturned(thrown) {
 function hasRefusal(thrown) {
   return JUDGED.get(thrown)?.hasRefusal ?? findLongestRefusal(collectErrors(thrown)) !== null;
 }
+function refusalAdvice(thrown) {
+  if (!hasRefusal(thrown) || describeError(thrown).includes(BATCH_FAILED))
+    return "";
+  return "; if a refusal means no effect, throw NothingHappened, and set limits below the quota";
+}
 function isFailedForGood(thrown) {
   return (JUDGED.get(thrown)?.end ?? readOutcomeMarker(thrown)) === "failed-for-good";
 }
@@ -885,7 +890,7 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, REFUSAL_ADVICE = "; if a refusal means no effect, throw NothingHappened, and set limits below the quota";
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, BATCH_FAILED = "its batch has failed, and some of its tasks may have had their effect";
 var init_outcome_errors = __esm(() => {
   init_errors();
   init_ambiguous_errors();
@@ -1637,7 +1642,7 @@ function idsIn(runs) {
   return runs.map(({ task }) => task.id);
 }
 function batchFailed(thrown) {
-  return `its batch has failed: ${describeError(thrown)}`;
+  return `${BATCH_FAILED}: ${describeError(thrown)}`;
 }
 function argumentViolations(handler, options) {
   if (typeof handler !== "function")
@@ -1650,7 +1655,7 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES = "its batch has thrown one error for several tasks, and some may have had their effect; return one outcome for each task", REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
@@ -1663,6 +1668,7 @@ var init_batched = __esm(() => {
   init_refused_keys();
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
+  RETURN_OUTCOMES = `${BATCH_FAILED}; return one outcome for each task`;
 });
 
 // src/util/utf8.ts
@@ -1900,7 +1906,7 @@ function errorToResponse(thrown, hasCheck) {
   return { status: isInDoubt ? 409 : 503, text, headers };
 }
 function unknownOutcomeResponse(thrown, hasCheck) {
-  const advice = !hasCheck && hasRefusal(thrown) ? REFUSAL_ADVICE : "";
+  const advice = hasCheck ? "" : refusalAdvice(thrown);
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX - advice.length) + advice;
   return { status: 500, text, ...isReturned(thrown) && { headers: { [OUTCOME_HEADER]: RETURNED_ERROR } } };
 }

@@ -96,12 +96,15 @@ export function missingRunsText({ records, runs }: TaskStory): string {
 
 /**
  * For each topic, picks the record that the story is about. A record that no node has read comes first, then the
- * report's order applies, and duplicates and conflicts come last.
+ * report's order applies, and duplicates and conflicts come last. The row of a delayed record says only that it has
+ * moved, so its conflict is known from `open`.
  */
-export function mainRecords({ sent = [], records }: TaskStory): SentRecord[] {
+export function mainRecords({ sent = [], records, open }: TaskStory): SentRecord[] {
   const positions = records.map(({ topic, partition, offset }) => `${topic}:${partition}:${offset}`);
-  const rank = ({ place }: SentRecord): number =>
-    positions.indexOf(place) + (isRepeat(records[positions.indexOf(place)]) ? positions.length : 0);
+  const hasLost = (place: string): boolean =>
+    isRepeat(records[positions.indexOf(place)]) ||
+    open.some(({ origin, reason }) => origin === place && reason === "conflict");
+  const rank = ({ place }: SentRecord): number => positions.indexOf(place) + (hasLost(place) ? positions.length : 0);
   const ranked = sent.toSorted((a, b) => rank(a) - rank(b));
   return ranked.filter(({ topic }, index) => ranked.findIndex((each) => each.topic === topic) === index);
 }

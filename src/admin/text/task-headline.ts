@@ -31,7 +31,17 @@ const BY_ITSELF = "it goes on by itself";
 
 /** The unresolved record that the story is about. A conflict is not: it is a different task that has the same id. */
 export function mainUnresolvedRecord({ open = [] }: ToldTask, topic: string): OpenTask | undefined {
-  return open.findLast((each) => each.topic === topic && each.reason !== "conflict");
+  return pickMain(open.filter((each) => each.topic === topic && each.reason !== "conflict"));
+}
+
+/** The newest record. But of several delayed ones, the first that is due runs, and takes the id. */
+function pickMain(open: readonly OpenTask[]): OpenTask | undefined {
+  const newest = open.at(-1);
+  if (newest?.kind !== "delayed") return newest;
+  return open.reduce(
+    (main, each) => (Date.parse(each.dueAt ?? "") < Date.parse(main.dueAt ?? "") ? each : main),
+    newest,
+  );
 }
 
 /** For a task that waits in `<topic>.later`: whether it has failed or is in doubt, and was not just planned so. */
@@ -47,7 +57,9 @@ export function findHeadline(story: ToldTask, topic: string): Headline | null {
   // The story's state can be that of a record which only Kafka has.
   const state = record === undefined || record === story.records[0] ? story.state : record.state;
   const kind = state === "later" ? "delayed" : state;
-  const open = story.open?.findLast((each) => each.topic === topic && each.kind === kind && each.reason !== "conflict");
+  const open = pickMain(
+    story.open?.filter((each) => each.topic === topic && each.kind === kind && each.reason !== "conflict") ?? [],
+  );
   if (record?.state === state && record.live !== null) return ofLive(story, record);
   if (open !== undefined) return ofUnresolved(open, record);
   if (record?.state === state) return ofEnded(story, record);

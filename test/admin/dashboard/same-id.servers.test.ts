@@ -78,3 +78,28 @@ test("a record that arrives while the dialog is open is not run, and the answer 
   expect((await failed()).tasks).toMatchObject([{ reason: "conflict", preview: { text: '{"cents":45000}' } }]);
   expect(cell.effectsOf("inv-8")).toHaveLength(1);
 });
+
+test.each([
+  [45_000, ""],
+  [450, " [long]"],
+])(
+  "the page of an id begins with the record that is due first, and then with the one that has run: %d%s",
+  async (cents) => {
+    const id = `inv-9-${cents}`;
+    const payload = tab.page.locator("section.card").first();
+    await cell.waitFor("no entry", async () => (await delayed()) === 0);
+    await sendDelayed(id, 45_000);
+    await sendDelayed(id, 450);
+    await tab.go("task", { id });
+    await tab.shows("Due in");
+    expect(await payload.innerText()).toContain('"cents": 45000');
+    await tab.page
+      .getByRole("button", { name: "Run now" })
+      .nth(cents === 450 ? 1 : 0)
+      .click();
+    await tab.confirm("Run it now");
+    await tab.press("Done");
+    await tab.shows("it needs a new id", tab.page.locator("section.card"));
+    expect(/"cents": (\d+)/.exec(await payload.innerText())![1]).toBe(String(cents));
+  },
+);

@@ -29,7 +29,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
   const isUnfinished = ["in-flight", "later", "adopted", "doubtful"].includes(state);
-  const key = (sent ?? open)?.record?.key;
+  const key = (open?.record ?? sent?.record)?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
   const isCall = useHasCalls()(topic);
   const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
