@@ -14,7 +14,8 @@ async function runsOf(fields: Partial<ScheduleRecord>, known: Record<number, Pol
   const records = [{ ...NIGHTLY, throughMs: day(9), lastMs: day(9), ...fields }];
   const statusOf = (id: string): PolledStatus => ({ state: known[+id.slice(16, 18)] ?? "unknown", progress: null });
   const node = { now: () => 0, parts: { schedules: { records } } };
-  const search = new RecentRuns(node as never, async (_, ids) => new Map(ids.map((id) => [id, statusOf(id)])));
+  const states = { find: async (_: string, ids: string[]) => new Map(ids.map((id) => [id, statusOf(id)])) };
+  const search = new RecentRuns(node as never, states as never);
   const [found] = await search.find();
   return found?.runs.map(({ at, state }) => `${at.slice(8, 13)} ${state}`).join(", ") ?? "none";
 }
