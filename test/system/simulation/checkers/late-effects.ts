@@ -4,7 +4,7 @@
  */
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { describeRun, violated } from "./checker.ts";
+import { describeRun, keyOf, violated } from "./checker.ts";
 import { doublesOf } from "./doubles.ts";
 import { isRunning } from "./outcome.ts";
 import { zombiesOf } from "./zombies.ts";
@@ -52,16 +52,19 @@ function describeEnd(event: HistoryEvent): string | null {
 /**
  * R31: after a run in doubt, its task starts again, or is cancelled, dead, parked or dropped, only when the effect has
  * settled. If the check was asked since that run, it was last asked after that time. And no effect lands after the
- * response "cancelled".
+ * response "cancelled", unless its record was sent after that cancel had begun.
  *
  * Allowances: a run in a stopped process, and a second record that doubles.ts would let run beside the first.
  */
 export function earlyAnswersCountForNothing(world: World): Observer {
   const zombies = zombiesOf(world);
   const doubles = doublesOf(world);
-  /** By task id: when its last check began, and when a cancel of it last got the response "cancelled". */
+  /** By task id: when its last check began, and the cancels of it that got the response "cancelled". */
   const checkedAt = new Map<string, number>();
-  const cancelledAt = new Map<string, number>();
+  const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
+  /** By operator, and by record. */
+  const actionBeganAt = new Map<string, number>();
+  const producedAt = new Map<string, number>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
     for (const run of world.runsByTask.get(taskId) ?? []) {
@@ -77,9 +80,10 @@ export function earlyAnswersCountForNothing(world: World): Observer {
     judge(second.taskId, "starts", (first) => doubles.reasonForOverlap(first, second) !== null);
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
     const run = world.runs[number - 1]!;
-    const at = cancelledAt.get(taskId) ?? -Infinity;
-    if (at > run.startedAt && !zombies.has(number))
-      violated("R31", `${taskId} was answered "cancelled" at ${at}, and has an effect: ${describeRun(run)}`);
+    const sentAt = producedAt.get(keyOf(run.partition, run.offset)) ?? -Infinity;
+    const cancel = cancels.get(taskId)?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
+    if (cancel !== undefined && !zombies.has(number))
+      violated("R31", `${taskId} was answered "cancelled" at ${cancel.answeredAt}, and has an effect: ${describeRun(run)}`);
   };
   return {
     onHistory(event) {
@@ -90,8 +94,11 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
+      else if (event.type === "produced") producedAt.set(keyOf(event.partition, event.offset), event.at);
+      else if (event.type === "action" && event.state === "began") actionBeganAt.set(event.by, event.at);
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")
-        for (const id of event.ids!) cancelledAt.set(id, event.at);
+        for (const id of event.ids!)
+          cancels.getOrInsert(id, []).push({ beganAt: actionBeganAt.get(event.by) ?? event.at, answeredAt: event.at });
     },
   };
 }
