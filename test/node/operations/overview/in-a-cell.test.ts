@@ -60,7 +60,7 @@ test("any node shows the whole cell; a node that stops is no problem, and ends i
   expect(status).not.toMatch(/leader none|no node that answers/);
   const task = ["task", "orders:0:0", ...whom];
   expect((await runHere(task)).out).toMatch(/leader [ab] \(epoch \d+\); 2 of 2 nodes answered/);
-  expect(JSON.parse((await runHere([...task, "--json"])).out).nodes).toMatchObject([{ nodeId: "b" }]);
+  expect(JSON.parse((await runHere([...task, "--json"])).out).nodes).toMatchObject([{ nodeId: "a" }, { nodeId: "b" }]);
 
   for (const path of ["/overview", "/events", "/cell", "/samples", "/task/story?id=1", "/list", "/list/share"])
     expect((await fetch(`http://${b!.httpAddress}${path}`)).status).toBe(401);
