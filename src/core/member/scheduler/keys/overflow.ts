@@ -3,7 +3,8 @@
  * If key A has the offsets 0 to 19,999 and its gate lets one task pass per second, the task of key B at 20,000 is not
  * even read.
  *
- * So the keys that wait in a full partition make room, whether they wait for their limits or for a circuit breaker.
+ * So the keys that wait in a full partition make room, whether they wait for their limits, their delay (R30) or a
+ * circuit breaker.
  * Their tasks move to their backlogs in `<topic>.later`. Tasks with an order cannot move, and the order is never given
  * up. So those that were read count as tasks without a key, and no key's circuit breaker holds them.
  *
@@ -18,7 +19,7 @@ import type { PartitionState } from "../../partition/partition-state.ts";
 import { moveToSideTopic } from "../../side-topics.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { readAheadEnd, untriedInReach } from "../next-tasks.ts";
-import { repeatsLastRun } from "./delay-condition.ts";
+import { type DelayCondition, repeatsLastRun } from "./delay-condition.ts";
 import type { KeyGate } from "./key-gate.ts";
 
 /**
@@ -32,12 +33,14 @@ const DUE_MS = 10_000;
 export class Overflow {
   readonly #state: SharedState;
   readonly #partition: PartitionState;
+  readonly #delays: DelayCondition;
   #measuredAt = -Infinity;
   #committable = 0;
   #isSlow = false;
 
-  constructor(state: SharedState, partition: PartitionState) {
+  constructor(state: SharedState, partition: PartitionState, delays: DelayCondition) {
     this.#state = state;
+    this.#delays = delays;
     this.#partition = partition;
   }
 
@@ -101,7 +104,8 @@ export class Overflow {
         if (!mayMove || (taskState !== LocalTaskState.granted && !isInDoubt)) continue;
         // An operator waits for the result of a rerun. A task in doubt gets its check first, if that can come soon.
         if (partition.requeued.decisionAt(at) !== undefined) continue;
-        if (isInDoubt && (!gate.isHeldBack || gate.queueIn(partition)!.priority?.has(at) === true)) continue;
+        const waitsLong = gate.isHeldBack || this.#delays.delayedUntil(gate, partition, at) > 0;
+        if (isInDoubt && (!waitsLong || gate.queueIn(partition)!.priority?.has(at) === true)) continue;
         const outcome = isInDoubt ? JournalOutcome.postponedUnclear : JournalOutcome.postponed;
         // A backlog returns when its key has room. A task that is here only for its early check is not due yet (R23i).
         if (partition.waits.awaitsEarlyCheck(at)) {
