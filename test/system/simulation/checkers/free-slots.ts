@@ -330,6 +330,7 @@ class FreeSlots implements Observer {
     const blocksCommit = (loss: Loss): boolean =>
       loss.at === this.#working.allLostAt || this.#dueRecords.heldAt(loss).some(({ topic }) => topic === task.topic);
     if (this.#quarantined.some(blocksCommit)) return true;
+    if (this.#tasks.inDoubtInLater.values().some((id) => id !== task.id)) return true;
     return uses.length > 0 || this.#tasks.byId.values().some((other) => other.isBack && other !== task);
   }
 

@@ -82,11 +82,16 @@ export class UnfinishedTasks {
   readonly #draining = new Set<number>();
   #unknownRuns = 0;
 
+  /** The tasks whose run from `<topic>.later` is in doubt, and has no end. `byId` lacks those that an operator has touched. */
+  readonly inDoubtInLater = new Set<string>();
+
   constructor(world: World) {
     this.#world = world;
   }
 
   note(event: HistoryEvent): void {
+    if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event)
+      this.inDoubtInLater.delete(event.taskId);
     if (event.type === "produced") this.#produced(event);
     else if (event.type === "handler-start" || event.type === "check-start") this.#began(event);
     else if (event.type === "batch-join") this.#joinedAt.set(event.taskId, event.at);
@@ -209,6 +214,7 @@ export class UnfinishedTasks {
       return;
     }
     if (run.outcome === "unknown") this.#unknownRuns++;
+    if (run.outcome === "unknown" && run.hasWaited) this.inDoubtInLater.add(run.taskId);
     this.#failures.set(where, 1 + (this.#failures.get(where) ?? 0));
     if (this.#failures.get(where)! >= OUTAGE_FAILURES) this.#hadOutage.add(use.topic);
     this.#free(use);

@@ -43,6 +43,11 @@ class Zombies implements Observer {
     // Tasks of the same batch may start at the moment of the stop. A later start shows that the process goes on.
     else if (event.type === "handler-start" && event.at > (this.#stopped.get(event.pid) ?? Infinity))
       this.#continued(event.node, event.pid);
+    // So does an end. A batch has no further start.
+    else if (event.type === "handler-end" && event.outcome !== "died") {
+      const { node, pid } = this.#world.runs[event.run - 1]!;
+      if (event.at > (this.#stopped.get(pid) ?? Infinity)) this.#continued(node, pid);
+    }
   }
 
   #continued(name: string, pid: number): void {
