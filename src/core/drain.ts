@@ -11,6 +11,8 @@ export interface DrainProgress {
   readonly idleMs: number;
   /** No handler runs, the leader knows all results, and the node has left the consumer group. */
   readonly finished: boolean;
+  /** Since this node has resigned for a successor. Infinity if it has not. */
+  readonly handedOverMs: number;
   /** "activating": this node has won the election, and may not grant tasks yet. */
   readonly leading: "no" | "activating" | "active";
   /** This node is the last one, and has stored each partition's committed offset in the coordinator. */
@@ -42,7 +44,8 @@ function whyDrained(at: DrainProgress): string {
   if (at.alone && at.leading !== "active" && at.waitedMs >= heartbeatMs) return "drained; no other node is left";
   if (at.leading !== "no") return "";
   if (at.neverHadLease && at.link !== "welcomed") return "drained; it was in no cell yet";
-  const hasNoLeader = at.link === "none" && !at.leaderKnown && at.waitedMs >= 2 * leaseMs;
+  // A successor that never hears of this node withholds the slots of the cell's limits for a quarantine (R27).
+  const hasNoLeader = at.link === "none" && !at.leaderKnown && Math.min(at.waitedMs, at.handedOverMs) >= 2 * leaseMs;
   return hasNoLeader && !at.unreported ? "drained; no leader to tell" : "";
 }
 
