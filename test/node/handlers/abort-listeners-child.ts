@@ -52,14 +52,9 @@ await run("check, time-out", { check: (_, { signal }) => listen(signal) }, timeO
 await run("check, stop", { check: (_, { signal }) => listen(signal) }, abortAll);
 const waiting = batched(async (_, { signal }) => void (await listen(signal)), { size: 2 });
 await run("batch, time-out", { execute: waiting }, timeOut, [1, 2]);
-// Task 2 fills the batch. Then each task is called alone, and only the call of task 1 has a listener.
-const split = batched(
-  async (tasks, { signal }) => {
-    if (tasks[0]!.offset === 2) return;
-    if (tasks.length === 1) void listen(signal);
-    throw new NothingHappened();
-  },
-  { size: 2 },
-);
-await run("batch, failure", { execute: split }, undefined, [1, 2]);
+const refused = batched(async (_, { signal }) => {
+  void listen(signal);
+  throw new NothingHappened();
+});
+await run("batch, failure", { execute: refused });
 console.log(JSON.stringify({ untraced, blamed }));

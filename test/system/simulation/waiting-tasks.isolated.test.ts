@@ -171,8 +171,11 @@ test("of 100 bulk cancels at once, 64 stop their tasks at once and take turns, a
     const calls = Array.from({ length: 100 }, (_, key) => cancelKey(cell, key));
     cell.advance(600);
     const count = (text: string) => calls.filter((lines) => lines.at(-1)?.text.includes(text)).length;
-    expect([count("has not stored this one"), count("waiting for earlier calls")]).toEqual([36, 60]);
+    expect(count("has not stored this one")).toBe(36);
     expect(markersIn(cell).filter(({ isConfirmed }) => isConfirmed)).toHaveLength(64);
+    // A call reports twice a second, and its first line may have come just before the confirmation.
+    cell.until(() => count("waiting for earlier calls") === 60, 500);
+    expect(count("waiting for earlier calls")).toBe(60);
     expect(cell.until(() => calls.every((lines) => lines.at(-1)!.state !== "running"), 60_000)).toBe(true);
     expect(calls.filter((lines) => lines.at(-1)!.outcomes.cancelled === 3)).toHaveLength(64);
     cell.advance(5_000);
