@@ -64,6 +64,7 @@ class TopicClock {
   #attempts = 0;
   #ended = 0;
   #workedAt = -Infinity;
+  #wasPlanned = false;
   /** The highest offset that has been the partition's first overdue one, and since when. */
   #fronts = new Map<PartitionId, { readonly offset: number; readonly since: number }>();
 
@@ -91,6 +92,8 @@ class TopicClock {
     });
     const [oldest] = timed.sort((a, b) => b.standstill.forMs - a.standstill.forMs || a.readyAtMs - b.readyAtMs);
     if (oldest !== undefined && oldest.standstill.forMs > 0) this.finding = { standstill: oldest.standstill };
-    else if (waitsAsPlanned) this.finding = { waitsAsPlanned };
+    // A poll can meet a task in the moment between the end of its wait and its start.
+    else if (waitsAsPlanned || this.#wasPlanned) this.finding = { waitsAsPlanned: true };
+    this.#wasPlanned = waitsAsPlanned;
   }
 }
