@@ -81,9 +81,14 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
     const run = world.runs[number - 1]!;
     const sentAt = producedAt.get(keyOf(run.partition, run.offset)) ?? -Infinity;
-    const cancel = cancels.get(taskId)?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
+    const cancel = cancels
+      .get(taskId)
+      ?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
     if (cancel !== undefined && !zombies.has(number))
-      violated("R31", `${taskId} was answered "cancelled" at ${cancel.answeredAt}, and has an effect: ${describeRun(run)}`);
+      violated(
+        "R31",
+        `${taskId} was answered "cancelled" at ${cancel.answeredAt}, and has an effect: ${describeRun(run)}`,
+      );
   };
   return {
     onHistory(event) {
