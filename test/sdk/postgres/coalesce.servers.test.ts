@@ -79,6 +79,7 @@ test("enqueue loses no edit, and makes twenty equal payments that have ids or co
 
 test("the retry of httpTasks, whose Idempotency-Key the service knows, covers no later edit", async () => {
   const seen = new Set<string | null>();
+  const refused = new Set<string | null>();
   let version = 1;
   let indexed = 0;
   using service = Bun.serve({
@@ -87,6 +88,11 @@ test("the retry of httpTasks, whose Idempotency-Key the service knows, covers no
     async fetch({ headers }) {
       const key = headers.get("idempotency-key");
       if (seen.has(key)) return new Response();
+      // Untried tasks go first. They are refused without an effect, so that the first task's retry runs before theirs.
+      if (seen.size === 1 && !refused.has(key)) {
+        refused.add(key);
+        return new Response(null, { status: 429 });
+      }
       seen.add(key);
       indexed = version;
       if (seen.size > 1) return new Response();
@@ -102,8 +108,6 @@ test("the retry of httpTasks, whose Idempotency-Key the service knows, covers no
     onUnknown: "execute",
     effectSettleMs: 0,
     retry: { attempts: 3, delaysMs: [100] },
-    // The retry is due before the next token, and so runs before the later tasks.
-    limits: { perKey: { perSecond: 0.1 } },
   });
   await using cell = await startTestCell(tasks, OPTIONS);
   await cell.send("sync", 1, { key: "doc" });
