@@ -83,8 +83,9 @@ export class RecentRuns {
     // A tick is never in the backlog, which is dear to read.
     const search = this.#states.find(topic, ids, { wants: "progress", skipsBacklog: true, stepAside: keep });
     await endsWithin(search.then(keep), SEARCH_MS);
-    return schedules.map((schedule) => {
-      const { record, missed } = schedule;
+    const found = schedules.map(async (schedule) => {
+      const { record } = schedule;
+      const missed = await withoutStarted(schedule, statuses);
       const regular = withLastTick(schedule);
       const all = withTriggered(schedule).map((ms): ScheduleRun => {
         const id = tickId(record.name, ms);
@@ -105,7 +106,17 @@ export class RecentRuns {
       const isRecent = missed && (isAmongLast(missed.last) || Date.parse(missed.last) > record.throughMs - DAY_MS);
       return { topic, name: record.name, runs, ...(isRecent && { missed }) };
     });
+    return Promise.all(found);
   }
+}
+
+/** The cell can know the task of a made-up run before this node has read the trigger in the schedule's record. */
+async function withoutStarted({ record, times, missed }: Times, statuses: Statuses): Promise<MissedRuns | undefined> {
+  const isKnown = (ms: number): boolean => (statuses.get(tickId(record.name, ms))?.state ?? "unknown") !== "unknown";
+  const started = times.filter((ms) => noteOfTick(record, ms) === "missed" && isKnown(ms));
+  if (started.length === 0) return missed;
+  const triggeredMs = [...(record.triggeredMs ?? []), ...started];
+  return findMissedRuns({ ...record, triggeredMs }, new Cron(record.cron, record.timeZone));
 }
 
 /** Returns null for a cron text that only a later release can read. */

@@ -10,13 +10,17 @@ const day = (number: number, hour = 3): number => Date.UTC(2027, 0, number, hour
 const NIGHTLY = { topic: "payouts", name: "nightly", cron: "0 3 * * *", timeZone: "UTC", content: "", node: "a" };
 
 /** `known` has the states of the ids that the cell knows, by their day. */
-async function runsOf(fields: Partial<ScheduleRecord>, known: Record<number, PolledStatus["state"]>): Promise<string> {
+async function find(fields: Partial<ScheduleRecord>, known: Record<number, PolledStatus["state"]>) {
   const records = [{ ...NIGHTLY, throughMs: day(9), lastMs: day(9), ...fields }];
   const statusOf = (id: string): PolledStatus => ({ state: known[+id.slice(16, 18)] ?? "unknown", progress: null });
   const node = { now: () => 0, parts: { schedules: { records } } };
   const states = { find: async (_: string, ids: string[]) => new Map(ids.map((id) => [id, statusOf(id)])) };
   const search = new RecentRuns(node as never, states as never);
-  const [found] = await search.find();
+  return (await search.find())[0];
+}
+
+async function runsOf(...given: Parameters<typeof find>): Promise<string> {
+  const found = await find(...given);
   return found?.runs.map(({ at, state }) => `${at.slice(8, 13)} ${state}`).join(", ") ?? "none";
 }
 
@@ -69,4 +73,11 @@ test("a made-up run that has died stays in view, however old its time is", async
 
 test("a cron text that this release cannot read has no runs", async () => {
   expect(await runsOf({ cron: "every night" }, {})).toBe("none");
+});
+
+test("a missed run whose task the cell knows is made up, although the record lacks its trigger", async () => {
+  const fields = { sinceMs: day(5, 12), missedMs: [day(7), day(8)] };
+  expect((await find(fields, {}))!.missed).toMatchObject({ count: 2, last: "2027-01-08T03:00:00Z" });
+  expect((await find(fields, { 8: "executed" }))!.missed).toMatchObject({ count: 1, last: "2027-01-07T03:00:00Z" });
+  expect((await find(fields, { 7: "running", 8: "executed" }))!.missed).toBeUndefined();
 });
