@@ -4,8 +4,8 @@
  * needs `redis-server` 7 or later, and `node`.
  *
  * Each contestant has three workers with 100 slots each, and its client in this process. They run alone, and serve
- * several rows. Most rows warm up before their first round. A figure is the median of the rounds; for single calls, it is
- * that of their medians, with that of their 90th percentiles in brackets. A row fails if an answer is wrong, if a task
+ * several rows. The broker warms up first, and most rows do before their first round. A figure is the median of the
+ * rounds; for single calls, it is that of their medians, with that of their 90th percentiles in brackets. A row fails if an answer is wrong, if a task
  * does not run, if two of one key overlap, or if Vouch runs one twice.
  *
  * Vouch has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
@@ -36,6 +36,7 @@ import { Meter, now } from "../harness/meter.ts";
 import { chosen, coordinatorOf, UsageError, wholeNumber } from "../harness/options.ts";
 import { machineText, numberText, say, writeReport } from "../harness/report.ts";
 import { openStage, sourcesOf, withoutDelays } from "../harness/stage.ts";
+import { warmBroker } from "../harness/warm-broker.ts";
 import type { Contestant } from "./driver.ts";
 import { PEERS } from "./peers.ts";
 import type { Row } from "./row.ts";
@@ -88,6 +89,7 @@ await using servers = new AsyncDisposableStack();
 const delayMs = distanceMs === 0 ? DISTANT_MS : distanceMs;
 const delays = { kafka: delayMs, redis: delayMs, postgres: delayMs, peers: 0 };
 const distantStage = servers.use(await openStage(values.profile, 0, delays));
+await warmBroker(distantStage);
 let postgresUrl: string | undefined;
 let starts = 0;
 
