@@ -35,11 +35,24 @@ test("R31: a failed task is adopted after 2 s, and each adoption says how long i
 
 test("R31: beside a node of the last release, a failed task stays with its holder for the whole time", () => {
   const { leader, ask } = afterFailure();
-  leader.step({ type: "members", members: [SELF, "m/1"], hasOlderNode: true });
+  leader.step({ type: "members", members: [SELF, "m/1"], olderNodes: ["m/1"] });
   leader.pass(29_000);
   expect([ask(THREW), leader.entry(0)!.holder]).toEqual([["wait", 0], "m/1"]);
   leader.pass(1_000);
   expect(ask(THREW)).toEqual(["adopted", 0]);
+});
+
+test("R31: a node of the last release joins only when the tasks that were taken back have settled", () => {
+  const { leader, ask } = afterFailure();
+  leader.pass(2_000);
+  expect(ask(THREW)).toEqual(["adopted", 28]);
+  leader.step({ type: "members", members: [SELF, "m/1", "new/1", "old/1"], olderNodes: ["old/1"] });
+  for (const name of ["new/1", "old/1"]) leader.attach(name);
+  const lastSet = () => leader.all("write-in-sync").at(-1)!.incarnations;
+  leader.pass(27_000);
+  expect(lastSet()).toEqual([SELF, "m/1", "new/1"]);
+  leader.pass(2_000);
+  expect(lastSet()).toEqual([SELF, "m/1", "new/1", "old/1"]);
 });
 
 test("R31: an aborted task frees its node after 2 s, and is parked only when its effect has settled", () => {

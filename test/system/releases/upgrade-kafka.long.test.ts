@@ -29,9 +29,9 @@ async function openCell(
   return cell;
 }
 
-/** Starts three nodes. Returns a function that replaces one of them, and waits until its successor is ready. */
-async function startThree(cell: PaymentCell, setting: NodeSetting) {
-  const nodes = new Map<string, ChildProcess>(NODE_IDS.map((id) => [id, cell.start(id, setting)]));
+/** Starts the nodes. Returns a function that replaces one of them, and waits until its successor is ready. */
+async function startNodes(cell: PaymentCell, setting: NodeSetting, ids = NODE_IDS) {
+  const nodes = new Map<string, ChildProcess>(ids.map((id) => [id, cell.start(id, setting)]));
   for (const node of nodes.values()) await cell.waitFor("the old cell", () => cell.isReady(node));
   return async (id: string, signal: "SIGTERM" | "SIGKILL", next: NodeSetting): Promise<void> => {
     nodes.get(id)!.kill(signal);
@@ -84,7 +84,7 @@ test.concurrent.each(COORDINATORS)(
     // Each release gets a bank that books within its own default of `effectSettleMs`.
     const old = { module, options, variables: { LATE_MS: "1000" }, root: await cell.checkOut(LAST_RELEASE) };
     const today = { module, options, variables: { LATE_MS: "25000" } };
-    const replace = await startThree(cell, old);
+    const replace = await startNodes(cell, old);
     await cell.command(["pause", `${cell.name}-paused`, "--why", "an upgrade"], old.root);
     await cell.send(PAUSED, `${cell.name}-paused`);
     const stopSending = sendSteadily(cell);
@@ -129,6 +129,26 @@ test.concurrent.each(COORDINATORS)(
   },
 );
 
+test.concurrent.each(COORDINATORS.flatMap((coordinator) => [2, 3].map((size) => [coordinator, size] as const)))(
+  "on %s, a quick rollback of %d nodes right after a 504 does not repeat the late payment",
+  async (coordinator, size) => {
+    const ids = NODE_IDS.slice(0, size);
+    await using cell = await openCell(`quick${size}`, coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
+    const today = { module: join(import.meta.dir, "unsteady-payments.ts"), options, variables: { LATE_MS: "28000" } };
+    const old = { ...today, root: await cell.checkOut(LAST_RELEASE) };
+    const replace = await startNodes(cell, today, ids);
+    const late = Array.from({ length: 12 }, (_, number) => ({ name: `late-${number}`, key: `key${number}` }));
+    await cell.send(late, `${cell.name}-in-order`);
+    await cell.waitFor("a payment", () => namesOf(cell.paid()).some((name) => name.startsWith("late")));
+    // By now the leader has taken the failed tasks back from their nodes.
+    await Bun.sleep(3_000);
+    for (const id of ids) await replace(id, "SIGTERM", old);
+    await cell.waitForPayments(late);
+    await cell.settled([], `${cell.name}-in-order`);
+    expectPaidOnce(cell, namesOf(late));
+  },
+);
+
 test.concurrent.each(COORDINATORS)(
   "on %s, the tasks that the automatic retries of 0.10.0 have left waiting, in place and in .later, run once",
   async (coordinator) => {
@@ -136,7 +156,7 @@ test.concurrent.each(COORDINATORS)(
     await using cell = await openCell("automatic", coordinator, suffixes);
     const today = { module: join(import.meta.dir, "waiting-payments.ts"), options };
     const old = { ...today, variables: { AUTOMATIC_RETRIES: "true" }, root: await cell.checkOut("9b92cfe8") };
-    const replace = await startThree(cell, old);
+    const replace = await startNodes(cell, old);
     const names: string[] = [];
     for (const suffix of ["", ...suffixes]) {
       const failures = suffix === "-unchecked" ? ["outage"] : ["bug", "outage"];

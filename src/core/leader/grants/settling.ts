@@ -16,6 +16,9 @@
  * Nothing here is replicated. If the former leader may have left such a task in a topic, then each task in doubt of that
  * topic counts as settling, for at most `effectSettleMs` after this leader's activation.
  *
+ * A leader of the last release knows none of this, and would believe the check at once. So a node of that release stays
+ * out of the in-sync set until all has settled. Meanwhile it is not ready, which holds up a rolling rollback.
+ *
  * Invariant: while an effect may arrive, each adoption of its task says for how long, and no verdict ends the task,
  * unless it was executed.
  */
@@ -32,7 +35,7 @@ import { isFinalPhase } from "../../replica/partition-table.ts";
 import type { SharedState } from "../shared-state.ts";
 import type { Grants } from "./grants.ts";
 
-type Needs = Pick<SharedState, "ctx" | "replica" | "activatedAt" | "hasOnlyCurrentNodes"> & { readonly grants: Grants };
+type Needs = Pick<SharedState, "ctx" | "replica" | "hasOnlyCurrentNodes"> & { readonly grants: Grants };
 
 /** A record of a task. `original`: the record with which the task began, if this one was made from it. */
 interface AskedRecord extends RecordPosition {
@@ -48,16 +51,20 @@ export class Settling {
   readonly #leader: Needs;
   /** When the last run of a task has settled: by the hash of its id, or by its position if it has no id of its own. */
   readonly #settlesAt = new Map<string, number>();
+  /** The latest of these times. */
+  #lastSettlesAt = -Infinity;
   #tidyAt = 0;
   /** The topics that had entries in doubt when this leader became active. */
   readonly #inherited = new Set<number>();
+  #inheritedAt = -Infinity;
 
   constructor(leader: Needs) {
     this.#leader = leader;
   }
 
-  /** Call this when the leader becomes active. */
+  /** Call this when the leader has merged the tables, and again when it becomes active. */
   inherit(): void {
+    this.#inheritedAt = this.#leader.ctx.now;
     for (const [partitionId, table] of this.#leader.replica.table.partitions)
       for (let offset = table.watermark; offset < table.top; offset++) {
         if (!table.has(offset)) continue;
@@ -83,7 +90,14 @@ export class Settling {
     const { hashHi: hi, hashLo: lo } = table.read(offset)!;
     const key = table.hasId(offset) ? idKey(partitionId, { hi, lo }) : positionKey(partitionId, offset);
     this.#settlesAt.set(key, endedAt + topic.effectSettleMs);
+    this.#lastSettlesAt = Math.max(this.#lastSettlesAt, endedAt + topic.effectSettleMs);
     return true;
+  }
+
+  /** Whether the effect of some task may still arrive although its holder no longer waits for that. */
+  get isPending(): boolean {
+    const { now, topics } = this.#leader.ctx;
+    return now < this.#lastSettlesAt || topics.some((_, number) => now < this.#inheritedUntil(number));
   }
 
   /** For a task in doubt: how long an effect may still arrive. 0 if none can. */
@@ -93,7 +107,7 @@ export class Settling {
     const settlesAt = Math.max(
       this.#settlesAt.get(idKey(partitionId, hash)) ?? -Infinity,
       this.#settlesAt.get(positionKey(first.partitionId, first.offset)) ?? -Infinity,
-      this.#inheritedUntil(partitionId),
+      this.#inheritedUntil(topicIndexOf(partitionId)),
     );
     return Math.max(0, Math.ceil(settlesAt - ctx.now));
   }
@@ -102,13 +116,12 @@ export class Settling {
    * A task that the former leader has taken back still had its entry at the activation, or else it has moved, and the
    * journal has a row about that.
    */
-  #inheritedUntil(partitionId: PartitionId): number {
-    const { ctx, replica, activatedAt } = this.#leader;
-    const topic = ctx.topic(partitionId);
+  #inheritedUntil(number: number): number {
+    const { ctx, replica } = this.#leader;
+    const topic = ctx.topics[number]!;
     if (!settlesAfterHold(topic)) return -Infinity;
-    const number = topicIndexOf(partitionId);
-    const lastAt = this.#inherited.has(number) ? activatedAt : replica.movesInDoubt.lastAt(number);
-    return Math.min(activatedAt, lastAt) + topic.effectSettleMs;
+    const lastAt = this.#inherited.has(number) ? this.#inheritedAt : replica.movesInDoubt.lastAt(number);
+    return Math.min(this.#inheritedAt, lastAt) + topic.effectSettleMs;
   }
 
   #hasRoom(): boolean {

@@ -49,8 +49,21 @@ function joins(leader: LeaderState, peer: Peer): boolean {
     peer.standing === "synced" &&
     !peer.runsNothing &&
     peer.applied >= leader.replication.released &&
-    !isLate(leader, peer)
+    !isLate(leader, peer) &&
+    !waitsForLateEffects(leader, peer)
   );
+}
+
+/** Whether the node must stay out of the set, because as the next leader it would believe a check too soon (R31). */
+export function waitsForLateEffects(leader: LeaderState, peer: Peer): boolean {
+  const { incarnation, connection } = peer;
+  if (connection === SELF || !leader.mayBeOlder(incarnation)) return false;
+  const { members, last } = leader.inSync;
+  if (members.includes(incarnation) || last.includes(incarnation) || !leader.settling.isPending) return false;
+  if (!peer.wasHeldOut)
+    leader.ctx.log("info", `${incarnation} may run an older release, so it joins when no late effect can arrive`);
+  peer.markHeldOut();
+  return true;
 }
 
 /** `stallAllowanceMs` is extra time after a stall of the leader's own event loop, in which it read no messages. */
