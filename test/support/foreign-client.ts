@@ -4,6 +4,7 @@ import { connect } from "node:net";
 import { CellPaths } from "../../src/backends/coordinator/zookeeper/connect-string.ts";
 import { valueOf, withClient } from "../backends/conformance/zookeeper-client.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
+import { waitUntil } from "./servers/processes.ts";
 
 const OFFSET_COMMIT = { key: 8, version: 2 };
 const LEAVE_GROUP = { key: 13, version: 2 };
@@ -122,9 +123,11 @@ export async function deleteRecordsBelow(
   await admin.deleteTopicRecords({ topic, partitions: [{ partition, offset: String(offset) }] });
 }
 
+/** The controller confirms a deletion before the broker has applied it, so this waits for the broker. */
 export async function deleteTopic({ servers, topic }: Pick<Cell, "servers" | "topic">): Promise<void> {
   await using admin = await adminOf(servers);
   await admin.deleteTopics({ topics: [topic] });
+  await waitUntil(`the end of ${topic}`, async () => !(await admin.listTopics()).includes(topic), KNOWN_WITHIN_MS);
 }
 
 export async function createTopicAgain({ servers, topic, partitions }: Cell): Promise<void> {
@@ -137,11 +140,8 @@ export async function createTopicAgain({ servers, topic, partitions }: Cell): Pr
  */
 export async function createTopics(admin: Admin, topics: ITopicConfig[]): Promise<void> {
   await admin.createTopics({ topics, waitForLeaders: false });
-  for (const giveUpAt = performance.now() + KNOWN_WITHIN_MS; ; await Bun.sleep(50)) {
-    const known = await admin.listTopics();
-    if (topics.every(({ topic }) => known.includes(topic))) return;
-    if (performance.now() > giveUpAt) throw new Error(`the new topics are not known after ${KNOWN_WITHIN_MS} ms`);
-  }
+  const areKnown = (known: string[]): boolean => topics.every(({ topic }) => known.includes(topic));
+  await waitUntil("the new topics", () => admin.listTopics().then(areKnown), KNOWN_WITHIN_MS);
 }
 
 /** `count` is the new total. */

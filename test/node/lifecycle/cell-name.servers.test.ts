@@ -101,7 +101,6 @@ test("a cell that has run as vouch needs no name, for its journal or for its com
   expect(violationsIn(refused.err)).toEqual(containing("--attempts-max"));
 
   await deleteTopic({ servers, topic: "vouch.journal" });
-  await waitUntil("the journal's end", async () => (await admin.describeTopic("vouch.journal")) === null);
   expect((await runHere(DOCTOR)).out).toContain("the cell has run as vouch, and keeps that name");
 });
 

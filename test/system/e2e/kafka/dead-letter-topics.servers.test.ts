@@ -3,7 +3,7 @@
  * done that, the commit follows without a restart.
  */
 import { expect, test } from "bun:test";
-import { adminOf, configure, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, configure, createTopics, deleteTopic } from "../../../support/foreign-client.ts";
 import { LiveCell } from "../harness/cell.ts";
 
 async function trouble(cell: LiveCell, partition: number): Promise<string> {
@@ -25,7 +25,7 @@ test("R23a: .dead refuses a record and .parked is gone: the commits wait until a
   const dead = `${cell.topic}.dead`;
   const parked = `${cell.topic}.parked`;
   await configure(cell.servers, dead, { "max.message.bytes": 60 });
-  await admin.deleteTopics({ topics: [parked] });
+  await deleteTopic({ servers: cell.servers, topic: parked });
   const above = [0, 1, 2, 3].map((partition) => ({ partition, id: `above-${partition}` }));
   await cell.produce([
     { partition: 0, id: "fails", work: { handler: "throws-string" } },

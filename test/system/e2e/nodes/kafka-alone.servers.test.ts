@@ -102,9 +102,6 @@ test("the cell's topic is deleted under a running node: the commands and the nod
     await cell.waitFor("the group", () => node.status()!.groupJoined);
     const topic = `${cell.name}.cell`;
     await deleteTopic({ servers: cell.servers, topic });
-    // The controller confirms a deletion before the broker has applied it.
-    await using admin = await adminOf(cell.servers);
-    await cell.waitFor("the deletion", async () => !(await admin.listTopics()).includes(topic));
 
     for (const argv of [["status"], ["failed"], ["pause", cell.topic, "--why", "repairs"]])
       expect(await vouch(cell, ...argv)).toMatchObject({
@@ -166,12 +163,11 @@ test("after all nodes were killed, status says so, and a pause is confirmed [lon
 
 test("a cell whose topic is deleted is restored as docs/operate/data-loss.md says [long]", async () => {
   await withCell({ options: KAFKA_ALONE, nodes: 2 }, async (cell) => {
-    await using admin = await adminOf(cell.servers);
     const topic = `${cell.name}.cell`;
     await cell.load(100);
     await cell.settled();
     const { epoch } = (await cell.cores()).get((await cell.leader()).name)!;
-    await admin.deleteTopics({ topics: [topic] });
+    await deleteTopic({ servers: cell.servers, topic });
     await cell.load(100);
     await cell.waitFor("the leases to end", async () =>
       (await cell.statuses()).every(({ core }) => core.leaseRemainingMs <= 0),
