@@ -227,7 +227,7 @@ function interruptedTasks(cell: Simulation): Set<string> {
   return tasks;
 }
 
-// Without a data folder, each death of the leader stops the cell for 8 s. Decision 020 says why the tasks that a crash
+// Without a data folder, each death of the leader stops the cell for 8 s. R23g says why the tasks that a crash
 // had only reserved need longer there: about 480 s. The others need 185 to 220 s, depending on the seed.
 test.each([
   ["reserved", 240, "without", crashedTasks],

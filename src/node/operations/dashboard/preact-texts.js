@@ -1,6 +1,6 @@
 /**
  * Preact's modules, as text. The package has an alias, because Bun's bundler cannot take one file both as text and as
- * code, and the application may import Preact too (decision 041). This is JavaScript, because TypeScript would load
+ * code, and the application may import Preact too. This is JavaScript, because TypeScript would load
  * Preact's types, and with them those of the DOM.
  */
 import core from "vouch-preact" with { type: "text" };

@@ -19,7 +19,7 @@ const LOSES_COMMITS: ReadonlySet<FaultKind> = new Set<FaultKind>([
 
 /**
  * Runs that a kill has cut off: Kafka had stored the commit that counts the run, and its answer had not reached the
- * process. A task that kills at once leaves the same commit behind, so no survivor can tell the two apart (decision 020).
+ * process. A task that kills at once leaves the same commit behind, so no survivor can tell the two apart (R23g).
  */
 class CutOffRuns {
   readonly #world: World;

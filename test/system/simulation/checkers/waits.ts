@@ -21,7 +21,7 @@ const START_MS = 2_500;
 const LATER_MS = 2_000;
 /** Nodes read the pauses every second. */
 const RESUME_MS = 1_100;
-/** docs/internals/rules/timings.md: after refusals, a batch may take this long to fill. */
+/** src/tasks/batches/batched.ts: after refusals, a batch may take this long to fill. */
 const REGROUP_MS_MAX = 2_000;
 
 interface Waiting {
