@@ -154,7 +154,7 @@ groups:
         annotations:
           summary: "A {{ $labels.kind }} task of {{ $labels.topic }} in the cell {{ $labels.cell }} has waited for a person for {{ $value | humanizeDuration }}."
           action: "`vouch failed {{ $labels.topic }}` shows the errors. Then run the tasks again, or close them."
-          docs: "docs/operate/dead-letters.md#run-a-task-again"
+          docs: "docs/operate/actions.md#run-a-task-again"
 
       - alert: VouchTopicPaused
         expr: |
@@ -168,4 +168,4 @@ groups:
         annotations:
           summary: "{{ $labels.topic }} in the cell {{ $labels.cell }} has been paused for 12 hours or more."
           action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
-          docs: "docs/operate/pausing.md#during-a-pause"
+          docs: "docs/operate/actions.md#during-a-pause"

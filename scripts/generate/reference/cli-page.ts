@@ -10,8 +10,8 @@ import { askOptions } from "../../../src/cli/operate/cell-client.ts";
 import { runOptions } from "../../../src/cli/task-source.ts";
 import type { ActionOutcome } from "../../../src/admin/api/actions.ts";
 import type { DisplayOutcome } from "../../../src/admin/api/task-end.ts";
-import { codeCell, markdownTable } from "./markdown-table.ts";
-import { commandOptionTable } from "./option-rows.ts";
+import { codeCell, markdownList, markdownTable } from "./markdown-table.ts";
+import { commandOptionList } from "./option-rows.ts";
 
 const COMMANDS = await loadCommands();
 
@@ -59,24 +59,11 @@ const ACTION_OUTCOMES: Readonly<Record<ActionOutcome, string>> = {
   refused: "the action does not apply to this task; the text says which one does",
 };
 
-const WHOM = [
-  ["`--node`", "that node"],
-  ["else `--coordinator kafka`, `--zookeeper` or `--data-dir`", "the nodes that the coordinator lists"],
-  [
-    "none of these, or `--http-listen` as a flag",
-    "the node on this machine, at `--http-listen`. It answers for the whole cell. If a flag also names a coordinator, actions use the coordinator",
-  ],
-];
-
-const DEV_EVENTS = [
-  ["you save", "running handlers end first; then a new process loads the code, and listens on the same port"],
-  ["a module does not load", "the error shows, and no node runs until the next save. Stored tasks wait"],
-  [
-    "a handler ends the process",
-    "the next save starts a node. Tasks wait until 18 s after the crash, and those that were running are in doubt",
-  ],
-  ["you press Ctrl-C", "running handlers end first. A second Ctrl-C stops at once, and leaves their tasks in doubt"],
-];
+/** Flags that several commands take as a whole. The page lists each group once. */
+const FLAG_GROUPS = [
+  { heading: "Kafka flags", keys: /^kafka(Brokers|Tls|Ca|Cert|Key|Sasl|Oauth)/ },
+  { heading: "ZooKeeper flags", keys: /^zookeeper/ },
+].map(({ heading, keys }) => ({ heading, entries: Object.entries(runOptions).filter(([key]) => keys.test(key)) }));
 
 const RESULT_FIELDS: readonly (readonly [name: string, meaning: string])[] = [
   ["state", "`done`, or `failed` if the action ended early"],
@@ -88,17 +75,16 @@ const RESULT_FIELDS: readonly (readonly [name: string, meaning: string])[] = [
 ];
 
 const ACTION_FIELDS = [
-  ["`rerun`", "`ids`, or `all: true`", "`error`, `group`, `asOf`, `didNotHappen`, `rate`"],
-  ["`replay`", "`ids`, or `since` and `until`: times with a zone", "`didNotHappen`, `again`, `rate`"],
-  ["`close`", "`ids`, or `all: true`; `happened`", "`error`, `group`, `asOf`"],
-  ["`cancel`", "`ids`", "`force`, `closeDead`, `whys` (a `why` for each id)"],
-  ["`cancel-waiting`", "", "`key`, `delayed`, `reruns` (`also` or `only`)"],
-  ["`reschedule`", "`ids`; `runAt`: a time with a zone, or `now`, or a list with one for each id", ""],
-  ["`abort`", "`id`", ""],
-  ["`trigger`", "`schedule`", "`at`: a past time of the schedule, with a zone"],
-  ["`pause`", "`why`", ""],
-  ["`resume`", "", ""],
-  ["`limit`", "`perSecond`, `concurrency` or both; or `clear: true`", ""],
+  ["`rerun`", "`ids`, or `all: true`. Optional: `error`, `group`, `asOf`, `didNotHappen`, `rate`"],
+  ["`replay`", "`ids`, or `since` and `until`. Optional: `didNotHappen`, `again`, `rate`"],
+  ["`close`", "`happened`, and `ids` or `all: true`. Optional: `error`, `group`, `asOf`"],
+  ["`cancel`", "`ids`. Optional: `force`, `closeDead`, `whys` (a `why` for each id)"],
+  ["`cancel-waiting`", "optionally `key`, `delayed`, `reruns` (`also` or `only`)"],
+  ["`reschedule`", "`ids`, and `runAt`: a time, `now`, or a list with one for each id"],
+  ["`abort`", "`id`"],
+  ["`trigger`", "`schedule`. Optional: `at`, a past time of the schedule"],
+  ["`pause`, `resume`", "a pause needs `why`"],
+  ["`limit`", "`perSecond`, `concurrency` or both; or `clear: true`"],
 ];
 
 const ROUTES: readonly (readonly [path: string, answer: string])[] = [
@@ -141,7 +127,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/tasks/search", "POST: [finds tasks by key](http-api.md#post-taskssearch)"],
   [
     "/tasks/results",
-    "POST `{ topic, ids, withError? }`: `results` has, for each id, [how it ended](../tasks/status.md#waiting-for-a-task) or `null`; with `?knownEnds`, the results that a wait returns at its timeout come in the field `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000) the response stays open until all ids have ended or that time is over, and has a line of JSON whenever ids end or change: its `indexes` say which. A [full node](limits.md) answers at once, without `indexes`",
+    "POST `{ topic, ids, withError? }`: `results` has [each id's end](../tasks/status.md#waiting-for-a-task) or `null`. `?knownEnds` puts what a wait returns at its timeout into `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000), a line of JSON comes whenever the ids in its `indexes` end or change. A full node answers at once, without `indexes`",
   ],
   [
     "/tasks/status",
@@ -156,13 +142,13 @@ function commandSection({ name, summary, positionals, options }: Command): strin
   if (options === runOptions) return `${head}\n\nIts options are in [configuration](configuration.md).`;
   if (Object.keys(runOptions).every((key) => key in options)) {
     const own = Object.fromEntries(Object.entries(options).filter(([key]) => !(key in runOptions)));
-    return `${head}\n\n${commandOptionTable(own)}\n\nIt also takes all [options of \`run\`](configuration.md).`;
+    return `${head}\n\n${commandOptionList(own)}\n\nIt also takes all [options of \`run\`](configuration.md).`;
   }
-  if ((options as OptionTable)["node"] !== askOptions.node) return `${head}\n\n${tableAndFlags(options)}`;
+  if ((options as OptionTable)["node"] !== askOptions.node) return `${head}\n\n${listAndFlags(options)}`;
   const own = Object.entries(options).filter(([key, entry]) => (askOptions as OptionTable)[key] !== entry);
   // An option of several commands is explained at the first of them.
   const homes = Map.groupBy(own, ([key, entry]) => COMMANDS.find((command) => command.options[key] === entry)!.name);
-  const table = homes.has(name) ? `${commandOptionTable(Object.fromEntries(homes.get(name)!))}\n\n` : "";
+  const table = homes.has(name) ? `${commandOptionList(Object.fromEntries(homes.get(name)!))}\n\n` : "";
   homes.delete(name);
   const borrowed = [...homes].map(([home, entries]) => `${flagList(entries)} of [\`${home}\`](#${home}), and `);
   return `${head}\n\n${table}Plus ${borrowed.join("")}[the shared options](#whom-a-command-asks).`;
@@ -172,12 +158,15 @@ function flagList(entries: readonly (readonly [string, OptionTable[string]])[]):
   return entries.map(([key, entry]) => codeCell(`--${flagName(key, entry)}`)).join(", ");
 }
 
-function tableAndFlags(options: OptionTable): string {
+function listAndFlags(options: OptionTable): string {
   const entries = Object.entries(options);
   const shared = entries.filter(([key, entry]) => (runOptions as OptionTable)[key] === entry);
   const own = Object.fromEntries(entries.filter((entry) => !shared.includes(entry)));
-  const flags = flagList(shared);
-  return `${commandOptionTable(own)}${flags === "" ? "" : `\n\nIt also takes these options of a node: ${flags}.`}`;
+  const groups = FLAG_GROUPS.filter((group) => group.entries.every(([key]) => key in options));
+  const single = shared.filter(([key]) => !groups.some((group) => group.entries.some(([each]) => each === key)));
+  const links = groups.map(({ heading }) => `[the ${heading}](#${heading.toLowerCase().replace(" ", "-")})`);
+  const flags = [flagList(single), ...links].filter((text) => text !== "").join(", and ");
+  return `${commandOptionList(own)}${flags === "" ? "" : `\n\nIt also takes a node's ${flags}.`}`;
 }
 
 const named = ([name, meaning]: readonly [string, string]): string[] => [codeCell(name), meaning];
@@ -191,10 +180,8 @@ export function cliText(): string {
 
 _Generated by \`npm run generate\`; do not edit._
 
-\`vouch --version\` prints the version, and each command's \`--help\` has two examples.
-All commands read flags, variables, \`--env-file FILE\` and \`--config FILE\` [as a node does](configuration.md). Each ignores the variables of the others.
-
-An option with a variable also has a key in the configuration file: \`idPrefix\` for \`--id-prefix\`. An option without a default is off. Arguments that begin with a dash go last, after \`--\`.
+\`vouch --version\` prints the version, and each command's \`--help\` has examples. All commands read flags, variables, \`--env-file FILE\` and \`--config FILE\` [as a node does](configuration.md).
+Only the options that have a variable have a key. Arguments that begin with a dash go last, after \`--\`.
 
 [A time](configuration.md#values) is \`now\`, a span such as \`15m\`, or a date. A period includes both of its ends.
 
@@ -204,11 +191,9 @@ ${COMMANDS.map(commandSection).join("\n\n")}
 
 ## While you develop
 
-\`vouch dev\` writes a line for each step of a task to standard error.
-
-${markdownTable(["when", "what happens"], DEV_EVENTS)}
-
-It watches your modules and their imports, except installed packages and computed paths. After you change \`.env\`, restart it.
+\`vouch dev\` watches your modules and their imports, except installed packages, computed paths and \`.env\`. When you save or press Ctrl-C, running
+handlers end first. A second Ctrl-C leaves their tasks in doubt. If a module does not load, or a handler ends the process, no node runs until the next
+save. After such a crash, tasks wait for 18 s.
 
 While it runs, \`produce\` and the commands that ask a cell use its node if you call them in the same folder. They ignore variables such as \`KAFKA_BROKERS\`. Use a flag to
 reach another cell. \`produce\` also writes to \`.vouch\` while no node runs, unless you name another log.
@@ -221,42 +206,41 @@ reach another cell. \`produce\` also writes to \`.vouch\` while no node runs, un
 
 ## Whom a command asks
 
-${markdownTable(["given", "the command asks"], WHOM)}
+A command asks \`--node\`, or else the nodes that a named coordinator lists (\`--coordinator kafka\`, \`--zookeeper\` or \`--data-dir\`). Otherwise it asks the
+node at \`--http-listen\`, which answers for the whole cell. As a flag, \`--http-listen\` wins over a coordinator, except for an action whose flags name both.
 
-${tableAndFlags(askOptions)}
+${listAndFlags(askOptions)}
 
-A command waits 4 s longer if the node must first collect the answer. A node with [a token](../operate/tls-and-sasl.md#the-admin-token) needs
-\`--admin-token-file\` or \`--read-token-file\`.
+A command waits 4 s longer if the node must first collect the answer.
+
+${FLAG_GROUPS.map(({ heading, entries }) => `### ${heading}\n\n${flagList(entries)}.`).join("\n\n")}
 
 ## Actions
 
-The commands from \`rerun\` to \`limit\` are actions. They print progress on standard error.
-[Security](../operate/security.md#who-may-act) says who may use them.
-
-Ctrl-C, SIGTERM and SIGHUP stop an action. Stored decisions still take effect, and so does a stored \`cancel --waiting\`.
+The commands from \`rerun\` to \`limit\` are actions. They print progress on standard error. Ctrl-C, SIGTERM and SIGHUP stop one. Stored decisions still take effect, and so does a stored \`cancel --waiting\`.
 
 It is safe to repeat an action: tasks that it has already handled are \`not-open\` or \`stale\`, unless they have failed again.
 But each \`trigger\` without \`--at\` makes a new run, each \`cancel --waiting\` also cancels newer tasks, and \`rerun\` also runs tasks whose rerun you have cancelled.
 
 The exit code is 4 if any chosen task lacks the outcome that the action asks for: one of the first seven, or \`pending\` in a dry run.
 
-${markdownTable(["outcome", "meaning"], Object.entries(ACTION_OUTCOMES).map(named))}
+${markdownList(Object.entries(ACTION_OUTCOMES).map(named))}
 
 With \`--json\`, the result is one object:
 
-${markdownTable(["field", "meaning"], RESULT_FIELDS.map(named))}
+${markdownList(RESULT_FIELDS.map(named))}
 
 ## Outcomes
 
 \`task\` and \`history\` say how a task ended in these words:
 
-${markdownTable(["outcome", "meaning"], Object.entries(OUTCOMES).map(named))}
+${markdownList(Object.entries(OUTCOMES).map(named))}
 
 ## Exit codes
 
 ${markdownTable(["code", "meaning"], codes)}
 
-A process that [the watchdog kills](../tasks/timeouts.md#hanging-handlers) ends by SIGKILL, which shells and containers report as 137.
+A killed process ends with [137](../operate/troubleshooting.md#exit-code-137-without-a-message).
 `;
 }
 
@@ -277,12 +261,8 @@ ${markdownTable(["route", "answer"], ROUTES.map(named))}
 To get the next page, pass the last page's \`next\` as \`from\`. In \`/history\`, \`next\` contains both \`from\` and \`skip\`. A page can be
 empty and still have a \`next\`. \`searched\` says how far the search has come, and \`troubles\` says why tasks may be missing.
 
-\`/overview\` leaves out retired topics. Among the fields of \`/status\` are:
-
-- \`missingTopics\`: the task topics that do not exist. The node stays ready.
-- \`cellSlots\` of a topic: its limit on concurrency in the whole cell, if it has one.
-- \`core.suspicions\`: which nodes this node has suspected in the last ten minutes, and whether its previous process is proven dead.
-- \`ceiling\` of a partition: the end of its reserved offsets, which can lie beyond the end of the log.
+\`/overview\` leaves out retired topics. \`/status\` has \`missingTopics\` (the node stays ready), a topic's \`cellSlots\` (its limit in the cell), the last ten
+minutes' \`core.suspicions\`, and a partition's \`ceiling\` (the end of its reserved offsets, which can lie beyond the log's).
 
 A task in \`/list\` has \`topic\`, \`id\`, \`text\`, \`at\` and \`attempts\`, and can have \`outcome\`, \`key\` and \`canReschedule\`.
 
@@ -295,8 +275,7 @@ In \`/history\` and in a task's details, a finished task can have these fields:
 - \`reranAfterUnknown\`: \`onUnknown: "execute"\` ran the task, although an earlier run may have had its effect.
 - \`by\` and \`why\`: an operator's name and reason for a decision. An abort has \`abortedBy\` and \`abortedWhy\`.
 - \`replay\`: \`of\`, the id of the replayed task, and \`effectId\`, the id in its reference.
-- \`takenBack\`: who has cancelled a rerun, as \`{ by, why }\`.
-- \`stopped\`: who has cancelled a task that still ended dead or parked, as \`{ by, why }\`.
+- \`takenBack\`, \`stopped\`: \`{ by, why }\` of the cancel of a rerun, or of a task that still ended dead or parked.
 - \`trigger\`: who has triggered a scheduled run, as \`{ by, why, at }\`. A task's details list these in \`triggers\`.
 
 ## GET /task/story
@@ -307,13 +286,12 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
   A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's result is its answer, \`none\` or \`invalid\`.
 - \`open[].attemptsMax\`: how many attempts the task gets in all.
-- \`sent[].failedTask\`: for a call of \`onFailed\`, the topic and id of the task that has failed. Lists and searches have it too.
+- \`sent[].failedTask\`, \`parentFailedTask\`: the failed task, if this task or its parent is a call of \`onFailed\`. Lists and searches have the first too.
 - \`records[].end.moved\`: why a task has moved to \`<topic>.later\`, with [\`reason\`](journal-format.md#notes) and \`dueAt\`. A plain delay has none.
 - \`followUps\`: the \`topic\` and \`id\` of each. \`hasMoreFollowUps\` is true if the list is cut.
 - \`followUpStates\`: the tree of follow-ups, depth first. Each has \`topic\`, \`id\`, \`depth\` (from 1), \`hasMoreFollowUps\`,
   and \`state\`, \`outcome\` and \`text\` as in [a search](#post-taskssearch).
 - \`onFailed\`: the calls of \`onFailed\` for this task, and their follow-ups, in the same form.
-- \`sent[].parentFailedTask\`: if the parent is such a call, the task that has failed.
 - \`records[].stopped\`: who has cancelled a task that still waits in \`<topic>.later\`, as \`{ by, why }\`.
 - \`activity\`, if the caller may see payloads: [what each running attempt has reported](../tasks/status.md#progress-and-log).
   It has \`topic\`, \`node\`, \`progress\` (\`fraction\` and \`text\`, or null), \`log\` (each with \`at\`, \`level\` and \`text\`)
@@ -325,11 +303,7 @@ end has \`isGone\` if \`<topic>.later\` has lost the task's record.
 
 ## POST /tasks/search
 
-\`\`\`sh
-curl http://localhost:7480/tasks/search -H 'Content-Type: application/json' -d '{"key":"ines@example.org"}'
-\`\`\`
-
-This [finds tasks by key](../operate/dashboard.md#finding-tasks-by-key), for a caller who may see payloads. The request may have \`topic\`, \`limit\` (at most 1000),
+This [finds tasks by key](../operate/dashboard.md#finding-tasks-by-key). The request has \`key\`, and may have \`topic\`, \`limit\` (at most 1000),
 and \`from\`. The answer has \`tasks\`, \`next\`, \`searched\`, \`troubles\`, and the number of \`records\` read.
 
 A task has \`topic\`, \`id\`, \`place\` (topic:partition:offset), \`sentAt\`, \`text\` and \`state\`: that of [a list](../operate/dashboard.md#lists), or \`unknown\`.
@@ -345,14 +319,9 @@ curl http://localhost:7480/tasks -H 'Content-Type: application/json' \\
 A task has one of \`value\` (JSON), \`text\` and \`base64\`. It may have \`id\`, \`key\`, \`runAt\` and \`headers\`, as in [the client](../tasks/sending.md#the-client).
 A key or a header's value is a string, a whole number, \`null\` or \`{ "base64": text }\`. \`isIdGenerated: true\` lets the topic's own \`taskId\` overrule \`id\`.
 
-The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, or a 413 for [a body that is too large](limits.md#requests), no task is stored.
-
-- A 404 means that the topic is not the cell's, does not exist, or
-  refuses the node's writes.
-- A 422 means that the log refused a task.
-- After a 503 or without an answer, send the request again. A task without \`id\` gets a new one
-  each time, so it can then run twice.
-- If an error has \`"mayBeStored": false\`, no task is stored.
+The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, a 413, or an error with \`"mayBeStored": false\`, none is. A 404 means that the topic
+is not the cell's, does not exist, or refuses the node's writes, and a 422 that the log refused a task. After a 503 or without an answer, send the request again.
+A task without \`id\` can then run twice.
 
 On the embedded log, a send creates a missing topic of the node, with 6 partitions.
 
@@ -363,9 +332,9 @@ curl -N http://localhost:7480/actions -H 'Content-Type: application/json' \\
   -d '{"action":"rerun","topic":"webhooks","by":"ann","all":true,"error":"timeout"}'
 \`\`\`
 
-Every request has \`action\`, \`topic\` and \`by\`, and may have \`dryRun\`. All but \`resume\` and \`limit\` take \`why\`, a reason of at most 1,000 characters. An unknown field is refused.
+Every request has \`action\`, \`topic\` and \`by\`, and may have \`dryRun\`. All but \`resume\` and \`limit\` take \`why\`. Times need a zone, and an unknown field is refused.
 
-${markdownTable(["action", "needs", "may have"], ACTION_FIELDS)}
+${markdownList(ACTION_FIELDS)}
 
 To act only on the failures that you have seen, pass the \`asOf\` of their group in \`/failed\`. Tasks that failed later are then left out. For several groups of one topic, pass the highest \`asOf\`.
 

@@ -1,6 +1,12 @@
-/** Formats options as a Markdown table, for the generated pages on configuration and on the command line. */
-import { environmentNames, flagName, type Option, type OptionTable } from "../../../src/config/option.ts";
-import { codeCell, markdownTable } from "./markdown-table.ts";
+/** Formats options as a Markdown list, for the generated pages on configuration and on the command line. */
+import {
+  environmentName,
+  environmentNames,
+  flagName,
+  type Option,
+  type OptionTable,
+} from "../../../src/config/option.ts";
+import { codeCell, markdownList } from "./markdown-table.ts";
 
 /** This range is left out of the tables, because the configuration page states it once. */
 const USUAL_RANGE = "1 to 2147483647";
@@ -24,28 +30,31 @@ export function optionRow(key: string, entry: Option<unknown>): readonly string[
   ];
 }
 
-/** A node's options. Few of them have a range, so it follows the default instead of having a column. */
-export function optionTable(table: OptionTable): string {
-  const rows = Object.entries(table).map(([key, entry]) => {
-    const [flag = "", variables = "", keys = "", fallback = "", range = "", meaning = ""] = optionRow(key, entry);
-    return [flag, variables, keys, withRange(fallback, range), meaning];
-  });
-  return markdownTable(["flag", "environment", "key", "default", "meaning"], rows);
-}
-
-/** A command's options. Its page states once how a key follows from a flag, and that an option is off by default. */
-export function commandOptionTable(table: OptionTable): string {
-  const rows = Object.entries(table).map(([key, entry]) => {
+/** A node's options. Their page says how a variable and a key follow from a flag, so an item names only the exceptions. */
+export function optionList(table: OptionTable): string {
+  const items = Object.entries(table).map(([key, entry]) => {
     const [flag = "", variables = "", , fallback = "", range = "", meaning = ""] = optionRow(key, entry);
-    const isOff = range === "" && (fallback === "none" || fallback === "`false`");
-    return [
-      variables === "" ? flag : `${flag}, ${variables}`,
-      isOff ? meaning : `${meaning}. Default: ${withRange(fallback, range)}`,
+    const names = [
+      flag,
+      ...(variables === codeCell(environmentName(key)) ? [] : [variables]),
+      ...(entry.secret === true ? [codeCell(key)] : []),
     ];
+    return [names.join(", "), withDefault(meaning, fallback, range)];
   });
-  return markdownTable(["option", "meaning"], rows);
+  return markdownList(items);
 }
 
-function withRange(fallback: string, range: string): string {
-  return range === "" ? fallback : `${fallback} (${range})`;
+/** A command's options. Not all of them have a variable, so each variable is named. */
+export function commandOptionList(table: OptionTable): string {
+  const items = Object.entries(table).map(([key, entry]) => {
+    const [flag = "", variables = "", , fallback = "", range = "", meaning = ""] = optionRow(key, entry);
+    return [variables === "" ? flag : `${flag}, ${variables}`, withDefault(meaning, fallback, range)];
+  });
+  return markdownList(items);
+}
+
+/** Both pages state once that an option without a default is off. */
+function withDefault(meaning: string, fallback: string, range: string): string {
+  if (range !== "") return `${meaning}. Default: ${fallback} (${range})`;
+  return fallback === "none" || fallback === "`false`" ? meaning : `${meaning}. Default: ${fallback}`;
 }

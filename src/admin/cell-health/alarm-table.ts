@@ -75,7 +75,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     cause:
       "Records that this cell has read are gone, and others get their offsets, so the partition stops. The topic " +
       "[lost its end](../operate/data-loss.md#a-topic-lost-its-end), was created again, or is [in another " +
-      "cluster](../operate/moving.md#moving-to-another-kafka-cluster).",
+      "cluster](../operate/changes.md#moving-to-another-kafka-cluster).",
     messages: ["`… stopped: the partition's leader epoch fell from … to …`"],
   },
   order: {
@@ -204,7 +204,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "No node has a handler for {subjects}",
     advice: "Start a node with the handler. Deleting the topic would lose these tasks.",
     cause: "A topic has due, delayed, dead or parked tasks, and no node has a handler for it.",
-    moreAdvice: "If it is no longer needed, [retire it](../operate/environments.md#retiring-a-topic).",
+    moreAdvice: "If it is no longer needed, [retire it](../operate/changes.md#retiring-a-topic).",
   },
   "start-at": {
     level: "error",
@@ -213,14 +213,14 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     cause:
       "A topic has records from before this cell, and no [`startAt`](../operate/deploying.md#changing-a-cell). " +
       "Another program may have done these tasks, so the topic waits. So does a new topic that is " +
-      "[compacted](topics.md#compaction).",
+      "[compacted](../operate/kafka.md#compaction).",
   },
   retention: {
     level: "error",
     headline: "Kafka will delete unfinished tasks of {subjects}",
     advice: "Raise the topic's retention with the command in the message. Then find out why its tasks wait.",
     cause:
-      "The oldest unfinished record of a task topic has used half of the topic's [`retention.ms`](topics.md#retention). " +
+      "The oldest unfinished record of a task topic has used half of the topic's [`retention.ms`](../operate/kafka.md#retention). " +
       "The leader looks at all topics of the cell, also at those that are paused, or have no handler.",
   },
   "topic-fails": {
@@ -232,7 +232,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       " alarm also comes when 20 tasks in a row are invalid or fail for good. Those are dead at once.",
     moreAdvice:
       "Repair the handler, its service or the producer, and then `vouch rerun` the dead tasks. While tasks die, " +
-      "[pause the topic](../operate/pausing.md). If the alarm keeps returning, the topic may need [a key for each " +
+      "[pause the topic](../operate/actions.md#pausing-a-topic). If the alarm keeps returning, the topic may need [a key for each " +
       "receiver](../tasks/outages.md#topics-without-a-key-for-each-receiver).",
   },
   "handler-hangs": {
@@ -250,8 +250,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "Topic settings will lose tasks, or stop the next start",
     advice: "Correct them, also in a topic operator that manages them. vouch doctor says how.",
     cause:
-      "The [settings](topics.md#topics) of `<topic>.later` delete tasks that wait, those of `.dead` or `.parked` " +
-      "delete payloads, a task topic is [compacted](topics.md#compaction), or no node would start with those of " +
+      "The [settings](../operate/kafka.md#topics) of `<topic>.later` delete tasks that wait, those of `.dead` or `.parked` " +
+      "delete payloads, a task topic is [compacted](../operate/kafka.md#compaction), or no node would start with those of " +
       "`<group>.cell`. Often a topic operator has reset them " +
       "to the broker's defaults. A `retention.ms` that you set on `.dead` or `.parked` raises no alarm.",
   },
@@ -292,7 +292,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     advice: "Raise --remember and the journal's retention, or lower dedupWindowMs.",
     cause: "A topic forgets task ids that are younger than its `dedupWindowMs`, so their duplicates run.",
     moreAdvice:
-      "First raise the journal's [`retention.bytes`](topics.md#topics) to 400 × the `--remember` that the message " +
+      "First raise the journal's [`retention.bytes`](../operate/kafka.md#topics) to 400 × the `--remember` that the message " +
       "names. Then restart the nodes one by one with that option. Beyond 50,000,000 ids or a node's memory, use " +
       "more cells.",
   },
@@ -335,7 +335,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "A Kafka quota throttles {nodes}",
     advice: "Raise the quota, and give the nodes a Kafka user of their own.",
     cause:
-      "A broker throttles this node, so tasks run only as fast as [the quota](../operate/shared-kafka.md#quotas) " +
+      "A broker throttles this node, so tasks run only as fast as [the quota](../operate/kafka.md#quotas) " +
       "allows. The journal and `<topic>.later` count towards it.",
   },
   "event-loop": {

@@ -5,7 +5,7 @@ import { VouchError } from "../../util/errors.ts";
 export const Runbook = {
   lostJournal: '"The journal lost records" in docs/operate/data-loss.md',
   byHand: '"Restoring a cell by hand" in docs/operate/data-loss.md',
-  otherCluster: '"Moving to another Kafka cluster" in docs/operate/moving.md',
+  otherCluster: '"Moving to another Kafka cluster" in docs/operate/changes.md',
 } as const;
 
 export function refusal(reason: string): VouchError {

@@ -45,7 +45,7 @@ test("on a mirror whose journal is of 0.8.0, the plan warns that it cannot tell"
   await cell.recreate(cell.orders);
   await cell.send(cell.orders, numbered("plain", 100));
   await cell.admin.replaceCommits!(cell.name, [{ ...commit, position: 80 }]);
-  expect((await cell.recover()).out).toMatch(/If it is a mirror, DO NOT GO ON.*RUN AGAIN.*moving\.md/);
+  expect((await cell.recover()).out).toMatch(/If it is a mirror, DO NOT GO ON.*RUN AGAIN.*changes\.md/);
 });
 
 test("15,000 ended tasks behind an unfinished one stay ended, also after a repeated command and a restart", async () => {

@@ -91,7 +91,7 @@ test("the plan warns if a check could run tasks whose rows the journal has delet
 });
 
 test("the plan warns of a mirror if the journal does not name its own id", () => {
-  expect(answerTo(withJournal(lostCell(), { topicId: undefined }))).toMatch(/mirror, DO NOT GO ON.*moving\.md/);
+  expect(answerTo(withJournal(lostCell(), { topicId: undefined }))).toMatch(/mirror, DO NOT GO ON.*changes\.md/);
   expect(answerTo(lostCell())).not.toContain("mirror");
 });
 
@@ -225,7 +225,7 @@ test.each([
     /several cells.*by hand/,
   ],
   ["a lost journal", lostCell({ "shop.journal": undefined }), /does not exist.*"The journal lost records"/],
-  ["a mirrored journal", withJournal(lostCell(NO_OFFSETS), { topicId: "old" }), /its id was old, is j.*moving\.md/],
+  ["a mirrored journal", withJournal(lostCell(NO_OFFSETS), { topicId: "old" }), /its id was old, is j.*changes\.md/],
   [
     "a journal that is shorter than a commit says",
     lostCell({ mails: topic("m", committed(5, 5, { journal: { end: 51, atMs: 1 } })) }),
@@ -234,7 +234,7 @@ test.each([
   [
     "translated offsets",
     lostCell({ mails: topic("m", { committed: 3, logEnd: 5 }) }),
-    /another program has set.*moving\.md/,
+    /another program has set.*changes\.md/,
   ],
   [
     "a clock that is behind",

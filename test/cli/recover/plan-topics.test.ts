@@ -96,7 +96,7 @@ test.each([
   [
     "a mirrored cluster",
     { ...RECREATED, "shop.journal": topic("copy", {}) },
-    /nothing was changed.*its id was j, is copy.*moving\.md/,
+    /nothing was changed.*its id was j, is copy.*changes\.md/,
   ],
   ["a lost journal", { ...RECREATED, "shop.journal": undefined }, /nothing was changed.*"The journal lost records"/],
   [

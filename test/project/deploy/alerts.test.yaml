@@ -255,7 +255,7 @@ tests:
             exp_annotations:
               summary: "A parked task of orders in the cell shop has waited for a person for 1h 10m 0s."
               action: "`vouch failed orders` shows the errors. Then run the tasks again, or close them."
-              docs: "docs/operate/dead-letters.md#run-a-task-again"
+              docs: "docs/operate/actions.md#run-a-task-again"
       - alertname: VouchFailedTasksOpen
         eval_time: 90m
         exp_alerts: []
@@ -282,7 +282,7 @@ tests:
             exp_annotations:
               summary: "mails in the cell shop has been paused for 12 hours or more."
               action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
-              docs: "docs/operate/pausing.md#during-a-pause"
+              docs: "docs/operate/actions.md#during-a-pause"
 
   - name: a series of crashes fires, also while no node answers; one loss of all nodes does not
     interval: 1m

@@ -17,7 +17,7 @@ import { until } from "../../support/until.ts";
 import { vouch } from "../../support/vouch-command.ts";
 import { blocks } from "./markdown.ts";
 
-const COMMANDS = blocks(readFileSync(join(import.meta.dir, "../../../docs/operate/audit.md"), "utf8"), "sh");
+const COMMANDS = blocks(readFileSync(join(import.meta.dir, "../../../docs/operate/dashboard.md"), "utf8"), "sh");
 const withJq = needs(program("jq"));
 const TOPIC = "SELECT partition_id FROM partitions JOIN topics USING (topic_id) WHERE topic = 'payouts'";
 const SET_BACK = "UPDATE commits SET position = 0, metadata = ''";

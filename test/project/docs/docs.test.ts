@@ -126,14 +126,12 @@ test("docs/reference/alarms.md has a heading, a cause and a remedy for exactly t
   expect(explained).toEqual([...ALARM_NAMES]);
 });
 
-test("docs/operate/dead-letters.md explains every reason for parked and dead tasks", () => {
+test("docs/operate/actions.md explains every reason for parked and dead tasks", () => {
   const given = Object.values(JournalOutcome)
     .filter((outcome) => sideTopicForOutcome(outcome) === "dead" || sideTopicForOutcome(outcome) === "parked")
     .map(reasonForOutcome);
   expect(given.length).toBeGreaterThanOrEqual(5);
-  const explained = [
-    ...documents.get("docs/operate/dead-letters.md")!.matchAll(/^\| `\.(?:dead|parked)` +\| `([\w-]+)`/gm),
-  ];
+  const explained = [...documents.get("docs/operate/actions.md")!.matchAll(/^\| `\.(?:dead|parked)` +\| `([\w-]+)`/gm)];
   expect([...new Set(explained.map((match) => match[1]!))].sort()).toEqual([...new Set(given)].sort());
 });
 

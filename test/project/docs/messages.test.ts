@@ -24,32 +24,17 @@ const FROM_A_CELL = {
 } as const;
 
 const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
-  "test/node/lifecycle/cell-name.servers.test.ts": ["is ZOOKEEPER_CONNECT (--zookeeper) missing? "],
-  "test/cli/bad-peers.processes.test.ts": [
-    ": can it reach this node's --peer-listen, or its --advertise-host?",
-    " cannot be reached: ",
-  ],
-  "test/cli/bad-secrets.processes.test.ts": [
-    ": it did not accept this node's proof: do the --cell-secret-file of both nodes have a secret in common?",
-    ", which are enough for a cell: leaving the leadership to them",
-  ],
+  "test/cli/bad-peers.processes.test.ts": [": can it reach this node's --peer-listen, or its --advertise-host?"],
+  "test/cli/bad-secrets.processes.test.ts": [", which are enough for a cell: leaving the leadership to them"],
   "test/core/ends-without-run.test.ts": [" done already: "],
   "test/node/handlers/watchdog.test.ts": ["killing process "],
-  "test/node/lifecycle/kill-timer.test.ts": [
-    "no kill timer ends it if it freezes, because ",
-    "the kill timer is off, because ",
-    "the node has stopped, but ",
-  ],
+  "test/node/lifecycle/kill-timer.test.ts": ["the node has stopped, but "],
   "test/backends/task-log/kafka/start.servers.test.ts": [" allows too little commit metadata: "],
-  "test/node/start-guards/group-owner.test.ts": [" belongs to another cell, which has committed in topic "],
   "test/backends/coordinator/zookeeper/secured.long.test.ts": [
     "NO_AUTH: the password or the user of --zookeeper-auth-file or ZOOKEEPER_AUTH is wrong",
   ],
   "test/system/e2e/nodes/kafka-alone.servers.test.ts": ["holds no cell"],
-  "test/system/e2e/kafka/secured.long.test.ts": [
-    "not signed by an authority in --kafka-ca-file",
-    "which this machine cannot reach; if that broker runs, look at its advertised.listeners",
-  ],
+  "test/system/e2e/kafka/secured.long.test.ts": ["not signed by an authority in --kafka-ca-file"],
   "test/system/e2e/handlers/misbehaving.servers.test.ts": ["a promise was rejected and nobody awaited it: "],
 };
 

@@ -46,22 +46,35 @@ test.each([
   expectNamed(section("docs/reference/api.md", `\`${type}\``), members);
 });
 
+/** A command's section, and the sections of shared flags that it links to. */
+function withSharedFlags(own: string): string {
+  return ["Whom a command asks", "Kafka flags", "ZooKeeper flags"].reduce((text, heading) => {
+    const isLinked = text.includes(`(#${heading.toLowerCase().replaceAll(" ", "-")})`);
+    return isLinked ? text + section("docs/reference/cli.md", heading) : text;
+  }, own);
+}
+
 test("docs/reference/cli.md and docs/reference/configuration.md have every command, flag, key and variable", () => {
   const configuration = read("docs/reference/configuration.md");
   for (const command of offered("command")) {
     const own = section("docs/reference/cli.md", `\`${command}\``);
     expect(own).toContain(`vouch ${command}`);
-    const shared = own.includes("(#whom-a-command-asks)")
-      ? section("docs/reference/cli.md", "Whom a command asks")
-      : "";
     const flags = offered(`flag ${command}`).filter((flag) => flag !== "--config" && flag !== "--env-file");
     expectNamed(
-      ["run", "doctor", "recover"].includes(command) ? configuration + own : own + shared,
+      ["run", "doctor", "recover"].includes(command) ? configuration + own : withSharedFlags(own),
       flags.map((flag) => flag.replace("--no-", "--")),
     );
   }
-  expectNamed(configuration, offered("option"));
-  expectNamed(configuration + read("docs/reference/cli.md"), offered("variable"));
+  // The page states how a key and a variable follow from a flag. A flag that is followed by its variables has no others.
+  const lists = configuration.match(/^(- )?`--.*/gm)!.join("\n");
+  const items = [...lists.matchAll(/`--([a-z-]+)[^`]*`(, `[A-Z])?/g)];
+  const keys = items.map(([, flag]) => flag!.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()));
+  const variables = items
+    .filter(([, , variable]) => variable === undefined)
+    .map(([, flag]) => `VOUCH_${flag!.toUpperCase().replaceAll("-", "_")}`);
+  const derived = [...keys, ...variables].map((name) => `\`${name}\``).join();
+  expectNamed(configuration + derived, offered("option"));
+  expectNamed(configuration + derived + read("docs/reference/cli.md"), offered("variable"));
 });
 
 test("the reference has just the exit codes and the routes of the code", () => {
@@ -80,10 +93,10 @@ test("docs/reference/metrics.md has every metric and every alarm", () => {
   expectNamed(read("docs/reference/metrics.md"), [...matches(sources, /"((?:vouch|process)_\w+)"/g), ...ALARM_NAMES]);
 });
 
-test("docs/reference/topics.md has every header of a dead letter", () => {
+test("docs/operate/kafka.md has every header of a dead letter", () => {
   const written = matches(read("src/tasks/records/dead-letter.ts"), /^ +\[DeadLetterHeader\.(\w+),/gm);
   expectNamed(
-    read("docs/reference/topics.md"),
+    read("docs/operate/kafka.md"),
     written.map((key) => DeadLetterHeader[key as keyof typeof DeadLetterHeader]),
   );
 });

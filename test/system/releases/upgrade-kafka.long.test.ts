@@ -1,4 +1,4 @@
-/** The steps of docs/operate/upgrading.md, with running nodes of earlier releases. Needs the history of the repository. */
+/** The steps of docs/operate/changes.md, with running nodes of earlier releases. Needs the history of the repository. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import type { TaskCount } from "../../../src/admin/api/task-count.ts";

@@ -164,6 +164,6 @@ function noHandlerText(topic: string, { records, entries: { later, dead, parked 
   if (tasks.length === 0) return "";
   return (
     `no node has a handler for topic ${topic}, which has ${tasks.join(" and ")}. Start a node with its handler. ` +
-    "To retire the topic without losing tasks, follow docs/operate/environments.md"
+    "To retire the topic without losing tasks, follow docs/operate/changes.md"
   );
 }

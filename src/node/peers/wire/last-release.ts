@@ -15,6 +15,6 @@ export function whyTooOld(members: readonly Registration[]): string | null {
   return (
     `expected Vouch ${LAST_RELEASE.name} or later on all nodes, got an older release on ` +
     `${tooOld.map(({ nodeId }) => nodeId).join(", ")}; upgrade the cell to ${LAST_RELEASE.name} first, or stop ` +
-    "all older nodes (docs/operate/upgrading.md)"
+    "all older nodes (docs/operate/changes.md)"
   );
 }

@@ -10,7 +10,7 @@ import { expectEachEffectOnce } from "./trial.ts";
 const FILES = ["README.md", "docs/**/*.md", "examples/*/tasks.ts", "examples/*/src/tasks.ts"];
 /** Their handlers only leave a mark, such as a log line, to show another feature. */
 const WITHOUT_EFFECT = [
-  "docs/operate/environments.md",
+  "docs/operate/changes.md",
   "docs/operate/monitoring.md",
   "docs/tasks/outbox.md",
   "docs/tasks/schedules.md",

@@ -1,4 +1,4 @@
-/** The steps of "Moving to another Kafka cluster" in docs/operate/moving.md, with tasks that have no id of their own. */
+/** The steps of "Moving to another Kafka cluster" in docs/operate/changes.md, with tasks that have no id of their own. */
 import { expect, test } from "bun:test";
 import { EmbeddedCell, tasksOf } from "../../../support/embedded-cell.ts";
 import { adminOf, createTopics } from "../../../support/foreign-client.ts";

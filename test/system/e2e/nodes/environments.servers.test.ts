@@ -1,4 +1,4 @@
-/** Follows docs/operate/environments.md on Kafka, while due, delayed and dead tasks wait. */
+/** Follows docs/operate/changes.md on Kafka, while due, delayed and dead tasks wait. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { expectPaidOnce, lettersIn } from "../../releases/opens-whole.ts";
 import { sharedServers } from "../../../support/cluster-servers.ts";
 import { adminOf, deleteGroup } from "../../../support/foreign-client.ts";
 
-const PAGE = readFileSync(join(TODAY, "docs/operate/environments.md"), "utf8");
+const PAGE = readFileSync(join(TODAY, "docs/operate/changes.md"), "utf8");
 const NEXT_MONTH = Date.now() + 30 * 86_400_000;
 const REMINDERS = Array.from({ length: 31 }, (_, i) => `reminder-${i + 1}`).map((id) => ({
   id,

@@ -5,9 +5,9 @@ import { readNode, valueOf, withClient } from "../../../backends/conformance/zoo
 import { EmbeddedCell, tasksOf } from "../../../support/embedded-cell.ts";
 import { withCell } from "../harness/cell.ts";
 
-/** Copies the records that the table of docs/operate/moving.md names. */
+/** Copies the records that the table of docs/operate/changes.md names. */
 async function move(zookeeper: string, from: string, to: string): Promise<void> {
-  const page = await Bun.file(join(import.meta.dir, "../../../../docs/operate/moving.md")).text();
+  const page = await Bun.file(join(import.meta.dir, "../../../../docs/operate/changes.md")).text();
   const section = page.split("\n## ").find((each) => each.startsWith("Moving to another name"))!;
   await withClient(zookeeper, async (client) => {
     for (const folder of [to, `${to}/topics`]) valueOf(await client.create(folder, "", "persistent"));
@@ -20,7 +20,7 @@ async function move(zookeeper: string, from: string, to: string): Promise<void> 
   });
 }
 
-test("a cell that moves as docs/operate/moving.md says keeps its pauses and its schedules", async () => {
+test("a cell that moves as docs/operate/changes.md says keeps its pauses and its schedules", async () => {
   await withCell({ nodes: 0, partitions: 1 }, async (cell) => {
     await using here = await EmbeddedCell.open();
     const { topic, name, servers } = cell;
