@@ -1,13 +1,11 @@
-/** Runs the recipes "A script" and "A Worker" as docs/tasks/recipes.md prints them, and counts their effects. */
+/** Runs the recipes "A script" and "A Worker" of examples/recipes, and counts their effects. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
 import { runModule } from "./running-module.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
-const page = await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text();
-const recipe = (topic: string) => blocks(page, "ts").find((block) => block.includes(`topic: "${topic}"`))!;
 const records = (ids: string[]) => ids.map((id) => ({ key: null, value: `"${id}"`, headers: { "task-id": id } }));
 const sortedLines = (text: string) => text.trim().split("\n").sort();
 
@@ -22,7 +20,7 @@ test("three scripts that are aborted and rerun have their effects once [long]", 
   const ids = ["a", "b", "c"];
   await using cell = await EmbeddedCell.open();
   await cell.produce("jobs", records(ids));
-  await using node = await runModule(cell, { "tasks.ts": recipe("jobs"), "job.sh": JOB });
+  await using node = await runModule(cell, { "tasks.ts": recipe("script.ts"), "job.sh": JOB });
   await node.waitFor("starts", "started", 3);
   await Promise.all(ids.map((id) => node.command("abort", "jobs", id)));
   await Bun.write(join(cell.path, "go"), "");
@@ -54,7 +52,7 @@ test("a Worker that throws OutcomeUnknown, exits, is busy or is aborted has its 
   const ids = ["busy", "exits", "slow", "unknown"];
   await using cell = await EmbeddedCell.open();
   await cell.produce("renderings", records(ids));
-  const files = { "tasks.ts": recipe("renderings"), "worker.js": blocks(page, "js")[0]!, "printer.js": PRINTER };
+  const files = { "tasks.ts": recipe("renderings.ts"), "worker.js": recipe("worker.js"), "printer.js": PRINTER };
   await using node = await runModule(cell, files);
   await node.waitFor("starts", "slow");
   await node.command("abort", "renderings", "slow");

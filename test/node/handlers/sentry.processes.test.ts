@@ -1,10 +1,10 @@
-/** Runs the recipe for Sentry as docs/tasks/on-failed.md prints it, with the real SDK and a receiver on loopback. */
+/** Runs the recipe for Sentry, with the real SDK and a receiver on loopback. */
 import { expect, test } from "bun:test";
 import { symlink } from "node:fs/promises";
 import { join } from "node:path";
 import type { Event } from "@sentry/bun";
 import { createClient } from "../../../src/sdk/client/index.ts";
-import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 import { addressOf, PaymentCell, TODAY } from "../../system/releases/cell.ts";
 
 const CUSTOMERS = ["anna", "ben", "cleo", "uncaught"];
@@ -42,7 +42,7 @@ async function report(invoices: string, customers: readonly string[]): Promise<E
   });
   await using cell = await PaymentCell.open("invoices", null);
   const module = join(cell.folder, "tasks.ts");
-  await Bun.write(module, blocks(await Bun.file(join(TODAY, "docs/tasks/on-failed.md")).text(), "ts").at(-1)!);
+  await Bun.write(module, recipe("on-failed/sentry.ts"));
   await Bun.write(join(cell.folder, "invoices.ts"), invoices);
   await symlink(join(TODAY, "node_modules"), join(cell.folder, "node_modules"));
   await cell.admin.createTopic("invoices", 1);

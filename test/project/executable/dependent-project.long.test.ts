@@ -298,14 +298,9 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
   const folder = join(top, "shop");
   const shell = (script: string): Promise<string> => done(["bash", "-ec", script], folder, environment);
 
-  const guides = [
-    "tasks/recipes",
-    "tasks/sending",
-    "tasks/delayed",
-    "reference/api",
-    "tasks/testing",
-    "start/migrating",
-  ].map((name) => read(`docs/${name}.md`));
+  const guides = ["tasks/sending", "tasks/delayed", "reference/api", "tasks/testing", "start/migrating"].map((name) =>
+    read(`docs/${name}.md`),
+  );
   const [module = "", itsTest = "", ...others] = [page, ...guides].flatMap((text) => blocks(text, "ts"));
   writeFileSync(join(folder, "payments.ts"), module);
   writeFileSync(join(folder, "payments.test.ts"), itsTest);
@@ -329,6 +324,9 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
   }
 
   for (const [index, text] of others.entries()) writeFileSync(join(folder, `other-${index}.ts`), text);
+  const recipes = join(folder, "node_modules/vouch/examples/recipes");
+  for (const name of new Bun.Glob("*.ts").scanSync(recipes))
+    writeFileSync(join(folder, `recipe-${name}`), readFileSync(join(recipes, name)));
   const types = [join(PROJECT, "node_modules/bun-types")];
   const compilerOptions = {
     strict: true,

@@ -1,11 +1,11 @@
-/** The manual's recipe for several instances behind a load balancer, as it stands on its page. */
+/** The manual's recipe for several instances behind a load balancer. */
 import { afterAll, expect, test } from "bun:test";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { Pool } from "pg";
 import { FencingToken, httpTasks, type TaskDefinition } from "../../../src/definitions.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
-import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
 import { startProcess, temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
@@ -19,12 +19,11 @@ const connectionString = await startPostgres(stack);
 const pool = stack.adopt(new Pool({ connectionString }), (each) => each.end());
 const folder = stack.use(await temporaryFolder("vouch-balancer")).path;
 
-const page = await Bun.file(join(ROOT, "docs/tasks/node-handlers.md")).text();
-const recipe = blocks(page, "js").find((block) => block.includes("task_fences"))!;
-await pool.query(`${/CREATE TABLE.*/.exec(recipe)![0]}; CREATE TABLE paid (reference text)`);
+const fences = recipe("fences.js");
+await pool.query(`${/CREATE TABLE.*/.exec(fences)![0]}; CREATE TABLE paid (reference text)`);
 const PG = `"${ROOT}/node_modules/pg"`;
 const FILES = {
-  "tasks.js": recipe.replace('"pg"', PG).replace('"vouch"', `"${ROOT}/src/definitions.ts"`),
+  "tasks.js": fences.replace('"pg"', PG).replace('"vouch"', `"${ROOT}/src/definitions.ts"`),
   // This bank would pay twice. In the slow instance, a payment waits while the test holds the advisory lock 1.
   "bank.js": `import pg from ${PG};
     const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });

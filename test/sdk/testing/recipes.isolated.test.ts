@@ -1,15 +1,14 @@
-/** Runs recipes as docs/tasks/recipes.md prints them, mostly in a test cell. */
+/** Runs modules of examples/recipes, mostly in a test cell. */
 import { afterAll, afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { join } from "node:path";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
-import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const OPTIONS = { timeoutMs: 60_000 };
 const HOUR_MS = 3_600_000;
-const page = await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text();
 
 let respond: (request: Request) => Promise<Response>;
 const service = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request) });
@@ -21,32 +20,29 @@ afterAll(async () => {
   await folder.remove();
 });
 
-function recipeOf(topic: string): string {
-  return blocks(page, "ts")
-    .find((recipe) => recipe.includes(`topic: "${topic}"`))!
-    .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`);
+function recipeOf(name: string): string {
+  return recipe(`${name}.ts`).replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`);
 }
 
 /** The variables are replaced in the text, because other test files share this process and its environment. */
-async function importRecipe(topic: string) {
-  const source = recipeOf(topic)
+async function importRecipe(name: string) {
+  const source = recipeOf(name)
     .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
     .replace(/process\.env\.\w+_URL/, `"${service.url.origin}"`);
-  const path = join(folder.path, `${topic}.ts`);
+  const path = join(folder.path, `${name}.ts`);
   await Bun.write(path, source);
   return import(path);
 }
 
-const codes = await importRecipe("codes");
-const indexing = await importRecipe("indexing");
-const prompts = await importRecipe("prompts");
+const codes = await importRecipe("expiring");
+const indexing = await importRecipe("debounce");
+const prompts = await importRecipe("paid-call");
 
 // This recipe comes with its own test, which the import declares.
 await Bun.write(join(folder.path, "invoices.ts"), recipeOf("invoices"));
 await Bun.write(
   join(folder.path, "invoices-test.js"),
-  blocks(page, "js")
-    .find((block) => block.includes("./invoices.ts"))!
+  recipe("invoices.test.js")
     .replace('from "vouch/test"', `from "${ROOT}/src/sdk/testing/index.ts"`)
     .replace("{ shiftRunAt", `{ timeoutMs: ${OPTIONS.timeoutMs}, shiftRunAt`),
 );

@@ -1,8 +1,9 @@
-/** Runs the first two examples of docs/tasks/on-failed.md together, as they are printed, on a table in SQLite. */
+/** Runs the example of docs/tasks/on-failed.md and the recipe for a refund together, on a table in SQLite. */
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 import { shopModule } from "../../project/docs/shop.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 
@@ -23,8 +24,12 @@ const SHOP = shopModule(`import { FailedForGood } from "vouch";
 const stack = new AsyncDisposableStack();
 afterAll(() => stack.disposeAsync());
 const { path } = stack.use(await temporaryFolder("vouch-refund"));
-const [marking, refunding] = blocks(await Bun.file(join(ROOT, "docs/tasks/on-failed.md")).text(), "ts");
-for (const [name, code] of Object.entries({ "shop.ts": SHOP, "marking.ts": marking!, "refunding.ts": refunding! }))
+const [marking] = blocks(await Bun.file(join(ROOT, "docs/tasks/on-failed.md")).text(), "ts");
+for (const [name, code] of Object.entries({
+  "shop.ts": SHOP,
+  "marking.ts": marking!,
+  "refunding.ts": recipe("on-failed/refund.ts"),
+}))
   await Bun.write(join(path, name), code.replace('"vouch"', JSON.stringify(join(ROOT, "src/definitions.ts"))));
 const { sql, stock, refunds, lostRequests } = await import(join(path, "shop.ts"));
 stack.defer(() => sql.close());

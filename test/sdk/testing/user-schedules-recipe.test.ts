@@ -1,4 +1,4 @@
-/** Runs the recipe "A schedule for each user" as docs/tasks/recipes.md prints it. */
+/** Runs the recipe "A schedule for each user" of examples/recipes. */
 import type { SQL } from "bun";
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ async function loadRecipe() {
   const fetch = ({ url }: Request) => Response.json(synced.push(url.split("/").at(-2)!));
   const service = stack.use(Bun.serve({ hostname: LOCAL.host, port: 0, fetch }));
   const path = join(stack.use(await temporaryFolder("vouch-user-schedules")).path, "mailboxes.ts");
-  const source = codeOf({ file: "docs/tasks/recipes.md", topic: "mailboxes" })
+  const source = codeOf({ file: "examples/recipes/mailboxes.ts", topic: "mailboxes" })
     .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`)
     .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
     .replace("process.env.MAIL_URL", `"${service.url.origin}"`);

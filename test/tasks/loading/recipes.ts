@@ -1,12 +1,15 @@
-/** Makes task modules of the code in docs/tasks/payloads.md. */
+/** Makes task modules of the code in docs/tasks/payloads.md and examples/recipes/payloads. */
+import { readdirSync } from "node:fs";
 import { symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { blocks } from "../../project/docs/markdown.ts";
+import { recipe } from "../../project/docs/recipes.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 
 const PAGE = await Bun.file(join(ROOT, "docs/tasks/payloads.md")).text();
-export const RECIPES = blocks(PAGE, "ts");
+const FILES = readdirSync(join(ROOT, "examples/recipes/payloads")).filter((name) => !name.endsWith(".d.ts"));
+export const RECIPES = [...blocks(PAGE, "ts"), ...FILES.sort().map((name) => recipe(`payloads/${name}`))];
 export const SWITCH_OF_IDS = blocks(PAGE, "js").find((code) => code.includes("source.lsn")) ?? "";
 
 /** Returns the paths of the modules, and of their `shop.ts`. */

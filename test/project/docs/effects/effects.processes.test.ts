@@ -7,7 +7,13 @@ import type { Fault } from "./faults.ts";
 import { codeOf, type Module, modulesIn, WITHOUT_SERVERS, ROOT, timesIn, WITH_NEST, WITH_POSTGRES } from "./modules.ts";
 import { expectEachEffectOnce } from "./trial.ts";
 
-const FILES = ["README.md", "docs/**/*.md", "examples/*/tasks.ts", "examples/*/src/tasks.ts"];
+const FILES = [
+  "README.md",
+  "docs/**/*.md",
+  "examples/*/tasks.ts",
+  "examples/*/src/tasks.ts",
+  "examples/recipes/**/*.{ts,js}",
+];
 /** Their handlers only leave a mark, such as a log line, to show another feature. */
 const WITHOUT_EFFECT = [
   "docs/operate/changes.md",

@@ -13,8 +13,6 @@ export interface Module {
   /** A page or a source file. */
   readonly file: string;
   readonly topic: string;
-  /** Tells the module from others of its page with that topic. */
-  readonly containing?: string;
   /** The fault is the task's id and key. The receiver recognises a task by that word in a request. */
   readonly payload: (fault: Fault, receiverUrl: string) => unknown;
   readonly headers?: (fault: Fault) => Record<string, string>;
@@ -46,8 +44,8 @@ export function modulesIn(file: string): string[] {
   return all.filter((code) => code.includes("export default") && /\bexecute[(:]/.test(code));
 }
 
-export function codeOf({ file, topic, containing = "" }: Pick<Module, "file" | "topic" | "containing">): string {
-  const code = modulesIn(file).find((each) => each.includes(`topic: "${topic}"`) && each.includes(containing));
+export function codeOf({ file, topic }: Pick<Module, "file" | "topic">): string {
+  const code = modulesIn(file).find((each) => each.includes(`topic: "${topic}"`));
   if (code === undefined) throw new Error(`expected a task module for the topic ${topic} in ${file}`);
   return code;
 }
@@ -62,9 +60,9 @@ function selectNumber(file: string, query: string, ...values: string[]): number 
   return Number(database.query(query).values(...values)[0]![0]);
 }
 
-const RECIPES = "docs/tasks/recipes.md";
-const ON_FAILED = "docs/tasks/on-failed.md";
-const BATCHES = "docs/tasks/batches.md";
+const RECIPES = "examples/recipes";
+const FORMATS = `${RECIPES}/payloads`;
+const REFUND = `${RECIPES}/on-failed/refund.ts`;
 const CALLS = 'import { has, post, url } from "./receiver.ts";';
 const FOR_EACH_ID = `for (const id of ${JSON.stringify(FAULTS)})`;
 
@@ -86,9 +84,9 @@ const SHOP = {
     ${FOR_EACH_ID} await sql\`insert or ignore into orders (id) values (\${id})\`;`,
 };
 
-function format(topic: string, payload: Module["payload"], more: Partial<Module> = {}): Module {
+function format(file: string, topic: string, payload: Module["payload"], more: Partial<Module> = {}): Module {
   const shop = `${CALLS} export const registryUrl = url, handle = (reference, what) => post("/", reference, Bun.inspect(what));`;
-  return { file: "docs/tasks/payloads.md", topic, payload, files: { "shop.ts": shop }, ...more };
+  return { file, topic, payload, files: { "shop.ts": shop }, ...more };
 }
 
 /** These need no server, and no package but those of this repository. */
@@ -113,7 +111,7 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     before: 'import { defineTasks } from "vouch"; import { url as provider } from "./receiver.ts";',
   },
   "follow-up": {
-    file: "docs/tasks/sending.md",
+    file: `${RECIPES}/follow-up.ts`,
     topic: "payments",
     payload: payment,
     followUps: ["receipts"],
@@ -128,7 +126,7 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
       };`,
   },
   "keyed-deliveries": {
-    file: "docs/tasks/outages.md",
+    file: `${RECIPES}/keyed-deliveries.ts`,
     topic: "events",
     payload: webhook,
     followUps: ["deliveries"],
@@ -149,71 +147,70 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
   "http-handler": { file: "docs/tasks/http-handlers.md", topic: "payments", payload: payment },
 
   "idempotency-key": {
-    file: RECIPES,
+    file: `${RECIPES}/idempotency-key.ts`,
     topic: "messages",
     payload: mail,
     idempotentBy: ({ headers }) => headers.get("idempotency-key"),
   },
   row: {
-    file: RECIPES,
+    file: `${RECIPES}/row.ts`,
     topic: "deposits",
     payload: payment,
     count: (fault, folder) =>
       timesIn(selectNumber(`${folder}/shop.sqlite`, "SELECT total(cents) FROM deposits"), fault),
   },
-  mail: { file: RECIPES, topic: "mails", payload: mail },
-  "paid-call": { file: RECIPES, topic: "prompts", payload: (prompt) => ({ prompt }) },
+  mail: { file: `${RECIPES}/mail.ts`, topic: "mails", payload: mail },
+  "paid-call": { file: `${RECIPES}/paid-call.ts`, topic: "prompts", payload: (prompt) => ({ prompt }) },
   file: {
-    file: RECIPES,
+    file: `${RECIPES}/file.ts`,
     topic: "exports",
     payload: (fault) => ({ rows: [[fault]] }),
     count: (fault, folder) => countInFiles(`${folder}/../exports`, "*.csv", fault),
   },
   script: {
-    file: RECIPES,
+    file: `${RECIPES}/script.ts`,
     topic: "jobs",
     payload: () => null,
     files: { "../job.sh": 'echo "$1" >> script/effects' },
     count: (fault, folder) => countInFiles(folder, "effects", fault),
   },
   worker: {
-    file: RECIPES,
+    file: `${RECIPES}/renderings.ts`,
     topic: "renderings",
     payload: (fault) => fault,
     files: {
-      "worker.js": blocks(read(RECIPES), "js").find((code) => code.includes("parentPort"))!,
+      "worker.js": read(`${RECIPES}/worker.js`),
       "printer.js": `${CALLS} export const isPrinterBusy = () => false, renderAndPrint = (page) => post("/", page);`,
     },
   },
-  "several-steps": { file: RECIPES, topic: "orders", payload: payment, steps: 2 },
-  invoice: { file: RECIPES, topic: "invoices", payload: payment },
-  mailbox: { file: RECIPES, topic: "mailboxes", payload: (id) => ({ id }), idempotentBy: samePut },
+  "several-steps": { file: `${RECIPES}/several-steps.ts`, topic: "orders", payload: payment, steps: 2 },
+  invoice: { file: `${RECIPES}/invoices.ts`, topic: "invoices", payload: payment },
+  mailbox: { file: `${RECIPES}/mailboxes.ts`, topic: "mailboxes", payload: (id) => ({ id }), idempotentBy: samePut },
   expiring: {
-    file: RECIPES,
+    file: `${RECIPES}/expiring.ts`,
     topic: "codes",
     payload: (to) => ({ to, code: "1", expiresAtMs: Number.MAX_SAFE_INTEGER }),
   },
   debounce: {
-    file: RECIPES,
+    file: `${RECIPES}/debounce.ts`,
     topic: "indexing",
     payload: (id) => ({ id }),
     after: `${FOR_EACH_ID} await sql\`insert or ignore into documents values (\${id}, 'text', 0)\`;`,
     idempotentBy: samePut,
   },
 
-  "failed-order": { file: ON_FAILED, topic: "orders", payload: () => ({}), files: SHOP },
+  "failed-order": { file: "docs/tasks/on-failed.md", topic: "orders", payload: () => ({}), files: SHOP },
   "refunded-order": {
-    file: ON_FAILED,
+    file: REFUND,
     topic: "orders",
-    containing: "refunds",
     payload: () => ({}),
     files: SHOP,
     followUps: ["refunds"],
   },
-  refund: { file: ON_FAILED, topic: "refunds", payload: (order) => order, files: SHOP },
+  refund: { file: REFUND, topic: "refunds", payload: (order) => order, files: SHOP },
 
   "bulk-insert": {
-    file: BATCHES,
+    file: "docs/tasks/batches.md",
     topic: "readings",
     payload: (sensor) => ({ sensor, degrees: 1 }),
     after:
@@ -221,8 +218,8 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     count: (fault, folder) =>
       selectNumber(`${folder}/shop.sqlite`, "SELECT count(*) FROM readings WHERE sensor = ?", fault),
   },
-  "batched-requests": { file: BATCHES, topic: "webhooks", payload: webhook },
-  "bulk-api": { file: BATCHES, topic: "contacts", payload: mail },
+  "batched-requests": { file: `${RECIPES}/batched-requests.ts`, topic: "webhooks", payload: webhook },
+  "bulk-api": { file: `${RECIPES}/bulk-api.ts`, topic: "contacts", payload: mail },
 
   "payments-example": { file: "examples/payments/tasks.ts", topic: "payments", payload: payment },
   "accounts-example": { file: "examples/accounts/tasks.ts", topic: "entries", payload: payment },
@@ -235,20 +232,31 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     payload: (item) => ({ item, pieces: 1 }),
   },
 
-  schema: format("payments", (fault) => ({ ...payment(fault), due: "2027-01-31" })),
-  "event-types": format("order-events", (order) => ({ type: "paid", order, cents: 1 })),
-  tombstones: format("profiles", () => ({})),
-  "debezium-changes": format("shop.public.customers", () => ({ op: "c", after: {}, source: { lsn: 7 } })),
-  "debezium-outbox": format("outbox.event.order", () => ({}), { headers: (id) => ({ id }) }),
-  "cloud-events": format("events", () => ({}), {
+  schema: format("docs/tasks/payloads.md", "payments", (fault) => ({ ...payment(fault), due: "2027-01-31" })),
+  "event-types": format(`${FORMATS}/event-types.ts`, "order-events", (order) => ({ type: "paid", order, cents: 1 })),
+  tombstones: format(`${FORMATS}/tombstones.ts`, "profiles", () => ({})),
+  "debezium-changes": format(`${FORMATS}/debezium-changes.ts`, "shop.public.customers", () => ({
+    op: "c",
+    after: {},
+    source: { lsn: 7 },
+  })),
+  "debezium-outbox": format(`${FORMATS}/debezium-outbox.ts`, "outbox.event.order", () => ({}), {
+    headers: (id) => ({ id }),
+  }),
+  "cloud-events": format(`${FORMATS}/cloud-events.ts`, "events", () => ({}), {
     headers: (id) => ({ ce_id: id, ce_source: "/shop", ce_type: "com.example.order.paid" }),
   }),
-  envelope: format("invoices", (fault) => ({ payload: { id: FAULTS.indexOf(fault), cents: 1 } }), {
-    files: { "shop.ts": `${CALLS} export const handle = (_, { id }) => post("/", ${JSON.stringify(FAULTS)}[id]);` },
-  }),
-  registry: format("shipments", () => wireFormat(1, [0])),
+  envelope: format(
+    `${FORMATS}/connect-envelope.ts`,
+    "invoices",
+    (fault) => ({ payload: { id: FAULTS.indexOf(fault), cents: 1 } }),
+    {
+      files: { "shop.ts": `${CALLS} export const handle = (_, { id }) => post("/", ${JSON.stringify(FAULTS)}[id]);` },
+    },
+  ),
+  registry: format(`${FORMATS}/schema-registry.ts`, "shipments", () => wireFormat(1, [0])),
   sentry: {
-    file: ON_FAILED,
+    file: `${RECIPES}/on-failed/sentry.ts`,
     topic: "invoices",
     payload: (customer) => ({ customer }),
     files: { "invoices.ts": `${CALLS} process.env.SENTRY_DSN = ""; export const sendInvoice = (to) => post("/", to);` },
@@ -276,18 +284,16 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
 export const WITH_POSTGRES = {
   pg: { file: "docs/tasks/postgres.md", topic: "deposits", payload: deposit },
   drizzle: {
-    file: "docs/tasks/orms.md",
+    file: `${RECIPES}/orms/drizzle-tasks.js`,
     topic: "deposits",
-    containing: "drizzle",
     payload: deposit,
     files: { "schema.js": 'export * from "../schema.js";' },
   },
-  Kysely: { file: "docs/tasks/orms.md", topic: "deposits", containing: "Kysely", payload: deposit },
-  Prisma: { file: "docs/tasks/orms.md", topic: "deposits", containing: "Prisma", payload: deposit },
+  Kysely: { file: `${RECIPES}/orms/kysely-tasks.js`, topic: "deposits", payload: deposit },
+  Prisma: { file: `${RECIPES}/orms/prisma-tasks.js`, topic: "deposits", payload: deposit },
   fences: {
-    file: "docs/tasks/node-handlers.md",
+    file: `${RECIPES}/fences.js`,
     topic: "payments",
-    containing: "task_fences",
     payload: payment,
     files: {
       "bank.js": `${CALLS} export const bank = { pay: (id) => post("/paid", id), hasPaid: (id) => has("/paid", id) };`,

@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { OUTBOX_SQL } from "../../../../src/sdk/postgres/index.ts";
 import { startPgBouncer, startPostgres } from "../../../support/servers/postgres.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 import {
   AS_OF_0_4_0,
   insert,
@@ -105,7 +106,7 @@ test.concurrent.each([
   await old.pool.query(makeOld);
   const migration = await watchRelay(stack, old.pool, "shop").says(/Run this migration: (.*)/);
   for (const { pool, column } of [old, fresh]) {
-    for (const sql of [migration, OUTBOX_SQL, migration, sqlOfPage("CREATE TABLE")]) await pool.query(sql);
+    for (const sql of [migration, OUTBOX_SQL, migration, recipe("outbox.sql")]) await pool.query(sql);
     expect(await column(INDEX_COUNT)).toEqual([4]);
     expect(await column("SELECT group_id FROM vouch_outbox_owner")).toEqual(["shop"]);
   }

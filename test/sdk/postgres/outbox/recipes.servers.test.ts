@@ -6,6 +6,7 @@ import type { Fault } from "../../../project/docs/effects/faults.ts";
 import { type Module, timesIn, WITH_POSTGRES } from "../../../project/docs/effects/modules.ts";
 import { expectEachEffectOnce } from "../../../project/docs/effects/trial.ts";
 import { blocks } from "../../../project/docs/markdown.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 import { ROOT } from "../../../support/cluster-node.ts";
 import { VOUCH } from "../../../support/program.ts";
 import { startRestartablePostgres } from "../../../support/servers/postgres.ts";
@@ -18,12 +19,8 @@ const stack = new AsyncDisposableStack();
 afterAll(() => stack.disposeAsync());
 const { url: serverUrl, restart } = await startRestartablePostgres(stack);
 const pageOf = (name: string): Promise<string> => Bun.file(join(ROOT, "docs/tasks", name)).text();
-const sections = (await pageOf("orms.md")).split(/^## /m);
 const recipesOf = (orm: string): string[] =>
-  blocks(
-    sections.find((section) => section.startsWith(orm))!,
-    "js",
-  );
+  ["enqueue", "tasks"].map((part) => recipe(`orms/${orm.toLowerCase()}-${part}.js`));
 const exampleOf = async (page: string, part: string, language = "js"): Promise<string> =>
   blocks(await pageOf(page), language).find((block) => block.includes(part))!;
 
@@ -173,12 +170,9 @@ test("[long] each handler has its effect once through a second send, a rerun and
 const PG_EXAMPLES = [
   await exampleOf("outbox.md", "placeOrder"),
   await exampleOf("postgres.md", "postgresTasks"),
-  await exampleOf("node-handlers.md", "task_fences"),
+  recipe("fences.js"),
 ];
-const BUN_EXAMPLES = [
-  await exampleOf("batches.md", "new SQL", "ts"),
-  (await exampleOf("recipes.md", "sql.begin", "ts")).replace(/.*SQLite only.*/, ""),
-];
+const BUN_EXAMPLES = [await exampleOf("batches.md", "new SQL", "ts"), recipe("row.ts").replace(/.*SQLite only.*/, "")];
 
 test.each<[string, string, readonly string[], readonly string[]]>([
   ["pg", "", [], PG_EXAMPLES],

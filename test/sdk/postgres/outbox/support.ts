@@ -16,7 +16,7 @@ export const AS_OF_0_4_0 =
   "DROP TABLE IF EXISTS vouch_outbox_owner; DROP INDEX IF EXISTS vouch_outbox_topic_position_idx";
 
 const read = (page: string) => Bun.file(join(import.meta.dir, "../../../../docs", page)).text();
-const pages = (await Promise.all(["tasks/outbox.md", "reference/outbox.md", "operate/changes.md"].map(read))).join("");
+const pages = (await Promise.all(["tasks/outbox.md", "operate/changes.md"].map(read))).join("");
 
 /** The first block of SQL in the manual's pages that contains `part`. */
 export function sqlOfPage(part: string): string {

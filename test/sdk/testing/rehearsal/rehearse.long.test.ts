@@ -4,6 +4,7 @@ import { buildExecutable } from "../../../../scripts/build.ts";
 import { freePorts } from "../../../../src/cli/demo/cell.ts";
 import type { RehearsalReport } from "../../../../src/cli/rehearse/report.ts";
 import { blocks } from "../../../project/docs/markdown.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 import { temporaryFolder } from "../../../support/servers/processes.ts";
 import { Provider } from "./provider.ts";
 import { CHECKS, PAYLOAD, QUICK, rehearse, ROOT, type Surroundings, verdictOf } from "./rehearse.ts";
@@ -201,7 +202,6 @@ test("examples/token-sink passes, and examples/emails has nothing to rehearse", 
 });
 
 test("the recipe for several steps passes", async () => {
-  const recipes = blocks(await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text(), "ts");
   const done = new Set<string>();
   using shop = Bun.serve({
     hostname: "127.0.0.1",
@@ -212,7 +212,7 @@ test("the recipe for several steps passes", async () => {
       return new Response(null, { status: request.method === "POST" || done.has(path) ? 200 : 404 });
     },
   });
-  const files = { "orders.ts": recipes.find((recipe) => recipe.includes("SHOP_URL"))! };
+  const files = { "orders.ts": recipe("several-steps.ts") };
   const environment = { SHOP_URL: shop.url.origin };
   expect(verdictOf(await rehearse(["orders.ts", ...payment(), ...QUICK, ...UNASKED], { files, environment }))).toEqual([
     0,

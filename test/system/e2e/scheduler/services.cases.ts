@@ -1,7 +1,7 @@
 /** The handlers' service is overloaded, down or silent. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../../../support/cluster-node.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 import { LASTING_RETRY } from "../../../support/retry.ts";
 import { defineCase } from "../harness/case.ts";
 import type { World } from "../harness/world.ts";
@@ -23,9 +23,8 @@ const THROWS_NOTHING_HAPPENED =
 
 /** The e-mail module of the docs, with another topic, another `throw`, and a delay that is below each `Retry-After`. */
 function mailModule(topic: string, throws: string): string {
-  const blocks = readFileSync(join(ROOT, "docs/tasks/recipes.md"), "utf8").split(/^```.*$/m);
-  const source = blocks.find((block) => block.includes('topic: "mails"') && block.includes(THROWS_RESPONSE));
-  if (source === undefined) throw new Error(`expected a module for "mails" with ${THROWS_RESPONSE} in the docs`);
+  const source = recipe("mail.ts");
+  if (!source.includes(THROWS_RESPONSE)) throw new Error(`expected ${THROWS_RESPONSE} in the recipe for an e-mail`);
   return source
     .replace('"mails"', `"${topic}", retry: { attempts: 30, delaysMs: [200] }`)
     .replace(THROWS_RESPONSE, throws);

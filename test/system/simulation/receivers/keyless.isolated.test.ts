@@ -1,9 +1,9 @@
-/** "Topics without a key for each receiver" in docs/tasks/outages.md: the price, and the recipe as the page prints it. */
+/** "Topics without a key for each receiver" in docs/tasks/outages.md: the price, and its recipe. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
-import { blocks } from "../../../project/docs/markdown.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 import { temporaryFolder } from "../../../support/servers/processes.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, PARTITIONS, readLetters } from "./default-cell.ts";
@@ -25,8 +25,7 @@ interface Webhook {
 type Define = (deliver: (webhook: Webhook) => Promise<void>) => object[];
 
 async function importRecipe(): Promise<Define> {
-  const [recipe] = blocks(await Bun.file(join(ROOT, "docs/tasks/outages.md")).text(), "ts");
-  const source = recipe!
+  const source = recipe("keyed-deliveries.ts")
     .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`)
     .replace("export default", "export default (deliver) =>")
     .replace('"events"', `"${FIRST_TOPIC}"`)

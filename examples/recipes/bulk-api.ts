@@ -1,0 +1,19 @@
+// Before you copy this, read docs/tasks/batches.md#when-the-service-refuses-a-call
+import { batched, defineTasks, Snooze } from "vouch";
+
+export default defineTasks<{ email: string }>({
+  topic: "contacts",
+  onError: "unknown",
+  onUnknown: "park",
+  execute: batched(async (tasks, { signal }) => {
+    const body = JSON.stringify(tasks.map(({ payload }) => payload));
+    const response = await fetch("https://crm.example/contacts/bulk", {
+      method: "POST",
+      body,
+      keepalive: false,
+      signal,
+    });
+    if (response.status === 429) throw new Snooze(1_000 * (Number(response.headers.get("retry-after")) || 1));
+    if (!response.ok) throw new Error("the import has failed", { cause: response });
+  }),
+});

@@ -1,0 +1,2 @@
+// Stands for your own code.
+export declare function sendInvoice(customer: string): Promise<void>;

@@ -1,0 +1,3 @@
+// Stands for your own code.
+export declare const registryUrl: string;
+export declare function handle(reference: string, what: unknown): Promise<void>;
