@@ -11,7 +11,7 @@ export default defineTasks<{ rows: string[][] }>({
   async execute({ id, payload }, { token }) {
     const name = encodeURIComponent(id).replace(/[A-Z]/g, "^$&"); // some file systems ignore case
     const path = `exports/${name}.csv`;
-    const unfinished = `${path}.${token}`; // a run on another node has another token, and so another file
+    const unfinished = `${path}.${String(token)}`; // a run on another node has another token, and so another file
     await Bun.write(unfinished, payload.rows.map((row) => row.join(";")).join("\n"));
     await rename(unfinished, path);
   },

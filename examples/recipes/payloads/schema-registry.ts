@@ -12,7 +12,8 @@ const long = avro.types.LongType.__with({
   isValid: (value: unknown) => typeof value === "bigint",
   compare: (a: bigint, b: bigint) => Math.sign(Number(a - b)),
 });
-const typeHook = (schema: any) => (schema === "long" || schema.type === "long" ? long : undefined);
+const typeHook = (schema: unknown) =>
+  schema === "long" || (schema as { type?: unknown }).type === "long" ? long : undefined;
 const registry = new SchemaRegistry({ host: registryUrl }, { [SchemaType.AVRO]: { typeHook } });
 
 export default defineTasks({
@@ -21,7 +22,8 @@ export default defineTasks({
   async decode({ value }) {
     try {
       return await registry.decode(value!);
-    } catch (error: any) {
+    } catch (thrown) {
+      const error = thrown as Error & { readonly status?: number };
       // Only the registry's own answer is final. A gateway before it can answer 404 too.
       const isUnknownSchema = error.status === 404 && / - Schema (\d+ )?not found/.test(error.message);
       if (error.name !== "ResponseError" || isUnknownSchema) throw error;
