@@ -140,7 +140,7 @@ groups:
         annotations:
           summary: "More than half of the attempts of {{ $labels.topic }} in the cell {{ $labels.cell }} fail."
           action: "`vouch failed` shows the errors of dead tasks, and the nodes' logs those of retries. Repair the handler or its service, and pause the topic if that takes long."
-          docs: "docs/tasks/outages.md#outages"
+          docs: "docs/tasks/retries.md#outages"
 
       # `max_over_time` bridges a rebalance, in which no node has the series.
       - alert: VouchFailedTasksOpen

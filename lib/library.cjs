@@ -8919,7 +8919,7 @@ function guardMissingFields(known) {
   return known;
 }
 function throwMissingField(what) {
-  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/node-handlers.md`);
+  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/http-handlers.md#in-nodejs`);
 }
 async function readValue({ request, parsed }) {
   const length = Number(request.headers["content-length"]);
@@ -9867,7 +9867,7 @@ function checkTransaction(tx) {
   if (!isConnection && (("connect" in given) || ("createQueryRunner" in given)))
     throw badInput("tx", "a client in a transaction", "a pool, which has none; take a client with pool.connect()");
   if (!("query" in given) || typeof given.query !== "function")
-    throw badInput("tx", "a client of pg", `${describePool(tx)}; for an ORM, see docs/tasks/orms.md`);
+    throw badInput("tx", "a client of pg", `${describePool(tx)}; for an ORM, see docs/tasks/postgres.md#orms`);
 }
 function toBase64(bytes) {
   return Buffer.from(bytes).toString("base64");

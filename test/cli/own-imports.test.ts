@@ -26,8 +26,8 @@ async function serveNamesake(): Promise<Bun.Server<undefined>> {
 
 test.each([
   ["vouch/outbox", `expected one of Vouch's entry points (${ENTRY_POINTS.join(", ")}), got vouch/outbox`],
-  ["vouch/http", "docs/start/installing.md"],
-  ["vouch/client", "docs/start/installing.md"],
+  ["vouch/http", "docs/start/getting-started.md#installing"],
+  ["vouch/client", "docs/start/getting-started.md#installing"],
 ])("an import of %s neither runs nor advises the registry's package", async (specifier, advice) => {
   await using folder = await temporaryFolder("vouch-imports");
   using registry = await serveNamesake();

@@ -127,11 +127,11 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/tasks/search", "POST: [finds tasks by key](http-api.md#post-taskssearch)"],
   [
     "/tasks/results",
-    "POST `{ topic, ids, withError? }`: `results` has [each id's end](../tasks/status.md#waiting-for-a-task) or `null`. `?knownEnds` puts what a wait returns at its timeout into `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000), a line of JSON comes whenever the ids in its `indexes` end or change. A full node answers at once, without `indexes`",
+    "POST `{ topic, ids, withError? }`: `results` has [each id's end](../tasks/sending.md#waiting-for-a-task) or `null`. `?knownEnds` puts what a wait returns at its timeout into `knownEnds`, each valid for `dueInMs`. With `?holdMs=` (up to 5000), a line of JSON comes whenever the ids in its `indexes` end or change. A full node answers at once, without `indexes`",
   ],
   [
     "/tasks/status",
-    "POST `{ topic, ids, withError? }`: `statuses` has, for each id, [its state and progress](../tasks/status.md)",
+    "POST `{ topic, ids, withError? }`: `statuses` has, for each id, [its state and progress](../tasks/sending.md#status-and-progress)",
   ],
 ];
 
@@ -293,7 +293,7 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
   and \`state\`, \`outcome\` and \`text\` as in [a search](#post-taskssearch).
 - \`onFailed\`: the calls of \`onFailed\` for this task, and their follow-ups, in the same form.
 - \`records[].stopped\`: who has cancelled a task that still waits in \`<topic>.later\`, as \`{ by, why }\`.
-- \`activity\`, if the caller may see payloads: [what each running attempt has reported](../tasks/status.md#progress-and-log).
+- \`activity\`, if the caller may see payloads: [what each running attempt has reported](../tasks/sending.md#progress-and-log).
   It has \`topic\`, \`node\`, \`progress\` (\`fraction\` and \`text\`, or null), \`log\` (each with \`at\`, \`level\` and \`text\`)
   and the number of \`earlierLines\`. A running task in \`/list\` has the same \`progress\`.
 - \`waits\`: for each \`topic\`, the \`ms\` to the first start, \`since\` it was \`sent\` or \`due\`. While \`hasStarted\` is false, it is the wait so far.

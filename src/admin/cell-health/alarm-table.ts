@@ -228,12 +228,12 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "All tasks of {subjects} fail",
     advice: "{errors}",
     cause:
-      "All tasks of a topic fail on this node, so it [slows the topic](../tasks/outages.md) until one succeeds. The" +
+      "All tasks of a topic fail on this node, so it [slows the topic](../tasks/retries.md#outages) until one succeeds. The" +
       " alarm also comes when 20 tasks in a row are invalid or fail for good. Those are dead at once.",
     moreAdvice:
       "Repair the handler, its service or the producer, and then `vouch rerun` the dead tasks. While tasks die, " +
       "[pause the topic](../operate/actions.md#pausing-a-topic). If the alarm keeps returning, the topic may need [a key for each " +
-      "receiver](../tasks/outages.md#topics-without-a-key-for-each-receiver).",
+      "receiver](../tasks/retries.md#topics-without-a-key-for-each-receiver).",
   },
   "handler-hangs": {
     level: "error",
@@ -241,7 +241,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     advice: "Pass the abort signal to everything that it waits for.",
     cause:
       "A handler or a check ignores its time limit and its abort signal. It keeps its slot, and no other node runs " +
-      "its task. [With too many such handlers](../tasks/timeouts.md#hanging-handlers), the node stops, and your " +
+      "its task. [With too many such handlers](../tasks/retries.md#hanging-handlers), the node stops, and your " +
       "supervisor restarts it. It also stops if checks fill their slots for a minute, or one hangs for " +
       "`--hang-max-ms`.",
   },

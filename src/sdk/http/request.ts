@@ -119,7 +119,7 @@ function guardMissingFields<Whole>(known: object): Whole {
 }
 
 function throwMissingField(what: string): never {
-  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/node-handlers.md`);
+  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/http-handlers.md#in-nodejs`);
 }
 
 export async function readValue({ request, parsed }: Call): Promise<Buffer | null> {

@@ -3,7 +3,7 @@ import type { PluginBuilder } from "bun";
 
 const ENTRY_POINTS: readonly string[] = ["vouch", "vouch/client", "vouch/http", "vouch/postgres", "vouch/test"];
 const INSTALL =
-  'install Vouch beside the module as docs/start/installing.md tells: "vouch" in npm\'s registry is another project';
+  'install Vouch beside the module as docs/start/getting-started.md#installing tells: "vouch" in npm\'s registry is another project';
 /** A file in Bun's cache of downloads, such as `cache/vouch@1.0.0@@@1/client.js`. */
 const DOWNLOADED = /\/[^@/][^/]*\/vouch@[^/]+@@@\d+\//;
 

@@ -225,7 +225,7 @@ tests:
             exp_annotations:
               summary: "More than half of the attempts of webhooks in the cell shop fail."
               action: "`vouch failed` shows the errors of dead tasks, and the nodes' logs those of retries. Repair the handler or its service, and pause the topic if that takes long."
-              docs: "docs/tasks/outages.md#outages"
+              docs: "docs/tasks/retries.md#outages"
 
   - name: a task that is open for over an hour fires, also through a rebalance, until it is closed
     interval: 1m

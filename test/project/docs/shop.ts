@@ -1,4 +1,4 @@
-/** The `shop.ts` of docs/tasks/on-failed.md and its refund. `calls` is the code of `checkStock`, `pack`, `refund` and `hasRefund`. */
+/** The `shop.ts` of the `onFailed` examples. `calls` is the code of `checkStock`, `pack`, `refund` and `hasRefund`. */
 export function shopModule(calls: string): string {
   return `import { SQL } from "bun";
     ${calls}

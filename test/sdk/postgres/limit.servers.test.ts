@@ -1,4 +1,4 @@
-/** What docs/tasks/rate-limits.md says of `vouch limit` with each kind of handler. */
+/** What docs/tasks/ordering.md says of `vouch limit` with each kind of handler. */
 import { afterAll, expect, test } from "bun:test";
 import { Pool } from "pg";
 import { postgresTasks, TABLE_SQL } from "../../../src/sdk/postgres/index.ts";

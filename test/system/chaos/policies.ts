@@ -1,6 +1,6 @@
 /**
- * Judges order, limits and schedules by when the handlers started and ended. It knows the promises of docs/tasks/ordering.md,
- * docs/tasks/rate-limits.md and docs/tasks/schedules.md, and nothing of the source.
+ * Judges order, limits and schedules by when the handlers started and ended. It knows the promises of docs/tasks/ordering.md
+ * and docs/tasks/schedules.md, and nothing of the source.
  */
 import type { TaskEvent } from "./record.ts";
 
@@ -115,7 +115,7 @@ export class PolicyJudge {
       outOfOrder: tasksOf(accounts.flatMap(overtaken)),
       besideItsKey: tasksOf(accounts.flatMap((runs) => tooMany(runs, 1))),
       overConcurrency: tasksOf(tooMany(limited, concurrency)),
-      // The burst is the worst case of docs/tasks/rate-limits.md, "How exact the rate is".
+      // The burst is the worst case of docs/tasks/ordering.md, "How exact the rate is".
       overRate: tasksOf(tooFast(limited, perSecond, (policies.nodes + 1) * (1 + perSecond / 5))),
       overKeyConcurrency: tasksOf(
         groups(limited, ({ key }) => key).flatMap((runs) => tooMany(runs, perKey.concurrency)),

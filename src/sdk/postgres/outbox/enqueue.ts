@@ -49,7 +49,7 @@ function checkTransaction(tx: unknown): void {
   if (!isConnection && ("connect" in given || "createQueryRunner" in given))
     throw badInput("tx", "a client in a transaction", "a pool, which has none; take a client with pool.connect()");
   if (!("query" in given) || typeof given.query !== "function")
-    throw badInput("tx", "a client of pg", `${describePool(tx)}; for an ORM, see docs/tasks/orms.md`);
+    throw badInput("tx", "a client of pg", `${describePool(tx)}; for an ORM, see docs/tasks/postgres.md#orms`);
 }
 
 function toBase64(bytes: Bytes): string {

@@ -1,6 +1,6 @@
 /**
  * The statements that create the outbox, for `OUTBOX_SQL` and for the migrations that a node prints. The tables are a
- * public interface, which docs/reference/outbox.md describes. A parameter `table` is a name as SQL writes it.
+ * public interface, which docs/tasks/outbox.md describes. A parameter `table` is a name as SQL writes it.
  *
  * Each exported statement can run twice, and after `OUTBOX_SQL`. A team keeps what a node has printed among its
  * migrations, and a new database runs them all, although today's `OUTBOX_SQL` leaves them nothing to do.

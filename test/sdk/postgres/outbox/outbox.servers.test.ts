@@ -50,7 +50,7 @@ test("enqueue refuses a pool and bad input, and leaves the transaction usable", 
   await tx.query("BEGIN");
   const refusals: [unknown[], string][] = [
     [[pool, "orders", 1], "tx: expected a client in a transaction, got a pool"],
-    [[{ query: {} }, "orders", 1], "docs/tasks/orms.md"],
+    [[{ query: {} }, "orders", 1], "docs/tasks/postgres.md#orms"],
     [[undefined, "orders", 1], "tx: expected a client of pg, got nothing"],
     [[tx, "no topic", 1], "topic: expected"],
     [[tx, "orders", Number.NaN], "payload: expected a finite number"],

@@ -201,7 +201,9 @@ test.each<[string, string, readonly string[], readonly string[]]>([
 );
 
 test("each pool of pg in the manual and the examples has connectionTimeoutMillis", async () => {
-  const files = ["docs/**/*.md", "examples/*/src/*.ts"].flatMap((glob) => [...new Bun.Glob(glob).scanSync(ROOT)]);
+  const files = ["docs/**/*.md", "examples/*/src/*.ts", "examples/recipes/**/*.{ts,js}"].flatMap((glob) => [
+    ...new Bun.Glob(glob).scanSync(ROOT),
+  ]);
   const texts = await Promise.all(files.map((file) => Bun.file(join(ROOT, file)).text()));
   const pools = texts.join().match(/(new (pg\.)?Pool\(|new PrismaPg\(|drizzle\(process)[^)]*/g)!;
   expect(pools.length).toBeGreaterThan(10);

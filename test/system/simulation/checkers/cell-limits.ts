@@ -15,7 +15,7 @@ type Start = HistoryEventOf<"handler-start" | "check-start">;
 const DRIFT = 0.01;
 
 /**
- * The burst that docs/tasks/rate-limits.md allows beyond the rate: the leader and each node may have saved the tokens
+ * The burst that docs/tasks/ordering.md allows beyond the rate: the leader and each node may have saved the tokens
  * of a fifth of a second.
  */
 function burstOf(perSecond: number, nodes: number, burst = 1): number {

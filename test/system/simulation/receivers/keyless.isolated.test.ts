@@ -1,4 +1,4 @@
-/** "Topics without a key for each receiver" in docs/tasks/outages.md: the price, and its recipe. */
+/** "Topics without a key for each receiver" in docs/tasks/retries.md: the price, and its recipe. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
