@@ -33,7 +33,9 @@ async function main(): Promise<void> {
   const app = await NestFactory.create(WebModule);
   const secret = process.env.TASKS_SECRET;
   // The handler uses this application. Nest waits for open requests before it closes the pool.
-  if (secret) app.use("/vouch", createHandler({ ...tasks, setup: () => app, close: undefined }, { secret }));
+  // `concurrency` is a flag of the node.
+  const served = { ...tasks, setup: () => app, close: undefined, concurrency: undefined };
+  if (secret) app.use("/vouch", createHandler(served, { secret }));
   await app.enableShutdownHooks().listen(process.env.PORT ?? 7610, "127.0.0.1");
 }
 

@@ -7,12 +7,21 @@ import type { GroupContext, Task } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { ServiceResponse } from "../../tasks/http/responses.ts";
-import { isTemporaryFailure, FailedForGood, freeRepeat, NothingHappened } from "../../tasks/errors/outcome-errors.ts";
+import { isTemporaryFailure, FailedForGood, freeRepeat, NothingHappened, OutcomeUnknown } from "../../tasks/errors/outcome-errors.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 
 const BODY_BYTES_MAX = 128 * 1_024 * 1_024;
 const JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
-const FIELDS = ["partition", "offset", "timestampMs", "key", "value", "headers", "payload"];
+/** The fields of a task that a request may lack. The type makes sure that the list is complete. */
+const FIELDS = Object.keys({
+  partition: true,
+  offset: true,
+  timestampMs: true,
+  key: true,
+  value: true,
+  headers: true,
+  payload: true,
+} satisfies Record<Exclude<keyof Task<unknown>, "topic" | "id" | "reference" | "header">, true>);
 
 /** What a framework's body parser has put on the request, if one has run. */
 interface Parsed {
@@ -30,8 +39,8 @@ export interface Call {
   readonly reference: string;
   readonly position: Partial<Pick<Task<unknown>, "partition" | "offset" | "timestampMs">>;
   readonly context: Pick<GroupContext, "token" | "attempt" | "isLastAttempt" | "group">;
-  /** Which of the keys that only a node can apply are set in the node's definition. Null if the request omits them. */
-  readonly nodeKeys: readonly string[] | null;
+  /** The header `Vouch-Run`. */
+  readonly run: URLSearchParams;
 }
 
 /** Returns the call, or the response 400 if the request is malformed. */
@@ -65,7 +74,7 @@ export function parseCall(request: IncomingMessage, parsed: object): Call | Serv
       isLastAttempt: run.get("isLastAttempt") === "true",
       group,
     },
-    nodeKeys: run.get("keys")?.split(" ") ?? null,
+    run,
   };
 }
 
@@ -118,8 +127,9 @@ function guardMissingFields<Whole>(known: object): Whole {
   return known as Whole;
 }
 
+/** The handler may have had its effect already, which `onError: "retry"` would repeat after an ordinary error. */
 function throwMissingField(what: string): never {
-  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/http-handlers.md#in-nodejs`);
+  throw new OutcomeUnknown(`the node's request does not carry the task's ${what}; a task under startNode has it`);
 }
 
 export async function readValue({ request, parsed }: Call): Promise<Buffer | null> {

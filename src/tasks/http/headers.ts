@@ -1,13 +1,14 @@
 /** Builds and validates the headers of the requests that a node sends to a service (see `httpTasks`). */
 import { createHash } from "node:crypto";
 import { kindOf } from "../../util/values.ts";
-import type { BatchingContext, GroupContext, Task, TaskContext, TaskDefinition } from "../definition/define.ts";
+import type { BatchingContext, GroupContext, Task, TaskContext } from "../definition/define.ts";
 import {
   activeSpan,
   parseTraceParent,
   TRACE_HEADER_LENGTH_MAX,
   formatTraceHeaders,
 } from "../definition/trace-context.ts";
+import type { Fingerprints } from "./service-keys.ts";
 
 export type HeaderValues = Readonly<Record<string, string>>;
 
@@ -19,7 +20,6 @@ export const CLOSING_HEADER = "vouch-closing";
 
 /** Services often store the key in a column of 255 characters. If that cut a longer key, two tasks could share one. */
 const KEY_LENGTH_MAX = 255;
-const NODE_KEYS = ["filter", "taskId", "order", "limits", "coalesce", "schedules"] as const;
 const HALF_PAIR = /\p{Cs}/u;
 const NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const VALUE = /^[\t -~]*$/;
@@ -68,16 +68,11 @@ export function sharedHeaders(task: Task<unknown>, { token }: TaskContext, own: 
   return headers;
 }
 
-/** Returns which of the keys that only a node applies, and a service ignores, are set in this definition. */
-export function findNodeOnlyKeys(definition: Pick<TaskDefinition, (typeof NODE_KEYS)[number]>): string[] {
-  return NODE_KEYS.filter((key) => definition[key] !== undefined);
-}
-
 /** The header `Vouch-Run`: what `createHandler` needs beyond the key and the token. */
 export function formatRunHeader(
   task: Task<unknown>,
   context: GroupContext & BatchingContext,
-  nodeKeys: readonly string[],
+  nodeKeys: Fingerprints,
 ): string {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
@@ -93,8 +88,10 @@ export function formatRunHeader(
     group,
     reference,
     id,
-    keys: nodeKeys.join(" "),
-    retry: true, // without it, the `createHandler` of 0.10.0 puts no retries into batches
+    ...nodeKeys,
+    // For the `createHandler` of 0.10.0. Without `retry`, it puts no retries into batches.
+    keys: Object.keys(nodeKeys).join(" "),
+    retry: true,
   };
   const header = new URLSearchParams();
   for (const [name, value] of Object.entries(fields))

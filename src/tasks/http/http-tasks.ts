@@ -10,7 +10,8 @@ import type {
 import { parseJson } from "../definition/json.ts";
 import type { OwnRecord } from "../definition/own-record.ts";
 import type { OutputOf, StandardSchema } from "../definition/standard-schema.ts";
-import { type HttpHeaders, headerViolations, findNodeOnlyKeys } from "./headers.ts";
+import { type HttpHeaders, headerViolations } from "./headers.ts";
+import { fingerprintKeys } from "./service-keys.ts";
 import { Service } from "./service.ts";
 
 export interface HttpTaskDefinition<T = unknown, Topic extends string = string, Context = TaskContext> extends Omit<
@@ -113,7 +114,10 @@ export function httpTasks(definition: HttpTaskDefinition): TaskDefinition {
   // cheap only if a check can resolve it, so connections are not reused without one.
   const service = new Service(headers, {
     reusesConnections: check !== undefined,
-    nodeKeys: findNodeOnlyKeys(rest),
+    nodeKeys: {
+      ...fingerprintKeys({ ...rest, check: check && "function" }),
+      ...(rest.onError && { onError: rest.onError }), // only `createHandler` sees the error, and can apply it
+    },
     checkTimeoutMs: rest.checkTimeoutMs,
   });
   const executeUrl = new URL(execute);

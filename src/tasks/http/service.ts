@@ -26,6 +26,7 @@ import {
   sharedHeaders,
 } from "./headers.ts";
 import { Lockstep } from "./lockstep.ts";
+import type { Fingerprints } from "./service-keys.ts";
 
 /** How long to wait for the body of a response whose status has already decided the outcome. */
 const BODY_MS = 1_000;
@@ -46,7 +47,7 @@ interface Outgoing {
 
 interface ServiceOptions {
   readonly reusesConnections: boolean;
-  readonly nodeKeys: readonly string[];
+  readonly nodeKeys: Fingerprints;
   readonly checkTimeoutMs: number | undefined;
 }
 
@@ -59,7 +60,7 @@ interface CheckResponse {
 export class Service<T> {
   readonly #headers: HttpHeaders<T>;
   readonly #reusesConnections: boolean;
-  readonly #nodeKeys: readonly string[];
+  readonly #nodeKeys: Fingerprints;
   readonly #secondCheckMs: number;
   readonly #closing = new ClosingMonitor();
   readonly #lockstep = new Lockstep();

@@ -73,7 +73,7 @@ test("no URL's path, query or password, and no parameter of a query, is logged, 
   const log = (...line: unknown[]): void => void served.push(line);
   const secret = "s".repeat(32);
   const handler = createHandler(
-    { ...definition, topic: "served" },
+    { ...definition, topic: "served", retry: undefined, effectSettleMs: undefined },
     { secret, logger: { info: log, warn: log, error: log } },
   );
   await using service = createServer((...call) => void handler(...call)).listen(0, "127.0.0.1");

@@ -134,11 +134,8 @@ test("in a batch, only the task whose promise has resolved with a failure is par
   expect(outcomes).toMatchObject(tenTimes({ attempts: 1 }));
 });
 
-test.each<[string, Partial<TaskDefinition>]>([
-  ["has no check", {}],
-  ["has a check that the node does not ask", { check: () => "not-executed" }],
-])("behind createHandler, the mails are parked too if the service %s", async (_, more) => {
-  const service = { ...MAILS, ...more, execute: () => RESEND_REFUSAL };
+test("behind createHandler, the mails are parked too", async () => {
+  const service = { ...MAILS, execute: () => RESEND_REFUSAL };
   const handler = createHandler(service, { secret: "s", logger: SILENT });
   await using server = createServer((...call) => void handler(...call));
   const url = `http://127.0.0.1:${await listen(server)}/`;

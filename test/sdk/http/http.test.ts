@@ -11,12 +11,14 @@ import {
   OutcomeUnknown,
   Snooze,
 } from "../../../src/definitions.ts";
-import type { AppContext, HandlerContext, TaskDefinition } from "../../../src/definitions.ts";
+import type { AppContext, HandlerContext, TaskDefinition, Tasks } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/sdk/http/index.ts";
-import { postgresTasks } from "../../../src/sdk/postgres/index.ts";
+import { SERVICE_KEYS } from "../../../src/tasks/http/service-keys.ts";
+import { outboxRelay, postgresTasks } from "../../../src/sdk/postgres/index.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { rejectOnAbort } from "../../../src/util/waiting.ts";
 import { rawService, reply } from "../../tasks/http/raw-service.ts";
+import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
 import { freePort, startProcess, waitUntil } from "../../support/servers/processes.ts";
 import { ask, callOf, type Given, listen, postAsRelease, run, SILENT } from "../postgres/support.ts";
@@ -87,17 +89,16 @@ test("without a check, NothingHappened for a whole batch lets the node park each
     expect(judgeThrown(thrown, true)).toMatchObject({ end: "threw", isReturned: true });
 });
 
-test("a handler may report progress, and its lines go to the service's logger", async () => {
+test("a handler's lines go to the service's logger, and one warning says that its progress does not", async () => {
   const lines: string[] = [];
+  const write = (line: string): void => void lines.push(line);
   const execute = (_: unknown, { progress, log }: HandlerContext): void => {
     progress(0.5, "half");
     log.info("page 1");
   };
-  const { node } = await serve(
-    { execute },
-    { ...SILENT, info: (...[line]: unknown[]) => void lines.push(String(line)) },
-  );
-  expect([await run(node), lines]).toEqual([null, ["page 1"]]);
+  const { node } = await serve({ execute }, { ...SILENT, info: write, warn: write });
+  expect([await run(node), await run(node)]).toEqual([null, null]);
+  expect(lines).toEqual([expect.stringMatching(/context.progress needs a node.*startNode/), "page 1", "page 1"]);
 });
 
 test("a handler that yields its turn lets the service's other work go first", async () => {
@@ -134,7 +135,6 @@ test.each<Partial<TaskDefinition>>([
   { execute: () => new Response("", { status: 429 }) },
   { execute: () => new OutcomeUnknown("returned, not thrown") },
   { execute: (task) => task.key },
-  { execute: (_, context: AppContext) => void context.send("other", 1) },
   { handlerTimeoutMs: 20, execute: (_, { signal }) => once(signal, "abort") },
   {
     handlerTimeoutMs: 20,
@@ -255,27 +255,112 @@ test("Express and Fastify serve it in Node.js, before and behind their body pars
   }
 });
 
-test("a warning names each key that only a node applies", () => {
-  const warningsOf = (tasks: TaskDefinition): string[] => {
-    const warnings: string[] = [];
-    createHandler(tasks, { secret, logger: { ...SILENT, warn: (message) => void warnings.push(message) } });
-    return warnings;
+test("each key that a definition can have is applied, compared or refused", async () => {
+  const refusal = await Promise.try(resolveTasks, [{ name: "test", exported: { ...base, other: 1 } }]).catch(String);
+  const known = /known are (.*)/.exec(refusal as string)![1]!.split(", ");
+  expect(Object.keys(SERVICE_KEYS).sort()).toEqual(known.sort());
+});
+
+const keysThatAre = (use: string): string[] => Object.keys(SERVICE_KEYS).filter((key) => SERVICE_KEYS[key] === use);
+
+test("a key that belongs into the node's definition is refused, with the way out", () => {
+  const refused = {
+    onFailed() {},
+    onConflict: "drop",
+    retry: { delaysMs: [200] },
+    concurrency: 5,
+    abortGraceMs: 5,
+    effectSettleMs: 0,
+    dedupWindowMs: 5,
+    initialPartitions: 5,
+    allowCompaction: true,
+    startAt: "latest",
+    deadTopic: "a",
+    parkedTopic: "b",
+    laterTopic: "c",
   };
-  expect(
-    warningsOf({
-      ...base,
-      concurrency: 5,
-      retry: { attempts: 2, delaysMs: [200] },
-      deadTopic: "dead",
-      handlerTimeoutMs: 9,
-    }),
-  ).toEqual([expect.stringMatching(/topic orders: concurrency, retry, deadTopic have no effect here/)]);
-  expect(warningsOf({ ...base, checkTimeoutMs: 9, setup() {}, concurrency: undefined })).toEqual([]);
-  expect(warningsOf({ ...base, onError: "unknown" })).toEqual([]);
-  expect(warningsOf({ ...base, onError: "retry" })[0]).toContain("onError has no effect");
-  const inPostgres = { ...base, pool: () => undefined as never };
-  expect(warningsOf(postgresTasks(inPostgres))).toEqual([]);
-  expect(warningsOf(postgresTasks({ ...inPostgres, effectSettleMs: 9 }))[0]).toContain("effectSettleMs has no effect");
+  expect(Object.keys(refused)).toEqual(keysThatAre("refused"));
+  const create = (tasks: Tasks) => () => createHandler(tasks, { secret });
+  for (const [key, value] of Object.entries(refused)) {
+    expect(create({ ...base, [key]: value })).toThrow(new RegExp(`orders: only a node can apply ${key}: .*startNode`));
+    expect(create({ ...base, [key]: undefined })).not.toThrow();
+  }
+  const pool = () => undefined as never;
+  expect(create([base, outboxRelay({ pool })])).toThrow(/outboxRelay.*startNode/);
+  expect(create(postgresTasks({ ...base, pool }))).not.toThrow();
+  expect(create(postgresTasks({ ...base, pool, effectSettleMs: 9 }))).toThrow("can apply effectSettleMs");
+});
+
+test("no task runs, and no attempt is used, while the node has another value of a compared key", async () => {
+  const values: Record<string, [service: unknown, other: unknown]> = {
+    check: [() => "executed", undefined],
+    onUnknown: ["park", "execute"],
+    filter: [() => true, undefined],
+    taskId: [{ header: "task-id" }, undefined],
+    order: ["key", undefined],
+    limits: [{ perSecond: 5, concurrency: 2 }, { perSecond: 500, concurrency: 2 }],
+    coalesce: [{ gatherMs: 5 }, true],
+    schedules: [{ nightly: { cron: "0 3 * * *" } }, { nightly: { cron: "0 4 * * *" } }],
+  };
+  expect(Object.keys(values)).toEqual(keysThatAre("compared"));
+  for (const [key, [same, other]] of Object.entries(values)) {
+    let calls = 0;
+    const { url } = await serve({ [key]: same, execute: () => calls++ });
+    const node = (value: unknown) => nodeSide(url, { retry: { delaysMs: [] }, [key]: value });
+    const thrown = await run(node(other));
+    expect(String(thrown)).toMatch(new RegExp(`421: only a node can apply ${key}: .*startNode`));
+    expect([judgeThrown(thrown, true), calls]).toMatchObject([{ end: "failed", isFreeRepeat: true }, 0]);
+    expect([await run(node(key === "check" ? url : same)), calls]).toEqual([null, 1]);
+  }
+});
+
+test("the order of a value's fields does not matter, and a check is answered although a key differs", async () => {
+  const { url, node } = await serve({ limits: { perSecond: 5, concurrency: 2 }, check: () => "executed" });
+  expect(await run(nodeSide(url, { limits: { concurrency: 2, perSecond: 5 } }))).toBeNull();
+  expect(await ask(node)).toBe("executed");
+});
+
+test("a node of 0.10.0, which sends only the names of its keys, is held to those", async () => {
+  const { url } = await serve({ order: "key", check: () => "executed" });
+  const post = async (keys: string) => (await postAsRelease(url, secret, { "vouch-run": `keys=${keys}` })).status;
+  expect([await post("limits"), await post("order+limits")]).toEqual([421, 200]);
+});
+
+test.each([
+  ["retry", undefined, "failed"],
+  [undefined, "retry", "failed"],
+  ["retry", "unknown", "threw"],
+  ["unknown", "retry", "threw"],
+  [undefined, undefined, "threw"],
+] as const)("with onError %p in the service and %p in the node, an error counts as %s", async (onError, inNode, end) => {
+  const { url } = await serve({ onError, execute: () => Promise.reject(new Error("no")) });
+  expect(judgeThrown(await run(nodeSide(url, { onError: inNode })), false).end).toBe(end);
+});
+
+test.each<Partial<TaskDefinition>>([
+  { execute: (task) => task.key },
+  { execute: (task) => task.header("tenant") },
+  { execute: (_, context: AppContext) => void context.send("other", 1) },
+  { execute: (_, context: AppContext) => Promise.try(() => context.send("other", 1)).catch(() => undefined) },
+])('what needs a node leaves the task in doubt and names startNode, also under "retry": %#', async (definition) => {
+  const thrown = await run((await serve({ ...definition, onError: "retry" })).node);
+  expect(thrown).toMatchObject({ name: "OutcomeUnknown", status: 500, message: expect.stringContaining("startNode") });
+});
+
+test('under onError: "retry", an error is retried, but a lost response or a returned failure is parked', async () => {
+  const { url } = await serve({
+    onError: "retry",
+    execute({ id }, { attempt }) {
+      if (id === "returned") return { ok: false };
+      if (id === "lost") throw Object.assign(new Error("socket hang up"), { code: "ECONNRESET" });
+      if (attempt < 3) throw new Error("not yet");
+      return undefined;
+    },
+  });
+  await using cell = await startTestCell(nodeSide(url, { check: undefined }), { logger: SILENT, timeoutMs: 120_000 });
+  for (const id of ["plain", "lost", "returned"]) await cell.send("orders", {}, { id });
+  const ends = (await cell.settle()).map(({ id, result, attempts }) => `${id} ${result} ${attempts}`);
+  expect(ends.sort()).toEqual(["lost parked 1", "plain executed 3", "returned parked 1"]);
 });
 
 test("in a node, a 409 uses no attempt, and the check is asked before each POST", async () => {

@@ -194,10 +194,9 @@ test("each failed task of a batch gets a call of its own [long]", async () => {
   expect(payloads.map(String).sort()).toEqual(["2", "4"]);
 });
 
-test("over HTTP, the node's onFailed is called, and createHandler warns that its own is not [long]", async () => {
-  const [inNode, inService, warnings]: [TaskFailure[], TaskFailure[], string[]] = [[], [], []];
-  const logger = { ...SILENT, warn: (message: string) => void warnings.push(message) };
-  const handler = createHandler({ ...DYING, onFailed: (failure) => inService.push(failure) }, { secret: "s", logger });
+test("over HTTP, the node's onFailed is called [long]", async () => {
+  const inNode: TaskFailure[] = [];
+  const handler = createHandler(DYING, { secret: "s", logger: SILENT });
   await using server = createServer((request, response) => void handler(request, response));
   const orders = httpTasks({
     ...DYING,
@@ -210,7 +209,6 @@ test("over HTTP, the node's onFailed is called, and createHandler warns that its
   expect((await cell.run("orders", Buffer.from("<tea/>"))).attempts).toBe(1);
   expect(inNode.map(({ payload }) => payload)).toEqual([{ item: "tea" }, undefined]);
   expect(inNode[0]!.error.message).toContain("sold out");
-  expect([inService, warnings]).toEqual([[], [expect.stringContaining("onFailed has no effect here")]]);
 });
 
 test("a follow-up is one for each task and outcome, apart from the handler's own, and one for each refused record [long]", async () => {

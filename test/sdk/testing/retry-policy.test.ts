@@ -90,7 +90,8 @@ test("under createHandler, a provider's 429 uses an attempt, and a batch's other
     size: 2,
     waitMs: 30_000,
   });
-  const handler = createHandler([refused, { ...BASE, topic: "rows", execute }], { secret, logger: SILENT });
+  const served = [refused, { ...BASE, topic: "rows", execute }].map((each) => ({ ...each, retry: undefined }));
+  const handler = createHandler(served, { secret, logger: SILENT });
   await using server = createServer((...call) => void handler(...call));
   const url = `http://127.0.0.1:${await listen(server)}/`;
   const headers = { authorization: `Bearer ${secret}` };
