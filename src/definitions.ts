@@ -4,19 +4,15 @@ export type { CheckAnswer } from "./core/protocol/events.ts";
 export type { OnUnknown } from "./core/protocol/settings.ts";
 export type { OwnRecord as TaskRecord } from "./tasks/definition/own-record.ts";
 export {
-  type AppContext,
-  defineTasks,
-  type HandlerContext,
-  type RetryPolicy,
-  type SendingContext,
-  type Task,
   type TaskContext,
+  defineTasks,
+  type RetryPolicy,
+  type Task,
   type TaskDefinition,
   type TaskFailure,
   type TaskIdRule,
   type TaskLogger,
   type Tasks,
-  type YieldingContext,
 } from "./tasks/definition/define.ts";
 export { batched, type BatchContext, type BatchOptions, type BatchOutcome } from "./tasks/batches/batched.ts";
 export { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "./tasks/errors/outcome-errors.ts";

@@ -9,7 +9,7 @@ import { formatPartition, type PartitionId, partitionOf } from "../../core/proto
 import { CUT_OFF_REASON } from "../../core/protocol/effects.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { clockedController, type Clocked } from "../../tasks/definition/clocked-signal.ts";
-import type { BatchingContext, HandlerContext, TaskLogger, YieldingContext } from "../../tasks/definition/define.ts";
+import type { InternalContext, TaskContext, TaskLogger } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { SendFollowUp, Sent } from "../../tasks/definition/send.ts";
@@ -84,7 +84,7 @@ export interface Parent {
 }
 
 /** One call of a handler or a check. User code gets this object as its second argument. */
-export class Attempt implements YieldingContext, BatchingContext, Clocked {
+export class Attempt implements InternalContext, Clocked {
   readonly partitionId: number;
   readonly offset: number;
   /** The attempt's number, from 1. It is 0 for a check. */
@@ -231,11 +231,11 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     return { info: at("info"), warn: at("warn"), error: at("error") };
   }
 
-  get progress(): HandlerContext["progress"] {
+  get progress(): TaskContext["progress"] {
     return (fraction, text) => (this.#activity ??= new Activity()).setProgress(fraction, text);
   }
 
-  get yieldTurn(): YieldingContext["yieldTurn"] {
+  get yieldTurn(): TaskContext["yieldTurn"] {
     return () => this.#host.yieldTurn(this);
   }
 
@@ -253,7 +253,7 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     return this.#host.link?.bind(this.#host, this);
   }
 
-  /** See `GroupContext`. */
+  /** See `InternalContext`. */
   get noteSkipped(): () => void {
     return () => void (this.wasSkipped = true);
   }
@@ -313,7 +313,7 @@ export class Attempt implements YieldingContext, BatchingContext, Clocked {
     if (this.#controller !== null) this.runInContext(() => this.#controller!.abort(reason));
   }
 
-  /** See `BatchingContext`. */
+  /** See `InternalContext`. */
   runInContext<T>(work: () => T): T {
     return attemptStorage.run(this, work);
   }

@@ -3,11 +3,17 @@
  * A field that it lacks throws when user code reads it, and is never made up.
  */
 import type { IncomingMessage } from "node:http";
-import type { GroupContext, Task } from "../../tasks/definition/define.ts";
+import type { InternalContext, Task } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { ServiceResponse } from "../../tasks/http/responses.ts";
-import { isTemporaryFailure, FailedForGood, freeRepeat, NothingHappened, OutcomeUnknown } from "../../tasks/errors/outcome-errors.ts";
+import {
+  isTemporaryFailure,
+  FailedForGood,
+  freeRepeat,
+  NothingHappened,
+  OutcomeUnknown,
+} from "../../tasks/errors/outcome-errors.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 
 const BODY_BYTES_MAX = 128 * 1_024 * 1_024;
@@ -38,7 +44,7 @@ export interface Call {
   readonly id: string;
   readonly reference: string;
   readonly position: Partial<Pick<Task<unknown>, "partition" | "offset" | "timestampMs">>;
-  readonly context: Pick<GroupContext, "token" | "attempt" | "isLastAttempt" | "group">;
+  readonly context: Pick<InternalContext, "token" | "attempt" | "isLastAttempt" | "group">;
   /** The header `Vouch-Run`. */
   readonly run: URLSearchParams;
 }

@@ -81,7 +81,7 @@ export interface Thrown extends ErrorData, Judgement {
   readonly rootCause: ErrorData | undefined;
 }
 
-/** `wasSkipped`: see `GroupContext.noteSkipped`. */
+/** `wasSkipped`: see `InternalContext.noteSkipped`. */
 export type CallEnd = { readonly value?: unknown; readonly wasSkipped?: boolean } | { readonly thrown: Thrown };
 
 /** How a task has ended, as far as the node knows. */

@@ -1,7 +1,7 @@
 /** Builds and validates the headers of the requests that a node sends to a service (see `httpTasks`). */
 import { createHash } from "node:crypto";
 import { kindOf } from "../../util/values.ts";
-import type { BatchingContext, GroupContext, Task, TaskContext } from "../definition/define.ts";
+import type { InternalContext, Task, TaskContext } from "../definition/define.ts";
 import {
   activeSpan,
   parseTraceParent,
@@ -69,11 +69,7 @@ export function sharedHeaders(task: Task<unknown>, { token }: TaskContext, own: 
 }
 
 /** The header `Vouch-Run`: what `createHandler` needs beyond the key and the token. */
-export function formatRunHeader(
-  task: Task<unknown>,
-  context: GroupContext & BatchingContext,
-  nodeKeys: Fingerprints,
-): string {
+export function formatRunHeader(task: Task<unknown>, context: InternalContext, nodeKeys: Fingerprints): string {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
   const reference = toIdempotencyKey(task.reference).includes("/") ? undefined : task.reference;

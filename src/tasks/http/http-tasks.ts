@@ -1,12 +1,6 @@
 /** A task definition whose handler and check are a service's URLs. docs/tasks/http-handlers.md has the protocol. */
 import { TaskModuleError } from "../../util/errors.ts";
-import type {
-  AnnotatedHandler,
-  TaskContext,
-  TaskDefinition,
-  TaskFailure,
-  YieldingContext,
-} from "../definition/define.ts";
+import type { TaskDefinition, WithSchema } from "../definition/define.ts";
 import { parseJson } from "../definition/json.ts";
 import type { OwnRecord } from "../definition/own-record.ts";
 import type { OutputOf, StandardSchema } from "../definition/standard-schema.ts";
@@ -14,8 +8,8 @@ import { type HttpHeaders, headerViolations } from "./headers.ts";
 import { fingerprintKeys } from "./service-keys.ts";
 import { Service } from "./service.ts";
 
-export interface HttpTaskDefinition<T = unknown, Topic extends string = string, Context = TaskContext> extends Omit<
-  TaskDefinition<T, Topic, Context>,
+export interface HttpTaskDefinition<T = unknown, Topic extends string = string, App = unknown> extends Omit<
+  TaskDefinition<T, Topic, App>,
   "execute" | "check"
 > {
   /** Gets a POST for each attempt. The body is the record's value. */
@@ -24,23 +18,6 @@ export interface HttpTaskDefinition<T = unknown, Topic extends string = string, 
   readonly check?: string | URL | undefined;
   /** More headers for both requests, such as `Authorization`. A function is called before each request. */
   readonly headers?: HttpHeaders<T> | undefined;
-}
-
-/** With a schema, `decode` may return anything. */
-interface HttpSchemaDefinition<Schema extends StandardSchema, Topic extends string, Context> extends Omit<
-  HttpTaskDefinition<OutputOf<Schema>, Topic, Context>,
-  "decode" | "schema"
-> {
-  decode?(record: OwnRecord): unknown;
-  readonly schema: Schema;
-}
-
-/** A definition whose `onFailed` declares a context of its own, beside type arguments that keep it from being inferred. */
-interface AnnotatedHttpDefinition<Schema extends StandardSchema, Topic extends string> extends Omit<
-  HttpSchemaDefinition<Schema, Topic, TaskContext>,
-  "onFailed"
-> {
-  onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: TaskContext]>;
 }
 
 /**
@@ -54,13 +31,9 @@ interface AnnotatedHttpDefinition<Schema extends StandardSchema, Topic extends s
  * export default httpTasks({ topic: "emails", schema, execute: "http://127.0.0.1:8000/send", onUnknown: "drop" });
  * ```
  */
-export function httpTasks<
-  Schema extends StandardSchema,
-  Topic extends string = string,
-  Context extends TaskContext = YieldingContext,
->(
-  definition: HttpSchemaDefinition<Schema, Topic, Context> | AnnotatedHttpDefinition<Schema, Topic>,
-): TaskDefinition<OutputOf<Schema>, Topic> & { readonly schema: Schema };
+export function httpTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(
+  definition: WithSchema<HttpTaskDefinition<OutputOf<Schema>, Topic, App>, Schema>,
+): TaskDefinition<OutputOf<Schema>, Topic, App> & { readonly schema: Schema };
 /**
  * Defines tasks that a service runs, in any language. The status of its response says how an attempt ended.
  * @throws VouchError "task-module" if a URL or a header is not usable
@@ -76,29 +49,9 @@ export function httpTasks<
  * });
  * ```
  */
-export function httpTasks<T = unknown, Topic extends string = string>(
-  definition: HttpTaskDefinition<T, Topic, YieldingContext>,
-): TaskDefinition<T, Topic>;
-/**
- * Defines tasks whose `onFailed` declares a context of its own.
- * @example
- * ```ts
- * import { type AppContext, httpTasks } from "vouch";
- *
- * export default httpTasks({
- *   topic: "payments",
- *   execute: "http://127.0.0.1:8000/pay",
- *   onUnknown: "park",
- *   setup: () => ({ team: "billing" }),
- *   onFailed({ id }, { app, log }: AppContext<{ team: string }>) {
- *     log.warn(`${app.team} must look at ${id}`);
- *   },
- * });
- * ```
- */
-export function httpTasks<T = unknown, Topic extends string = string>(
-  definition: HttpTaskDefinition<T, Topic>,
-): TaskDefinition<T, Topic>;
+export function httpTasks<T = unknown, Topic extends string = string, App = unknown>(
+  definition: HttpTaskDefinition<T, Topic, App>,
+): TaskDefinition<T, Topic, App>;
 export function httpTasks(definition: HttpTaskDefinition): TaskDefinition {
   if (typeof definition !== "object" || definition === null)
     throw new TaskModuleError(["httpTasks: expected an object with topic, execute and onUnknown"]);

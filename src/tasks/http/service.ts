@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import type { CheckAnswer } from "../../core/protocol/events.ts";
-import type { GroupContext, Task, TaskContext } from "../definition/define.ts";
+import type { InternalContext, Task, TaskContext } from "../definition/define.ts";
 import { freeRepeat, isFailedForGood, isNothingHappened, NothingHappened } from "../errors/outcome-errors.ts";
 import {
   type Body,
@@ -91,7 +91,7 @@ export class Service<T> {
     return answer;
   }
 
-  async #post(url: URL, task: Task<T>, context: GroupContext): Promise<void> {
+  async #post(url: URL, task: Task<T>, context: InternalContext): Promise<void> {
     let own = await this.#userHeaders(task, context);
     if (this.#closing.needsProbe) {
       await this.#probe(url, own, context.signal);

@@ -6,13 +6,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EffectReader, EffectWriter } from "../../../src/cli/demo/effect-record.ts";
-import {
-  defineTasks,
-  FailedForGood,
-  type HandlerContext,
-  NothingHappened,
-  OutcomeUnknown,
-} from "../../../src/index.ts";
+import { defineTasks, FailedForGood, type TaskContext, NothingHappened, OutcomeUnknown } from "../../../src/index.ts";
 import { FILES, FIXED, gateFile, readSetting } from "../../system/e2e/harness/tasks.ts";
 
 export interface ShopWork {
@@ -39,7 +33,7 @@ const done = new Set<string>();
 
 async function exportPages(
   { pages, waitsAfter }: NonNullable<ShopWork["report"]>,
-  { progress, log, signal }: HandlerContext,
+  { progress, log, signal }: TaskContext,
 ): Promise<void> {
   for (let page = 1; page <= pages; page++) {
     log.info("exported a page", { page, rows: 500 });

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { defineTasks, NothingHappened, type SendingContext, type Task } from "../../../src/definitions.ts";
+import { defineTasks, NothingHappened, type TaskContext, type Task } from "../../../src/definitions.ts";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import type { RunnerOptions } from "../../../src/node/handlers/runner.ts";
 import { TopicRefusedError, VouchError } from "../../../src/util/errors.ts";
 import { OtelSdk } from "../../support/otel-sdk.ts";
 import { Bench, headerTexts, PID, record } from "./support.ts";
 
-type Handler = (task: Task<unknown>, context: SendingContext) => unknown;
+type Handler = (task: Task<unknown>, context: TaskContext) => unknown;
 
 const withHeaders = (headers: Record<string, string>, value = "1"): Partial<RunnerOptions> => ({
   record: (_, offset) =>
@@ -129,7 +129,7 @@ test.each<[string, AttemptResult, Handler]>([
 test("an abort ends a send that waits, and after an abort or the end nothing is sent", async () => {
   const errors: string[] = [];
   const note = (error: Error): void => void errors.push(error.message);
-  let kept: SendingContext | undefined;
+  let kept: TaskContext | undefined;
   const execute: Handler = async ({ offset }, context) => {
     kept = context;
     if (offset === 1) return;
@@ -147,7 +147,7 @@ test("an abort ends a send that waits, and after an abort or the end nothing is 
 
 test("a check sends the handler's follow-up, and its answer counts only if that is stored", async () => {
   await using bench = new Bench(
-    { check: (_, context: SendingContext) => (void context.send("mails", 1), "executed") },
+    { check: (_, context: TaskContext) => (void context.send("mails", 1), "executed") },
     ORDER,
   );
   expect([await answerOf(bench), idsOf(bench)]).toEqual(["executed", await idsSentBy(sendOne)]);

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/sdk/client/index.ts";
 import type { NodeConfig } from "../../../src/config/option-table.ts";
-import { FailedForGood, type SendingContext, type TaskDefinition, type TaskFailure } from "../../../src/definitions.ts";
+import { FailedForGood, type TaskContext, type TaskDefinition, type TaskFailure } from "../../../src/definitions.ts";
 import type { RunningNode } from "../../../src/node/lifecycle/node.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { listHeaders } from "../../../src/tasks/records/dead-letter.ts";
@@ -210,7 +210,7 @@ test("a rerun and a dead letter that is written twice repeat no follow-up, and o
   await using cell = await EmbeddedCell.open();
   const sent: string[] = [];
   const onFailed: TaskDefinition["onFailed"] = async ({ id }, context) =>
-    void sent.push((await (context as SendingContext).send("refunds", id)).id);
+    void sent.push((await context.send("refunds", id)).id);
   await cell.produce("refunds", []);
   await cell.produce("orders", [order("a")]);
   const node = await start(cell, [{ onFailed }]);

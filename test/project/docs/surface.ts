@@ -26,7 +26,7 @@ export async function librarySurface(root: string): Promise<string[]> {
     ...named("export", matches(exported.join(), /(\w+)\s*(?:,|$)/g)),
     ...named("export", matches(source("index.ts"), /^export (?:interface|type) (\w+)/gm)),
     ...named("definition", membersOf(define, "TaskDefinition")),
-    ...named("context", [...membersOf(define, "TaskContext"), ...membersOf(define, "SendingContext")]),
+    ...named("context", membersOf(define, "TaskContext")),
     ...named(
       "node",
       node.filter((name) => name !== "constructor" && name !== "start"),

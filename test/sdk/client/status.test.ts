@@ -9,7 +9,7 @@ import { createClient, type PolledStatus } from "../../../src/sdk/client/index.t
 import {
   batched,
   FailedForGood,
-  type HandlerContext,
+  type TaskContext,
   httpTasks,
   NothingHappened,
   OutcomeUnknown,
@@ -22,10 +22,10 @@ const HOUR_MS = 3_600_000;
 /** Longer than the tests, and shorter than `retryInPlaceMs`. */
 const IN_PLACE_MS = 290_000;
 const [adminToken, clientToken] = ["the-admin-token-of-this-test", "the-client-token-of-this-test"];
-const runs = new Map<string, PromiseWithResolvers<void> & Pick<HandlerContext, "progress">>();
+const runs = new Map<string, PromiseWithResolvers<void> & Pick<TaskContext, "progress">>();
 
 function hold({ id }: { id: string }, context: unknown): Promise<void> {
-  runs.set(id, { ...Promise.withResolvers<void>(), progress: (context as HandlerContext).progress });
+  runs.set(id, { ...Promise.withResolvers<void>(), progress: (context as TaskContext).progress });
   return runs.get(id)!.promise;
 }
 

@@ -10,16 +10,15 @@ import {
   type PostgresTaskDefinition,
   postgresTasks,
 } from "../../../src/sdk/postgres/index.ts";
+import { createTestContext } from "../../../src/sdk/testing/index.ts";
 import { type Client, createClient } from "../../../src/sdk/client/index.ts";
 import {
-  type AppContext,
+  type TaskContext,
   type BatchContext,
   batched,
   defineTasks,
-  type HandlerContext,
   httpTasks,
   type Task,
-  type TaskContext,
   type TaskDefinition,
   type Tasks,
 } from "../../../src/definitions.ts";
@@ -86,11 +85,19 @@ export async function polls(): Promise<void> {
   await client.status("payment", 1);
 }
 
-export function ownContext(task: Task<{ cents: number }>, parts: Pick<TaskContext, "signal" | "token" | "log">): void {
-  const context: TaskContext = { ...parts, attempt: 1, isLastAttempt: false };
+export function callsItsHandler(task: Task<{ cents: number }>): void {
   const annotated: TaskDefinition<{ cents: number }> = payments;
-  payments.execute(task, context);
-  annotated.execute(task, context);
+  payments.execute(task, createTestContext());
+  annotated.execute(task, createTestContext({ attempt: 2 }));
+  const shop = defineTasks({
+    topic: "shop",
+    onUnknown: "execute",
+    setup: () => ({ name: "shop" }),
+    execute: (_, { app }) => app.name,
+  });
+  shop.execute(task, createTestContext({ app: { name: "test" } }));
+  // @ts-expect-error
+  shop.execute(task, createTestContext({ app: { name: 1 } }));
 }
 
 export function reportsProgress(pool: PostgresPool): Tasks {
@@ -107,7 +114,7 @@ export function reportsProgress(pool: PostgresPool): Tasks {
 
 export function declaresNarrowerContext(pool: PostgresPool): Tasks {
   const base = { topic: "pdfs", onUnknown: "park", onError: "retry", setup: () => ({ name: "shop" }) } as const;
-  type Own = HandlerContext<{ name: string }>;
+  type Own = TaskContext<{ name: string }>;
   const schema = z.string().transform(Number);
   return [
     defineTasks<string>({ ...base, execute: ({ payload }, { app }: Own) => payload.concat(app.name) }),
@@ -134,10 +141,9 @@ export function returnsAnythingFromOnFailed(pool: PostgresPool, update: () => Pr
   ];
 }
 
-export function yieldsItsTurn(pool: PostgresPool, own: Omit<HandlerContext, "yieldTurn">): Tasks {
+export function yieldsItsTurn(pool: PostgresPool): Tasks {
   const base = { topic: "pdfs", onUnknown: "park", onError: "retry" } as const;
-  const annotated = (_: Task<unknown>, context: HandlerContext): void => context.progress(1);
-  annotated(null!, own);
+  const annotated = (_: Task<unknown>, context: TaskContext): void => context.progress(1);
   return [
     defineTasks({ ...base, execute: annotated, onFailed: (_, context) => context.yieldTurn() }),
     defineTasks({ ...base, schema: z.string(), execute: (_, { yieldTurn }) => yieldTurn() }),
@@ -155,7 +161,7 @@ interface OwnDefinition extends GivenDefinition {
   readonly team: string;
 }
 
-export function ownContextWithoutYield(context: HandlerContext, own: OwnDefinition): Tasks {
+export function passesDefinitionsOn(context: TaskContext, own: OwnDefinition): Tasks {
   own.execute(null!, context);
   const typed = {
     topic: "pdfs",
@@ -166,14 +172,12 @@ export function ownContextWithoutYield(context: HandlerContext, own: OwnDefiniti
   } as const;
   return [
     defineTasks(own),
-    defineTasks<z.ZodString>({ ...typed, execute: (_, { app }: HandlerContext<{ name: string }>) => app.name }),
+    defineTasks<z.ZodString>({ ...typed, execute: (_, { app }: TaskContext<{ name: string }>) => app.name }),
   ];
 }
 
-export function ownContextWithoutProgress(context: Omit<AppContext, "progress">, own: PostgresTaskDefinition): Tasks {
-  own.execute(null!, null!, context);
-  const batch: BatchContext = { signal: context.signal, contexts: [context] };
-  batched((_, given: BatchContext) => void [given, batch]);
+export function annotatesItsParts(own: PostgresTaskDefinition): Tasks {
+  batched((_, { app, contexts }: BatchContext<string>) => void [app.length, contexts[0]!.app.length]);
   return postgresTasks(own);
 }
 

@@ -11,7 +11,7 @@ import {
   OutcomeUnknown,
   Snooze,
 } from "../../../src/definitions.ts";
-import type { AppContext, HandlerContext, TaskDefinition, Tasks } from "../../../src/definitions.ts";
+import type { TaskContext, TaskDefinition, Tasks } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/sdk/http/index.ts";
 import { SERVICE_KEYS } from "../../../src/tasks/http/service-keys.ts";
 import { outboxRelay, postgresTasks } from "../../../src/sdk/postgres/index.ts";
@@ -92,7 +92,7 @@ test("without a check, NothingHappened for a whole batch lets the node park each
 test("a handler's lines go to the service's logger, and one warning says that its progress does not", async () => {
   const lines: string[] = [];
   const write = (line: string): void => void lines.push(line);
-  const execute = (_: unknown, { progress, log }: HandlerContext): void => {
+  const execute = (_: unknown, { progress, log }: TaskContext): void => {
     progress(0.5, "half");
     log.info("page 1");
   };
@@ -216,7 +216,7 @@ test("requests wait for setup, and close waits for them", async () => {
   const { node, handler } = await serve({
     setup: () => Bun.sleep(30).then(() => "pool"),
     close: () => events.push("closed"),
-    execute: (_, { app }: AppContext<string>) => (events.push(app), end.promise),
+    execute: (_, { app }: TaskContext<string>) => (events.push(app), end.promise),
   });
   const first = run(node);
   await waitUntil("the handler to begin", () => events.length > 0, 120_000);
@@ -298,7 +298,10 @@ test("no task runs, and no attempt is used, while the node has another value of 
     filter: [() => true, undefined],
     taskId: [{ header: "task-id" }, undefined],
     order: ["key", undefined],
-    limits: [{ perSecond: 5, concurrency: 2 }, { perSecond: 500, concurrency: 2 }],
+    limits: [
+      { perSecond: 5, concurrency: 2 },
+      { perSecond: 500, concurrency: 2 },
+    ],
     coalesce: [{ gatherMs: 5 }, true],
     schedules: [{ nightly: { cron: "0 3 * * *" } }, { nightly: { cron: "0 4 * * *" } }],
   };
@@ -332,16 +335,19 @@ test.each([
   ["retry", "unknown", "threw"],
   ["unknown", "retry", "threw"],
   [undefined, undefined, "threw"],
-] as const)("with onError %p in the service and %p in the node, an error counts as %s", async (onError, inNode, end) => {
-  const { url } = await serve({ onError, execute: () => Promise.reject(new Error("no")) });
-  expect(judgeThrown(await run(nodeSide(url, { onError: inNode })), false).end).toBe(end);
-});
+] as const)(
+  "with onError %p in the service and %p in the node, an error counts as %s",
+  async (onError, inNode, end) => {
+    const { url } = await serve({ onError, execute: () => Promise.reject(new Error("no")) });
+    expect(judgeThrown(await run(nodeSide(url, { onError: inNode })), false).end).toBe(end);
+  },
+);
 
 test.each<Partial<TaskDefinition>>([
   { execute: (task) => task.key },
   { execute: (task) => task.header("tenant") },
-  { execute: (_, context: AppContext) => void context.send("other", 1) },
-  { execute: (_, context: AppContext) => Promise.try(() => context.send("other", 1)).catch(() => undefined) },
+  { execute: (_, context: TaskContext) => void context.send("other", 1) },
+  { execute: (_, context: TaskContext) => Promise.try(() => context.send("other", 1)).catch(() => undefined) },
 ])('what needs a node leaves the task in doubt and names startNode, also under "retry": %#', async (definition) => {
   const thrown = await run((await serve({ ...definition, onError: "retry" })).node);
   expect(thrown).toMatchObject({ name: "OutcomeUnknown", status: 500, message: expect.stringContaining("startNode") });

@@ -1,12 +1,13 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { FencingToken, type Task, type TaskContext, type TaskDefinition } from "../../../src/definitions.ts";
-import type { GroupContext } from "../../../src/tasks/definition/define.ts";
+import type { InternalContext } from "../../../src/tasks/definition/define.ts";
+import { createTestContext } from "../../../src/sdk/testing/index.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { TaskMaker } from "../../../src/tasks/decoding/task-maker.ts";
 
 export const SILENT = { info() {}, warn() {}, error() {} };
 
-export interface Given extends Partial<GroupContext> {
+export interface Given extends Partial<InternalContext> {
   readonly id?: string;
   readonly value?: string | Buffer;
 }
@@ -19,8 +20,7 @@ export function callOf(
   const headers = { "task-id": Buffer.from(id) };
   const record = { offset: 7, key: null, value: Buffer.from(value), headers, timestampMs: 1_234 };
   const task = new TaskMaker(resolveTasks([{ name: "test", exported }])[0]!, 2, "x").make(record) as Task<unknown>;
-  const { signal } = new AbortController();
-  return [task, { signal, token: new FencingToken(3, 17), attempt: 1, isLastAttempt: false, log: SILENT, ...more }];
+  return [task, createTestContext({ token: new FencingToken(3, 17), ...more })];
 }
 
 /** Returns what the handler throws, or null. */

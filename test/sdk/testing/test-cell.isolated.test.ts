@@ -1,17 +1,11 @@
 import { afterAll, beforeAll, describe, expect, jest, test } from "bun:test";
-import {
-  defineTasks,
-  FailedForGood,
-  NothingHappened,
-  type SendingContext,
-  type Task,
-} from "../../../src/definitions.ts";
+import { defineTasks, FailedForGood, NothingHappened, type TaskContext, type Task } from "../../../src/definitions.ts";
 import { startTestCell, type TestCell } from "../../../src/sdk/testing/index.ts";
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];
 const PATIENT = { timeoutMs: 60_000 };
 
-type Script = (task: Task<unknown>, context: SendingContext) => unknown;
+type Script = (task: Task<unknown>, context: TaskContext) => unknown;
 
 /** What the handler and the check do, by task id. Without a script, they book and look up. */
 const handlers = new Map<string, Script>();

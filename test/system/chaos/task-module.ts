@@ -7,7 +7,7 @@ import {
   httpTasks,
   NothingHappened,
   OutcomeUnknown,
-  type SendingContext,
+  type TaskContext,
   Snooze,
   type Task,
   type TaskFailure,
@@ -33,7 +33,7 @@ const record = new TaskRecord(process.env["CHAOS_RECORD"]!);
 const node = process.env["CHAOS_NODE"]!;
 const refusingUrl = process.env["CHAOS_REFUSING_URL"]!;
 
-async function execute({ payload, partition, offset }: Task<ChaosTask>, context: SendingContext): Promise<void> {
+async function execute({ payload, partition, offset }: Task<ChaosTask>, context: TaskContext): Promise<void> {
   const { signal, attempt } = context;
   const { task, topic, workMs, failures = 0, failsForGood = false, losesAnswer, broken, throttles = 0 } = payload;
   const note = (type: HandlerStep): void => {
@@ -91,11 +91,11 @@ function oweFollowUps({ followUps = [] }: ChaosTask): void {
   for (const { task } of followUps) record.add(task, { type: "acknowledged" });
 }
 
-async function sendFollowUps(followUps: readonly ChaosTask[], { send }: SendingContext): Promise<void> {
+async function sendFollowUps(followUps: readonly ChaosTask[], { send }: TaskContext): Promise<void> {
   await Promise.all(followUps.map((each) => send(each.topic, each, { name: String(each.task) })));
 }
 
-async function check({ payload }: Task<ChaosTask>, context: SendingContext): Promise<CheckAnswer> {
+async function check({ payload }: Task<ChaosTask>, context: TaskContext): Promise<CheckAnswer> {
   const { task, followUps = [], remedy } = payload;
   if (remedy !== undefined && behaviourOf(remedy, record.historyOf(task)) === "unclear") {
     record.add(task, { type: "check-cannot-tell", node });
@@ -108,7 +108,7 @@ async function check({ payload }: Task<ChaosTask>, context: SendingContext): Pro
   return executed ? "executed" : "not-executed";
 }
 
-async function onFailed(failure: TaskFailure<ChaosTask>, { send }: SendingContext): Promise<"close" | undefined> {
+async function onFailed(failure: TaskFailure<ChaosTask>, { send }: TaskContext): Promise<"close" | undefined> {
   const { id, outcome, reason } = failure;
   const failed = noteTick(id, record) ?? failure.payload!;
   if (outcome === "dead") {
@@ -141,7 +141,7 @@ const service = Bun.serve({
 });
 service.unref();
 
-async function post(task: Task<ChaosTask>, context: SendingContext): Promise<void> {
+async function post(task: Task<ChaosTask>, context: TaskContext): Promise<void> {
   const call = crypto.randomUUID();
   const headers = { "chaos-call": call };
   const tasks = httpTasks<ChaosTask>({ topic: task.payload.topic, execute: service.url, onUnknown: "park", headers });
@@ -165,7 +165,7 @@ function isPosted({ task, feature }: ChaosTask): boolean {
 
 const executeInBatch = batched(createBatchFunction(record, node), BATCHES);
 
-async function handle(task: Task<ChaosTask>, context: SendingContext): Promise<void> {
+async function handle(task: Task<ChaosTask>, context: TaskContext): Promise<void> {
   const noteAbort = (): void => record.add(task.payload.task, { type: "interrupted", node });
   context.signal.addEventListener("abort", noteAbort);
   try {

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { runInNewContext } from "node:vm";
-import type { BatchingContext } from "../../../src/tasks/definition/define.ts";
+import type { InternalContext } from "../../../src/tasks/definition/define.ts";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import {
   batched,
@@ -11,9 +11,8 @@ import {
   OutcomeUnknown,
   Snooze,
   type Task,
-  type TaskContext,
 } from "../../../src/definitions.ts";
-import { startTestCell } from "../../../src/sdk/testing/index.ts";
+import { createTestContext, startTestCell } from "../../../src/sdk/testing/index.ts";
 import { Bench } from "../../node/handlers/support.ts";
 
 const HOUR_MS = 3_600_000;
@@ -28,9 +27,9 @@ function caller(handler: Parameters<typeof batched>[0], size: number, waitMs: nu
     },
     { size, waitMs },
   );
-  const start = (id: string, more: Partial<BatchingContext> = {}, topic: string = "rows") => {
+  const start = (id: string, more: Partial<InternalContext> = {}, topic: string = "rows") => {
     const controller = new AbortController();
-    const context = { signal: controller.signal, attempt: 1, isLastAttempt: false, ...more } as TaskContext;
+    const context = createTestContext({ signal: controller.signal, ...more });
     const end = execute({ id, topic } as Task<unknown>, context).then(
       () => "done",
       ({ name }: Error) => name,

@@ -3,13 +3,7 @@
  * process, where `../handlers.ts` runs the user's function.
  */
 import { readSync, writeFileSync } from "node:fs";
-import type {
-  BatchingContext,
-  GroupContext,
-  SendingContext,
-  Task,
-  TaskContext,
-} from "../../../tasks/definition/define.ts";
+import type { InternalContext, TaskContext, Task } from "../../../tasks/definition/define.ts";
 import { TaskIdProblem, type TaskType } from "../../../tasks/definition/task-type.ts";
 import { judgedError, OutcomeUnknown } from "../../../tasks/errors/outcome-errors.ts";
 import { ID_HEADER } from "../../../tasks/sending/outgoing-task.ts";
@@ -38,7 +32,7 @@ export class RemoteTasks {
   readonly #callBlocking: typeof callBlocking;
   readonly #entryOf: (task: Task<unknown>) => TrackedTask;
   /** The context of each call, by number. Those of ended calls are kept, because a handler can send too late. */
-  readonly #contexts = new Map<number, SendingContext>();
+  readonly #contexts = new Map<number, InternalContext>();
   #calls = 0;
 
   constructor(test: Channel<TestCalls>, entryOf: (task: Task<unknown>) => TrackedTask, call: typeof callBlocking) {
@@ -66,7 +60,7 @@ export class RemoteTasks {
     };
   }
 
-  contextOf(call: number): BatchingContext {
+  contextOf(call: number): InternalContext {
     return this.#contexts.get(call)!;
   }
 
@@ -91,7 +85,7 @@ export class RemoteTasks {
       throw new OutcomeUnknown("the test cell has lost the request");
     }
     const number = ++this.#calls;
-    this.#contexts.set(number, context as SendingContext);
+    this.#contexts.set(number, context);
     signal.addEventListener("abort", () => {
       const { name, message } = signal.reason as DOMException;
       void this.#test.call("abort", number, name, message);
@@ -121,7 +115,7 @@ export class RemoteTasks {
     this.running.set(number, what);
     const end = await ending.finally(() => this.running.delete(number));
     if (!("thrown" in end)) {
-      if (end.wasSkipped) (this.#contexts.get(number) as GroupContext).noteSkipped?.();
+      if (end.wasSkipped) this.#contexts.get(number)!.noteSkipped?.();
       return end.value;
     }
     const { name, message, rootCause, ...judgement } = end.thrown;

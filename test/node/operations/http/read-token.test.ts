@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BearerToken } from "../../../../src/node/operations/bearer-token.ts";
 import { searchRoute } from "../../../../src/node/operations/search/route.ts";
-import { FailedForGood, type HandlerContext } from "../../../../src/definitions.ts";
+import { FailedForGood, type TaskContext } from "../../../../src/definitions.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
@@ -37,7 +37,7 @@ const tokens = {
   readToken: follow(files.readTokenFile),
 };
 const tasks = tasksOf({
-  execute({ id }, { progress }: HandlerContext) {
+  execute({ id }, { progress }: TaskContext) {
     if (id === "dead") throw new FailedForGood("no");
     progress(0.5, "half");
     started.resolve();

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { Overview } from "../../../../src/admin/api/overview.ts";
 import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
-import { FailedForGood, type SendingContext } from "../../../../src/index.ts";
+import { FailedForGood, type TaskContext } from "../../../../src/index.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/node.ts";
 import { tickId } from "../../../../src/tasks/records/tick.ts";
 import { FOLLOW_UPS_MAX } from "../../../../src/admin/task-state/follow-up-states.ts";
@@ -16,7 +16,7 @@ const HOUR_MS = 3_600_000;
 /** A payload lists the follow-ups that its task sends. */
 type Send = readonly [topic: string, id: string, sends?: readonly Send[]];
 
-async function execute({ id, payload }: { id: string; payload: unknown }, context: SendingContext): Promise<void> {
+async function execute({ id, payload }: { id: string; payload: unknown }, context: TaskContext): Promise<void> {
   if (id === "bounced") throw new FailedForGood("no such mailbox");
   const sends = (payload as readonly Send[]).map(([topic, id, own = []]) =>
     context.send(topic, own, { id, ...(id === "reminder" && { runAt: new Date(Date.now() + HOUR_MS) }) }),

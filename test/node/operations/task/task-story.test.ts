@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
-import { NothingHappened, type SendingContext, Snooze } from "../../../../src/index.ts";
+import { NothingHappened, type TaskContext, Snooze } from "../../../../src/index.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 
@@ -65,7 +65,7 @@ const isExecuted = ({ state }: TaskStory): boolean => state === "executed";
 const signups = () =>
   tasksOf(
     {
-      async execute(_, { send }: SendingContext) {
+      async execute(_, { send }: TaskContext) {
         await send("mails", "welcome", { key: "ines" });
         await send("mails", "tips", { name: "tips" });
         await send("mails", "terms", { id: "terms: for ines" });

@@ -4,10 +4,10 @@ import { randomUUID } from "node:crypto";
 import { appendFileSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { get, request } from "node:http";
 import { connect } from "node:net";
-import type { CheckAnswer, SendingContext, Task, TaskDefinition } from "vouch";
+import type { CheckAnswer, TaskContext, Task, TaskDefinition } from "vouch";
 
 type Order = Task<{ readonly account: string; readonly order?: string }>;
-type Definition = Partial<TaskDefinition<Order["payload"], string, SendingContext>>;
+type Definition = Partial<TaskDefinition<Order["payload"]>>;
 
 const provider = process.env["PROVIDER_URL"]!;
 const urlOf = (step: string, name: string, view = ""): string =>
@@ -30,8 +30,8 @@ const isPaid = async ({ reference }: Order, view = ""): Promise<CheckAnswer> =>
   answer(await has("pay", reference, view));
 const statusOf = async ({ reference }: Order): Promise<number> => (await fetch(urlOf("pay", reference))).status;
 const inTurn =
-  (...steps: ((task: Order, context: SendingContext) => unknown)[]) =>
-  async (task: Order, context: SendingContext): Promise<void> => {
+  (...steps: ((task: Order, context: TaskContext) => unknown)[]) =>
+  async (task: Order, context: TaskContext): Promise<void> => {
     for (const step of steps) await step(task, context);
   };
 
@@ -54,7 +54,7 @@ const talk =
   };
 const inMemory = new Set<string>();
 const ship = ({ reference }: Order): Promise<void> => post("ship", reference);
-const sendReceipt = (_: Order, { send }: SendingContext): unknown => send("receipts", {});
+const sendReceipt = (_: Order, { send }: TaskContext): unknown => send("receipts", {});
 const withFollowUps = (ofHandler: typeof sendReceipt, ofCheck = ofHandler): Definition => ({
   execute: inTurn(pay, ofHandler),
   async check(task, context) {

@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from "bun:test";
 import { SCENES } from "../../../../bench/computing/scenes.ts";
 import { median } from "../../../../bench/harness/report.ts";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
-import type { YieldingContext } from "../../../../src/tasks/definition/define.ts";
+import type { TaskContext } from "../../../../src/tasks/definition/define.ts";
 import { FailedForGood } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "../receivers/default-cell.ts";
@@ -105,7 +105,7 @@ test("handlers that yield before each of 100 pages all end within their time lim
 test("onFailed can yield its turn", () => {
   const marked: string[] = [];
   const execute = (): Promise<never> => Promise.reject(new FailedForGood("no such template"));
-  const onFailed = ({ id }: { id: string }, { yieldTurn }: YieldingContext): Promise<void> =>
+  const onFailed = ({ id }: { id: string }, { yieldTurn }: TaskContext): Promise<void> =>
     yieldTurn().then(() => void marked.push(id));
   inDefaultCell(
     { definitions: [{ topic: FIRST_TOPIC, onUnknown: "park", onError: "retry", execute, onFailed }] },
