@@ -35,15 +35,21 @@ export function deriveRole({ ctx, member: { state }, leader, election, link, epo
   return "observer";
 }
 
-/** What keeps the node from working; "" if nothing does. `watch` waits for a leader that seems to have failed. */
-export function describeWait({ member, leader, election, link, watch }: Node): string {
-  if (leader !== null) return leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set";
-  if (election.connected && watch.waitingFor !== "") return watch.waitingFor;
-  if (member.state.admitted) return "";
+/** What keeps a node from working. `text` continues "waiting for …", and is "" if nothing does. */
+export interface NodeWait {
+  readonly code: "coordinator" | "leader-link" | "other";
+  readonly text: string;
+}
+
+/** `watch` waits for a leader that seems to have failed. Nodes of 0.10.0 recognise the texts that have a code. */
+export function describeWait({ member, leader, election, link, watch }: Node): NodeWait {
+  if (leader !== null)
+    return { code: "other", text: leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set" };
+  if (election.connected && watch.waitingFor !== "") return { code: "leader-link", text: watch.waitingFor };
+  if (member.state.admitted) return { code: "other", text: "" };
   // This is the cell's coordinator, not Kafka's group coordinator.
-  if (!election.connected) return "the coordinator";
-  if (election.leader === null) return "an election";
-  return link.welcomed
-    ? "synchronisation with the leader"
-    : `a link to the leader ${nodeIdOf(election.leader.incarnation)}`;
+  if (!election.connected) return { code: "coordinator", text: "the coordinator" };
+  if (election.leader === null) return { code: "other", text: "an election" };
+  if (link.welcomed) return { code: "other", text: "synchronisation with the leader" };
+  return { code: "leader-link", text: `a link to the leader ${nodeIdOf(election.leader.incarnation)}` };
 }

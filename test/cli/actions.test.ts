@@ -6,7 +6,7 @@ import type { ActionOutcome, ActionProgress } from "../../src/admin/api/actions.
 import { Tally } from "../../src/node/operations/actions/progress/tally.ts";
 import { actionsRoute } from "../../src/node/operations/actions/route.ts";
 import { HttpError } from "../../src/node/operations/http/route.ts";
-import { failureText } from "../../src/admin/requests/node-request.ts";
+import { replyToError } from "../../src/admin/requests/node-request.ts";
 import { VouchError } from "../../src/util/errors.ts";
 import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
 import { nodeStatus } from "../admin/api/node-fixture.ts";
@@ -264,7 +264,7 @@ test("an action says only once that it is safe to repeat", async () => {
 
 test("a node that closes the connection is named in plain words", () => {
   const reset = Object.assign(new TypeError("pass `verbose: true` to fetch()"), { code: "ECONNRESET" });
-  expect(failureText(reset, "http://127.0.0.1:1", 1)).toBe("it has closed the connection");
+  expect(replyToError(reset, "http://127.0.0.1:1", 1).error).toBe("it has closed the connection");
 });
 
 test("a trigger that has changed nothing does not warn of a repeat", async () => {

@@ -165,4 +165,6 @@ export interface ActionProgress {
   readonly state: "running" | "done" | "failed";
   /** One sentence for the operator. */
   readonly text: string;
+  /** Only if it has failed: whether `text` says if the action may be repeated. */
+  readonly hasAdvice?: boolean;
 }

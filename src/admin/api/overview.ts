@@ -31,6 +31,8 @@ export interface Problem {
   readonly detail: string;
   /** What to do; "" if `text` says it. */
   readonly advice: string;
+  /** Only for the notices that a view leaves out, or shows in a place of their own. */
+  readonly code?: "backlog" | "parked" | undefined;
   /** Only if the problem is that tasks fail: their topics. */
   readonly failing?: readonly string[];
 }
@@ -119,6 +121,10 @@ export interface NodeOverview {
   /** The longest standstill of the event loop in the last hour, if it was notable. */
   readonly stall: { readonly at: string; readonly ms: number } | null;
   readonly notes: readonly string[];
+}
+
+export function isWell({ problems }: Pick<Summary, "problems">): boolean {
+  return problems.every(({ level }) => level === "notice");
 }
 
 export function listRecentRuns({ topics }: Pick<Overview, "topics">): ScheduleRuns[] {

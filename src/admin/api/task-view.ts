@@ -49,6 +49,12 @@ export interface DoubtView {
   readonly checkRuns: boolean;
 }
 
+/**
+ * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
+ * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later` (R23i).
+ */
+export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "moves-after-check" | "other";
+
 /** The task's state on this node. */
 export interface OwnView {
   /** Only if the task gets no further attempt: who has cancelled it. */
@@ -59,6 +65,7 @@ export interface OwnView {
   readonly stamp: number; // the grant number, which is a part of the fencing token; 0 before the first grant
   readonly ageMs: number | null;
   readonly waitsFor: string;
+  readonly waitCode?: WaitCode;
   readonly withinMs: number | null;
   /** the task waits for a verdict, so the leader may know why that is late */
   readonly awaitsLeader?: boolean;
@@ -129,4 +136,4 @@ export interface TaskView {
   readonly idsRemembered: number;
 }
 
-export type Wait = Pick<OwnView, "waitsFor" | "withinMs" | "awaitsLeader">;
+export type Wait = Pick<OwnView, "waitsFor" | "waitCode" | "withinMs" | "awaitsLeader">;

@@ -38,14 +38,14 @@ export function backlogProblems(overview: TopicOverview, facts: CellFacts, censu
     const detail = slowStart === null ? waits[0] : `It waits for slow start: ${slowStart}`;
     return [{ ...problem("warning", text, advice, detail), tasks }];
   }
-  if (slowStart !== null)
-    return [problem("notice", `${BACKLOG_OF} ${topic} waits for slow start: ${slowStart}`, advice)];
+  const notice = (text: string): ProblemWithCost => ({ ...problem("notice", text, advice), code: "backlog" });
+  if (slowStart !== null) return [notice(`${BACKLOG_OF} ${topic} waits for slow start: ${slowStart}`)];
   // Tasks that wait for a limit do what the user has asked for.
   const isUnplanned = bottleneck === "concurrency" || bottleneck === "order";
   const leavesNodesOut = spread !== "wide" && new Set(busy.map(({ owner }) => owner)).size < census.answered.length;
   if (!isUnplanned || !leavesNodesOut || waiting < NOTICE_TASKS_MIN) return [];
   const text = `${BACKLOG_OF} ${topic} is uneven: ${counted(waiting, "task")} wait in ${placeText(shape)}`;
-  return [problem("notice", text, advice)];
+  return [notice(text)];
 }
 
 /** Null unless tasks wait on a node that uses all the slots that slow start has allowed so far. */

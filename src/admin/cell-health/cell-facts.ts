@@ -3,13 +3,14 @@
  * missing and why, and which partitions have no owner. `CellMonitor` collects the facts.
  */
 import { nodeIdOf, type PartitionId, toPartitionId } from "../../core/protocol/identity.ts";
-import type { CellView, MemberStatus } from "../requests/cell-status.ts";
+import { type CellView, type MemberStatus, hasAnswered } from "../requests/cell-status.ts";
 import type { Crash, NodeStatus } from "../api/node-status.ts";
 import type { PartitionBacklog } from "../api/partition-backlog.ts";
 import type { NodeBlockers } from "../api/partition-blockers.ts";
 import type { ScheduleRuns } from "../api/schedules.ts";
 import type { History } from "./samples.ts";
-import { ANSWERED, STARTING } from "../../util/released-texts.ts";
+import { ANSWERED } from "../../util/released-texts.ts";
+import { failureOf } from "../api/last-release.ts";
 
 /** The response of `GET /samples`. */
 export interface NodeSamples extends History {
@@ -86,13 +87,14 @@ const NOT_SERVING = `${ANSWERED}503: `;
 
 export function takeCensus({ members, lost, withoutReturn = [] }: CellFacts): Census {
   const answered = members.flatMap(({ nodeId, status }) => (status?.nodeId === nodeId ? [status] : []));
-  const absent = members.flatMap(({ nodeId, url, status, error }): AbsentNode[] => {
+  const absent = members.flatMap((member): AbsentNode[] => {
+    const { nodeId, url, status, error } = member;
     if (status?.nodeId === nodeId) return [];
     if (status !== null) return [{ nodeId, url, kind: "hidden", error: `${status.nodeId} answers at its address` }];
-    if (error.startsWith(NOT_SERVING + STARTING))
+    if (failureOf(member) === "starting")
       return [{ nodeId, url, kind: "starting", error: error.slice(NOT_SERVING.length) }];
-    const isAlive = url === "" || error.startsWith(ANSWERED) || isSeenAlive(nodeId, answered);
-    return [{ nodeId, url, kind: isAlive ? "hidden" : "silent", error }];
+    const isAlive = url === "" || hasAnswered(member) || isSeenAlive(nodeId, answered);
+    return [{ nodeId, url, kind: isAlive ? "hidden" : "silent", error, failure: failureOf(member) }];
   });
   const isBack = ({ nodeId, hasReturned }: LostNode): boolean =>
     hasReturned || members.some((member) => member.nodeId === nodeId);

@@ -23,7 +23,7 @@ import type { Rates } from "./rates.ts";
 import { scheduleProblems } from "./schedule-problems.ts";
 import { hadSlowMember, slowMemberProblem } from "./slow-members.ts";
 import { countFailures, failingTopicsAdvice, topicProblems } from "./topic-problems.ts";
-import { LEADER_SUSPECTED, NO_ANSWER, NO_LEADER_LINK, WAITING_FOR } from "../../util/released-texts.ts";
+import { failureOf, nodeWaitCodeOf } from "../api/last-release.ts";
 
 const LEVELS: readonly Problem["level"][] = ["error", "warning", "notice"];
 /** So many crashes of one node are a problem. A single crash is only a note beside that node, once it is back. */
@@ -33,8 +33,6 @@ const USUAL_CELL_SIZE = 3;
 const AFTERMATH_MS = 90_000;
 /** A node that has just started needs a few seconds for its link. */
 const JOIN_MS = 10_000;
-/** What `core/role.ts` and `core/leader-monitor.ts` say on a node that does not hear its leader. */
-const LACKS_LINK = new RegExp(`^${WAITING_FOR}(${NO_LEADER_LINK}|.*${LEADER_SUSPECTED})`);
 const COORDINATOR_ADVICE =
   "Look at the network, and at the coordinator: Kafka with --coordinator kafka, or else ZooKeeper.";
 
@@ -86,8 +84,9 @@ export function findProblems(
   const quota = all.find(({ alarm }) => alarm === "quota");
   const headlines = [...new Set([crashes, costliest, slowMember, quota])].flatMap((each) => each?.text ?? []);
   return {
-    problems: all.map(({ level, text, advice, detail, failing }) => ({
+    problems: all.map(({ level, text, advice, detail, code, failing }) => ({
       ...problem(level, text, advice, detail),
+      ...(code && { code }),
       ...(failing && { failing }),
     })),
     headline: headlines.length === 0 ? undefined : headlines.join(". "),
@@ -106,7 +105,7 @@ function hasLeader({ answered }: Census): boolean {
 
 /** In its first seconds, a frozen node only lets requests time out. */
 function hasJustLostNode({ absent, gone }: Census): boolean {
-  return gone.some(({ agoMs }) => agoMs < AFTERMATH_MS) || absent.some(({ error }) => error.startsWith(NO_ANSWER));
+  return gone.some(({ agoMs }) => agoMs < AFTERMATH_MS) || absent.some((node) => failureOf(node) === "timeout");
 }
 
 /** Only a node knows that the topic has existed. A command that finds no node may have been given a wrong name. */
@@ -128,7 +127,7 @@ function findUnlinked({ answered }: Census): NodeStatus[] {
   const suspicions = answered.flatMap(({ core }) => core.suspicions).filter(({ agoMs }) => agoMs < AFTERMATH_MS);
   return answered.filter(({ nodeId, core, uptimeMs }) => {
     const hasLasted = core.leaseRemainingMs <= 0 || suspicions.some((each) => each.nodeId === nodeId);
-    return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && LACKS_LINK.test(core.waitingFor);
+    return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && nodeWaitCodeOf(core) === "leader-link";
   });
 }
 

@@ -9,7 +9,7 @@ import { partitionName, stoppedPartitions } from "../api/node-status.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 import { counted, durationText, listText } from "../text/words.ts";
-import { AT_CONCURRENCY, TURN_WAIT } from "../../util/released-texts.ts";
+import { waitCodeOf } from "../api/last-release.ts";
 
 const LINES_OF_A_KIND_MAX = 3;
 
@@ -82,13 +82,13 @@ function blockerTexts(topic: string, facts: CellFacts, { answered }: Census): st
 function schedulerTexts(topic: string, { answered }: Census): string[] {
   const waits = answered.flatMap(({ nodeId, topics, core: { topicWaits } }) =>
     topicWaits
-      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && wait.waitsFor !== TURN_WAIT)
-      .map(({ waitsFor }) => ({ nodeId, waitsFor })),
+      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && waitCodeOf(wait) !== "turn")
+      .map((wait) => ({ nodeId, waitsFor: wait.waitsFor, code: waitCodeOf(wait) })),
   );
-  const kindOf = (reason: string): string =>
-    reason.endsWith(AT_CONCURRENCY) ? AT_CONCURRENCY : reason.replace(/\d+/g, "");
-  return [...Map.groupBy(waits, ({ waitsFor }) => kindOf(waitsFor)).values()].map((same) => {
-    const { waitsFor } = same.find((wait) => !wait.waitsFor.startsWith(TURN_WAIT)) ?? same[0]!;
+  // A busy topic alternates between "concurrency" and "turn-at-concurrency".
+  const alike = Map.groupBy(waits, ({ waitsFor, code }) => (code === "other" ? waitsFor.replace(/\d+/g, "") : ""));
+  return [...alike.values()].map((same) => {
+    const { waitsFor } = same.find(({ code }) => code === "concurrency") ?? same[0]!;
     const isEverywhere = same.length > 2 && same.length === answered.length;
     return `On ${isEverywhere ? "every node" : listText(same.map(({ nodeId }) => nodeId))}, the next task waits for ${waitsFor}`;
   });

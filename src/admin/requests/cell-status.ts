@@ -5,6 +5,7 @@ import type { LeaderInfo } from "../../backends/coordinator/coordinator.ts";
 import { type NodeSet, type RequestOptions, getJson, type NodeReply } from "./node-request.ts";
 import type { NodeStatus } from "../api/node-status.ts";
 import { ANSWERED } from "../../util/released-texts.ts";
+import { failureOf, type RequestFailure } from "../api/last-release.ts";
 
 export interface MemberStatus {
   readonly nodeId: string;
@@ -12,6 +13,7 @@ export interface MemberStatus {
   /** null if the node gave no usable response. Then `error` has the reason; otherwise it is "". */
   readonly status: NodeStatus | null;
   readonly error: string;
+  readonly failure?: RequestFailure;
 }
 
 export interface CellView {
@@ -20,6 +22,7 @@ export interface CellView {
 }
 
 const PATH = "/status";
+const NO_STATUS = `${ANSWERED}something else than a status: is it of another version?`;
 
 /** Asks all nodes at once. `vouch status` calls this, and so does a node that serves `/cell` or `/overview`. */
 export async function collectStatus<Member>({ leader, members, ask }: NodeSet<Member>): Promise<CellView> {
@@ -34,9 +37,13 @@ export function isStatus(body: unknown): body is NodeStatus {
   return (body as Partial<NodeStatus> | null)?.core?.tasksDropped !== undefined;
 }
 
-function parseStatusReply({ nodeId, url, body, error }: NodeReply): MemberStatus {
-  if (error !== "") return { nodeId, url, status: null, error };
-  if (!isStatus(body))
-    return { nodeId, url, status: null, error: `${ANSWERED}something else than a status: is it of another version?` };
+/** For a member without a status. */
+export function hasAnswered(member: MemberStatus): boolean {
+  return ["refused", "starting"].includes(failureOf(member));
+}
+
+function parseStatusReply({ nodeId, url, body, error, failure }: NodeReply): MemberStatus {
+  if (error !== "") return { nodeId, url, status: null, error, failure };
+  if (!isStatus(body)) return { nodeId, url, status: null, error: NO_STATUS, failure: "refused" };
   return { nodeId: nodeId || body.nodeId, url, status: body, error: "" };
 }

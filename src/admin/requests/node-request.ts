@@ -8,7 +8,9 @@ import type { LeaderInfo, MemberInfo } from "../../backends/coordinator/coordina
 import { codeOf, describeError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
-import { ANSWERED, CONNECTION_CLOSED_TEXT, NO_ANSWER } from "../../util/released-texts.ts";
+import { ANSWERED, NO_ANSWER } from "../../util/released-texts.ts";
+import { failureOf, type RequestFailure } from "../api/last-release.ts";
+import { parseObjectOrEmpty } from "../../util/values.ts";
 
 /** Values of `NodeReply.refusal`. */
 export const BAD_REQUEST = 400;
@@ -21,6 +23,7 @@ export interface NodeReply {
   readonly body: unknown;
   /** Why there is no `body`; "" after a success. */
   readonly error: string;
+  readonly failure?: RequestFailure;
   /** The HTTP status, if the node responded with an error status. */
   readonly refusal?: number;
 }
@@ -71,7 +74,7 @@ export async function getFromMember(
 ): Promise<NodeReply> {
   const { nodeId } = member;
   const url = memberUrl(member);
-  if (url === "") return { nodeId, url, body: null, error: "this node has no HTTP port" };
+  if (url === "") return { ...failedReply(url, "no-connection", "this node has no HTTP port"), nodeId };
   return { ...(await getJson(url, path, ms, options)), nodeId };
 }
 
@@ -82,18 +85,18 @@ export async function getJson(
   timeoutMs: number,
   options: RequestOptions & { readonly body?: string } = {},
 ): Promise<NodeReply> {
-  const failed = (error: string): NodeReply => ({ nodeId: "", url, body: null, error });
   const endsAt = performance.now() + timeoutMs;
   const timeout = AbortSignal.timeout(timeoutMs);
   const signal = options.signal === undefined ? timeout : AbortSignal.any([timeout, options.signal]);
   try {
     const response = await fetchFromNode(routeUrl(url, path), { ...options, signal, endsAt });
-    if (!response.ok) return { ...failed(await describeErrorResponse(response)), refusal: response.status };
+    if (!response.ok) return await replyToErrorStatus(response, url);
     const body: unknown = await response.json();
-    if (typeof body !== "object" || body === null) return failed(`${path} answered no object`);
+    if (typeof body !== "object" || body === null)
+      return failedReply(url, "no-connection", `${path} answered no object`);
     return { nodeId: "", url, body, error: "" };
   } catch (error) {
-    return failed(failureText(error, url, timeoutMs));
+    return replyToError(error, url, timeoutMs);
   }
 }
 
@@ -140,20 +143,32 @@ export function isConnectionRefused(error: unknown): boolean {
   return ["ConnectionRefused", "ECONNREFUSED"].includes(codeOf(error));
 }
 
-/** `fetch` does not name the address of a refused connection, so this text does. */
-export function failureText(error: unknown, url: string, timeoutMs: number): string {
-  if (error instanceof DOMException && error.name === "TimeoutError") return `${NO_ANSWER} within ${timeoutMs} ms`;
-  const code = codeOf(error);
-  if (isConnectionRefused(error)) return `no program listens at ${new URL(url).host}`;
-  if (/^E(NET|HOST)UNREACH$/.test(code)) return `there is no route to ${new URL(url).host}`;
-  return code === "ECONNRESET" ? CONNECTION_CLOSED_TEXT : describeError(error);
+function failedReply(url: string, failure: RequestFailure, error: string): NodeReply {
+  return { nodeId: "", url, body: null, error, failure };
 }
 
-/** Describes a response with an error status. */
-export async function describeErrorResponse(response: Response): Promise<string> {
-  const body = (await response.json().catch(() => null)) as { readonly error?: unknown } | null;
+/** `fetch` does not name the address of a refused connection, so this reply does. */
+export function replyToError(error: unknown, url: string, timeoutMs: number): NodeReply {
+  if (error instanceof DOMException && error.name === "TimeoutError")
+    return failedReply(url, "timeout", `${NO_ANSWER} within ${timeoutMs} ms`);
+  const code = codeOf(error);
+  if (code === "ECONNRESET") return failedReply(url, "closed", "it has closed the connection");
+  if (isConnectionRefused(error))
+    return failedReply(url, "no-connection", `no program listens at ${new URL(url).host}`);
+  const hasNoRoute = /^E(NET|HOST)UNREACH$/.test(code);
+  return failedReply(
+    url,
+    "no-connection",
+    hasNoRoute ? `there is no route to ${new URL(url).host}` : describeError(error),
+  );
+}
+
+export async function replyToErrorStatus(response: Response, url: string): Promise<NodeReply> {
+  const { error, isStarting } = parseObjectOrEmpty(await response.text().catch(() => ""));
+  let why = typeof error === "string" ? `: ${error}` : "";
   if (response.status === 401 && /^basic\b/i.test(response.headers.get("www-authenticate") ?? ""))
-    return `${ANSWERED}401: a proxy expected its user and password, as in https://USER:PASSWORD@HOST`;
-  const why = typeof body?.error === "string" ? `: ${body.error}` : "";
-  return `${ANSWERED}${response.status}${why}`;
+    why = ": a proxy expected its user and password, as in https://USER:PASSWORD@HOST";
+  const text = `${ANSWERED}${response.status}${why}`;
+  const failure = isStarting === true ? "starting" : failureOf({ error: text });
+  return { ...failedReply(url, failure, text), refusal: response.status };
 }

@@ -26,9 +26,8 @@ import { cellWaitTexts, dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts
 import type { Problem } from "../api/overview.ts";
 import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
-import { ageText, counted, withoutLaterTopic } from "./words.ts";
+import { ageText, counted } from "./words.ts";
 import type { MemberStatus, CellView } from "../requests/cell-status.ts";
-import { LAST_ERROR_IS } from "../../util/released-texts.ts";
 
 const PARTITION_ROWS_MAX = 32;
 const NOTES_MAX = 10;
@@ -88,7 +87,7 @@ export function notesText({ members }: CellView, problems: readonly Problem[]): 
 function furtherAlarmNotes(answered: readonly NodeStatus[], problems: readonly Problem[]): string[] {
   const alarms = answered.flatMap(({ raised }) => raised);
   const bySubject = Map.groupBy(alarms, ({ alarm, subject, message }) =>
-    alarm === "later" ? withoutLaterTopic(message) : `${alarm} ${subject}`,
+    alarm === "later" ? message.replaceAll(subject, "") : `${alarm} ${subject}`,
   );
   const notes = [...bySubject.values()]
     .filter((same) => !same.some(({ message }) => problems.some(({ detail }) => detail === message)))
@@ -172,9 +171,11 @@ function memberNotes({ nodeId, url, status, error }: MemberStatus): string[] {
 /** Nodes share one note if their alarms differ at most in a quoted error. The note has the first node's error. */
 function sharedAlarmNotes({ members }: CellView): string[] {
   const notes = members.flatMap(({ nodeId, status }) =>
-    status === null ? [] : alarmNotes(status).map((text) => ({ nodeId, text })),
+    status === null ? [] : alarmNotes(status).map((note) => ({ nodeId, ...note })),
   );
-  const alike = Map.groupBy(notes, ({ text }) => text.replace(new RegExp(`${LAST_ERROR_IS}".*"`, "s"), ""));
+  const alike = Map.groupBy(notes, ({ alarm, text }) =>
+    alarm === "topic-fails" ? text.replace(/, [^"]*".*"/s, "") : text,
+  );
   return [...alike.values()].flatMap((all) => {
     const nodes = [...new Set(all.map(({ nodeId }) => nodeId))];
     return all.filter(({ nodeId }) => nodeId === nodes[0]).map(({ text }) => `${nodes.join(", ")}: ${text}`);
@@ -184,9 +185,9 @@ function sharedAlarmNotes({ members }: CellView): string[] {
 /** One note for each cause. A broker that is down raises the alarm `later` for every topic. */
 function laterAlarmNotes(answered: readonly NodeStatus[]): string[] {
   const alarms = answered.flatMap(({ nodeId, raised }) =>
-    raised.flatMap(({ alarm, message }) => (alarm === "later" ? { nodeId, message } : [])),
+    raised.flatMap(({ alarm, subject, message }) => (alarm === "later" ? { nodeId, subject, message } : [])),
   );
-  return [...Map.groupBy(alarms, ({ message }) => withoutLaterTopic(message)).values()].map((same) => {
+  return [...Map.groupBy(alarms, ({ subject, message }) => message.replaceAll(subject, "")).values()].map((same) => {
     const nodes = [...new Set(same.map(({ nodeId }) => nodeId))].join(", ");
     const others = same.length === 1 ? "" : ` (and so in ${counted(same.length - 1, "more topic")})`;
     return `${nodes}: ${same[0]!.message}${others}`;
@@ -194,16 +195,18 @@ function laterAlarmNotes(answered: readonly NodeStatus[]): string[] {
 }
 
 /** Stopped partitions and the alarm `later` have notes of their own. */
-function alarmNotes(status: NodeStatus): readonly string[] {
+function alarmNotes(status: NodeStatus): { readonly alarm: string; readonly text: string }[] {
   const stopped = stoppedPartitions(status);
   const shown = status.raised.filter(
     ({ alarm, subject, message }) =>
       alarm !== "later" && !stopped.some(({ name, why }) => name === subject && message.endsWith(why)),
   );
-  return [...Map.groupBy(shown, ({ alarm }) => alarm)].flatMap(([alarm, all]) => [
-    ...all.slice(0, NOTES_MAX).map(({ message }) => message),
-    ...(all.length > NOTES_MAX ? [`and ${all.length - NOTES_MAX} more alarms ${alarm}; --json has them all`] : []),
-  ]);
+  return [...Map.groupBy(shown, ({ alarm }) => alarm)].flatMap(([alarm, all]) =>
+    [
+      ...all.slice(0, NOTES_MAX).map(({ message }) => message),
+      ...(all.length > NOTES_MAX ? [`and ${all.length - NOTES_MAX} more alarms ${alarm}; --json has them all`] : []),
+    ].map((text) => ({ alarm, text })),
+  );
 }
 
 interface PartitionRow {

@@ -1,6 +1,6 @@
 /** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
 import { escapedJson, idText } from "../../util/escape.ts";
-import { ABORTED_BY, ALL_WELL, DUE_IN, DUPLICATE_WAIT, MUST_WAIT } from "../../util/released-texts.ts";
+import { ABORTED_BY, ALL_WELL, DUPLICATE_WAIT } from "../../util/released-texts.ts";
 
 const NAMES_MAX = 3;
 
@@ -43,7 +43,7 @@ export function countingText(topics: readonly string[]): string {
 
 /**
  * Returns the headline that replaces "All well" while older failures are unresolved, or may be: those of the
- * `uncounted` topics are not known yet. Returns undefined if `sentence` can stay. In JSON, it always stays.
+ * `uncounted` topics are not known yet. Call it for a cell that is well. In JSON, it always stays.
  */
 export function openFailuresText(
   sentence: string,
@@ -51,7 +51,7 @@ export function openFailuresText(
   uncounted: readonly string[],
 ): { readonly text: string; readonly advice: string } | undefined {
   const kinds = (["dead", "parked"] as const).filter((kind) => sumOf(kind) > 0);
-  if (kinds.length + uncounted.length === 0 || !sentence.startsWith(ALL_WELL)) return undefined;
+  if (kinds.length + uncounted.length === 0) return undefined;
   const advice = sentence.replace(ALL_WELL, "Nothing else is wrong");
   if (kinds.length === 0) return { text: countingText(uncounted), advice };
   const tasks = listText(kinds.map((kind) => `${numberText(sumOf(kind))} ${kind}`));
@@ -74,12 +74,6 @@ export function limitText({
 }: Partial<Record<"perSecond" | "concurrency", number | undefined>>): string {
   const rate = perSecond && `${Number(perSecond < 1 ? perSecond.toPrecision(3) : perSecond.toFixed(3))} per second`;
   return [rate, concurrency && `${concurrency} at a time`].filter(Boolean).join(" and ");
-}
-
-/** Returns a message of the alarm `later` without its topic's name, so that those of one cause are equal. */
-export function withoutLaterTopic(message: string): string {
-  const name = new RegExp(`${DUE_IN}(\\S+)${MUST_WAIT}`).exec(message)?.[1];
-  return name === undefined ? message : message.replaceAll(name, "");
 }
 
 /** Records and JSON give an aborted task the reason "poison". People read "aborted". */

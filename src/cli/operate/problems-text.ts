@@ -2,14 +2,13 @@
 import type { Problem } from "../../admin/api/overview.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
-import { LAST_ERROR_IS } from "../../util/released-texts.ts";
 import type { NextCommand } from "./next-command.ts";
 
 const INDENT = "  ";
 /** Advice can end with a command. Only the end counts, because the rest can quote an error. */
 const COMMAND = /(To [a-z ]+): vouch ([a-z]+)((?: [\w.,:-]+)*)$/;
-/** The first sentence of the alarm `topic-fails`. */
-const ALL_FAIL = new RegExp(String.raw`^all tasks of \S+ fail${LAST_ERROR_IS}"(.*)"\. `, "s");
+/** The first sentence of the alarm `topic-fails` ends with a quoted error. */
+const UP_TO_ERROR = /^[^"]*"(.*)"\. /s;
 
 /** `headline` can join the texts of several problems. Their advice follows it, and then the other problems. */
 export function problemLines(headline: string, problems: readonly Problem[], next: NextCommand): string[] {
@@ -24,9 +23,11 @@ export function problemLines(headline: string, problems: readonly Problem[], nex
 }
 
 /** A command gets a line of its own, which is never broken, so that it can be copied. */
-function adviceLines({ detail, advice }: Problem, next: NextCommand): string[] {
+function adviceLines({ detail, advice, failing }: Problem, next: NextCommand): string[] {
   const command = COMMAND.exec(advice);
-  const texts = [withoutRepeat(detail, advice), advice.slice(0, command?.index)].filter((text) => text !== "");
+  const texts = [failing ? withoutRepeat(detail, advice) : detail, advice.slice(0, command?.index)].filter(
+    (text) => text !== "",
+  );
   const lines = texts.map((text) => wrap(INDENT + text, TERMINAL_COLUMNS));
   if (command === null) return lines;
   const [, purpose, name, words] = command;
@@ -35,6 +36,6 @@ function adviceLines({ detail, advice }: Problem, next: NextCommand): string[] {
 
 /** Leaves out a sentence that only repeats the problem's text, and the error that its advice quotes. */
 function withoutRepeat(detail: string, advice: string): string {
-  const [sentence = "", error = ""] = ALL_FAIL.exec(detail) ?? [];
+  const [sentence = "", error = ""] = UP_TO_ERROR.exec(detail) ?? [];
   return advice.includes(error) ? detail.slice(sentence.length) : detail;
 }

@@ -50,7 +50,6 @@ import type { RetryingWaits } from "./retrying-waits.ts";
 import { SNAPSHOT_READ_BYTES_MAX } from "./snapshot-loader.ts";
 import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
 import { WaitingIndex, type WaitingIndexOptions } from "./waiting-index.ts";
-import { DUE_IN, MUST_WAIT } from "../../util/released-texts.ts";
 
 export interface LaterTopicOptions extends WaitingIndexOptions {
   /** The number of partitions besides partition 0. */
@@ -212,7 +211,7 @@ export class LaterTopic {
         }
         const [why] = this.#refused.values();
         this.#reportError(
-          why === undefined ? "" : `${this.#refused.size} tasks that are${DUE_IN}${name}${MUST_WAIT}${why}`,
+          why === undefined ? "" : `${this.#refused.size} tasks that are due in ${name} must wait: ${why}`,
         );
       } catch (error) {
         if (this.#closed) return;
@@ -220,7 +219,7 @@ export class LaterTopic {
         this.#follower.mustCompare = true;
         this.#readAhead = null;
         this.#unconfirmed.reset();
-        this.#reportError(`tasks that are${DUE_IN}${name}${MUST_WAIT}${describeError(error)}`);
+        this.#reportError(`tasks that are due in ${name} must wait: ${describeError(error)}`);
         await Bun.sleep(AGAIN_MS);
       }
     }

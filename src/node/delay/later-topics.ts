@@ -78,8 +78,9 @@ export class LaterTopics {
     return this.#options.topics;
   }
 
-  get errors(): readonly string[] {
-    return this.#owned().flatMap(([, { lastError }]) => (lastError === "" ? [] : lastError));
+  /** By the name of the `<topic>.later`. */
+  get errors(): ReadonlyMap<string, string> {
+    return new Map(this.#owned().flatMap(([name, { lastError }]) => (lastError === "" ? [] : [[name, lastError]])));
   }
 
   /** How many tasks wait in each `<topic>.later` whose records this node moves. */

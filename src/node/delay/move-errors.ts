@@ -2,7 +2,7 @@
  * Logs when due tasks cannot move, and when they can again. The restart of a broker gives every `<topic>.later` the same
  * error, so topics that fail alike share one line at the beginning, and one at the end.
  */
-import { listText, withoutLaterTopic } from "../../admin/text/words.ts";
+import { listText } from "../../admin/text/words.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 
 interface Incident {
@@ -21,7 +21,7 @@ export class MoveErrorLog {
 
   failed(name: string, message: string): void {
     if (this.#byTopic.has(name)) return;
-    const cause = withoutLaterTopic(message);
+    const cause = message.replaceAll(name, "");
     const known = this.#byTopic.values().find((each) => each.cause === cause);
     const incident = known ?? { cause, failing: new Set<string>(), recovered: new Set<string>() };
     incident.failing.add(name);

@@ -9,6 +9,7 @@ import type { Leader } from "../../core/leader/leader.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { topicWaits } from "./task-waits.ts";
 import type { PartitionStatus, LeaderStatus, CoreStatus } from "../../admin/api/core-status.ts";
+import { describeWait } from "../../core/role.ts";
 
 const SUSPICION_SHOWN_MS = 600_000;
 
@@ -66,6 +67,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     oldestDoubtMs: state.doubtCount === 0 ? 0 : now - oldestDoubt,
     oldestUnfinishedMs: now - oldestUnfinished,
     waitingFor: node.waitingFor,
+    waitCode: describeWait(node).code,
     verdicts: ctx.verdictTimes.snapshot(),
     oldestAskMs: state.pendingClaims.oldestMs(now),
     filterFill: fill,

@@ -13,7 +13,7 @@ import { movesAfterCheck } from "../../core/member/retries/retry-policy.ts";
 import { ClaimVerdict } from "../../core/protocol/messages.ts";
 import { DECISION_WAIT, limitText, retryText, timeText } from "../../admin/text/words.ts";
 import type { TopicWait } from "../../admin/api/core-status.ts";
-import type { Wait } from "../../admin/api/task-view.ts";
+import type { Wait, WaitCode } from "../../admin/api/task-view.ts";
 import { idText } from "../../util/escape.ts";
 import type { WaitReason } from "./wait-reasons.ts";
 import { countWaiting, findOldestQueued, type LaneWait, WaitFinder } from "./why-waits.ts";
@@ -43,7 +43,8 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "partition-unknown": () => "what the leader knows about the partition",
   "read-ahead": ({ partition }) =>
     `the task at offset ${partition.committable}: commits cannot pass it (--uncommitted-span-max)`,
-  key: oldestQueuedText,
+  key: (context) =>
+    reasonText(context.finder, atOldestKey(context.finder, context), findOldestQueued(context.partition)),
   "circuit-breaker": () => "a turn: the topic is failing with unknown outcomes, so one task runs at a time",
   failing: (context) => `a turn: the topic is failing, so this node starts ${paceText(context)} per second`,
   "limits-unknown": () => "this node's share of the topic's limits: the leader has not assigned it yet",
@@ -67,10 +68,10 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "leader-silent": () => "the leader's answer, which is late",
   "table-full": () => "room in the leader's table (--table-slots-max)",
   repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
-  turn: ({ state, partition, topic: { slotsMax, used } }) =>
-    slotsMax < state.slots.concurrency && used + partition.lanes.size > slotsMax
-      ? `${TURN_WAIT}, ${slotsMax} at a time ${AT_CONCURRENCY}`
-      : TURN_WAIT,
+  turn: (context) =>
+    codeOf(context.state, context) === "turn"
+      ? TURN_WAIT
+      : `${TURN_WAIT}, ${context.topic.slotsMax} at a time ${AT_CONCURRENCY}`,
   "turn-under-rate": cellRateText,
   "turn-under-slots": cellSlotsText,
   verdict: () => "the leader's answer",
@@ -148,9 +149,11 @@ export function describeWaitWith(finder: WaitFinder, partition: PartitionState, 
   const { reason, until = Infinity } = found;
   const marker = reason === "duplicate" ? undefined : partition.waits.cancelMarkers.byOffset.get(offset);
   const stop = marker?.isConfirmed === true ? `; ${stoppedText(marker)}` : "";
-  const text = reasonText(finder, { reason, partition, lane: partition.waits.laneFor(offset) }, offset) + stop;
+  const laneWait = { reason, partition, lane: partition.waits.laneFor(offset) };
+  const waitCode = movesAfterCheck(partition, offset) ? "moves-after-check" : codeOf(finder.state, laneWait);
   return {
-    waitsFor: movesAfterCheck(partition, offset) ? text + MOVE_AFTER_CHECK : text,
+    waitsFor: reasonText(finder, laneWait, offset) + stop + (waitCode === "moves-after-check" ? MOVE_AFTER_CHECK : ""),
+    waitCode,
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),
   };
@@ -172,7 +175,8 @@ export function topicWaits(state: MemberState, now: number): TopicWait[] {
     const next = finder.ofTopic(partitions);
     const timed = waiting > 0 ? "a back-off or a run-at" : "";
     const waitsFor = next === null ? timed : reasonText(finder, next);
-    return { topic, running: state.slots.topics[topic]!.running, waiting, waitsFor };
+    const waitCode = next === null ? "other" : codeOf(state, atOldestKey(finder, next));
+    return { topic, running: state.slots.topics[topic]!.running, waiting, waitsFor, waitCode };
   });
 }
 
@@ -186,7 +190,13 @@ export function describeRevokedWait(current: number, kind: SideTopicKind | null)
 }
 
 function wait(waitsFor: string): Wait {
-  return { waitsFor, withinMs: null };
+  return { waitsFor, waitCode: "other", withinMs: null };
+}
+
+function codeOf({ slots }: MemberState, { reason, partition }: LaneWait): WaitCode {
+  if (reason !== "turn") return reason === "topic-slots" ? "concurrency" : "other";
+  const { slotsMax, used } = slots.of(partition.partitionId);
+  return slotsMax < slots.concurrency && used + partition.lanes.size > slotsMax ? "turn-at-concurrency" : "turn";
 }
 
 function reasonText(finder: WaitFinder, found: LaneWait, offset: number = -1): string {
@@ -195,9 +205,10 @@ function reasonText(finder: WaitFinder, found: LaneWait, offset: number = -1): s
   return TEXTS[found.reason]({ ...found, finder, state, topic, offset, now });
 }
 
-function oldestQueuedText({ finder, partition, lane }: WaitContext): string {
-  const offset = findOldestQueued(partition);
-  return reasonText(finder, { reason: finder.atKey(partition, offset).reason, partition, lane }, offset);
+/** A lane that waits for "key" has the reason of its oldest queued task. */
+function atOldestKey(finder: WaitFinder, found: LaneWait): LaneWait {
+  const { reason, partition } = found;
+  return reason === "key" ? { ...found, reason: finder.atKey(partition, findOldestQueued(partition)).reason } : found;
 }
 
 function cellSlotsText({ topic }: WaitContext): string {

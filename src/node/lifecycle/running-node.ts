@@ -191,7 +191,6 @@ export class RunningNode implements AsyncDisposable {
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,
       edges: this.#parts.edges(),
-      alarms: raised.map(({ message }) => message),
       raised,
       unhandledTopics: this.#alarms.unhandledTopics,
       missingTopics: this.#parts.consumption.missingTopics,

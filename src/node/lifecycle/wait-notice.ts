@@ -4,7 +4,6 @@
  */
 import type { CoreStatus } from "../../admin/api/core-status.ts";
 import type { Peers } from "../membership/peers.ts";
-import { WAITING_FOR } from "../../util/released-texts.ts";
 
 const LOG_AFTER_MS = 1_000;
 
@@ -29,7 +28,7 @@ export class WaitNotice {
 /** Returns what the node waits for, and why its leader cannot be dialled, if so. "" if it does not wait. */
 export function waitText({ waitingFor, leader }: Pick<CoreStatus, "waitingFor" | "leader">, peers: Peers): string {
   if (waitingFor === "") return "";
-  const text = waitingFor.startsWith(WAITING_FOR) ? waitingFor : WAITING_FOR + waitingFor;
+  const text = `waiting for ${waitingFor}`;
   const failure = leader === "" ? "" : peers.failureOf(leader);
   return failure === "" ? text : `${text}: ${failure}`;
 }

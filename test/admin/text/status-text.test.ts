@@ -263,7 +263,7 @@ test("the text says why a node is not in the consumer group", () => {
 test("an alarm that several nodes raise is shown once", () => {
   const failing = (nodeId: string, subject: string): NodeStatus => {
     const message = `all tasks of ${subject} fail, the last one with "no route from ${nodeId}". It is slowed`;
-    return nodeStatus({ nodeId, alarms: [message], raised: [{ alarm: "topic-fails", subject, message }] });
+    return nodeStatus({ nodeId, raised: [{ alarm: "topic-fails", subject, message }] });
   };
   const text = textOf(failing("a", "mails"), failing("b", "orders"), failing("c", "mails"));
   expect(text.match(/^.*all tasks of \w+/gm)).toEqual(["a, c: all tasks of mails", "b: all tasks of orders"]);

@@ -39,7 +39,7 @@ describe("J12: after the journal's snapshot", () => {
     const records = [0, 20_000, 44_000, 60_000].map((record) => record + plus);
     expect(await cell.sendAgain([node], records, name)).toEqual([name]);
     expect(reads.logStart).toBe(45_000);
-    expect(node.status()!.alarms).toEqual([]);
+    expect(node.status()!.raised).toEqual([]);
   });
 
   test("a node that starts after the retention takes from the snapshot only what no checkpoint has [long]", async () => {

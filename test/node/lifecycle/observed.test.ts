@@ -31,7 +31,7 @@ test("C19: a handler that blocks the event loop is reported in the log, /status 
   const { level, message } = alarm()!;
   expect(level).toBe("error");
   expect(message).toMatch(/^the event loop stood still for \d+\.\d s \(alarm at 0\.5 s\).*Worker/);
-  expect(node.status()!.alarms).toEqual([message!]);
+  expect(node.status()!.raised.map(({ message }) => message)).toEqual([message!]);
   const metrics = await (await fetch(`http://${node.httpAddress}/metrics`)).text();
   expect(metrics).toMatch(/^vouch_event_loop_stalls_total [1-9]/m);
   const delayMs = 1_000 * Number(/^vouch_event_loop_delay_max_seconds (\S+)/m.exec(metrics)?.[1]);

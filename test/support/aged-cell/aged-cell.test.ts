@@ -47,7 +47,7 @@ test.each(["readable", "hashed"] as const)(
     expect(node.status()).toMatchObject({
       openLetters: { orders: { dead: 3 }, mails: { dead: 0 } },
       delayedTasks: { orders: 16, mails: 15 },
-      alarms: [],
+      raised: [],
     });
     expect([letter(past, 0).isOpen, letter(past, 1).isOpen]).toEqual([true, false]);
   },

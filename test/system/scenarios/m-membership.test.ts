@@ -360,7 +360,7 @@ test("M16: one node is alone in a cell with min-in-sync 2: it runs nothing, and 
   cell.produce(0);
   cell.advance(30_000);
   expect(cell.activeLeader()).toBeNull();
-  expect(cell.node("solo").core.waitingFor).toContain("waiting for 1 more node (min-in-sync 2)");
+  expect(cell.node("solo").core.waitingFor).toContain("1 more node (min-in-sync 2)");
   expect(cell.runs).toHaveLength(0);
   cell.start("second");
   ended(cell, { runs: 1, checks: 0 });
@@ -378,7 +378,7 @@ for (const [dead, survivor] of [
     cell.advance(30_000);
     expect(cell.inSync.incarnations).toHaveLength(2);
     expect(cell.runs).toHaveLength(0);
-    expect(cell.node(survivor).core.waitingFor).toContain("waiting for 1 more node");
+    expect(cell.node(survivor).core.waitingFor).toContain("1 more node");
     cell.start(dead);
     ended(cell, { runs: 6, checks: 0 });
   });

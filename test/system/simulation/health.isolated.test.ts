@@ -19,7 +19,7 @@ function expectStandstill(watched: WatchedCell, topic: string, reason: string): 
   expect(watched.headlines(55_000)).toEqual(["All well"]);
   expect(watched.headlines(15_000).at(-1)).toMatch(new RegExp(`^${topic} has stood still for \\d+ s: ${reason}`));
   expect(watched.standstillSeconds()).toBeWithin(60, 71);
-  expect(watched.statuses().flatMap(({ alarms }) => alarms)).toEqual([]);
+  expect(watched.statuses().flatMap(({ raised }) => raised)).toEqual([]);
   expect(watched.statuses().flatMap((status) => readiness(status).filter(({ ok }) => !ok))).toEqual([]);
 }
 

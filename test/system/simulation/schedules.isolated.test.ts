@@ -173,7 +173,7 @@ test("a paused topic gets no ticks, and the newest one after its resume", () => 
     const { signal } = new AbortController();
     process.enter(() => void Array.fromAsync(operator!.act({ ...request, action: "pause" }, signal)));
     cell.advance(36_000);
-    expect(cell.nodes.get("a")!.running!.status()!.alarms).toEqual([]);
+    expect(cell.nodes.get("a")!.running!.status()!.raised).toEqual([]);
     const resume = { ...request, action: "resume", by: "bob" } as const;
     process.enter(() => void Array.fromAsync(operator!.act(resume, signal)));
     cell.advance(10_000);

@@ -16,7 +16,7 @@ import {
 } from "../../api/actions.ts";
 import { IGNORES_REPEATS, readField, submitTo } from "../forms.ts";
 import { parseAnswer } from "../node/parse-answer.ts";
-import { readLines, Refused, request } from "../node/request.ts";
+import { Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
@@ -24,6 +24,7 @@ import { buildConfirmation } from "./confirmations.tsx";
 import { Progress, TickPreview } from "./progress.tsx";
 import { typedTickTime } from "./trigger.tsx";
 import type { Proposal } from "../proposal.ts";
+import { readLines } from "../../../util/read-lines.ts";
 
 interface Props {
   readonly proposal: Proposal;

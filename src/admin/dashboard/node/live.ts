@@ -6,8 +6,9 @@ import { useState } from "preact/hooks";
 import { type Access, ONLY_LOCAL } from "../../api/access.ts";
 import type { Overview } from "../../api/overview.ts";
 import { parseAnswer } from "./parse-answer.ts";
-import { readLines, Refused, request, requestJson, describeRequestError } from "./request.ts";
+import { Refused, request, requestJson, describeRequestError } from "./request.ts";
 import { sleep, useWhileVisible } from "./while-visible.ts";
+import { readLines } from "../../../util/read-lines.ts";
 
 /** A stream that is silent for this long counts as lost: a frozen process or a cut cable leaves the connection open. */
 const SILENCE_MS = 15_000;

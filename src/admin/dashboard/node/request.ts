@@ -37,17 +37,6 @@ export async function requestJson<Answer>(path: string, signal: AbortSignal): Pr
   return parseAnswer<Answer>(await (await request(path, signal)).text());
 }
 
-/** Yields the complete lines of a streamed response, as they arrive. */
-export async function* readLines(response: Response): AsyncGenerator<string> {
-  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  for (let read = await reader.read(); !read.done; read = await reader.read()) {
-    const lines = (rest + read.value).split("\n");
-    rest = lines.pop()!;
-    yield* lines;
-  }
-}
-
 export function describeRequestError(error: unknown): string {
   return error instanceof Refused ? error.message : "the node does not answer";
 }

@@ -1,6 +1,6 @@
 /** The headline of the overview, the other problems, and what to do about each. */
 import type { VNode } from "preact";
-import type { Problem, TopicOverview } from "../../api/overview.ts";
+import { type Problem, type TopicOverview, isWell } from "../../api/overview.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import { type Hint, splitHint, splitRunHint } from "../hint.ts";
@@ -10,7 +10,7 @@ import { Text } from "../parts/text.tsx";
 import { retryingNotice } from "../../text/retrying-text.ts";
 import { RunHintControl } from "./scheduled-runs.tsx";
 import { openFailuresText } from "../../text/words.ts";
-import { ALL_WELL, BACKLOG_OF } from "../../../util/released-texts.ts";
+import { problemCodeOf } from "../../api/last-release.ts";
 
 /** An outage can give each of 40 topics a problem. The chart and the topics must still be on the first screen. */
 const UNFOLDED_MAX = 4;
@@ -20,13 +20,12 @@ export function Health(): VNode {
   const { sentence, topics } = overview;
   const retrying = retryingNotice(topics, overview.problems);
   // The overview shows the other notices in its section "For you".
-  const problems = overview.problems.filter(({ level, text }) => level !== "notice" || text.startsWith(BACKLOG_OF));
+  const problems = overview.problems.filter((each) => each.level !== "notice" || problemCodeOf(each) === "backlog");
   // The headline is the problem that the cell's summary sentence names, if there is one.
   const first =
     problems.find(({ text }) => text === sentence) ??
     problems.find(({ text }) => sentence.startsWith(`${text}. `)) ??
-    unresolvedFailuresNotice(topics, sentence) ??
-    (sentence.startsWith(ALL_WELL) ? retrying : undefined);
+    (isWell(overview) ? (unresolvedFailuresNotice(topics, sentence) ?? retrying) : undefined);
   const others = [...problems, ...(retrying ? [retrying] : [])].filter((problem) => problem !== first);
   const toneOf = (problem: Problem): Tone =>
     problem === retrying ? "busy" : problem.level === "error" ? "error" : "warning";

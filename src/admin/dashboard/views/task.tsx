@@ -6,7 +6,6 @@ import { callText } from "../../text/call-text.ts";
 import { buildStoryEvents, findScheduledTime, mainRecords, missingRunsText } from "../../text/story-events.ts";
 import { mainUnresolvedRecord } from "../../text/task-headline.ts";
 import { idText } from "../../../util/escape.ts";
-import { HISTORY_HINT, IF_UNREAD } from "../../../util/released-texts.ts";
 import { useCell } from "../cell.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { Activity } from "../parts/activity.tsx";
@@ -156,7 +155,7 @@ function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: s
 
 function Unknown({ story: { text, topic }, id }: { readonly story: TaskStory; readonly id: string }): VNode {
   // The node's text is also written for terminals. Remove the commands that it suggests: the link replaces them.
-  const message = text.replace(HISTORY_HINT, "").replace(new RegExp(`${IF_UNREAD}.*`), "");
+  const message = text.replace(/ \(`vouch [^)]*\)|; [^;`]*`vouch status`[^;]*$/g, "");
   return (
     <Empty>
       <Text of={message} />

@@ -24,7 +24,7 @@ import { actOptions, localOperatorName } from "./options.ts";
 import { brokenOffText, countNotAsAsked, resultText } from "./outcome-text.ts";
 import { ActionInterruptedError, sendAction } from "./send.ts";
 import type { Operator } from "../../../core/protocol/operator.ts";
-import { NOTHING_CHANGED_TEXT, SAFE_TO_REPEAT } from "../../../util/released-texts.ts";
+import { hasRepeatAdvice } from "../../../admin/api/last-release.ts";
 
 export interface ActionCommand<Table> extends Pick<Command, "name" | "summary" | "details" | "positionals"> {
   /** The command's own options, besides those that all actions have. */
@@ -55,9 +55,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
       const done = last.total === 0 || last.dryRun ? [] : [brokenOffText(last)];
       const warning = REPEAT_WARNINGS[last.action];
       // Add advice on repeating the command, unless the error's text already has some.
-      const hasAdvice =
-        [NOTHING_CHANGED_TEXT, TAKEN_BACK_WARNING].some((advice) => last.text.endsWith(advice)) ||
-        last.text.includes(warning ?? SAFE_TO_REPEAT);
+      const hasAdvice = hasRepeatAdvice(last, [TAKEN_BACK_WARNING, ...Object.values(REPEAT_WARNINGS)]);
       err(
         [last.text, ...done, ...(hasAdvice ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`])]
           .map((line) => `${escapeText(line)}\n`)

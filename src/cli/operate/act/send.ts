@@ -5,18 +5,13 @@ import {
   type ActionRequest,
   CANCEL_WAIT_MS_MAX,
 } from "../../../admin/api/actions.ts";
-import {
-  failureText,
-  fetchFromNode,
-  isConnectionRefused,
-  describeErrorResponse,
-  routeUrl,
-} from "../../../admin/requests/node-request.ts";
+import { isConnectionRefused, replyToError } from "../../../admin/requests/node-request.ts";
 import { BODY_BYTES_MAX, IDS_MAX } from "../../../node/operations/http/action-request.ts";
 import { VouchError } from "../../../util/errors.ts";
 import type { CellClient } from "../cell-client.ts";
 import { isAsAsked, outcomesText } from "./outcome-text.ts";
-import { ANSWERED, NOTHING_CHANGED_TEXT, UNKNOWN_ACTION, UNKNOWN_FIELD } from "../../../util/released-texts.ts";
+import { NOTHING_CHANGED_TEXT } from "../../../util/released-texts.ts";
+import { findUnknownPart } from "../../../admin/api/last-release.ts";
 
 /** A node writes a line at least this often. */
 const LINE_EVERY_MS = 2_000;
@@ -86,48 +81,25 @@ function addProgress(before: ActionProgress, line: ActionProgress): ActionProgre
 
 async function* sendOne(request: ActionRequest, { cell, url, signal }: Target): AsyncGenerator<ActionProgress> {
   const silentMsMax = LINE_EVERY_MS + SILENCE_TIMEOUT_FACTOR * cell.timeoutMs;
-  const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(new DOMException("silent", "TimeoutError")), silentMsMax);
+  const path = request.action === "cancel" ? `/actions?waitMs=${CANCEL_WAIT_MS_MAX}` : "/actions";
+  const options = { body: JSON.stringify(request), signal, silentMsMax, busyMsMax: silentMsMax - cell.timeoutMs };
   try {
-    const path = request.action === "cancel" ? `/actions?waitMs=${CANCEL_WAIT_MS_MAX}` : "/actions";
-    const response = await fetchFromNode(routeUrl(url, path), {
-      ...cell.credentials,
-      signal: AbortSignal.any([signal, silence.signal]),
-      body: JSON.stringify(request),
-      endsAt: performance.now() + silentMsMax - cell.timeoutMs,
-    });
-    if (!response.ok) {
-      const error = await describeErrorResponse(response);
-      const lacksOption = error.includes(UNKNOWN_FIELD);
-      if (!lacksOption && !error.startsWith(`${ANSWERED}400: ${UNKNOWN_ACTION}`))
-        throw cell.toError({ url, error, refusal: response.status });
-      const what = lacksOption ? `an option of this ${request.action}` : request.action;
-      const advice = `${what} needs this version of Vouch on all nodes; upgrade ${url} first`;
-      throw new VouchError("refused", `${advice}; ${NOTHING_CHANGED_TEXT}`);
-    }
-    for await (const line of readLines(response)) {
-      timer.refresh();
+    for await (const line of cell.stream(url, path, options)) {
       const progress = parseProgress(line);
       yield progress;
       if (progress.state !== "running") return;
     }
     throw new Error("its answer ended early");
   } catch (error) {
-    if (error instanceof VouchError) throw error;
-    const why = failureText(error, url, silentMsMax);
-    throw isConnectionRefused(error) ? cell.toError({ url, error: why }) : new ActionInterruptedError(`${url}: ${why}`);
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-async function* readLines({ body }: Response): AsyncGenerator<string> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of body ?? []) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-    rest = lines.pop()!;
-    yield* lines;
+    if (error instanceof VouchError) {
+      const unknown = findUnknownPart(error);
+      if (unknown === null) throw error;
+      const what = unknown === "option" ? `an option of this ${request.action}` : request.action;
+      const advice = `${what} needs this version of Vouch on all nodes; upgrade ${url} first`;
+      throw new VouchError("refused", `${advice}; ${NOTHING_CHANGED_TEXT}`);
+    }
+    const reply = replyToError(error, url, silentMsMax);
+    throw isConnectionRefused(error) ? cell.toError(reply) : new ActionInterruptedError(`${url}: ${reply.error}`);
   }
 }
 

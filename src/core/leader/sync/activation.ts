@@ -288,8 +288,8 @@ export class Activation {
         const missing = minInSync - reachable.length;
         this.waitingFor =
           missing > 0
-            ? `waiting for ${missing} more ${missing === 1 ? "node" : "nodes"} (min-in-sync ${minInSync}); ${this.#adviceText()}`
-            : "waiting for registered nodes to connect";
+            ? `${missing} more ${missing === 1 ? "node" : "nodes"} (min-in-sync ${minInSync}); ${this.#adviceText()}`
+            : "registered nodes to connect";
         return;
       }
       this.waitingFor = "";

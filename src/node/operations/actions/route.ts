@@ -52,6 +52,6 @@ async function* lines(progress: AsyncIterable<ActionProgress>): AsyncGenerator<s
     for await (last of progress) yield `${escapedJson(last)}\n`;
   } catch (error) {
     if (last === null) throw error;
-    yield `${escapedJson({ ...last, state: "failed", text: describeError(error) } satisfies ActionProgress)}\n`;
+    yield `${escapedJson({ ...last, state: "failed", text: describeError(error), hasAdvice: false } satisfies ActionProgress)}\n`;
   }
 }

@@ -11,7 +11,6 @@ import { describeError } from "../../../util/errors.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
 import { isObject, shown, shownField } from "../../../util/values.ts";
 import { HttpError } from "./route.ts";
-import { UNKNOWN_ACTION, UNKNOWN_FIELD } from "../../../util/released-texts.ts";
 
 export const BODY_BYTES_MAX = 1_048_576;
 export const IDS_MAX = 10_000;
@@ -127,7 +126,7 @@ export function parseObject(bytes: Uint8Array): Readonly<Record<string, unknown>
 
 function findViolations({ action, ...given }: Readonly<Record<string, unknown>>): readonly string[] {
   if (typeof action !== "string" || !Object.hasOwn(FIELDS, action))
-    return [`${UNKNOWN_ACTION} ${Object.keys(FIELDS).join(", ")}, got ${shownWithBadItem(action)}`];
+    return [`action: expected one of ${Object.keys(FIELDS).join(", ")}, got ${shownWithBadItem(action)}`];
   const fields = FIELDS[action as ActionRequest["action"]];
   const violations: string[] = [];
   for (const [name, { expected, accepts, required }] of Object.entries(fields)) {
@@ -154,7 +153,9 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
     );
   for (const name of Object.keys(given))
     if (!Object.hasOwn(fields, name))
-      violations.push(`${UNKNOWN_FIELD} ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadItem(name)}`);
+      violations.push(
+        `expected the fields of ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadItem(name)}`,
+      );
   return violations;
 }
 

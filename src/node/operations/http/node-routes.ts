@@ -45,7 +45,7 @@ function readyz(node: NodeStatus | null, startingOn: string): Response {
 }
 
 function status(node: NodeStatus | null, startingOn: string): Response {
-  return node === null ? json({ error: startingText(startingOn) }, 503) : json(node);
+  return node === null ? json({ error: startingText(startingOn), isStarting: true }, 503) : json(node);
 }
 
 function metrics(node: NodeState): Response {

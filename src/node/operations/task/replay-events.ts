@@ -3,7 +3,6 @@ import type { TaskReport } from "../../../admin/api/task-answer.ts";
 import type { FailedReplay, TaskEvent } from "../../../admin/api/task-story.ts";
 import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../../tasks/records/task-id.ts";
 import { buildTimeline } from "../../../admin/task-state/timeline.ts";
-import { HISTORY_HINT } from "../../../util/released-texts.ts";
 import { findReplayIds } from "../actions/replay/known-replays.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 
@@ -20,7 +19,7 @@ export interface Replays {
   readonly failed: readonly FailedReplay[];
 }
 
-export const FIRST_RUN_FORGOTTEN = `unknown: the cell remembers its replay, but no longer its first run${HISTORY_HINT}`;
+export const FIRST_RUN_FORGOTTEN = `unknown: the cell remembers its replay, but no longer its first run (\`vouch history\` lists older ones)`;
 
 /** Asks no node about a task without replays: the index in memory shows that. */
 export async function findReplays(report: TaskReport, source: ReplaySource): Promise<Replays> {

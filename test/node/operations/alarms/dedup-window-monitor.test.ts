@@ -45,13 +45,17 @@ test("a window that is shorter than dedupWindowMs raises an alarm with advice, a
   const tasks = tasksOf({ topic: "payments", ...hour }, { topic: "clicks", ...hour });
   const node = await cell.start(tasks, { remember: 100 });
   await until(
-    () => node.status()!.alarms.some((text) => text.endsWith("would do")) && node.status()!.dedupWindows!.length === 2,
+    () =>
+      node
+        .status()!
+        .raised.map(({ message }) => message)
+        .some((text) => text.endsWith("would do")) && node.status()!.dedupWindows!.length === 2,
   );
   const status = node.status()!;
   expect(status.raised).toMatchObject([{ alarm: "dedup-window", subject: "clicks" }]);
   const [, ms, advice] =
     /^clicks remembers its task ids for only ([\d.]+) s, and its dedupWindowMs asks for 60 min: .* (\d+) would do$/.exec(
-      status.alarms[0]!,
+      status.raised[0]!.message,
     )!;
   // This many ids come in an hour, if 100 come in the time that the alarm reports.
   expect(Number(advice)).toBeGreaterThan((99 * 3_600) / (Number(ms) + 0.05));
@@ -69,7 +73,11 @@ test("the alarm advises no --remember that a node would refuse", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("clicks", clicks(0, 300));
   const node = await cell.start(tasksOf({ topic: "clicks", dedupWindowMs: 365 * 86_400_000 }), { remember: 100 });
-  const alarm = (): string | undefined => node.status()!.alarms.find((text) => text.startsWith("clicks remembers"));
+  const alarm = (): string | undefined =>
+    node
+      .status()!
+      .raised.map(({ message }) => message)
+      .find((text) => text.startsWith("clicks remembers"));
   await until(() => alarm() !== undefined);
   expect(alarm()).toContain("more than this node can remember: lower dedupWindowMs");
 });

@@ -38,7 +38,7 @@ test("tasks wait for their topic's concurrency: status and /readyz give this rea
     expect(await readyz(node)).toMatchObject({ code: 200, notes: [note] });
     const status = (await (await fetch(`http://${node.httpAddress}/status`)).json()) as NodeStatus;
     const topic = status.topics.indexOf("orders");
-    expect(status.core.topicWaits).toContainEqual({ topic, running: 2, waiting: 3, waitsFor });
+    expect(status.core.topicWaits).toContainEqual({ topic, running: 2, waiting: 3, waitsFor, waitCode: "concurrency" });
     expect(textOf(status)).toContain(`a: ${note}`);
   } finally {
     gate.resolve();

@@ -42,7 +42,14 @@ test.concurrent(
       return problems.flatMap(({ level, text }) => (/row-level security/i.test(text) ? level : [])).join();
     };
     await until("the alarm", async () => (await levels()).includes("error"));
-    await pool.query(/has no policy.* Run: (.*;)/.exec(node.status()!.alarms.join("\n"))![1]!);
+    await pool.query(
+      /has no policy.* Run: (.*;)/.exec(
+        node
+          .status()!
+          .raised.map(({ message }) => message)
+          .join("\n"),
+      )![1]!,
+    );
     await until("the tasks, and only a warning", async () => runs === 10 && (await levels()) === "warning");
     expect(cell.logged).toContainEqual(
       expect.objectContaining({ level: "warn", message: expect.stringContaining("its policies hide") }),
@@ -207,7 +214,13 @@ test.concurrent.each([
   );
   expect(warnings).toHaveLength(connectionTimeoutMillis === undefined ? 1 : 0);
   if (connectionTimeoutMillis !== undefined) return await until("the tasks", () => runs === 10);
-  await until("the alarm", () => node.status()!.alarms.join().includes("connectionTimeoutMillis"));
+  await until("the alarm", () =>
+    node
+      .status()!
+      .raised.map(({ message }) => message)
+      .join()
+      .includes("connectionTimeoutMillis"),
+  );
   const hasty = postgresTasks({ topic: "orders", pool, handlerTimeoutMs: 200, execute() {} });
   expect(String(await run(hasty))).toContain("connectionTimeoutMillis");
 });

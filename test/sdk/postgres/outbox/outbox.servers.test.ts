@@ -225,7 +225,16 @@ test.concurrent(
       execute: ({ id }: Task<unknown>) => ran.push(id),
     };
     const node = await cell.start(resolved([orders, outboxRelay({ pool })]), { httpListen: LOCAL });
-    await until("the report", () => ran.length >= 3 && node.status()!.alarms.join().includes("2 refused rows"));
+    await until(
+      "the report",
+      () =>
+        ran.length >= 3 &&
+        node
+          .status()!
+          .raised.map(({ message }) => message)
+          .join()
+          .includes("2 refused rows"),
+    );
     expect([ran.toSorted(), await left()]).toEqual([
       ["a1", "b1", "none"],
       ["a2", "a3", "undefined"],
@@ -234,7 +243,12 @@ test.concurrent(
     expect(metrics).toMatch(/^vouch_outbox_waiting 1$[^]*^vouch_outbox_refused 2$/m);
     expect(metrics).toContain('vouch_alarm{alarm="outbox"} 1');
     expect(cell.logged).toContainEqual(expect.objectContaining({ level: "error", position: "17", topic: "orders" }));
-    expect(node.status()!.alarms.join()).toContain('position 17, for "orders": headers');
+    expect(
+      node
+        .status()!
+        .raised.map(({ message }) => message)
+        .join(),
+    ).toContain('position 17, for "orders": headers');
 
     const [, retry, remove] = repairSql!.split(";");
     await pool.query(`UPDATE vouch_outbox SET headers = NULL; ${retry}; ${remove!.replace("17", "19")}`);

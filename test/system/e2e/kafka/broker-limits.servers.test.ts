@@ -58,7 +58,7 @@ test.concurrent("a node reaches its fetch quota: it waits, its status names the 
     const node = await cell.addNode({ options: { singleNode: true }, identity: { nodeId: "limited" } });
     const alarms = new Set<string>();
     const isDone = async (): Promise<boolean> => {
-      for (const alarm of (await node.status())?.alarms ?? []) alarms.add(alarm);
+      for (const { message } of (await node.status())?.raised ?? []) alarms.add(message);
       return cell.executed().length >= ids.length;
     };
     await cell.waitFor("every task", isDone, 150_000);

@@ -14,7 +14,7 @@ defineCase({
     await cell.joined();
     await cell.load(fresh, () => ({}), mails);
     await cell.waitFor("the other topic's tasks", () => cell.effectsIn(mails) === fresh, 60_000);
-    const alarms = (await cell.statuses()).flatMap((status) => status.alarms);
+    const alarms = (await cell.statuses()).flatMap((status) => status.raised.map(({ message }) => message));
     const number = old.toLocaleString("en-US");
     const named = alarms.filter((text) => text.includes(`${payments} waits: it has ${number} records`));
     world.expectEqual("nodes that name the number of old records", named.length, nodes.length);

@@ -95,7 +95,9 @@ defineCase({
     await configure(cell.servers, `${cell.name}.journal`, { "retention.ms": ms });
     await outlive(cell, { busy: false });
     const gone = async (): Promise<string> =>
-      (await cell.statuses()).flatMap(({ alarms }) => /Gone: [^.]+/.exec(alarms.join()) ?? []).join(", ");
+      (await cell.statuses())
+        .flatMap((status) => /Gone: [^.]+/.exec(status.raised.map(({ message }) => message).join()) ?? [])
+        .join(", ");
     const all = `Gone: ${PAYMENTS} task ids`;
     await cell.secondsUntil(async () => (await gone()) === `${all}, ${all}`, 10_000);
     world.expectEqual("alarms of the running nodes", await gone(), `${all}, ${all}`);

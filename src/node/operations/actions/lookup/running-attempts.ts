@@ -20,7 +20,7 @@ import type { TaskQuestion, TaskRecordReport, TaskReport } from "../../../../adm
 import { positionText } from "../../../../admin/api/task-end.ts";
 import type { RecordView } from "../../../../admin/api/task-view.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
-import { MOVE_AFTER_CHECK } from "../../../../util/released-texts.ts";
+import { waitCodeOf } from "../../../../admin/api/last-release.ts";
 
 export interface RunningAttempt {
   readonly question: TaskQuestion;
@@ -173,7 +173,7 @@ export class RunningAttempts {
 }
 
 function movesAfterCheck(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {
-  return viewsOf(record, nodes).some(({ own }) => own?.waitsFor.endsWith(MOVE_AFTER_CHECK));
+  return viewsOf(record, nodes).some(({ own }) => own && waitCodeOf(own) === "moves-after-check");
 }
 
 function movesInDoubt(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {

@@ -98,7 +98,7 @@ export async function* runChange(
       }
       await Bun.sleep(POLL_MS);
     }
-    return progress.line("failed", change.failureText(lastError));
+    return { ...progress.line("failed", change.failureText(lastError)), hasAdvice: false };
   };
   const end = poll();
   while (!(await endsWithin(end, PROGRESS_MS))) {

@@ -204,7 +204,8 @@ export class Tally {
         : this.mayHaveStored
           ? warning
           : NOTHING_CHANGED_TEXT;
-    return this.#progress("failed", [why, sent, this.#counts(), this.mayBeTakenBack ? TAKEN_BACK_WARNING : advice]);
+    const texts = [why, sent, this.#counts(), this.mayBeTakenBack ? TAKEN_BACK_WARNING : advice];
+    return { ...this.#progress("failed", texts), hasAdvice: true };
   }
 
   #counts(): string {
