@@ -1621,7 +1621,7 @@ class Batcher {
     if (this.#warnings.has(message))
       return;
     this.#warnings.add(message);
-    context.log?.warn(message);
+    context.log.warn(message);
   }
 }
 function refusalPauseMs(thrown) {
@@ -1633,7 +1633,7 @@ function refusalPauseMs(thrown) {
 function buildBatchContext(runs, signal) {
   const oldest = runs[0].context;
   const yieldTurn = async () => {
-    await oldest.yieldTurn?.();
+    await oldest.yieldTurn();
     signal.throwIfAborted();
   };
   return { signal, app: oldest.app, contexts: runs.map(({ context }) => context), yieldTurn };
@@ -1829,9 +1829,6 @@ function sharedHeaders(task, { token }, own) {
       headers.set(name, value);
   return headers;
 }
-function findNodeOnlyKeys(definition) {
-  return NODE_KEYS.filter((key) => definition[key] !== undefined);
-}
 function formatRunHeader(task, context, nodeKeys) {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
@@ -1846,7 +1843,8 @@ function formatRunHeader(task, context, nodeKeys) {
     group,
     reference,
     id,
-    keys: nodeKeys.join(" "),
+    ...nodeKeys,
+    keys: Object.keys(nodeKeys).join(" "),
     retry: true
   };
   const header = new URLSearchParams;
@@ -1866,12 +1864,11 @@ function recordHeader(task, name) {
     return "";
   }
 }
-var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NODE_KEYS, HALF_PAIR, NAME, VALUE, RESERVED;
+var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, HALF_PAIR, NAME, VALUE, RESERVED;
 var init_headers = __esm(() => {
   init_values();
   init_trace_context();
   import_node_crypto = require("node:crypto");
-  NODE_KEYS = ["filter", "taskId", "order", "limits", "coalesce", "schedules"];
   HALF_PAIR = /\p{Cs}/u;
   NAME = /^[\w!#$%&'*+.^`|~-]+$/;
   VALUE = /^[\t -~]*$/;
@@ -1885,18 +1882,81 @@ var init_headers = __esm(() => {
   ]);
 });
 
+// src/tasks/http/service-keys.ts
+function fingerprintKeys(definition) {
+  const fingerprints = {};
+  for (const [key, use] of Object.entries(SERVICE_KEYS)) {
+    const value = Reflect.get(definition, key);
+    if (use === "compared" && value !== undefined)
+      fingerprints[key] = fingerprint(value);
+  }
+  return fingerprints;
+}
+function fingerprint(value) {
+  if (typeof value === "function")
+    return "function";
+  if (!isObject(value))
+    return String(value);
+  const json = JSON.stringify(value, (_, inner) => {
+    if (typeof inner === "bigint")
+      return String(inner);
+    return isObject(inner) ? Object.fromEntries(Object.entries(inner).sort(([a], [b]) => a < b ? -1 : 1)) : inner;
+  });
+  return import_node_crypto2.createHash("sha256").update(json).digest("hex").slice(0, 16);
+}
+var import_node_crypto2, SERVICE_KEYS;
+var init_service_keys = __esm(() => {
+  init_values();
+  import_node_crypto2 = require("node:crypto");
+  SERVICE_KEYS = {
+    topic: "applied",
+    setup: "applied",
+    close: "applied",
+    decode: "applied",
+    schema: "applied",
+    execute: "applied",
+    onError: "applied",
+    handlerTimeoutMs: "applied",
+    checkTimeoutMs: "applied",
+    check: "compared",
+    onUnknown: "compared",
+    filter: "compared",
+    taskId: "compared",
+    order: "compared",
+    limits: "compared",
+    coalesce: "compared",
+    schedules: "compared",
+    onFailed: "refused",
+    onConflict: "refused",
+    retry: "refused",
+    concurrency: "refused",
+    abortGraceMs: "refused",
+    effectSettleMs: "refused",
+    dedupWindowMs: "refused",
+    initialPartitions: "refused",
+    allowCompaction: "refused",
+    startAt: "refused",
+    deadTopic: "refused",
+    parkedTopic: "refused",
+    laterTopic: "refused"
+  };
+});
+
 // src/tasks/http/responses.ts
+function mismatchResponse(text) {
+  return { status: 421, text, headers: { [ATTEMPT_HEADER]: "free" } };
+}
 function isSkippedResponse({ headers }) {
   return headers.get(OUTCOME_HEADER) === SKIPPED;
 }
-function errorToResponse(thrown, hasCheck) {
+function errorToResponse(thrown, hasCheck, mayHaveActed) {
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
   if (isFailedForGood(thrown))
     return { status: 422, text };
   const serviceFailure = findServiceFailure(thrown);
   const isRefusal = serviceFailure !== null && serviceFailure.retryAfterMs !== null;
   const isInDoubt = waitsInDoubt(thrown) || hasCheck && isRefusal && !isNothingHappened(thrown);
-  if (!isInDoubt && !isNothingHappened(thrown))
+  if (!isInDoubt && classifyThrown(thrown, mayHaveActed) !== "failed")
     return null;
   const snoozeMs = snoozeMsOf(thrown);
   const failure = isReturned(thrown) ? RETURNED_ERROR : serviceFailure === null ? "failed" : null;
@@ -2161,7 +2221,7 @@ class Service {
     headers.set("cache-control", "no-store, no-cache");
     const asked = new URL(url);
     asked.searchParams.set("idempotency_key", toIdempotencyKey(task.reference));
-    asked.searchParams.set("nonce", import_node_crypto2.randomUUID());
+    asked.searchParams.set("nonce", import_node_crypto3.randomUUID());
     const response = await this.#send(asked, { method: "GET", headers, body: null, signal });
     const { status } = response;
     const body = await readBody(response, status === 200 ? null : BODY_MS);
@@ -2221,13 +2281,13 @@ function collectSecrets(url, own) {
   const segments = url.pathname.split("/").filter((segment) => !PLAIN_WORD.test(segment));
   return [...values, url.pathname, ...segments, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
 }
-var import_node_crypto2, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS, PLAIN_WORD;
+var import_node_crypto3, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS, PLAIN_WORD;
 var init_service = __esm(() => {
   init_outcome_errors();
   init_responses();
   init_closing_monitor();
   init_headers();
-  import_node_crypto2 = require("node:crypto");
+  import_node_crypto3 = require("node:crypto");
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
   PLAIN_WORD = /^[a-z]{1,15}$/;
 });
@@ -2246,7 +2306,10 @@ function httpTasks(definition) {
     throw new TaskModuleError(violations.map((violation) => `httpTasks: ${violation}`));
   const service = new Service(headers, {
     reusesConnections: check !== undefined,
-    nodeKeys: findNodeOnlyKeys(rest),
+    nodeKeys: {
+      ...fingerprintKeys({ ...rest, check: check && "function" }),
+      ...rest.onError && { onError: rest.onError }
+    },
     checkTimeoutMs: rest.checkTimeoutMs
   });
   const executeUrl = new URL(execute);
@@ -2289,6 +2352,7 @@ var init_http_tasks = __esm(() => {
   init_errors();
   init_json();
   init_headers();
+  init_service_keys();
   init_service();
 });
 
@@ -2710,7 +2774,7 @@ class TlsFiles {
     if (isEncrypted && passphrase === "")
       throw new Error(`the key is encrypted: expected ${password}, got none`);
     try {
-      return import_node_crypto3.createPrivateKey({ key, passphrase });
+      return import_node_crypto4.createPrivateKey({ key, passphrase });
     } catch {
       throw new Error(isEncrypted ? `${password} does not decrypt the key` : "expected a key, got a damaged one");
     }
@@ -2758,7 +2822,7 @@ function assertNotExpired(certificate) {
 function certificatesIn(text) {
   return blocksIn(text, /^(TRUSTED |X509 )?CERTIFICATE$/, "a certificate").map((block, index) => {
     try {
-      return new import_node_crypto3.X509Certificate(block);
+      return new import_node_crypto4.X509Certificate(block);
     } catch {
       throw new Error(`expected certificates, got a damaged one as number ${index + 1}`);
     }
@@ -2777,11 +2841,11 @@ function blocksIn(text, label, expected, hint = "") {
   const other = text.startsWith("LS0tLS1CRUdJ") ? "PEM in Base64; decode it" : "no BEGIN line";
   throw new Error(`expected ${expected} in PEM, got ${labels || (text.trim() === "" ? "an empty file" : other)}${hint}`);
 }
-var import_node_crypto3, PEM_BLOCK, IF_BINARY = "expected PEM, got a binary file (DER, PKCS #12 or a Java keystore?); convert it with openssl", SOON_MS_MAX;
+var import_node_crypto4, PEM_BLOCK, IF_BINARY = "expected PEM, got a binary file (DER, PKCS #12 or a Java keystore?); convert it with openssl", SOON_MS_MAX;
 var init_tls_files = __esm(() => {
   init_errors();
   init_followed_file();
-  import_node_crypto3 = require("node:crypto");
+  import_node_crypto4 = require("node:crypto");
   PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]{1,40})-----((?:(?!-----)[^])*)-----END \1-----/g;
   SOON_MS_MAX = 14 * 86400000;
 });
@@ -3292,7 +3356,7 @@ var init_kafka_access = __esm(() => {
 });
 
 // src/tasks/records/generated-id.ts
-function generateId(topic, uuid = import_node_crypto4.randomUUID()) {
+function generateId(topic, uuid = import_node_crypto5.randomUUID()) {
   const random = uuid.slice(0, RANDOM_LENGTH);
   return random + computeChecksum(random, topic);
 }
@@ -3304,9 +3368,9 @@ function computeChecksum(random, topic) {
     hash = Math.imul(hash ^ random.charCodeAt(i), FNV_PRIME);
   return (hash >>> 0).toString(16).padStart(CHECKSUM_DIGITS, "0");
 }
-var import_node_crypto4, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH = 36, CHECKSUM_DIGITS = 8, RANDOM_LENGTH, FNV_OFFSET = 2166136261, FNV_PRIME = 16777619;
+var import_node_crypto5, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH = 36, CHECKSUM_DIGITS = 8, RANDOM_LENGTH, FNV_OFFSET = 2166136261, FNV_PRIME = 16777619;
 var init_generated_id = __esm(() => {
-  import_node_crypto4 = require("node:crypto");
+  import_node_crypto5 = require("node:crypto");
   RANDOM_LENGTH = UUID_LENGTH - CHECKSUM_DIGITS;
 });
 
@@ -5202,6 +5266,9 @@ class KeyIds {
   }
 }
 var REMEMBERED_MAX = 1e4, ID_LENGTH_MAX = 1000;
+// src/admin/api/last-release.ts
+var init_last_release = () => {};
+
 // src/admin/requests/node-request.ts
 function splitLogin(given) {
   const url = new URL(given);
@@ -5248,6 +5315,8 @@ var import_node_querystring, import_promises2;
 var init_node_request = __esm(() => {
   init_errors();
   init_address();
+  init_last_release();
+  init_values();
   import_node_querystring = require("node:querystring");
   import_promises2 = require("node:timers/promises");
 });
@@ -5265,7 +5334,7 @@ class NodeTrust {
     const name = serverName || (own === null ? "" : firstName(own));
     const ca = (files.options().ca ?? "") + (targetsOwnNode && own !== null ? own.toString() : "");
     const signed = { rejectUnauthorized: true, ...ca !== "" && { ca, allowPartialTrustChain: true } };
-    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto5.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
+    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto6.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
     const tls = name === "" ? signed : { ...signed, checkServerIdentity };
     try {
       if (process.versions["bun"] === undefined)
@@ -5320,10 +5389,10 @@ function firstName({ subjectAltName = "" }) {
   const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
   return first.replace(/^\*/, "node");
 }
-var import_node_crypto5, import_node_https2, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", IDLE_MS2 = 5000, NO_HANDSHAKE = "NO_HANDSHAKE";
+var import_node_crypto6, import_node_https2, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", IDLE_MS2 = 5000, NO_HANDSHAKE = "NO_HANDSHAKE";
 var init_node_trust = __esm(() => {
   init_tls_cause();
-  import_node_crypto5 = require("node:crypto");
+  import_node_crypto6 = require("node:crypto");
   import_node_https2 = require("node:https");
   import_node_net3 = require("node:net");
 });
@@ -6857,20 +6926,421 @@ var init_apps = __esm(() => {
   init_errors();
 });
 
-// src/tasks/definition/task-type.ts
-function isUserDefined({ failuresOf }) {
-  return failuresOf === undefined;
+// src/util/log.ts
+function writable(key, value) {
+  if (this[key] instanceof Error)
+    return summarizeError(this[key], TEXT_LENGTH_MAX);
+  if (typeof value === "string")
+    return shortened(value, TEXT_LENGTH_MAX);
+  return typeof value === "bigint" ? String(value) : value;
 }
-function guessesFromErrors({ check, onError }) {
-  return check === null && onError !== "unknown";
-}
-
-class TaskIdProblem {
-  message;
-  constructor(message) {
-    this.message = message;
+function jsonText(value) {
+  try {
+    return JSON.stringify(value, writable) ?? String(value);
+  } catch (error) {
+    return JSON.stringify(`not writable: ${summarizeError(error)}`);
   }
 }
+var TEXT_LENGTH_MAX = 8000;
+var init_log = __esm(() => {
+  init_errors();
+  init_escape();
+});
+
+// src/node/handlers/log-line.ts
+function toLogLine(message, details) {
+  const copier = new Copier;
+  const end = LOG_LINE_BYTES_MAX - SPARE_BYTES;
+  const text = copier.copyAsText(message, TEXT_LENGTH_MAX);
+  const copy = copier.copy(isError(details) ? { error: details } : details, end);
+  const fields = isObject(copy) || copy === undefined || copy === null ? { ...copy } : { details: copy };
+  return { text, fields: copier.stack === "" || "stack" in fields ? fields : { ...fields, stack: copier.stack } };
+}
+function boundedLogger(logger) {
+  const at = (level) => (message, details) => {
+    const { text, fields } = toLogLine(message, details);
+    if (typeof details === "object" || "stack" in fields)
+      logger[level](text, fields);
+    else if (details === undefined)
+      logger[level](text);
+    else
+      logger[level](text, fields["details"]);
+  };
+  return { info: at("info"), warn: at("warn"), error: at("error") };
+}
+
+class Copier {
+  stack = "";
+  #bytes = 0;
+  #path = [];
+  copyAsText(value, end) {
+    const copy = this.copy(value, typeof value === "string" ? end : end / 2);
+    if (typeof copy === "string" || typeof copy === "bigint" || copy === undefined)
+      return String(copy);
+    return this.#text(jsonText(copy), end);
+  }
+  copy(value, end) {
+    return this.#read(() => value, end);
+  }
+  #read(get, end) {
+    const depth = this.#path.length;
+    try {
+      const value = get();
+      if (typeof value !== "object" || value === null)
+        return this.#value(value, end);
+      if (this.#path.includes(value))
+        return this.#text("[circular]", end);
+      this.#path.push(value);
+      return this.#value(toData(value), end);
+    } catch (error) {
+      return this.#text(`not readable: ${summarizeError(error)}`, end);
+    } finally {
+      this.#path.length = depth;
+    }
+  }
+  #value(value, end) {
+    if (typeof value === "string")
+      return this.#text(value, end);
+    if (typeof value === "bigint") {
+      if (value >= BIGINT_MAX || value <= -BIGINT_MAX)
+        return this.#text("[a huge BigInt]", end);
+      const digits = String(value);
+      const fitting = this.#text(digits, end);
+      return fitting === digits ? value : fitting;
+    }
+    if (typeof value !== "object" || value === null) {
+      const kept = typeof value === "function" || typeof value === "symbol" ? undefined : value;
+      this.#bytes += (JSON.stringify(kept) ?? "null").length + 1;
+      return kept;
+    }
+    if (isError(value))
+      return this.#error(value, end);
+    const bytes = byteCount2(value);
+    if (bytes !== null)
+      return this.#text(`${bytes} bytes`, end);
+    const placeholder = findPlaceholder(value);
+    if (placeholder !== null)
+      return this.#text(placeholder, end);
+    if (this.#path.length > DEPTH_MAX2)
+      return this.#text("[too deep]", end);
+    this.#bytes += "[],".length;
+    if (Array.isArray(value))
+      return this.#list(value, value.length, end);
+    return import_types3.isMap(value) || import_types3.isSet(value) ? this.#list(value, value.size, end) : this.#object(value, end);
+  }
+  #error(error, end) {
+    const summary = this.#text(summarizeError(error), end);
+    this.stack ||= this.#text(formatStack(error), end);
+    return summary;
+  }
+  #list(items, length, end) {
+    const copy = [];
+    for (const item of items) {
+      if (this.#bytes >= end)
+        return [...copy, this.#text(`… ${length - copy.length} more`, end)];
+      copy.push(this.copy(item, end));
+    }
+    return copy;
+  }
+  #object(object, end) {
+    const names = firstNames(object);
+    const entries = [];
+    for (const [index, name] of names.entries()) {
+      if (this.#bytes >= end) {
+        entries.push([this.#text("…", end), this.#text("more fields", end)]);
+        break;
+      }
+      const ownEnd = end - Math.min((names.length - index - 1) * FIELD_BYTES, (end - this.#bytes) / 2);
+      const ownName = this.#text(name, ownEnd);
+      const value = this.#read(() => object[name], ownEnd);
+      if (value !== undefined)
+        entries.push([ownName, value]);
+    }
+    return Object.fromEntries(entries);
+  }
+  #text(text, end) {
+    const room = Math.max(TEXT_BYTES_MIN, Math.floor(end - this.#bytes));
+    for (let length = Math.min(room, TEXT_LENGTH_MAX);; ) {
+      const cut = shortened(text, length);
+      const bytes = Buffer.byteLength(escapedJson(cut)) + 1;
+      if (bytes <= room) {
+        this.#bytes += bytes;
+        return cut;
+      }
+      length = Math.floor(cut.length * room / bytes);
+    }
+  }
+}
+function toData(value) {
+  if (isError(value) || byteCount2(value) !== null)
+    return value;
+  if (import_types3.isBoxedPrimitive(value))
+    return value.valueOf();
+  if (isRawNumber(value))
+    return value.rawJSON;
+  return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value;
+}
+function byteCount2(value) {
+  if (ArrayBuffer.isView(value) || import_types3.isAnyArrayBuffer(value))
+    return value.byteLength;
+  return ["Blob", "File"].includes(kindOf(value)) ? value.size : null;
+}
+function firstNames(object) {
+  const known = namesOfHugeObjects.get(object);
+  if (known?.every((name) => Object.hasOwn(object, name)) === true)
+    return known;
+  const names = Object.keys(object).slice(0, FIELDS_MAX);
+  if (names.length === FIELDS_MAX)
+    namesOfHugeObjects.set(object, names);
+  return names;
+}
+var import_types3, LOG_LINE_BYTES_MAX = 16000, SPARE_BYTES = 1000, DEPTH_MAX2 = 16, TEXT_BYTES_MIN = 80, FIELD_BYTES = 300, FIELDS_MAX = 3000, BIGINT_MAX, namesOfHugeObjects;
+var init_log_line = __esm(() => {
+  init_errors();
+  init_escape();
+  init_exact_numbers();
+  init_log();
+  init_redact();
+  init_values();
+  import_types3 = require("node:util/types");
+  BIGINT_MAX = 10n ** 1000n;
+  namesOfHugeObjects = new WeakMap;
+});
+
+// src/node/handlers/pacer.ts
+class Pacer {
+  #queues = new Map;
+  #node;
+  constructor(node = {}) {
+    this.#node = node;
+  }
+  async wait(topic, run) {
+    run.signal.throwIfAborted();
+    const isIdle = this.#queues.size === 0;
+    const queue = this.#queues.get(topic) ?? new WaitQueue;
+    this.#queues.set(topic, queue);
+    const released = queue.add(run);
+    if (isIdle)
+      this.#serve();
+    await released;
+    run.signal.throwIfAborted();
+  }
+  async#rest(sliceMs) {
+    let rests = 0;
+    do
+      await new Promise((resolve) => setTimeout(resolve, REST_FRACTION * sliceMs));
+    while (++rests < RESTS_MAX && this.#node.hasLease?.() === false && this.#hasTimeToSpare(sliceMs));
+  }
+  #hasTimeToSpare(sliceMs) {
+    const queues = [...this.#queues.values()];
+    const calls = queues.reduce((sum, { length }) => sum + length, 0);
+    const doneAtMs = (this.#node.now?.() ?? performance.now()) + calls * (1 + REST_FRACTION) * sliceMs;
+    return queues.every(({ firstDeadlineMs }) => doneAtMs + RESERVE_MS < firstDeadlineMs);
+  }
+  async#serve() {
+    for (const [topic, queue] of this.#queues) {
+      const sliceMs = await runSlice(queue);
+      const excess = queue.sampleExcess();
+      if (excess > 0)
+        this.#node.onCrowded?.(topic, excess);
+      if (sliceMs >= SLICE_MS)
+        await this.#rest(sliceMs);
+      this.#queues.delete(topic);
+      if (queue.length > 0)
+        this.#queues.set(topic, queue);
+    }
+  }
+}
+async function runSlice(queue) {
+  let beganAtMs;
+  const elapsedMs = () => {
+    beganAtMs ??= performance.now();
+    return performance.now() - beganAtMs;
+  };
+  const releaseInTime = () => {
+    if (elapsedMs() < SLICE_MS)
+      queue.releaseFirst();
+  };
+  for (let i = 0;i < queue.length; i++)
+    setImmediate(releaseInTime);
+  await yieldToEventLoop();
+  return elapsedMs();
+}
+
+class WaitQueue {
+  #waiters = [];
+  #sampledAtMs = performance.now();
+  #served = 0;
+  #lastServed = null;
+  get length() {
+    return this.#waiters.length;
+  }
+  get firstDeadlineMs() {
+    return this.#waiters[0]?.run.deadlineMs ?? Infinity;
+  }
+  add(run) {
+    const { signal, deadlineMs } = run;
+    const waiters = this.#waiters;
+    return new Promise((resolve) => {
+      const release = () => {
+        waiters.splice(waiters.indexOf(waiter), 1);
+        signal.removeEventListener("abort", release);
+        resolve();
+      };
+      const waiter = { run, release };
+      const isAhead = ({ run: other }) => other.deadlineMs === deadlineMs ? other === run || run !== this.#lastServed : other.deadlineMs < deadlineMs;
+      waiters.splice(waiters.findLastIndex(isAhead) + 1, 0, waiter);
+      signal.addEventListener("abort", release);
+    });
+  }
+  releaseFirst() {
+    const [first] = this.#waiters;
+    if (first === undefined)
+      return;
+    if (first.run !== this.#lastServed)
+      this.#served++;
+    this.#lastServed = first.run;
+    first.release();
+  }
+  sampleExcess() {
+    const elapsedMs = performance.now() - this.#sampledAtMs;
+    if (elapsedMs < SAMPLE_MS2)
+      return 0;
+    const fitting = 1 + Math.floor(this.#served * WAIT_MS_MAX / elapsedMs);
+    this.#sampledAtMs += elapsedMs;
+    this.#served = 0;
+    return Math.max(0, new Set(this.#waiters.map(({ run }) => run)).size - fitting);
+  }
+}
+var SLICE_MS = 50, REST_FRACTION = 0.1, RESTS_MAX = 40, RESERVE_MS = 1e4, WAIT_MS_MAX = 2000, SAMPLE_MS2 = 250;
+var init_pacer = () => {};
+
+// src/sdk/http/request.ts
+function parseCall(request, parsed) {
+  const isCheck = request.method === "GET";
+  const header = (name) => String(request.headers[name] ?? "");
+  const run = new URLSearchParams(header("vouch-run"));
+  const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
+  const key = isCheck ? query.get("idempotency_key") ?? "" : header("idempotency-key");
+  const reference = run.get("reference") ?? decoded(key);
+  const topic = /^([^/]+)\/./s.exec(reference)?.[1];
+  if (topic === undefined)
+    return { status: 400, text: `expected an idempotency key like TOPIC/ID, got ${JSON.stringify(key)}` };
+  const tokenText = header("vouch-fencing-token");
+  const token = FencingToken.parse(tokenText);
+  if (token === null)
+    return { status: 400, text: `expected a Vouch-Fencing-Token, got ${JSON.stringify(tokenText)}` };
+  const group = header("vouch-run") === "" ? null : run.get("group") ?? "vouch";
+  const numbers = ["partition", "offset", "timestampMs"].filter((name) => run.has(name));
+  const attempt = isCheck ? 0 : Number(run.get("attempt") ?? 1);
+  return {
+    request,
+    parsed,
+    isCheck,
+    topic,
+    id: run.get("id") ?? reference.slice(topic.length + 1),
+    reference,
+    position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
+    context: {
+      token,
+      attempt,
+      isLastAttempt: run.get("isLastAttempt") === "true",
+      group
+    },
+    run
+  };
+}
+function decoded(key) {
+  try {
+    return decodeURIComponent(key);
+  } catch {
+    return "";
+  }
+}
+function buildTaskForCheck(call) {
+  return buildTask(call, {});
+}
+async function buildTaskForHandler({ decode }, call, value) {
+  try {
+    const record = guardMissingFields({ ...call.position, value: value && Buffer.from(value) });
+    return buildTask(call, { value: value && Buffer.from(value), payload: await decode(record) });
+  } catch (cause) {
+    if (isTemporaryFailure(cause))
+      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
+    throw new FailedForGood("its payload is not valid", { cause });
+  }
+}
+function buildTask({ topic, id, reference, position, request }, content) {
+  const header = (name) => String(request.headers[name.toLowerCase()] ?? throwMissingField(`header ${name}`));
+  return guardMissingFields({
+    topic,
+    id,
+    reference,
+    header,
+    ...position,
+    ...content
+  });
+}
+function guardMissingFields(known) {
+  for (const name of FIELDS2)
+    if (!(name in known))
+      Object.defineProperty(known, name, { get: () => throwMissingField(name) });
+  return known;
+}
+function throwMissingField(what) {
+  throw new OutcomeUnknown(`the node's request does not carry the task's ${what}; a task under startNode has it`);
+}
+async function readValue({ request, parsed }) {
+  const length = Number(request.headers["content-length"]);
+  if (length === 0)
+    return null;
+  if (request.readableEnded)
+    return restoreValue(parsed, length, request.headers["content-type"] ?? "");
+  const chunks = [];
+  let bytes = 0;
+  for await (const chunk of request) {
+    bytes += chunk.length;
+    if (bytes <= BODY_BYTES_MAX2)
+      chunks.push(chunk);
+  }
+  if (bytes > BODY_BYTES_MAX2)
+    throw new FailedForGood(`expected at most ${BODY_BYTES_MAX2} bytes, got ${bytes}`);
+  return Buffer.concat(chunks);
+}
+function restoreValue({ body, rawBody = body }, length, type) {
+  if (Buffer.isBuffer(rawBody))
+    return rawBody;
+  if (typeof rawBody === "string" && Buffer.byteLength(rawBody) === length)
+    return Buffer.from(rawBody);
+  if (body === undefined || !JSON_TYPE.test(type))
+    throw lostInParser("has consumed the value");
+  const text = JSON.stringify(body, (_, value) => {
+    if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER)
+      return value;
+    throw lostInParser("may have rounded a large number");
+  });
+  if (text.includes("�") && Buffer.byteLength(text) !== length)
+    throw lostInParser("may have replaced some bytes");
+  return Buffer.from(text);
+}
+function lostInParser(what) {
+  return new FailedForGood(`a body parser ${what}: mount createHandler before it, or let it keep request.rawBody`);
+}
+var BODY_BYTES_MAX2, JSON_TYPE, FIELDS2;
+var init_request = __esm(() => {
+  init_outcome_errors();
+  BODY_BYTES_MAX2 = 128 * 1024 * 1024;
+  JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
+  FIELDS2 = Object.keys({
+    partition: true,
+    offset: true,
+    timestampMs: true,
+    key: true,
+    value: true,
+    headers: true,
+    payload: true
+  });
+});
 
 // src/tasks/definition/relay.ts
 var START_RELAY;
@@ -7202,7 +7672,7 @@ function payloadViolations(payload) {
   }
 }
 function encodePayload(payload = null) {
-  if (import_types3.isUint8Array(payload))
+  if (import_types4.isUint8Array(payload))
     return Buffer.from(payload);
   return Buffer.from(JSON.stringify(payload, function(name, value) {
     const given = this[name];
@@ -7215,14 +7685,14 @@ function encodePayload(payload = null) {
     throw new Error(`${name === "" ? "it" : JSON.stringify(name)} is ${kind}`);
   }));
 }
-var import_types3, KEYS, NAME3, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_LENGTH_MAX2 = 1000, PAYLOAD_BYTES_MAX = 900000, CRON = 'five fields (minute, hour, day, month, weekday) such as "0 3 * * *", or six with the second in front';
+var import_types4, KEYS, NAME3, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_LENGTH_MAX2 = 1000, PAYLOAD_BYTES_MAX = 900000, CRON = 'five fields (minute, hour, day, month, weekday) such as "0 3 * * *", or six with the second in front';
 var init_schedules = __esm(() => {
   init_errors();
   init_values();
   init_violations();
   init_cron();
   init_dialects();
-  import_types3 = require("node:util/types");
+  import_types4 = require("node:util/types");
   KEYS = ["cron", "timeZone", "payload", "key", "overlap"];
   NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 });
@@ -7768,7 +8238,7 @@ function tickTimeText(tickMs) {
   return new Date(tickMs).toISOString().replace(".000Z", "Z");
 }
 function syntheticOriginal({ name, key, valueBase64 }, tickMs, trigger) {
-  const digest = import_node_crypto6.createHash("sha256").update(tickId(name, tickMs) + (trigger?.at ?? "")).digest();
+  const digest = import_node_crypto7.createHash("sha256").update(tickId(name, tickMs) + (trigger?.at ?? "")).digest();
   return {
     offset: TICK_OFFSETS_FROM + digest.readUIntBE(0, 6) % TICK_OFFSET_COUNT,
     timestampMs: tickMs,
@@ -7802,7 +8272,7 @@ function isTick(record, topic) {
     return true;
   return !isPlainRecord(record) && isTickOffset(parseRedriveHeaders(record.headers, topic)?.origin?.[1] ?? 0);
 }
-var import_node_crypto6, SCHEDULE_HEADER = "vouch-schedule", TICK_OFFSETS_FROM = 900000000000000, TICK_OFFSET_COUNT = 100000000000000;
+var import_node_crypto7, SCHEDULE_HEADER = "vouch-schedule", TICK_OFFSETS_FROM = 900000000000000, TICK_OFFSET_COUNT = 100000000000000;
 var init_tick = __esm(() => {
   init_values();
   init_errors();
@@ -7811,7 +8281,7 @@ var init_tick = __esm(() => {
   init_later();
   init_dead_letter();
   init_redrive();
-  import_node_crypto6 = require("node:crypto");
+  import_node_crypto7 = require("node:crypto");
 });
 
 // src/tasks/decoding/filter.ts
@@ -7930,6 +8400,21 @@ var init_damaged_id = __esm(() => {
   LONG_NUMBERS = /\d[\d.]{15,}(?:e\+\d+)?|\d(?:\.\d+)?e\+\d+/g;
 });
 
+// src/tasks/definition/task-type.ts
+function isUserDefined({ failuresOf }) {
+  return failuresOf === undefined;
+}
+function guessesFromErrors({ check, onError }) {
+  return check === null && onError !== "unknown";
+}
+
+class TaskIdProblem {
+  message;
+  constructor(message) {
+    this.message = message;
+  }
+}
+
 // src/tasks/records/task-id.ts
 function boundedTaskId(id) {
   if (!id.isWellFormed())
@@ -7949,7 +8434,7 @@ function defaultIdPrefix(topic, identity) {
   return `${topic}@${identity}:`;
 }
 function computeDigest(prefix, bytes) {
-  return prefix + import_node_crypto7.createHash("sha256").update(bytes).digest("hex");
+  return prefix + import_node_crypto8.createHash("sha256").update(bytes).digest("hex");
 }
 function fromText(text, where, findDamage) {
   const wrong = text.length <= NO_ID_LENGTH_MAX && NO_IDS.has(text) ? "names no task" : findDamage(text);
@@ -8012,7 +8497,7 @@ function fromFunction(rule, record) {
     return new TaskIdProblem(`taskId threw: ${describeError(thrown)}`);
   }
 }
-var import_node_crypto7, TASK_ID_BYTES_MAX = 256, DEFAULT_HEADER = "task-id", BYTES_DIGEST = "sha256:", UNITS_DIGEST = "sha256-utf16:", DIGEST, encoder, NO_ID_WARNING, NO_KEY_WARNING, LACKING_ID_WARNING, NO_IDS, NO_ID_LENGTH_MAX;
+var import_node_crypto8, TASK_ID_BYTES_MAX = 256, DEFAULT_HEADER = "task-id", BYTES_DIGEST = "sha256:", UNITS_DIGEST = "sha256-utf16:", DIGEST, encoder, NO_ID_WARNING, NO_KEY_WARNING, LACKING_ID_WARNING, NO_IDS, NO_ID_LENGTH_MAX;
 var init_task_id = __esm(() => {
   init_errors();
   init_utf8();
@@ -8022,7 +8507,7 @@ var init_task_id = __esm(() => {
   init_own_record();
   init_redrive();
   init_replay_id();
-  import_node_crypto7 = require("node:crypto");
+  import_node_crypto8 = require("node:crypto");
   DIGEST = /^sha256(-utf16)?:[0-9a-f]{64}$/;
   encoder = new TextEncoder;
   NO_ID_WARNING = "taskId returned null for a record. Such records are known by their position, so a task that is produced twice " + "runs twice";
@@ -8557,412 +9042,59 @@ var init_resolve = __esm(() => {
   ]);
 });
 
-// src/util/log.ts
-function writable(key, value) {
-  if (this[key] instanceof Error)
-    return summarizeError(this[key], TEXT_LENGTH_MAX);
-  if (typeof value === "string")
-    return shortened(value, TEXT_LENGTH_MAX);
-  return typeof value === "bigint" ? String(value) : value;
+// src/sdk/http/served-topic.ts
+function resolveServedTopics(tasks) {
+  const types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, isService: true }]);
+  const definitions = [tasks].flat();
+  const violations = definitions.flatMap(refusedKeyViolations);
+  if (violations.length > 0)
+    throw new TaskModuleError(violations);
+  return new Map(definitions.map((definition) => {
+    const type = types.find(({ topic }) => topic === definition.topic);
+    return [type.topic, { definition, type, expected: fingerprintKeys(withoutAdapterDefaults(definition)) }];
+  }));
 }
-function jsonText(value) {
-  try {
-    return JSON.stringify(value, writable) ?? String(value);
-  } catch (error) {
-    return JSON.stringify(`not writable: ${summarizeError(error)}`);
-  }
+function refusedKeyViolations(definition) {
+  if (START_RELAY in definition)
+    return ["createHandler: only a node can run outboxRelay: move it to the node's module, or run it with startNode"];
+  const stated = withoutAdapterDefaults(definition);
+  const keys = Object.entries(SERVICE_KEYS).filter(([key, use]) => use === "refused" && isStated(stated, key)).map(([key]) => key);
+  if (keys.length === 0)
+    return [];
+  return [
+    `createHandler: topic ${definition.topic}: only a node can apply ${keys.join(", ")}: ` + `move that to the node's httpTasks or flags, ${USE_START_NODE}`
+  ];
 }
-var TEXT_LENGTH_MAX = 8000;
-var init_log = __esm(() => {
-  init_errors();
-  init_escape();
-});
-
-// src/node/handlers/log-line.ts
-function toLogLine(message, details) {
-  const copier = new Copier;
-  const end = LOG_LINE_BYTES_MAX - SPARE_BYTES;
-  const text = copier.copyAsText(message, TEXT_LENGTH_MAX);
-  const copy = copier.copy(isError(details) ? { error: details } : details, end);
-  const fields = isObject(copy) || copy === undefined || copy === null ? { ...copy } : { details: copy };
-  return { text, fields: copier.stack === "" || "stack" in fields ? fields : { ...fields, stack: copier.stack } };
+function isStated(definition, key) {
+  const value = Reflect.get(definition, key);
+  return typeof value === "function" ? Object.hasOwn(definition, key) : value !== undefined;
 }
-function boundedLogger(logger) {
-  const at = (level) => (message, details) => {
-    const { text, fields } = toLogLine(message, details);
-    if (typeof details === "object" || "stack" in fields)
-      logger[level](text, fields);
-    else if (details === undefined)
-      logger[level](text);
-    else
-      logger[level](text, fields["details"]);
-  };
-  return { info: at("info"), warn: at("warn"), error: at("error") };
-}
-
-class Copier {
-  stack = "";
-  #bytes = 0;
-  #path = [];
-  copyAsText(value, end) {
-    const copy = this.copy(value, typeof value === "string" ? end : end / 2);
-    if (typeof copy === "string" || typeof copy === "bigint" || copy === undefined)
-      return String(copy);
-    return this.#text(jsonText(copy), end);
-  }
-  copy(value, end) {
-    return this.#read(() => value, end);
-  }
-  #read(get, end) {
-    const depth = this.#path.length;
-    try {
-      const value = get();
-      if (typeof value !== "object" || value === null)
-        return this.#value(value, end);
-      if (this.#path.includes(value))
-        return this.#text("[circular]", end);
-      this.#path.push(value);
-      return this.#value(toData(value), end);
-    } catch (error) {
-      return this.#text(`not readable: ${summarizeError(error)}`, end);
-    } finally {
-      this.#path.length = depth;
-    }
-  }
-  #value(value, end) {
-    if (typeof value === "string")
-      return this.#text(value, end);
-    if (typeof value === "bigint") {
-      if (value >= BIGINT_MAX || value <= -BIGINT_MAX)
-        return this.#text("[a huge BigInt]", end);
-      const digits = String(value);
-      const fitting = this.#text(digits, end);
-      return fitting === digits ? value : fitting;
-    }
-    if (typeof value !== "object" || value === null) {
-      const kept = typeof value === "function" || typeof value === "symbol" ? undefined : value;
-      this.#bytes += (JSON.stringify(kept) ?? "null").length + 1;
-      return kept;
-    }
-    if (isError(value))
-      return this.#error(value, end);
-    const bytes = byteCount2(value);
-    if (bytes !== null)
-      return this.#text(`${bytes} bytes`, end);
-    const placeholder = findPlaceholder(value);
-    if (placeholder !== null)
-      return this.#text(placeholder, end);
-    if (this.#path.length > DEPTH_MAX2)
-      return this.#text("[too deep]", end);
-    this.#bytes += "[],".length;
-    if (Array.isArray(value))
-      return this.#list(value, value.length, end);
-    return import_types4.isMap(value) || import_types4.isSet(value) ? this.#list(value, value.size, end) : this.#object(value, end);
-  }
-  #error(error, end) {
-    const summary = this.#text(summarizeError(error), end);
-    this.stack ||= this.#text(formatStack(error), end);
-    return summary;
-  }
-  #list(items, length, end) {
-    const copy = [];
-    for (const item of items) {
-      if (this.#bytes >= end)
-        return [...copy, this.#text(`… ${length - copy.length} more`, end)];
-      copy.push(this.copy(item, end));
-    }
-    return copy;
-  }
-  #object(object, end) {
-    const names = firstNames(object);
-    const entries = [];
-    for (const [index, name] of names.entries()) {
-      if (this.#bytes >= end) {
-        entries.push([this.#text("…", end), this.#text("more fields", end)]);
-        break;
-      }
-      const ownEnd = end - Math.min((names.length - index - 1) * FIELD_BYTES, (end - this.#bytes) / 2);
-      const ownName = this.#text(name, ownEnd);
-      const value = this.#read(() => object[name], ownEnd);
-      if (value !== undefined)
-        entries.push([ownName, value]);
-    }
-    return Object.fromEntries(entries);
-  }
-  #text(text, end) {
-    const room = Math.max(TEXT_BYTES_MIN, Math.floor(end - this.#bytes));
-    for (let length = Math.min(room, TEXT_LENGTH_MAX);; ) {
-      const cut = shortened(text, length);
-      const bytes = Buffer.byteLength(escapedJson(cut)) + 1;
-      if (bytes <= room) {
-        this.#bytes += bytes;
-        return cut;
-      }
-      length = Math.floor(cut.length * room / bytes);
-    }
-  }
-}
-function toData(value) {
-  if (isError(value) || byteCount2(value) !== null)
-    return value;
-  if (import_types4.isBoxedPrimitive(value))
-    return value.valueOf();
-  if (isRawNumber(value))
-    return value.rawJSON;
-  return "toJSON" in value && typeof value.toJSON === "function" ? value.toJSON() : value;
-}
-function byteCount2(value) {
-  if (ArrayBuffer.isView(value) || import_types4.isAnyArrayBuffer(value))
-    return value.byteLength;
-  return ["Blob", "File"].includes(kindOf(value)) ? value.size : null;
-}
-function firstNames(object) {
-  const known = namesOfHugeObjects.get(object);
-  if (known?.every((name) => Object.hasOwn(object, name)) === true)
-    return known;
-  const names = Object.keys(object).slice(0, FIELDS_MAX);
-  if (names.length === FIELDS_MAX)
-    namesOfHugeObjects.set(object, names);
-  return names;
-}
-var import_types4, LOG_LINE_BYTES_MAX = 16000, SPARE_BYTES = 1000, DEPTH_MAX2 = 16, TEXT_BYTES_MIN = 80, FIELD_BYTES = 300, FIELDS_MAX = 3000, BIGINT_MAX, namesOfHugeObjects;
-var init_log_line = __esm(() => {
-  init_errors();
-  init_escape();
-  init_exact_numbers();
-  init_log();
-  init_redact();
-  init_values();
-  import_types4 = require("node:util/types");
-  BIGINT_MAX = 10n ** 1000n;
-  namesOfHugeObjects = new WeakMap;
-});
-
-// src/node/handlers/pacer.ts
-class Pacer {
-  #queues = new Map;
-  #node;
-  constructor(node = {}) {
-    this.#node = node;
-  }
-  async wait(topic, run) {
-    run.signal.throwIfAborted();
-    const isIdle = this.#queues.size === 0;
-    const queue = this.#queues.get(topic) ?? new WaitQueue;
-    this.#queues.set(topic, queue);
-    const released = queue.add(run);
-    if (isIdle)
-      this.#serve();
-    await released;
-    run.signal.throwIfAborted();
-  }
-  async#rest(sliceMs) {
-    let rests = 0;
-    do
-      await new Promise((resolve) => setTimeout(resolve, REST_FRACTION * sliceMs));
-    while (++rests < RESTS_MAX && this.#node.hasLease?.() === false && this.#hasTimeToSpare(sliceMs));
-  }
-  #hasTimeToSpare(sliceMs) {
-    const queues = [...this.#queues.values()];
-    const calls = queues.reduce((sum, { length }) => sum + length, 0);
-    const doneAtMs = (this.#node.now?.() ?? performance.now()) + calls * (1 + REST_FRACTION) * sliceMs;
-    return queues.every(({ firstDeadlineMs }) => doneAtMs + RESERVE_MS < firstDeadlineMs);
-  }
-  async#serve() {
-    for (const [topic, queue] of this.#queues) {
-      const sliceMs = await runSlice(queue);
-      const excess = queue.sampleExcess();
-      if (excess > 0)
-        this.#node.onCrowded?.(topic, excess);
-      if (sliceMs >= SLICE_MS)
-        await this.#rest(sliceMs);
-      this.#queues.delete(topic);
-      if (queue.length > 0)
-        this.#queues.set(topic, queue);
-    }
-  }
-}
-async function runSlice(queue) {
-  let beganAtMs;
-  const elapsedMs = () => {
-    beganAtMs ??= performance.now();
-    return performance.now() - beganAtMs;
-  };
-  const releaseInTime = () => {
-    if (elapsedMs() < SLICE_MS)
-      queue.releaseFirst();
-  };
-  for (let i = 0;i < queue.length; i++)
-    setImmediate(releaseInTime);
-  await yieldToEventLoop();
-  return elapsedMs();
-}
-
-class WaitQueue {
-  #waiters = [];
-  #sampledAtMs = performance.now();
-  #served = 0;
-  #lastServed = null;
-  get length() {
-    return this.#waiters.length;
-  }
-  get firstDeadlineMs() {
-    return this.#waiters[0]?.run.deadlineMs ?? Infinity;
-  }
-  add(run) {
-    const { signal, deadlineMs } = run;
-    const waiters = this.#waiters;
-    return new Promise((resolve) => {
-      const release = () => {
-        waiters.splice(waiters.indexOf(waiter), 1);
-        signal.removeEventListener("abort", release);
-        resolve();
-      };
-      const waiter = { run, release };
-      const isAhead = ({ run: other }) => other.deadlineMs === deadlineMs ? other === run || run !== this.#lastServed : other.deadlineMs < deadlineMs;
-      waiters.splice(waiters.findLastIndex(isAhead) + 1, 0, waiter);
-      signal.addEventListener("abort", release);
-    });
-  }
-  releaseFirst() {
-    const [first] = this.#waiters;
-    if (first === undefined)
-      return;
-    if (first.run !== this.#lastServed)
-      this.#served++;
-    this.#lastServed = first.run;
-    first.release();
-  }
-  sampleExcess() {
-    const elapsedMs = performance.now() - this.#sampledAtMs;
-    if (elapsedMs < SAMPLE_MS2)
-      return 0;
-    const fitting = 1 + Math.floor(this.#served * WAIT_MS_MAX / elapsedMs);
-    this.#sampledAtMs += elapsedMs;
-    this.#served = 0;
-    return Math.max(0, new Set(this.#waiters.map(({ run }) => run)).size - fitting);
-  }
-}
-var SLICE_MS = 50, REST_FRACTION = 0.1, RESTS_MAX = 40, RESERVE_MS = 1e4, WAIT_MS_MAX = 2000, SAMPLE_MS2 = 250;
-var init_pacer = () => {};
-
-// src/sdk/http/request.ts
-function parseCall(request, parsed) {
-  const isCheck = request.method === "GET";
-  const header = (name) => String(request.headers[name] ?? "");
-  const run = new URLSearchParams(header("vouch-run"));
-  const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
-  const key = isCheck ? query.get("idempotency_key") ?? "" : header("idempotency-key");
-  const reference = run.get("reference") ?? decoded(key);
-  const topic = /^([^/]+)\/./s.exec(reference)?.[1];
-  if (topic === undefined)
-    return { status: 400, text: `expected an idempotency key like TOPIC/ID, got ${JSON.stringify(key)}` };
-  const tokenText = header("vouch-fencing-token");
-  const token = FencingToken.parse(tokenText);
-  if (token === null)
-    return { status: 400, text: `expected a Vouch-Fencing-Token, got ${JSON.stringify(tokenText)}` };
-  const group = header("vouch-run") === "" ? null : run.get("group") ?? "vouch";
-  const numbers = ["partition", "offset", "timestampMs"].filter((name) => run.has(name));
-  const attempt = isCheck ? 0 : Number(run.get("attempt") ?? 1);
+function withoutAdapterDefaults(definition) {
+  if (!(SENDS_BEFORE_EFFECT in definition))
+    return definition;
   return {
-    request,
-    parsed,
-    isCheck,
-    topic,
-    id: run.get("id") ?? reference.slice(topic.length + 1),
-    reference,
-    position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
-    context: {
-      token,
-      attempt,
-      isLastAttempt: run.get("isLastAttempt") === "true",
-      group
-    },
-    nodeKeys: run.get("keys")?.split(" ") ?? null
+    ...definition,
+    check: undefined,
+    ...definition.onUnknown === "execute" && { onUnknown: undefined },
+    ...definition.effectSettleMs === 0 && { effectSettleMs: undefined }
   };
 }
-function decoded(key) {
-  try {
-    return decodeURIComponent(key);
-  } catch {
-    return "";
-  }
+function findDifferingKeys({ expected }, run) {
+  if (run.has("onUnknown"))
+    return Object.keys(expected).filter((key) => run.get(key) !== expected[key]);
+  const names = run.get("keys")?.split(" ").concat("check", "onUnknown");
+  return Object.keys(expected).filter((key) => names?.includes(key) === false);
 }
-function buildTaskForCheck(call) {
-  return buildTask(call, {});
+function retriesErrors({ definition }, run) {
+  const stated = [definition.onError, run.get("onError")];
+  return stated.includes("retry") && !stated.includes("unknown");
 }
-async function buildTaskForHandler({ decode }, call, value) {
-  try {
-    const record = guardMissingFields({ ...call.position, value: value && Buffer.from(value) });
-    return buildTask(call, { value: value && Buffer.from(value), payload: await decode(record) });
-  } catch (cause) {
-    if (isTemporaryFailure(cause))
-      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
-    throw new FailedForGood("its payload is not valid", { cause });
-  }
-}
-function buildTask({ topic, id, reference, position, request }, content) {
-  const header = (name) => String(request.headers[name.toLowerCase()] ?? throwMissingField(`header ${name}`));
-  return guardMissingFields({
-    topic,
-    id,
-    reference,
-    header,
-    ...position,
-    ...content
-  });
-}
-function guardMissingFields(known) {
-  for (const name of FIELDS2)
-    if (!(name in known))
-      Object.defineProperty(known, name, { get: () => throwMissingField(name) });
-  return known;
-}
-function throwMissingField(what) {
-  throw new Error(`the node's request does not carry the task's ${what}; see docs/tasks/http-handlers.md#in-nodejs`);
-}
-async function readValue({ request, parsed }) {
-  const length = Number(request.headers["content-length"]);
-  if (length === 0)
-    return null;
-  if (request.readableEnded)
-    return restoreValue(parsed, length, request.headers["content-type"] ?? "");
-  const chunks = [];
-  let bytes = 0;
-  for await (const chunk of request) {
-    bytes += chunk.length;
-    if (bytes <= BODY_BYTES_MAX2)
-      chunks.push(chunk);
-  }
-  if (bytes > BODY_BYTES_MAX2)
-    throw new FailedForGood(`expected at most ${BODY_BYTES_MAX2} bytes, got ${bytes}`);
-  return Buffer.concat(chunks);
-}
-function restoreValue({ body, rawBody = body }, length, type) {
-  if (Buffer.isBuffer(rawBody))
-    return rawBody;
-  if (typeof rawBody === "string" && Buffer.byteLength(rawBody) === length)
-    return Buffer.from(rawBody);
-  if (body === undefined || !JSON_TYPE.test(type))
-    throw lostInParser("has consumed the value");
-  const text = JSON.stringify(body, (_, value) => {
-    if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER)
-      return value;
-    throw lostInParser("may have rounded a large number");
-  });
-  if (text.includes("�") && Buffer.byteLength(text) !== length)
-    throw lostInParser("may have replaced some bytes");
-  return Buffer.from(text);
-}
-function lostInParser(what) {
-  return new FailedForGood(`a body parser ${what}: mount createHandler before it, or let it keep request.rawBody`);
-}
-var BODY_BYTES_MAX2, JSON_TYPE, FIELDS2;
-var init_request = __esm(() => {
-  init_outcome_errors();
-  BODY_BYTES_MAX2 = 128 * 1024 * 1024;
-  JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
-  FIELDS2 = ["partition", "offset", "timestampMs", "key", "value", "headers", "payload"];
+var USE_START_NODE = "or run this definition with startNode";
+var init_served_topic = __esm(() => {
+  init_relay();
+  init_service_keys();
+  init_resolve();
+  init_errors();
 });
 
 // src/sdk/http/index.ts
@@ -8980,13 +9112,13 @@ function createHandler(tasks, options) {
 
 class TaskServer {
   opened;
-  #definitions;
-  #types;
+  #topics;
+  #warnedOfProgress = new Set;
   #secretHash;
   #log;
   #contextLog;
   #underWay = new Set;
-  #id = import_node_crypto8.randomUUID();
+  #id = import_node_crypto9.randomUUID();
   #isClosed = false;
   #lastPostAt = -Infinity;
   constructor(tasks, { secret, logger = console } = {}) {
@@ -8994,14 +9126,12 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, isService: true }]).filter(isUserDefined);
-    this.#definitions = [tasks].flat();
+    this.#topics = resolveServedTopics(tasks);
     this.#secretHash = sha2562(secret.trim());
     this.#log = logger;
     this.#contextLog = boundedLogger(logger);
-    for (const definition of this.#definitions)
-      warnOfIgnoredKeys(definition, logger);
-    this.opened = openApps(this.#types, {
+    const types = Array.from(this.#topics.values(), ({ type }) => type);
+    this.opened = openApps(types, {
       warn: (message) => logger.warn(message),
       onCloseError: (error) => logger.error(error.message, bareError(error))
     });
@@ -9056,7 +9186,7 @@ class TaskServer {
   }
   #checkAuthAndMethod({ method, headers }) {
     const given = /^bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
-    if (!import_node_crypto8.timingSafeEqual(sha2562(given), this.#secretHash)) {
+    if (!import_node_crypto9.timingSafeEqual(sha2562(given), this.#secretHash)) {
       const text = `expected the header "Authorization: Bearer SECRET", got ${given === "" ? "none" : "another secret"}`;
       return { status: 401, text, headers: { "www-authenticate": "Bearer" } };
     }
@@ -9065,15 +9195,13 @@ class TaskServer {
     return { status: 405, text: `expected POST or GET, got ${method}`, headers: { allow: "GET, POST" } };
   }
   async#runCall(call, controller) {
-    const definition = this.#definitions.find(({ topic }) => topic === call.topic);
-    const type = this.#types.find(({ topic }) => topic === call.topic);
-    if (definition === undefined || type === undefined) {
-      const topics = this.#types.map(({ topic }) => topic).join(", ");
-      return { status: 421, text: `expected a task of ${topics}, got one of ${call.topic}` };
-    }
-    const lacking = findNodeOnlyKeys(definition).filter((key) => call.nodeKeys?.includes(key) === false);
-    if (lacking.length > 0)
-      return { status: 421, text: `only a node can apply ${lacking.join(", ")}: add that to the node's httpTasks` };
+    const served = this.#topics.get(call.topic);
+    if (served === undefined)
+      return mismatchResponse(`expected a task of ${[...this.#topics.keys()].join(", ")}, got one of ${call.topic}`);
+    const { definition, type } = served;
+    const differing = call.isCheck ? "" : findDifferingKeys(served, call.run).join(", ");
+    if (differing !== "")
+      return mismatchResponse(`only a node can apply ${differing}: give its httpTasks the same, ${USE_START_NODE}`);
     const isOpen = !this.#isClosed && (await Promise.allSettled([this.opened]))[0].status === "fulfilled";
     const calls = running.get(call.reference) ?? new Set;
     const others = [...calls].filter((other) => mayShareCell(call, other));
@@ -9090,27 +9218,36 @@ class TaskServer {
     const timeOut = () => controller.abort(new DOMException(`it ran longer than ${limitMs} ms`, "TimeoutError"));
     const timer = limitMs === undefined ? undefined : setTimeout(timeOut, limitMs);
     const run = { signal, deadlineMs: call.isCheck ? 0 : performance.now() };
+    const hasCheck = type.check !== null;
+    let sendError;
     try {
       const context = {
         ...call.context,
         signal,
         app: type.app?.value,
         log: this.#contextLog,
-        progress: ignoreProgress,
+        progress: () => this.#warnOfProgress(call.topic),
         yieldTurn: () => pacer.wait(call.topic, run),
-        send: refuseToSend,
-        hasCheck: type.check !== null
+        send: () => {
+          throw sendError = new OutcomeUnknown(NO_SEND);
+        },
+        hasCheck,
+        handlerTimeoutMs: definition.handlerTimeoutMs ?? Infinity,
+        rerunsUnknown: call.run.get("onUnknown") === "execute"
       };
       const response = await (call.isCheck ? check2 : execute)(type, call, context);
       signal.throwIfAborted();
+      if (sendError !== undefined)
+        throw sendError;
       return response;
     } catch (thrown) {
-      const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
+      const mayHaveActed = hasCheck || !retriesErrors(served, call.run) || sendError !== undefined;
+      const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, hasCheck, mayHaveActed);
       if (response !== null)
         return withAttemptHeader(response, thrown);
       const id = idText(call.reference.slice(call.topic.length + 1));
       this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`, bareError(thrown));
-      return withAttemptHeader(unknownOutcomeResponse(thrown, type.check !== null), thrown);
+      return withAttemptHeader(unknownOutcomeResponse(thrown, hasCheck), thrown);
     } finally {
       clearTimeout(timer);
       calls.delete(call);
@@ -9118,15 +9255,12 @@ class TaskServer {
         running.delete(call.reference);
     }
   }
-}
-function warnOfIgnoredKeys(definition, log) {
-  if (START_RELAY in definition)
-    return log.warn("createHandler: outboxRelay has no effect here: put it into the node's module, beside httpTasks");
-  const isDefault = (key, value) => key === "onError" && value === "unknown" || key === "effectSettleMs" && value === 0 && (SENDS_BEFORE_EFFECT in definition);
-  const keys = Object.entries(definition).filter(([key, value]) => value !== undefined && !OWN_KEYS.has(key) && !isDefault(key, value)).map(([key]) => key);
-  if (keys.length === 0)
-    return;
-  log.warn(`createHandler: topic ${definition.topic}: ${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect here: ` + "only the node's httpTasks and its flags count");
+  #warnOfProgress(topic) {
+    if (this.#warnedOfProgress.has(topic))
+      return;
+    this.#warnedOfProgress.add(topic);
+    this.#log.warn(`createHandler: topic ${topic}: ${NO_PROGRESS}`);
+  }
 }
 function mayShareCell({ context: one }, { context: other }) {
   return one.group === other.group || one.group === null || other.group === null;
@@ -9157,27 +9291,23 @@ function bareError(thrown) {
   const error = Object.defineProperty(new Error(summarizeError(thrown)), "name", { value: classOf(thrown) });
   return Object.assign(error, { stack: formatStack(thrown) || String(error) });
 }
-function ignoreProgress() {}
-function refuseToSend() {
-  throw new Error(NO_SEND);
-}
 function sha2562(text) {
-  return import_node_crypto8.createHash("sha256").update(text).digest();
+  return import_node_crypto9.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, import_promises7, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer;
+var import_node_crypto9, import_promises7, STILL_RUNS, NOT_OPEN, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND, NO_PROGRESS, running, overtaken, pacer;
 var init_http = __esm(() => {
   init_apps();
   init_responses();
   init_headers();
   init_errors();
-  init_relay();
-  init_resolve();
+  init_outcome_errors();
   init_log_line();
   init_pacer();
   init_return_value();
   init_request();
+  init_served_topic();
   init_escape();
-  import_node_crypto8 = require("node:crypto");
+  import_node_crypto9 = require("node:crypto");
   import_promises7 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
   NOT_OPEN = {
@@ -9185,18 +9315,8 @@ var init_http = __esm(() => {
     text: "the handler is closed, or its setup has failed",
     headers: { "retry-after": "1" }
   };
-  OWN_KEYS = new Set([
-    "topic",
-    "setup",
-    "close",
-    "decode",
-    "schema",
-    "execute",
-    "check",
-    "handlerTimeoutMs",
-    "checkTimeoutMs",
-    "onUnknown"
-  ]);
+  NO_SEND = `context.send needs a node: use a client and an id made from task.reference, ${USE_START_NODE}`;
+  NO_PROGRESS = `context.progress needs a node, which hears only the response: use context.log, ${USE_START_NODE}`;
   running = new Map;
   overtaken = new WeakSet;
   pacer = new Pacer;
@@ -11630,13 +11750,35 @@ var init_test_cell = __esm(() => {
   } };
 });
 
+// src/sdk/testing/test-context.ts
+function createTestContext(given = {}) {
+  const signal = given.signal ?? new AbortController().signal;
+  return {
+    signal,
+    token: new FencingToken(1, 1),
+    attempt: 1,
+    isLastAttempt: false,
+    log: { info() {}, warn() {}, error() {} },
+    app: undefined,
+    send(topic) {
+      throw new Error(`createTestContext: expected a send for the follow-up to ${topic}, got none`);
+    },
+    progress() {},
+    yieldTurn: async () => signal.throwIfAborted(),
+    ...given
+  };
+}
+var init_test_context = () => {};
+
 // src/sdk/testing/index.ts
 var exports_testing = {};
 __export(exports_testing, {
+  createTestContext: () => createTestContext,
   startTestCell: () => startTestCell
 });
 var init_testing = __esm(() => {
   init_test_cell();
+  init_test_context();
 });
 
 var exports_entry = {};

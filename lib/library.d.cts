@@ -22,36 +22,6 @@ export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
-/**
- * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. A generic overload of
- * `defineTasks` for it would turn every mistake into "No overload matches this call".
- */
-export declare type AnnotatedDefinition<T, Topic extends string, App> = Omit<TaskDefinition<T, Topic, HandlerContext<App>, App>, "execute" | "check" | "onFailed"> & {
-    execute: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>]>;
-    check?: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>], CheckAnswer | PromiseLike<CheckAnswer>>;
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
-};
-
-/**
- * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
- * still gets `YieldingContext`.
- */
-export declare type AnnotatedHandler<Given extends unknown[], Result = unknown> = {
-    handle(...given: Given): Result;
-    handle<_Unused>(...given: Given): Result;
-}["handle"];
-
-/** A definition whose `onFailed` declares a context of its own, beside type arguments that keep it from being inferred. */
-export declare interface AnnotatedHttpDefinition<Schema extends StandardSchema, Topic extends string> extends Omit<HttpSchemaDefinition<Schema, Topic, TaskContext>, "onFailed"> {
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: TaskContext]>;
-}
-
-/** A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. */
-export declare interface AnnotatedPostgresDefinition<Schema extends StandardSchema, Topic extends string, Pool, App> extends Omit<PostgresSchemaDefinition<Schema, Topic, Pool, App>, "execute" | "onFailed"> {
-    execute: AnnotatedHandler<[task: Task<OutputOf<Schema>>, tx: ClientOf<Pool>, context: HandlerContext<App>]>;
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: HandlerContext<App>]>;
-}
-
 /** What the types of sending need of a task definition. */
 export declare interface AnyDefinition {
     readonly topic: string;
@@ -59,12 +29,6 @@ export declare interface AnyDefinition {
 }
 
 export declare type AnyTasks = AnyDefinition | readonly AnyDefinition[];
-
-/** The context of a definition with `setup`. */
-export declare interface AppContext<App = unknown> extends SendingContext {
-    /** What the definition's `setup` returned. */
-    readonly app: App;
-}
 
 export declare interface AskedEnd extends TaskEnd {
     readonly asked: boolean;
@@ -77,11 +41,14 @@ export declare interface AskedEnd extends TaskEnd {
  */
 export declare type Attestation = FinalState | "pending" | "running" | "unknown" | "threw" | "aborted" | "refused" | "absent";
 
-export declare interface BatchContext {
+export declare interface BatchContext<App = unknown> {
     /** Aborted with the signal of any of the tasks. */
     readonly signal: AbortSignal;
+    readonly app: App;
     /** The context of each task, in their order. */
-    readonly contexts: readonly SendingContext[];
+    readonly contexts: readonly TaskContext<App>[];
+    /** Await this right before you compute: see `TaskContext`. One call serves the whole batch. */
+    readonly yieldTurn: () => Promise<void>;
 }
 
 /**
@@ -107,17 +74,9 @@ export declare interface BatchContext {
  * });
  * ```
  */
-export declare function batched<T = unknown, App = unknown>(handler: BatchHandler<T, App>, options?: BatchOptions): (task: Task<T>, context: ContextFor<App>) => Promise<void>;
+export declare function batched<T = unknown, App = unknown>(handler: BatchHandler<T, App>, options?: BatchOptions): (task: Task<T>, context: TaskContext<App>) => Promise<void>;
 
-export declare type BatchHandler<T, App = unknown> = (tasks: readonly Task<T>[], context: BatchHandlerContext<App>) => Returned | PromiseLike<Returned>;
-
-/** What `batched` gives. `BatchContext` has less, so that a test's own context need not have the rest. */
-export declare interface BatchHandlerContext<App> extends BatchContext {
-    readonly app: App;
-    readonly contexts: readonly YieldingContext[];
-    /** Await this right before you compute: see `YieldingContext`. One call serves the whole batch. */
-    readonly yieldTurn: () => Promise<void>;
-}
+export declare type BatchHandler<T, App = unknown> = (tasks: readonly Task<T>[], context: BatchContext<App>) => Returned | PromiseLike<Returned>;
 
 export declare interface BatchOptions {
     /** The most tasks in one batch. Each takes a slot, so `concurrency` limits a batch too. Default: 100. */
@@ -254,11 +213,6 @@ export declare class ConfigurationError extends VouchError {
     constructor(violations: readonly string[]);
 }
 
-/** What a test must give a handler that it calls itself. */
-export declare type ContextFor<App> = unknown extends App ? TaskContext : TaskContext & {
-    readonly app: App;
-};
-
 export declare type CoreCounters = NodeCounters & TopicCounters;
 
 export declare interface CoreStatus {
@@ -279,6 +233,7 @@ export declare interface CoreStatus {
     readonly oldestUnfinishedMs: number;
     /** what keeps this node from starting tasks; "" if nothing does */
     readonly waitingFor: string;
+    readonly waitCode?: NodeWait["code"];
     /** How long the leader's verdicts took: one count per bucket of VERDICT_BOUNDS_MS, and one for longer times. */
     readonly verdicts: HistogramCounts;
     /** the age of the oldest claim that has no verdict yet */
@@ -323,9 +278,22 @@ export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(opt
 
 /**
  * Serves task definitions to a node that has `httpTasks` or `--post`. One URL serves all topics and their checks.
- * @throws ConfigurationError; VouchError "task-module" if a definition is not usable
+ * @throws ConfigurationError; VouchError "task-module" if a definition is not usable, or has a key that only a node
+ * can apply, such as `retry` or `onFailed`
  */
 export declare function createHandler(tasks: Tasks, options: HandlerOptions): Handler;
+
+/**
+ * Builds the context of a first attempt, for a test that calls a handler itself. `given` replaces any of its members.
+ * The default `send` throws, so that no follow-up is lost unseen: give your own, or use a test cell.
+ * @example
+ * ```ts
+ * import { createTestContext } from "vouch/test";
+ *
+ * export const context = createTestContext({ app: { currency: "EUR" }, isLastAttempt: true });
+ * ```
+ */
+export declare function createTestContext<App = unknown>(given?: Partial<TaskContext<App>>): TaskContext<App>;
 
 export declare type DecisionAction = (typeof ACTIONS)[number];
 
@@ -353,7 +321,7 @@ export declare interface DedupWindow {
  * });
  * ```
  */
-export declare function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: WithSchema<TaskDefinition<OutputOf<Schema>, Topic, YieldingContext<App>, App>, Schema> | WithSchema<AnnotatedDefinition<OutputOf<Schema>, Topic, App>, Schema>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
+export declare function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: WithSchema<TaskDefinition<OutputOf<Schema>, Topic, App>, Schema>): TaskDefinition<OutputOf<Schema>, Topic, App> & {
     readonly schema: Schema;
 };
 
@@ -383,18 +351,7 @@ export declare function defineTasks<Schema extends StandardSchema, Topic extends
  * });
  * ```
  */
-export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, YieldingContext<App>, App> | AnnotatedDefinition<T, Topic, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
-
-/**
- * The form that `Parameters` sees, for code that passes definitions on.
- * @example
- * ```ts
- * import { defineTasks } from "vouch";
- *
- * export const oneAtATime = (given: Parameters<typeof defineTasks>[0]) => defineTasks({ ...given, concurrency: 1 });
- * ```
- */
-export declare function defineTasks(definition: TaskDefinition<unknown, string, HandlerContext>): TaskDefinition;
+export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, App>): TaskDefinition<T, Topic, App>;
 
 export declare type DefinitionOf<Tasks> = Tasks extends readonly (infer Definition)[] ? Definition : Tasks;
 
@@ -626,15 +583,6 @@ export declare interface Handler {
     readonly close: () => Promise<void>;
 }
 
-/** The context of a handler that reports its progress. */
-export declare interface HandlerContext<App = unknown> extends AppContext<App> {
-    /**
-     * Says how far this attempt has come, from 0 to 1. The task's story and the list of running tasks show it until the
-     * attempt ends. It does no I/O, never throws, and does not extend `handlerTimeoutMs`.
-     */
-    readonly progress: (fraction: number, text?: string) => void;
-}
-
 export declare interface HandlerOptions {
     /** Callers must send `Authorization: Bearer <secret>`. Required: `undefined` is refused. */
     readonly secret: string | undefined;
@@ -678,13 +626,7 @@ export declare interface HistoryQuery {
 
 export declare type HttpHeaders<T = unknown> = HeaderValues | ((task: Task<T>, context: TaskContext) => HeaderValues | PromiseLike<HeaderValues>);
 
-/** With a schema, `decode` may return anything. */
-export declare interface HttpSchemaDefinition<Schema extends StandardSchema, Topic extends string, Context> extends Omit<HttpTaskDefinition<OutputOf<Schema>, Topic, Context>, "decode" | "schema"> {
-    decode?(record: OwnRecord): unknown;
-    readonly schema: Schema;
-}
-
-export declare interface HttpTaskDefinition<T = unknown, Topic extends string = string, Context = TaskContext> extends Omit<TaskDefinition<T, Topic, Context>, "execute" | "check"> {
+export declare interface HttpTaskDefinition<T = unknown, Topic extends string = string, App = unknown> extends Omit<TaskDefinition<T, Topic, App>, "execute" | "check"> {
     /** Gets a POST for each attempt. The body is the record's value. */
     readonly execute: string | URL;
     /** Gets a GET with `?idempotency_key=…`. Answers 200 with `executed`, `not-executed` or `unknown`. */
@@ -704,7 +646,7 @@ export declare interface HttpTaskDefinition<T = unknown, Topic extends string = 
  * export default httpTasks({ topic: "emails", schema, execute: "http://127.0.0.1:8000/send", onUnknown: "drop" });
  * ```
  */
-export declare function httpTasks<Schema extends StandardSchema, Topic extends string = string, Context extends TaskContext = YieldingContext>(definition: HttpSchemaDefinition<Schema, Topic, Context> | AnnotatedHttpDefinition<Schema, Topic>): TaskDefinition<OutputOf<Schema>, Topic> & {
+export declare function httpTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: WithSchema<HttpTaskDefinition<OutputOf<Schema>, Topic, App>, Schema>): TaskDefinition<OutputOf<Schema>, Topic, App> & {
     readonly schema: Schema;
 };
 
@@ -723,26 +665,7 @@ export declare function httpTasks<Schema extends StandardSchema, Topic extends s
  * });
  * ```
  */
-export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic, YieldingContext>): TaskDefinition<T, Topic>;
-
-/**
- * Defines tasks whose `onFailed` declares a context of its own.
- * @example
- * ```ts
- * import { type AppContext, httpTasks } from "vouch";
- *
- * export default httpTasks({
- *   topic: "payments",
- *   execute: "http://127.0.0.1:8000/pay",
- *   onUnknown: "park",
- *   setup: () => ({ team: "billing" }),
- *   onFailed({ id }, { app, log }: AppContext<{ team: string }>) {
- *     log.warn(`${app.team} must look at ${id}`);
- *   },
- * });
- * ```
- */
-export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic>): TaskDefinition<T, Topic>;
+export declare function httpTasks<T = unknown, Topic extends string = string, App = unknown>(definition: HttpTaskDefinition<T, Topic, App>): TaskDefinition<T, Topic, App>;
 
 /** One life of a node's process, as `nodeId/bootId`. A node gets a new boot id with every start. */
 export declare type Incarnation = string;
@@ -1512,8 +1435,6 @@ export declare interface NodeStatus {
     readonly edges: Readonly<Record<string, number>>;
     /** Why partitions cannot be read at the moment. */
     readonly unreadable: readonly string[];
-    /** The messages of `raised`. */
-    readonly alarms: readonly string[];
     /** The alarms that are raised now. */
     readonly raised: readonly RaisedAlarm[];
     /** The topics of the cell for which no node has a handler. */
@@ -1562,6 +1483,12 @@ export declare interface NodeTaskAnswer extends TaskQuestion {
     readonly schedules?: readonly TopicSchedule[];
     /** Only if the task has failed, was checked, or has sent follow-ups. */
     readonly details?: TaskDetails;
+}
+
+/** What keeps a node from working. `text` continues "waiting for …", and is "" if nothing does. */
+export declare interface NodeWait {
+    readonly code: "coordinator" | "leader-link" | "other";
+    readonly text: string;
 }
 
 export declare type NoRuns = typeof NO_RUNS;
@@ -1746,6 +1673,7 @@ export declare interface OwnView {
     readonly stamp: number;
     readonly ageMs: number | null;
     readonly waitsFor: string;
+    readonly waitCode?: WaitCode;
     readonly withinMs: number | null;
     /** the task waits for a verdict, so the leader may know why that is late */
     readonly awaitsLeader?: boolean;
@@ -1833,14 +1761,9 @@ export declare interface PauseEntry {
 export declare type PayloadOf<Tasks extends AnyTasks, Topic extends string = TopicOf<Tasks>> = InputOf<WithTopic<DefinitionOf<Tasks>, Topic>> | Uint8Array;
 
 /** How far a node has come in one partition, as it last reported to the leader. */
-export declare interface PeerProgress {
+export declare type PeerProgress = Omit<ProgressRow, "partitionId"> & {
     readonly pid: PartitionId;
-    readonly generation: number;
-    readonly delivered: number;
-    readonly claimed: number;
-    readonly executed: number;
-    readonly committed: number;
-}
+};
 
 export declare interface PeerStatus {
     readonly incarnation: Incarnation;
@@ -1881,13 +1804,7 @@ export declare interface PostgresPool {
     connect(callback: (error: unknown, client?: PostgresClient) => void): void;
 }
 
-/** With a schema, `decode` may return anything. */
-export declare interface PostgresSchemaDefinition<Schema extends StandardSchema, Topic extends string, Pool, App> extends Omit<PostgresTaskDefinition<OutputOf<Schema>, Topic, Pool, App, YieldingContext<App>>, "decode" | "schema"> {
-    decode?(record: OwnRecord): unknown;
-    readonly schema: Schema;
-}
-
-export declare interface PostgresTaskDefinition<T = unknown, Topic extends string = string, Pool = PostgresPool, App = unknown, Context = AppContext<App>> extends Omit<TaskDefinition<T, Topic, Context, App>, "execute" | "check" | "onUnknown"> {
+export declare interface PostgresTaskDefinition<T = unknown, Topic extends string = string, Pool = PostgresPool, App = unknown> extends Omit<TaskDefinition<T, Topic, App>, "execute" | "check" | "onUnknown"> {
     /** A `Pool` of pg, or a function that finds it in the result of `setup`. */
     readonly pool: Pool | ((app: App) => Pool);
     /** Tells apart services that run the same task in one database. Default: the cell's consumer group. */
@@ -1895,7 +1812,7 @@ export declare interface PostgresTaskDefinition<T = unknown, Topic extends strin
     /** The isolation level of each run's transaction. Default: that of the connection. */
     readonly isolation?: "read committed" | "repeatable read" | "serializable" | undefined;
     /** What it writes through `tx` is committed when it returns, and rolled back when it throws. */
-    execute(task: Task<T>, tx: ClientOf<Pool>, context: Context): unknown;
+    execute(task: Task<T>, tx: ClientOf<Pool>, context: TaskContext<App>): unknown;
     /** Default: `"execute"`, because a second run finds the row. */
     readonly onUnknown?: OnUnknown;
 }
@@ -1918,7 +1835,7 @@ export declare interface PostgresTaskDefinition<T = unknown, Topic extends strin
  * });
  * ```
  */
-export declare function postgresTasks<Schema extends StandardSchema, Topic extends string, Pool extends PostgresPool, App = unknown>(definition: PostgresSchemaDefinition<Schema, Topic, Pool, App> | AnnotatedPostgresDefinition<Schema, Topic, Pool, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
+export declare function postgresTasks<Schema extends StandardSchema, Topic extends string, Pool extends PostgresPool, App = unknown>(definition: WithSchema<PostgresTaskDefinition<OutputOf<Schema>, Topic, Pool, App>, Schema>): TaskDefinition<OutputOf<Schema>, Topic, App> & {
     readonly schema: Schema;
 };
 
@@ -1940,27 +1857,17 @@ export declare function postgresTasks<Schema extends StandardSchema, Topic exten
  * });
  * ```
  */
-export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, YieldingContext<App>>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App>): TaskDefinition<T, Topic, App>;
 
-/**
- * Defines tasks whose handler declares its context as a narrower `HandlerContext`.
- * @example
- * ```ts
- * import { Pool } from "pg";
- * import type { HandlerContext } from "vouch";
- * import { postgresTasks } from "vouch/postgres";
- *
- * export default postgresTasks<{ cents: number }>({
- *   topic: "deposits",
- *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
- *   setup: () => ({ currency: "EUR" }),
- *   async execute({ payload }, tx, { app }: HandlerContext<{ currency: string }>) {
- *     await tx.query("insert into deposits values ($1, $2)", [payload.cents, app.currency]);
- *   },
- * });
- * ```
- */
-export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, HandlerContext<App>>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+/** How far a node has come in one partition. It serves only for `status`. */
+export declare interface ProgressRow {
+    readonly partitionId: PartitionId;
+    readonly generation: number;
+    readonly delivered: number;
+    readonly claimed: number;
+    readonly executed: number;
+    readonly committed: number;
+}
 
 export declare interface PruneOptions {
     readonly olderThanMs: number;
@@ -2194,18 +2101,6 @@ export declare interface SendFacts {
 /** With a type argument, topic and payload are checked: `send<typeof receipts>("receipts", …)`. */
 export declare type SendFollowUp = <Tasks extends AnyTasks = AnyDefinition>(topic: TopicOf<Tasks>, payload: PayloadOf<Tasks>, options?: FollowUpOptions) => Promise<Sent>;
 
-/** The context that a node gives. `TaskContext` lacks `send`, so that a test's own context need not have it. */
-export declare interface SendingContext extends TaskContext {
-    /**
-     * Sends a follow-up task. Its id comes from this task and `name`, so it succeeds at most once. If it is dead or
-     * cancelled when this task runs and sends it again, it starts anew. The run is done only when its follow-ups are stored.
-     *
-     * A process can die between the effect and the send. So a check must send the same follow-ups before it answers
-     * "executed".
-     */
-    readonly send: SendFollowUp;
-}
-
 export declare interface SendOptions {
     /**
      * Two tasks of a topic with the same id are one task, so an id runs once. Take an id that your application already
@@ -2368,7 +2263,8 @@ export declare interface TaskActivity {
     readonly earlierLines: number;
 }
 
-export declare interface TaskContext {
+/** What a handler, a check and `onFailed` get beside their task. `createTestContext` of "vouch/test" builds one. */
+export declare interface TaskContext<App = unknown> {
     /**
      * Aborted when `handlerTimeoutMs` has passed, or when another node may run the task. Call `throwIfAborted()` right
      * before the effect. With the default options, the effect must happen within 3.3 s of that call.
@@ -2385,14 +2281,30 @@ export declare interface TaskContext {
     /** True if a failure now makes the task a dead letter, unless that failure uses no attempt. False in a check. */
     readonly isLastAttempt: boolean;
     readonly log: TaskLogger;
-    /** A node always gives it: see `HandlerContext`. It is optional, so that a test's own context need not have it. */
-    readonly progress?: HandlerContext["progress"];
-    /** A node always gives it: see `YieldingContext`. It is optional for the same reason. */
-    readonly yieldTurn?: YieldingContext["yieldTurn"];
+    /** What the definition's `setup` returned. */
+    readonly app: App;
+    /**
+     * Sends a follow-up task. Its id comes from this task and `name`, so it succeeds at most once. If it is dead or
+     * cancelled when this task runs and sends it again, it starts anew. The run is done only when its follow-ups are stored.
+     *
+     * A process can die between the effect and the send. So a check must send the same follow-ups before it answers
+     * "executed".
+     */
+    readonly send: SendFollowUp;
+    /**
+     * Says how far this attempt has come, from 0 to 1. The task's story and the list of running tasks show it until the
+     * attempt ends. It does no I/O, never throws, and does not extend `handlerTimeoutMs`.
+     */
+    readonly progress: (fraction: number, text?: string) => void;
+    /**
+     * Await this right before you compute, as for a PDF or an image. Handlers then compute one after another, and the node
+     * does its own work in between. The wait counts towards `handlerTimeoutMs`. It rejects if `signal` is aborted.
+     */
+    readonly yieldTurn: () => Promise<void>;
 }
 
 /** The definition of one topic's tasks. A number that is left out comes from the node's options. */
-export declare interface TaskDefinition<T = unknown, Topic extends string = string, Context = TaskContext, App = unknown> {
+export declare interface TaskDefinition<T = unknown, Topic extends string = string, App = unknown> {
     readonly topic: Topic;
     /**
      * Opens what the handler and the check need, such as a pool. They get its result as `context.app`. It runs before
@@ -2428,14 +2340,14 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * A returned failure, such as `{ error }` or `{ ok: false }`, is no success. The check decides, and without one the
      * task is parked.
      */
-    execute(task: Task<T>, context: Context): unknown;
+    execute(task: Task<T>, context: TaskContext<App>): unknown;
     /**
      * Was this task done? Vouch asks before it runs a task that may have run before.
      *
      * A check that throws or is too slow is asked again, for up to `checkRetryMs`. After `checkAttemptsMax` answers
      * "unknown", `onUnknown` decides.
      */
-    check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
+    check?(task: Task<T>, context: TaskContext<App>): CheckAnswer | PromiseLike<CheckAnswer>;
     /**
      * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
      * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. A follow-up
@@ -2444,7 +2356,7 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * If it returns `"close"`, the dead task is resolved, and no rerun runs it. So return that only for a failure that no
      * rerun should mend. A task that may have had its effect stays unresolved, with a warning.
      */
-    onFailed?(failure: TaskFailure<T>, context: Context): unknown;
+    onFailed?(failure: TaskFailure<T>, context: TaskContext<App>): unknown;
     /**
      * What happens to a task that may have run, as after a crash, if there is no check or the check cannot tell.
      *
@@ -2650,11 +2562,10 @@ export declare interface TaskFailure<T = unknown> {
     readonly error: Error;
     /**
      * Why the task has ended. With "invalid" and "conflict", only this record was refused, and another with the same id
-     * may have run. A node always gives it. It is optional, so that a test's own failure need not have it.
+     * may have run.
      */
-    readonly reason?: "attempts" | "failed-for-good" | "invalid" | "unknown" | "poison" | "conflict";
-    /** The task's `headers`. A node always gives them. */
-    readonly headers?: Readonly<Record<string, Buffer>>;
+    readonly reason: "attempts" | "failed-for-good" | "invalid" | "unknown" | "poison" | "conflict";
+    readonly headers: Readonly<Record<string, Buffer>>;
 }
 
 /**
@@ -2975,6 +2886,7 @@ export declare interface TopicWait {
     readonly waiting: number;
     /** Why the next of them does not start; "" if none waits. */
     readonly waitsFor: string;
+    readonly waitCode?: WaitCode;
 }
 
 /** An operator has triggered a schedule. */
@@ -2995,6 +2907,12 @@ export declare class VouchError extends Error {
     });
 }
 
+/**
+ * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
+ * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later`.
+ */
+export declare type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "moves-after-check" | "other";
+
 /** With a schema, `decode` may return anything. */
 export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" | "schema"> & {
     decode?(record: OwnRecord): unknown;
@@ -3002,14 +2920,5 @@ export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" |
 };
 
 export declare type WithTopic<Definition, Topic> = Definition extends AnyDefinition ? Topic extends Definition["topic"] ? Definition : never : never;
-
-/** Everything that a node gives a handler. Inside `defineTasks`, the context has this type by itself. */
-export declare interface YieldingContext<App = unknown> extends HandlerContext<App> {
-    /**
-     * Await this right before you compute, as for a PDF or an image. Handlers then compute one after another, and the node
-     * does its own work in between. The wait counts towards `handlerTimeoutMs`. It rejects if `signal` is aborted.
-     */
-    readonly yieldTurn: () => Promise<void>;
-}
 
 export { }

@@ -1,6 +1,7 @@
 // Generated from src by `npm run generate`; do not edit it here.
 /* oxlint-disable */
 export {
+  createTestContext,
   startTestCell,
   type FollowUp,
   type TaskOutcome,

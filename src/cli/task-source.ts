@@ -2,7 +2,7 @@
  * Loads the task definitions for `run`, `dev`, `doctor` and `rehearse`. They come from task modules, or from `--post`
  * and its flags, which describe an HTTP service that handles the tasks.
  */
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import type { TaskDefinition } from "../tasks/definition/define.ts";
 import type { TaskDefaults, TaskType } from "../tasks/definition/task-type.ts";
 import { headerViolations, type HeaderValues } from "../tasks/http/headers.ts";
@@ -14,14 +14,10 @@ import { type NodeConfig, nodeOptions } from "../config/option-table.ts";
 import { postOptions } from "../config/post-options.ts";
 import { draftStartConfig } from "../config/start-config.ts";
 import type { OnUnknown } from "../core/protocol/settings.ts";
-import { ConfigurationError, describeError } from "../util/errors.ts";
-import { withoutPath } from "../util/files/followed-file.ts";
-import { readSettingsFile } from "../util/files/text-file.ts";
+import { FollowedFile } from "../util/files/followed-file.ts";
 import { loadTaskModules } from "../tasks/loading/load.ts";
 import { resolveTasks } from "../tasks/loading/resolve.ts";
 import { applyDecoratorSettings } from "./decorators.ts";
-
-const REREAD_MS = 1_000;
 
 export const TASK_POSITIONALS = ["[tasks.ts…]"];
 
@@ -104,51 +100,26 @@ function buildPostDefinition({
   postHeadersFile,
 }: PostValues): TaskDefinition {
   const fixed: HeaderValues = postAuthorization === "" ? {} : { authorization: postAuthorization };
-  const fromFile = postHeadersFile === "" ? null : followHeadersFile(postHeadersFile);
+  const fromFile =
+    postHeadersFile === ""
+      ? null
+      : new FollowedFile(postHeadersFile, { option: "--post-headers-file", parse: parseHeaders }, () => {});
   return httpTasks({
     topic,
     execute: post,
     check: check === "" ? undefined : check,
     onUnknown: onUnknown as OnUnknown,
     ...(allowCompaction && { allowCompaction }),
-    headers: fromFile === null ? fixed : () => ({ ...fixed, ...fromFile() }),
+    headers: fromFile === null ? fixed : () => ({ ...fixed, ...fromFile.current() }),
   });
 }
 
-/**
- * Returns a function that gives the headers of `--post-headers-file`. It reads the file now, and again at most once a
- * second, so that a token can be rotated. While the file is not usable, the last valid headers stay.
- */
-function followHeadersFile(path: string): () => HeaderValues {
-  let headers = readHeaders(path);
-  let readAt = performance.now();
-  return () => {
-    if (performance.now() - readAt < REREAD_MS) return headers;
-    readAt = performance.now();
-    try {
-      if (statSync(path).isFile()) headers = readHeaders(path); // a pipe can be read only once
-    } catch {
-      // The file may be being replaced. Keep the old headers: if their token has expired, the service refuses it.
-    }
-    return headers;
-  };
-}
-
-function readHeaders(path: string): HeaderValues {
-  const where = `--post-headers-file ${path}`;
-  let content: string;
-  try {
-    content = readSettingsFile(path);
-  } catch (error) {
-    const hidden = withoutPath(path, error);
-    throw new ConfigurationError([
-      hidden === null ? `${where}: ${describeError(error)}` : `--post-headers-file: ${hidden}`,
-    ]);
-  }
+/** The file can change, so that a token can be rotated. While it is not usable, the last valid headers stay. */
+function parseHeaders(content: string): HeaderValues {
   const headers = new Map<string, string>();
   const violations = content.split("\n").flatMap((line, index) => {
     if (line.trim() === "") return [];
-    const location = `${where}, line ${index + 1}`;
+    const location = `line ${index + 1}`;
     const colon = line.indexOf(":");
     if (colon < 0) return [`${location}: expected "Name: value", got a line without a colon`];
     const name = line.slice(0, colon).trim().toLowerCase();
@@ -157,7 +128,7 @@ function readHeaders(path: string): HeaderValues {
     headers.set(name, value);
     return headerViolations(location, { [name]: value });
   });
-  if (headers.size + violations.length === 0) violations.push(`${where}: expected "Name: value", got an empty file`);
-  if (violations.length > 0) throw new ConfigurationError(violations);
+  if (headers.size + violations.length === 0) violations.push('expected "Name: value", got an empty file');
+  if (violations.length > 0) throw new TypeError(violations.join("; "));
   return Object.fromEntries(headers);
 }

@@ -51,7 +51,7 @@ export interface DoubtView {
 
 /**
  * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
- * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later` (R23i).
+ * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later`.
  */
 export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "moves-after-check" | "other";
 

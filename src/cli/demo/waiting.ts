@@ -6,12 +6,12 @@ import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
 import type { TaskLog, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 import { DEMO_TOPIC } from "./plan.ts";
+import { closing } from "../../util/closing.ts";
 
 const TOPICS = ["", ".later", ".parked", ".dead"].map((suffix) => DEMO_TOPIC + suffix);
 
 export async function readWaitingIds(directory: string): Promise<ReadonlySet<string>> {
-  await using stack = new AsyncDisposableStack();
-  const log = stack.adopt(openEmbeddedTaskLog({ directory }), (opened) => opened.close());
+  await using log = closing(openEmbeddedTaskLog({ directory }));
   const decoder = new TextDecoder();
   // A tombstone in `.later` replaces the record with its key. The demo's own records have no keys.
   const idsByKey = new Map<string | number, unknown>();

@@ -11,6 +11,7 @@ import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { moveCell } from "./move-cell.ts";
 import { hasLimit } from "../../node/pauses/limit-changes.ts";
+import { closing } from "../../util/closing.ts";
 
 const { cell, kafkaGroupId, journalTopic, sessionMs } = nodeOptions;
 
@@ -52,8 +53,7 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
   const topic = cellTopicOf(values);
   const config = { ...values, dataDir: "" };
   const zookeeper = { ...zooKeeperOptions(config), onWarning };
-  await using stack = new AsyncDisposableStack();
-  const taskLog = stack.adopt(openTaskLog(config, "move-cell", onWarning), (log) => log.close());
+  await using taskLog = closing(openTaskLog(config, "move-cell", onWarning));
   const copied = await moveCell({
     zookeeper,
     taskLog,

@@ -35,6 +35,7 @@ import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../node/journal/jo
 import { withCode } from "../../backends/task-log/kafka/client/kafka-errors.ts";
 import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
+import { closing } from "../../util/closing.ts";
 
 export interface MoveOptions {
   readonly zookeeper: ZooKeeperCoordinatorOptions;
@@ -62,8 +63,7 @@ export async function moveCell(options: MoveOptions): Promise<CellRecords | null
   const { zookeeper, taskLog, topic, journalTopic } = options;
   const { connectString, root, cell, onWarning } = zookeeper;
   const target = { taskLog, topic, cell, onWarning, requestMs: KAFKA_REQUEST_MS, like: [journalTopic], journalTopic };
-  await using stack = new AsyncDisposableStack();
-  const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
+  await using admin = closing(taskLog.admin());
   const result = await exportFromZooKeeper(zookeeper, async (source) => ({
     copied: await sealAndCopy({ ...options, source, target, admin }),
   }));
@@ -168,8 +168,7 @@ async function hasOwnJournal(
 ): Promise<boolean> {
   const record = topics.get(JOURNAL_RECORD_NAME);
   if (record === undefined || (await admin.describeTopic(name)) === null) return false;
-  await using stack = new AsyncDisposableStack();
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   // "hashed" fits every journal, so only the group is compared.
   const { ends } = await refuseForeignJournal({ ...record, topic, name, group, journalIds: "hashed" });
   return record.topicId === undefined || record.topicId === ends.topicId;

@@ -25,6 +25,7 @@ import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/lif
 import { inputName, readTasks } from "./input.ts";
 import { send } from "./send.ts";
 import { generatedTasks } from "./task-object.ts";
+import { closing } from "../../util/closing.ts";
 
 const GROUP = "Tasks";
 
@@ -145,41 +146,35 @@ async function produce(context: CliContext): Promise<ExitCode> {
   const where = brokers === "" ? `the embedded log in ${resolve(values.dataDir)}` : `Kafka ${brokers}`;
   const startedAt = performance.now();
   if (brokers !== "") warnOfUnusedDataDir(values.dataDir, `--kafka-brokers (KAFKA_BROKERS) ${brokers}`, warn);
-  const log = openTaskLog(values, "produce", warn);
-  try {
-    const partitions = await ensureTopic(log, topic, values.partitions);
-    const runAt = given.has("at") ? new Date(parseFutureMoment(values.at, Date.now())!).toISOString() : "";
-    const check = (task: OutgoingRecord, line: number): string => {
-      const bytes = Buffer.byteLength(task.value ?? "");
-      if (bytes > LARGE_BYTES)
-        warn(`${inputName(file ?? "-")}, line ${line}: a value of ${bytes} bytes may be too large for the log`);
-      return runAt !== "" && hasRunAt(task)
-        ? `--at and the header ${RUN_AT}: expected one of them, got both ("runAt" sets that header)`
-        : "";
-    };
-    const numbers = values.numbers.split(",").flatMap((name) => name.trim() || []);
-    const source = given.has("count")
-      ? generatedTasks(values.count, values.idPrefix)
-      : readTasks(file ?? "-", {
-          idField: values.id,
-          keyField: values.key,
-          numbers,
-          encoding: values.encoding,
-          partitions,
-          check,
-          warn,
-        });
-    const tasks = runAt === "" ? source : withRunAt(source, runAt);
-    const produced = await send(log, tasks, { topic, where, batch: values.batch, warn });
-    const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(3));
-    warn(
-      `${produced} task(s) written to ${topic} in ${seconds} s (${where})${runAt === "" ? "" : `, due at ${runAt}`}`,
-    );
-    if (values.json) context.out(`${JSON.stringify({ topic, produced, seconds })}\n`);
-    return ExitCode.done;
-  } finally {
-    await log.close();
-  }
+  await using log = closing(openTaskLog(values, "produce", warn));
+  const partitions = await ensureTopic(log, topic, values.partitions);
+  const runAt = given.has("at") ? new Date(parseFutureMoment(values.at, Date.now())!).toISOString() : "";
+  const check = (task: OutgoingRecord, line: number): string => {
+    const bytes = Buffer.byteLength(task.value ?? "");
+    if (bytes > LARGE_BYTES)
+      warn(`${inputName(file ?? "-")}, line ${line}: a value of ${bytes} bytes may be too large for the log`);
+    return runAt !== "" && hasRunAt(task)
+      ? `--at and the header ${RUN_AT}: expected one of them, got both ("runAt" sets that header)`
+      : "";
+  };
+  const numbers = values.numbers.split(",").flatMap((name) => name.trim() || []);
+  const source = given.has("count")
+    ? generatedTasks(values.count, values.idPrefix)
+    : readTasks(file ?? "-", {
+        idField: values.id,
+        keyField: values.key,
+        numbers,
+        encoding: values.encoding,
+        partitions,
+        check,
+        warn,
+      });
+  const tasks = runAt === "" ? source : withRunAt(source, runAt);
+  const produced = await send(log, tasks, { topic, where, batch: values.batch, warn });
+  const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(3));
+  warn(`${produced} task(s) written to ${topic} in ${seconds} s (${where})${runAt === "" ? "" : `, due at ${runAt}`}`);
+  if (values.json) context.out(`${JSON.stringify({ topic, produced, seconds })}\n`);
+  return ExitCode.done;
 }
 
 /**
@@ -197,14 +192,10 @@ function meansKafka({ values, origins }: Loaded<typeof options>, environment: Cl
 }
 
 async function ensureTopic(log: TaskLog, topic: string, wanted: number): Promise<number> {
-  const admin = log.admin();
-  try {
-    const found = await admin.describeTopic(topic);
-    if (found === null) await admin.createTopic(topic, wanted);
-    return found?.partitions ?? wanted;
-  } finally {
-    await admin.close();
-  }
+  await using admin = closing(log.admin());
+  const found = await admin.describeTopic(topic);
+  if (found === null) await admin.createTopic(topic, wanted);
+  return found?.partitions ?? wanted;
 }
 
 async function* withRunAt(source: AsyncIterable<OutgoingRecord>, runAt: string): AsyncIterable<OutgoingRecord> {

@@ -30,6 +30,7 @@ import { findStart, isRecreated } from "./plan-topics.ts";
 import { findProgress } from "./progress.ts";
 import { aclRefusal } from "./refusal.ts";
 import { listSideTopics } from "./side-topic-losses.ts";
+import { closing } from "../../util/closing.ts";
 
 /** A longer journal takes a while to read. */
 const SILENT_RECORDS_MAX = 10_000;
@@ -97,9 +98,8 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
 }
 
 async function refuseOthersJournal({ config, taskLog }: Servers): Promise<void> {
-  await using stack = new AsyncDisposableStack();
   const name = journalTopicOf(config);
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   await refuseForeignJournal({ ...config, topic, name, group: config.kafkaGroupId });
 }
 
@@ -131,8 +131,7 @@ async function readJournal(
   const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
   const name = journalTopicOf(config);
   if ((await admin.describeTopic(name)) === null) return EMPTY_SUMMARY;
-  await using stack = new AsyncDisposableStack();
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   const { ends } = await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
   const count = ends.logEnd - ends.logStart;
   if (count > SILENT_RECORDS_MAX) onWarning(`reading the ${counted(count, "record")} of the journal ${name}`);
@@ -173,8 +172,7 @@ async function readTopics(
   const found = new Map<string, TopicFacts>();
   const read = async (name: string): Promise<void> => {
     if ((await admin.describeTopic(name)) === null) return;
-    await using stack = new AsyncDisposableStack();
-    const topic = stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close());
+    await using topic = closing(taskLog.journal(name, TASKS_POOL));
     const partitions = await admin.groupOffsets(config.kafkaGroupId, name);
     found.set(name, { id: (await topic.ends()).topicId, partitions });
   };
@@ -200,8 +198,7 @@ async function readOldestTime(
   found: TopicFacts,
   before: TopicRecord,
 ): Promise<number> {
-  await using stack = new AsyncDisposableStack();
-  const topic = stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name, TASKS_POOL));
   const times = await mapConcurrently(found.partitions, async (offset) => {
     const reader = new PartitionReader({ name, topic }, offset.partition, { mayEndEarly: true });
     for await (const { records } of reader.readRange(findStart(offset, before), offset.logEnd))

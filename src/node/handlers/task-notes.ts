@@ -11,14 +11,13 @@ import {
   namesOperator,
   NO_RUNS,
   type NotedCall,
-  type NotedMove,
   type NotedSend,
   type RowNote,
 } from "../../core/protocol/runs.ts";
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import type { JournalRows } from "../../core/protocol/rows.ts";
-import type { Operator, Trigger } from "../../core/protocol/operator.ts";
+import type { Operator } from "../../core/protocol/operator.ts";
 import { classOf, summarizeError } from "../../util/errors.ts";
 import { boundedTaskId, hashedTaskId, isPositionId } from "../../tasks/records/task-id.ts";
 import { readTrigger } from "../../tasks/records/tick.ts";
@@ -39,23 +38,14 @@ const MOVED_CALLS_MAX = 40;
 /** The limit for the calls, follow-ups and moves of all tasks together. Beyond it, the oldest notes are dropped. */
 const ENTRIES_MAX = 50_000;
 
+type Editable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+
 /** A note that is still being collected. `toStoredNote` gives the form for the journal. */
-interface Draft extends RowNote {
+interface Draft extends Editable<RowNote> {
   readonly offset: number;
   parentId?: string;
   calls?: NotedCall[];
   sent?: NotedSend[];
-  sentMore?: true;
-  skipped?: true;
-  abortedBy?: string;
-  abortedWhy?: string | undefined;
-  takenBack?: Operator;
-  stopped?: Operator;
-  cancelled?: Operator;
-  heldBack?: number;
-  moved?: NotedMove;
-  letter?: LetterBatch;
-  trigger?: Trigger;
   /** The last call has found its service down or busy. The journal does not get this. */
   isServiceDown?: boolean;
 }

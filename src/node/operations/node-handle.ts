@@ -4,20 +4,12 @@
  */
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { Coordinator, MemberInfo } from "../../backends/coordinator/coordinator.ts";
-import type { Remembered } from "../../core/journal/id-memory.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import type { CoreSettings } from "../../core/protocol/settings.ts";
-import type { PartitionTable } from "../../core/replica/partition-table.ts";
 import type { Runner } from "../handlers/runner.ts";
 import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
-import type { HeldTasks } from "../inspect/held-tasks.ts";
-import type { TaskInMemory } from "../inspect/tasks-by-id.ts";
-import type { ListName } from "../../admin/api/task-list.ts";
 import type { NodeStatus } from "../../admin/api/node-status.ts";
 import type { NodeTrust } from "../../admin/requests/node-trust.ts";
-import type { KeyBacklog } from "../inspect/find-blockers.ts";
-import type { PartitionBacklog } from "../../admin/api/partition-backlog.ts";
-import type { NodeBlockers } from "../../admin/api/partition-blockers.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../../admin/api/task-answer.ts";
 import type { Consumption } from "../consumer/consumption.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
@@ -37,6 +29,7 @@ import type { TaskLog, ConsumerOptions } from "../../backends/task-log/task-log.
 import type { BearerToken } from "./bearer-token.ts";
 import type { RequestOptions } from "../../admin/requests/node-request.ts";
 import type { Address } from "../../util/address.ts";
+import type { CoreQueries } from "../inspect/core-queries.ts";
 
 /** The part of the node's options that `src/node/operations` reads. */
 export interface AdminOptions {
@@ -88,26 +81,10 @@ export interface RuntimeServices {
   readonly runner: Runner;
 }
 
-/** Read-only queries of the core's state. */
-export interface InspectedCore {
-  /** How many partitions each topic had when the node started, by topic index. */
-  readonly partitionCounts: readonly number[];
-  heldTasks(state: ListName, now: number): readonly HeldTasks[];
-  keyBacklogs(): readonly KeyBacklog[];
-  backlogs(now: number): readonly PartitionBacklog[];
-  blockers(now: number): NodeBlockers;
-  tasksById(topic: number, ids: ReadonlySet<string>): readonly TaskInMemory[];
-  hashesHeldBy(topic: number, nodeIds: ReadonlySet<string>, now: number): ReadonlySet<number> | null;
-  /** The task ids that this node remembers from the journal. */
-  readonly ids: Remembered;
-  /** This node's replica of a partition's grant table. Undefined unless it is up to date. */
-  tableOf(partitionId: number, now: number): Readonly<PartitionTable> | undefined;
-}
-
 export interface NodeHandle {
   readonly options: AdminOptions;
   readonly parts: RuntimeServices;
-  readonly core: InspectedCore;
+  readonly core: CoreQueries;
   readonly names: PartitionNames;
   readonly cellClock: CellClock;
   /** The core's clock. */

@@ -17,6 +17,7 @@ import { refuseForeignJournal } from "../journal/journal-topic.ts";
 import { listCellCommits } from "./group-owner.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
 import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+import { closing } from "../../util/closing.ts";
 
 const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${OTHER_GROUP_WARNING}`;
 
@@ -46,8 +47,7 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
     throw new ConfigurationError([
       `the cell's move from ZooKeeper to the topic ${cell.cellTopic} is unfinished; to do: run "vouch move-cell" again`,
     ]);
-  await using stack = new AsyncDisposableStack();
-  const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
+  await using admin = closing(taskLog.admin());
   const [newest] = listCellCommits(commits ?? (await admin.groupCommits(group)));
   if (newest !== undefined) {
     const trace = `group ${group} has a cell's commits in topic ${newest.topic}`;
@@ -62,7 +62,7 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
         FOR_ANOTHER_CELL,
     ]);
   if ((await admin.describeTopic(name)) === null) return;
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   const { ends, tail } = await refuseForeignJournal({ ...cell, topic, name });
   // After a stop beyond all retentions, the end of the empty journal is the only trace.
   if (ends.logEnd === 0) return;
@@ -88,8 +88,7 @@ export async function refuseLostWatermarks(cell: ZooKeeperCell): Promise<void> {
   const { admin, taskLog, group, journalTopic: name } = cell;
   if (admin.hasExclusiveGroups !== true || !(await looksNew(cell))) return;
   if ((await admin.describeTopic(name)) === null || listCellCommits(await admin.groupCommits(group)).length > 0) return;
-  await using stack = new AsyncDisposableStack();
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   const { ends } = await refuseForeignJournal({ ...cell, topic, name });
   // Another node of a new cell may have written to the journal meanwhile. But it has listed its topics before that.
   if (ends.logEnd === 0 || !(await looksNew(cell))) return;

@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { FailedForGood, NothingHappened } from "../../../src/tasks/errors/outcome-errors.ts";
 import { outgoingTask } from "../../../src/tasks/sending/outgoing-task.ts";
 import { idByRule } from "../../../src/tasks/sending/rule-id.ts";
-import { createCoreQueries } from "../../../src/node/lifecycle/assemble.ts";
 import { EVENT_SHOWN_MS } from "../../../src/node/operations/alarms/core-alarms.ts";
 import { BLOCKED_MS, KeyOrderMonitor } from "../../../src/node/operations/alarms/key-order-monitor.ts";
 import { PartitionNames } from "../../../src/node/topics/partition-names.ts";
 import { BusyNode } from "../../core/scheduler/busy-node.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { createCoreQueries } from "../../../src/node/inspect/core-queries.ts";
 
 const RECORDS = { record: () => ({ key: Buffer.from("acme") }) };
 

@@ -8,13 +8,14 @@ import { NodeCore } from "../../../src/core/node.ts";
 import { describeError } from "../../../src/util/errors.ts";
 import type { LockedFile } from "../../../src/util/files/locked-file.ts";
 import type { TaskType } from "../../../src/tasks/definition/task-type.ts";
-import { createCoreQueries, assemble } from "../../../src/node/lifecycle/assemble.ts";
+import { assemble } from "../../../src/node/lifecycle/assemble.ts";
 import type { ProcessState } from "../../../src/node/membership/process-identity.ts";
 import type { AdminServices } from "../../../src/node/operations/admin-services.ts";
 import { FAULT, startRuntime, type RunningNode } from "../../../src/node/lifecycle/running-node.ts";
 import type { TaskLog } from "../../../src/backends/task-log/task-log.ts";
 import type { SimulatedNode, SimulationSettings, WorldLimits } from "./observer.ts";
 import type { SimulatedProcess } from "./virtual-time.ts";
+import { createCoreQueries } from "../../../src/node/inspect/core-queries.ts";
 
 interface NodeDependencies {
   readonly config: NodeConfig;

@@ -9,13 +9,13 @@
 import type { TaskLog } from "../../task-log/task-log.ts";
 import { findReplay } from "./replay.ts";
 import { decodeStep } from "./steps.ts";
+import { closing } from "../../../util/closing.ts";
 
 /** Call this if the topic holds no cell. Writes nothing. */
 export async function hasMoveBegun(taskLog: Pick<TaskLog, "admin" | "journal">, name: string): Promise<boolean> {
-  await using stack = new AsyncDisposableStack();
-  const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
+  await using admin = closing(taskLog.admin());
   if ((await admin.describeTopic(name)) === null) return false;
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   const replay = await findReplay(topic, await topic.ends());
   return (replay?.records ?? []).some(({ offset, value }) => {
     const step = decodeStep(value.toString(), offset);

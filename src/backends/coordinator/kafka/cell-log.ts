@@ -32,6 +32,7 @@ import { SessionExpiry } from "./expiry.ts";
 import { LogReader, retryPauseMs } from "./log-reader.ts";
 import { type CellState, encodeState, type Outcome, sessionOf } from "./state.ts";
 import { encodeSnapshot, encodeStep, type Header, type Request, type Step } from "./steps.ts";
+import { closing } from "../../../util/closing.ts";
 
 /** The clock and the randomness. The simulation passes its own. */
 export interface Machine {
@@ -221,12 +222,8 @@ export class CellLog {
   }
 
   async #withAdmin<T>(use: (admin: TaskAdmin) => Promise<T>): Promise<T> {
-    const admin = this.#options.taskLog.admin();
-    try {
-      return await use(admin);
-    } finally {
-      await admin.close();
-    }
+    await using admin = closing(this.#options.taskLog.admin());
+    return await use(admin);
   }
 
   #nowMs(): number {

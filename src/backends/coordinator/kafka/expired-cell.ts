@@ -12,6 +12,7 @@ import type { CellContents } from "./kafka-coordinator.ts";
 import { findReplay } from "./replay.ts";
 import { applyRecord, emptyState, encodeState } from "./state.ts";
 import { encodeSnapshot, encodeStep, type Header } from "./steps.ts";
+import { closing } from "../../../util/closing.ts";
 
 interface Target extends CellTopicOptions {
   readonly taskLog: Pick<TaskLog, "admin" | "journal">;
@@ -19,10 +20,9 @@ interface Target extends CellTopicOptions {
 
 /** Writes nothing. */
 export async function hasCellExpired({ taskLog, topic: name }: Target): Promise<boolean> {
-  await using stack = new AsyncDisposableStack();
-  const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
+  await using admin = closing(taskLog.admin());
   if ((await admin.describeTopic(name)) === null) return false;
-  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await using topic = closing(taskLog.journal(name));
   return (await findReplay(topic, await topic.ends())) === null;
 }
 

@@ -67,29 +67,8 @@ function batchFor(batches: Map<Incarnation, PeerBatch>, peer: Incarnation, conne
  * node asks again. `results` has a verdict per task; `grantNumbers` and `attempts` have a value only per granted task.
  */
 function withdrawStaleGrants(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
-  const {
-    number,
-    partitionId,
-    ownership,
-    results,
-    grantNumbers,
-    attempts,
-    firsts,
-    retryAfterMs,
-    settlesInMs,
-    offsets,
-  } = what;
-  const plain: VerdictBatch = {
-    number,
-    partitionId,
-    ownership,
-    results,
-    grantNumbers,
-    attempts,
-    firsts,
-    retryAfterMs,
-    settlesInMs,
-  };
+  const { kind: _kind, peer, connection: _connection, offsets, ...plain } = what;
+  const { partitionId, results, grantNumbers, attempts } = plain;
   if (grantNumbers.length === 0) return plain;
   const table = leader.replica.table.partition(partitionId);
   const withdrawn = new Set<number>();
@@ -98,7 +77,7 @@ function withdrawStaleGrants(leader: LeaderState, what: PendingVerdicts): Verdic
     if (!givesTask(results[i]!)) continue;
     const grantNumber = grantNumbers[given++]!;
     const offset = offsetAt(offsets, i);
-    if (table.grantNumberOf(offset) === grantNumber && table.holderOf(offset) === what.peer) continue;
+    if (table.grantNumberOf(offset) === grantNumber && table.holderOf(offset) === peer) continue;
     results[i] = ClaimVerdict.doubtful;
     withdrawn.add(given - 1);
   }

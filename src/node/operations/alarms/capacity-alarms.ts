@@ -12,6 +12,7 @@ import { counted } from "../../../admin/text/words.ts";
 import { type Condition, toConditions } from "./alarms.ts";
 import type { GroupOffset, TaskLog } from "../../../backends/task-log/task-log.ts";
 import type { TopicHandlers } from "../../topics/cell-topics.ts";
+import { closing } from "../../../util/closing.ts";
 
 export interface CapacityAlarmsOptions {
   readonly settings: Pick<CoreSettings, "minInSync" | "leaseMs" | "dedupEpoch">;
@@ -118,34 +119,26 @@ export class CapacityAlarms {
 
   /** Returns false if the topic was deleted, and has left no delayed task in its `<topic>.later`. */
   async #recount({ topic, laterTopic, hasDeadLetters }: TopicHandlers, backlog: Backlog): Promise<boolean> {
-    const admin = this.#options.taskLog.admin();
+    await using admin = closing(this.#options.taskLog.admin());
     const offsetsOf = async (name: string): Promise<readonly GroupOffset[] | null> =>
       (await admin.describeTopic(name)) === null ? null : admin.groupOffsets(this.#options.groupId, name);
-    try {
-      const offsets = await offsetsOf(topic);
-      const laterOffsets = await offsetsOf(laterTopic);
-      // Partition 0 of `<topic>.later` is left out: its offsets do not show how many tasks still wait there.
-      const due = (laterOffsets ?? []).filter(({ partition }) => partition !== WAITING_PARTITION);
-      // Dead letters keep coming after `onFailed` was removed, and wait for no handler.
-      const unread = hasDeadLetters === true ? [] : (offsets ?? []);
-      backlog.records = [...unread, ...due].reduce(
-        (sum, { committed, logStart, logEnd }) => sum + Math.max(0, logEnd - Math.max(committed ?? 0, logStart)),
-        0,
-      );
-      backlog.entries = laterOffsets === null ? NO_ENTRIES : await this.#countEntries(laterTopic, backlog.counter);
-      return offsets !== null || backlog.entries.later > 0;
-    } finally {
-      await admin.close();
-    }
+    const offsets = await offsetsOf(topic);
+    const laterOffsets = await offsetsOf(laterTopic);
+    // Partition 0 of `<topic>.later` is left out: its offsets do not show how many tasks still wait there.
+    const due = (laterOffsets ?? []).filter(({ partition }) => partition !== WAITING_PARTITION);
+    // Dead letters keep coming after `onFailed` was removed, and wait for no handler.
+    const unread = hasDeadLetters === true ? [] : (offsets ?? []);
+    backlog.records = [...unread, ...due].reduce(
+      (sum, { committed, logStart, logEnd }) => sum + Math.max(0, logEnd - Math.max(committed ?? 0, logStart)),
+      0,
+    );
+    backlog.entries = laterOffsets === null ? NO_ENTRIES : await this.#countEntries(laterTopic, backlog.counter);
+    return offsets !== null || backlog.entries.later > 0;
   }
 
   async #countEntries(name: string, counter: EntryCounter): Promise<EntryCounts> {
-    const topic = this.#options.taskLog.journal(name);
-    try {
-      return await counter.count({ name, topic });
-    } finally {
-      await topic.close();
-    }
+    await using topic = closing(this.#options.taskLog.journal(name));
+    return await counter.count({ name, topic });
   }
 }
 

@@ -16,6 +16,7 @@ import type { Remembered } from "../../../core/journal/id-memory.ts";
 import { computeJournalBytes } from "../../journal/journal-topic.ts";
 import type { RetentionLoss } from "../../journal/journal-window.ts";
 import type { Journal } from "../../journal/journal.ts";
+import { closing } from "../../../util/closing.ts";
 
 const SETTINGS_FIRST_MS = 5_000;
 const SETTINGS_EVERY_MS = 60_000;
@@ -135,12 +136,8 @@ export class DedupWindowMonitor {
   }
 
   async #describe(topic: string): Promise<TopicDurability> {
-    const admin = this.#options.admin();
-    try {
-      return (await admin.describeDurability([topic])).get(topic)!;
-    } finally {
-      await admin.close();
-    }
+    await using admin = closing(this.#options.admin());
+    return (await admin.describeDurability([topic])).get(topic)!;
   }
 }
 

@@ -8,9 +8,9 @@ import { partitionName } from "../../../admin/api/node-status.ts";
 import { ageText } from "../../../admin/text/words.ts";
 import type { OpenedTopic } from "../../topics/opened-topic.ts";
 import { idText } from "../../../util/escape.ts";
-import type { InspectedCore } from "../node-handle.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 import type { PartitionNames } from "../../topics/partition-names.ts";
+import type { CoreQueries } from "../../inspect/core-queries.ts";
 
 export const BLOCKED_MS = 30_000;
 const KEY_BYTES_SHOWN = 100;
@@ -37,7 +37,7 @@ export class KeyOrderMonitor {
    * Returns the alarm's messages, by partition or topic. `gained` are the partitions that were added to their topics.
    */
   poll(
-    core: Pick<InspectedCore, "blockers" | "keyBacklogs">,
+    core: Pick<CoreQueries, "blockers" | "keyBacklogs">,
     gained: Iterable<PartitionId>,
     now: number,
   ): ReadonlyMap<string, string> {

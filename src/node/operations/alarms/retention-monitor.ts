@@ -22,6 +22,7 @@ import type { RuntimeLog } from "../../../util/log.ts";
 import type { TopicHandlers } from "../../topics/cell-topics.ts";
 import { alterCommand } from "../../topics/side-topics.ts";
 import { type Condition, toConditions } from "./alarms.ts";
+import { closing } from "../../../util/closing.ts";
 
 export interface RetentionMonitorOptions {
   readonly taskLog: Pick<TaskLog, "admin" | "journal">;
@@ -85,19 +86,14 @@ export class RetentionMonitor {
   }
 
   async #inspect(topics: readonly WatchedTopic[], now: number): Promise<void> {
-    const admin = this.#options.taskLog.admin();
-    try {
-      const settings = await admin.describeDurability(topics.map(({ topic }) => topic));
-      for (const each of topics) {
-        const { topic } = each;
-        const retentionMs = timeLimitOf(settings.get(topic)!);
-        const last = this.#readings.get(topic);
-        if (retentionMs === null) this.#readings.delete(topic);
-        else if (last?.retentionMs !== retentionMs || now >= last.dueAt)
-          await this.#read(each, retentionMs, admin, now);
-      }
-    } finally {
-      await admin.close();
+    await using admin = closing(this.#options.taskLog.admin());
+    const settings = await admin.describeDurability(topics.map(({ topic }) => topic));
+    for (const each of topics) {
+      const { topic } = each;
+      const retentionMs = timeLimitOf(settings.get(topic)!);
+      const last = this.#readings.get(topic);
+      if (retentionMs === null) this.#readings.delete(topic);
+      else if (last?.retentionMs !== retentionMs || now >= last.dueAt) await this.#read(each, retentionMs, admin, now);
     }
   }
 

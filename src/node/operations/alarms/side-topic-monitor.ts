@@ -16,6 +16,7 @@ import { listSideTopics, checkDurability, type DurabilityReport } from "../../to
 import type { UnresolvedEntry } from "../../unresolved/entry-records.ts";
 import type { UnresolvedTaskReconciler } from "../../unresolved/reconciler.ts";
 import { describeUnsafeSettings } from "./unsafe-settings.ts";
+import { closing } from "../../../util/closing.ts";
 
 type Admin = Pick<TaskAdmin, "describeDurability" | "describeTopic" | "close">;
 
@@ -87,17 +88,13 @@ export class SideTopicMonitor {
 
   async #inspect(): Promise<void> {
     const { topics, unresolvedTasks } = this.#options;
-    const admin = this.#options.admin();
-    try {
-      const deleted = new Map<string, number>();
-      const described = await Promise.all(topics.map(({ task }) => admin.describeTopic(task.laterTopic)));
-      for (const [index, { task }] of topics.entries())
-        if (described[index] === null) deleted.set(task.topic, (await unresolvedTasks.stored(task.topic)).waiting);
-      this.#deleted = deleted;
-      if (deleted.size === 0) await this.#inspectSettings(admin);
-    } finally {
-      await admin.close();
-    }
+    await using admin = closing(this.#options.admin());
+    const deleted = new Map<string, number>();
+    const described = await Promise.all(topics.map(({ task }) => admin.describeTopic(task.laterTopic)));
+    for (const [index, { task }] of topics.entries())
+      if (described[index] === null) deleted.set(task.topic, (await unresolvedTasks.stored(task.topic)).waiting);
+    this.#deleted = deleted;
+    if (deleted.size === 0) await this.#inspectSettings(admin);
   }
 
   async #inspectSettings(admin: Admin): Promise<void> {

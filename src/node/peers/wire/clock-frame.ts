@@ -1,7 +1,4 @@
-/**
- * Encodes and decodes the frames with which two nodes compare their wall clocks. Nodes of protocol revision 0 (release
- * 0.1.0) refuse these frames: see `PROTOCOL_REVISION`.
- */
+/** Encodes and decodes the frames with which two nodes compare their wall clocks. */
 import { BodyReader } from "./msgpack/body-reader.ts";
 import { BodyWriter } from "./msgpack/body-writer.ts";
 import { integer, list, record, text } from "./fields.ts";

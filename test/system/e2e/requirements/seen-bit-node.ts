@@ -8,9 +8,9 @@ import { NodeCore } from "../../../../src/core/node.ts";
 import { BatchHasher } from "../../../../src/node/hashing/batch-hasher.ts";
 import { runtimeOptions } from "../../../../src/node/lifecycle/node.ts";
 import { startRuntime } from "../../../../src/node/lifecycle/running-node.ts";
-import { createCoreQueries } from "../../../../src/node/lifecycle/assemble.ts";
 import { resolveTasks } from "../../../../src/tasks/loading/resolve.ts";
 import { readSetting, testTasks } from "../harness/tasks.ts";
+import { createCoreQueries } from "../../../../src/node/inspect/core-queries.ts";
 
 export const SEEN_ID_ENVIRONMENT = "TEST_SEEN_ID";
 export const BIT_IS_PUT = "the bit is put";
