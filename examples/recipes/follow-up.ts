@@ -1,5 +1,5 @@
 // Before you copy this, read docs/tasks/sending.md#follow-up-tasks
-import { defineTasks, type SendingContext, type Task } from "vouch";
+import { defineTasks, type TaskContext, type Task } from "vouch";
 
 type Payment = { account: string; cents: number };
 declare const bank: {
@@ -7,7 +7,7 @@ declare const bank: {
   has(reference: string): Promise<boolean>;
 };
 
-const sendReceipt = ({ payload }: Task<Payment>, { send }: SendingContext) => send("receipts", { to: payload.account });
+const sendReceipt = ({ payload }: Task<Payment>, { send }: TaskContext) => send("receipts", { to: payload.account });
 
 export default defineTasks<Payment>({
   topic: "payments",

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/sdk/client/index.ts";
 import type { NodeConfig } from "../../../src/config/option-table.ts";
-import { FailedForGood, type TaskContext, type TaskDefinition, type TaskFailure } from "../../../src/definitions.ts";
+import { FailedForGood, type TaskDefinition, type TaskFailure } from "../../../src/definitions.ts";
 import type { RunningNode } from "../../../src/node/lifecycle/node.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { listHeaders } from "../../../src/tasks/records/dead-letter.ts";
