@@ -228,8 +228,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     headline: "All tasks of {subjects} fail",
     advice: "{errors}",
     cause:
-      "All tasks of a topic fail on this node, so it [slows the topic](../tasks/retries.md#outages) until one succeeds. The" +
-      " alarm also comes when 20 tasks in a row are invalid or fail for good. Those are dead at once.",
+      "All tasks of a topic fail on this node, so it [slows the topic](../tasks/retries.md#outages) until one" +
+      " succeeds. The alarm also comes when 20 tasks in a row are invalid or fail for good. Those are dead at once.",
     moreAdvice:
       "Repair the handler, its service or the producer, and then `vouch rerun` the dead tasks. While tasks die, " +
       "[pause the topic](../operate/actions.md#pausing-a-topic). If the alarm keeps returning, the topic may need [a key for each " +
