@@ -2471,11 +2471,12 @@ function peekHeaderText(record, name) {
   const text = record.headerNames?.[index] === name ? record.asciiHeader(index) : null;
   return text ?? readHeaderText(record.headers, name);
 }
-var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, indexesByLowerCaseName;
+var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", RUN_FIRST = "run-first", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, hasRunFirst, indexesByLowerCaseName;
 var init_headers2 = __esm(() => {
   init_utf8();
   init_task_log();
   hasSpecialHeader = memoizeByHeaderNames((names) => names.some((name) => hasVouchPrefix(name) || isSameName(name, RUN_AT)));
+  hasRunFirst = memoizeByHeaderNames((names) => names.some((name) => isSameName(name, RUN_FIRST)));
   indexesByLowerCaseName = memoizeByHeaderNames((names) => new Map(names.map((name, index) => [name.toLowerCase(), index])));
 });
 
@@ -3537,13 +3538,21 @@ var init_iso_time = __esm(() => {
 
 // src/tasks/sending/task-fields.ts
 function taskFields(fields, label) {
-  const { key = null, runAt = null, headers = null } = fields;
+  const { key = null, runAt = null, urgent = null, headers = null } = fields;
+  if (urgent !== null && typeof urgent !== "boolean")
+    throw badInput(label("urgent"), "true or false", shown(urgent));
   return {
     id: "id" in fields ? parseIdentifier(fields["id"], label("id")) : null,
     key: key === null ? null : parseBytes(key, label("key")),
     runAt: runAt === null ? null : parseRunAtOption(runAt, label("runAt")),
-    headers: headers === null ? [] : parseHeaders(headers, label("headers"))
+    headers: withUrgency(headers === null ? [] : parseHeaders(headers, label("headers")), urgent)
   };
+}
+function withUrgency(headers, urgent) {
+  if (urgent === null)
+    return headers;
+  const others = headers.filter(([name]) => !isSameName(name, RUN_FIRST));
+  return urgent ? [...others, [RUN_FIRST, "true"]] : others;
 }
 function parseIdentifier(value, what) {
   const expected = "a text that is not empty, or a whole number";
@@ -3604,6 +3613,7 @@ var init_task_fields = __esm(() => {
   init_exact_numbers();
   init_iso_time();
   init_values();
+  init_headers2();
   init_send_error();
   import_types = require("node:util/types");
   VALUE_FIELDS = ["value", "text", "base64"];
@@ -3667,7 +3677,7 @@ var init_outgoing_task = __esm(() => {
   init_send_error();
   init_task_fields();
   import_types2 = require("node:util/types");
-  SEND_OPTIONS = ["id", "key", "runAt", "headers"];
+  SEND_OPTIONS = ["id", "key", "runAt", "urgent", "headers"];
   RESERVED_HEADER = /^(task-id$|run-at$|vouch-|__connect\.errors\.)/i;
   INSTEAD = new Map([
     [ID_HEADER, "; use the option id"],
@@ -8519,7 +8529,7 @@ var init_task_id = __esm(() => {
 
 // src/tasks/records/failure-call.ts
 function callHeaderName(name) {
-  const isActedOn = hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
+  const isActedOn = hasVouchPrefix(name) || isBookkeepingHeader(name) || [RUN_AT, RUN_FIRST, DEFAULT_HEADER].some((each) => isSameName(name, each));
   return isActedOn ? PREFIX + name : name;
 }
 function readFailureSource({ headers }) {
@@ -11121,7 +11131,7 @@ function buildFollowUp(parent, payload, options) {
   if (!isJsonObject(headers))
     return outgoingTask(payload, options);
   const kept = Object.entries(headers).filter(([name, value]) => {
-    if (name !== "" && !RESERVED_HEADER.test(name))
+    if (name !== "" && !RESERVED_HEADER.test(name) && !isSameName(name, RUN_FIRST))
       return true;
     const inherited = [name, callHeaderName(name)].flatMap((each) => findHeader(parent.headers, each) ?? []);
     const isBytes = typeof value === "string" || import_types5.isUint8Array(value);
@@ -11552,7 +11562,13 @@ class Handlers {
     const { followUps } = this.#observationsFor(call.topic, call.record.offset);
     const key = `${topic}/${id}`;
     if (!followUps.has(key))
-      followUps.set(key, { topic, id, payload, ...runAt !== undefined && { runAt } });
+      followUps.set(key, {
+        topic,
+        id,
+        payload,
+        ...runAt !== undefined && { runAt },
+        ...options.urgent && { urgent: true }
+      });
     return { id };
   }
 }

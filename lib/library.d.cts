@@ -533,6 +533,7 @@ export declare interface FollowUp {
     readonly payload: unknown;
     /** The option of that name, as a time in ISO 8601. */
     readonly runAt?: string;
+    readonly urgent?: true;
 }
 
 export declare interface FollowUpOptions extends SendOptions {
@@ -2111,6 +2112,8 @@ export declare interface SendOptions {
     readonly key?: TextOrInteger | Uint8Array | null | undefined;
     /** When the task may run: a date, milliseconds since 1970, or a time in ISO 8601 with a zone. */
     readonly runAt?: Date | number | string | null | undefined;
+    /** The task starts before the waiting tasks of its topic and key, within the same limits. */
+    readonly urgent?: boolean | null | undefined;
     /** A header whose value is null or undefined is left out. */
     readonly headers?: Readonly<Record<string, TextOrInteger | Uint8Array | null | undefined>> | undefined;
 }
@@ -2127,6 +2130,8 @@ export declare interface SentRecord {
     readonly at: string | null;
     /** Only if the record has the header `run-at`: that time, in ISO 8601. */
     readonly runAt?: string;
+    /** Only if the record has the header `run-first`. */
+    readonly isUrgent?: true;
     /** The record waits in the topic's backlog, and no node has read it yet. */
     readonly isUnread: boolean;
     /** The task that sent it as a follow-up. */

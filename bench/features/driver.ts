@@ -12,6 +12,8 @@ export interface NewTask {
   readonly payload: Payload;
   readonly key?: string;
   readonly runAt?: number;
+  /** Only Vouch's driver takes it. */
+  readonly urgent?: boolean;
 }
 
 export type Action = "rerun" | "replay" | "close";

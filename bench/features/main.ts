@@ -134,7 +134,7 @@ async function measureRow(contestant: Contestant, row: Row, trial: Trial): Promi
     const seconds = numberText((now() - beganAt) / 1_000, 0);
     say(`${seconds} s: ${row.name}, ${contestant.name}: ${figuresText(figures.slice(-1))}${counts}`);
   }
-  await trial.assertNoOtherRuns();
+  if (row.leavesBacklog !== true) await trial.assertNoOtherRuns();
   return figures;
 }
 

@@ -20,6 +20,8 @@ export interface Row {
     /** Keeps its workers apart from those of rows without this name. */
     readonly apart?: string;
   };
+  /** Tasks still run when it is over, so their runs cannot be counted. */
+  readonly leavesBacklog?: boolean;
   /** Measures one round. */
   readonly measure: (trial: Trial) => Promise<Figure>;
 }

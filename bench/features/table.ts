@@ -7,8 +7,9 @@ import { IDLE_REQUESTS, OPERATOR_ROWS } from "./operator-rows.ts";
 import type { Row } from "./row.ts";
 import { TASK_ROWS } from "./task-rows.ts";
 import type { Figure } from "./trial.ts";
+import { URGENT_ROWS } from "./urgent-rows.ts";
 
-const USUAL_ROWS = [...CALL_ROWS, ...TASK_ROWS, ...OPERATOR_ROWS];
+const USUAL_ROWS = [...CALL_ROWS, ...TASK_ROWS, ...URGENT_ROWS, ...OPERATOR_ROWS];
 
 export const ROWS: readonly Row[] = [
   ...USUAL_ROWS,

@@ -2,7 +2,17 @@
 import { Pool } from "pg";
 import { batched, defineTasks, FailedForGood, httpTasks, NothingHappened } from "vouch";
 import { outboxRelay, postgresTasks } from "vouch/postgres";
-import { BATCH, CONCURRENCY_LIMIT, ownWork, type Payload, PER_SECOND, POOL_SIZE, RETRY_MS, topicOf } from "./work.ts";
+import {
+  BATCH,
+  CONCURRENCY_LIMIT,
+  ownWork,
+  type Payload,
+  PER_SECOND,
+  POOL_SIZE,
+  QUOTA,
+  RETRY_MS,
+  topicOf,
+} from "./work.ts";
 
 const { job, record, handle } = ownWork();
 const pool = new Pool({ connectionString: job.postgresUrl, max: POOL_SIZE, connectionTimeoutMillis: 5_000 });
@@ -34,6 +44,10 @@ function definitionOf(feature: string): unknown {
       return { ...plain, limits: { concurrency: CONCURRENCY_LIMIT } };
     case "rate":
       return { ...plain, limits: { perSecond: PER_SECOND } };
+    case "quota":
+      return { ...plain, limits: { perSecond: QUOTA } };
+    case "key-quota":
+      return { ...plain, limits: { perKey: { perSecond: QUOTA } } };
     case "coalesce":
       return { ...plain, coalesce: true };
     case "batch":

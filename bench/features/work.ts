@@ -12,6 +12,8 @@ export type Feature =
   | "per-key"
   | "concurrency"
   | "rate"
+  | "quota"
+  | "key-quota"
   | "batch"
   | "coalesce"
   | "http"
@@ -21,6 +23,8 @@ export type Feature =
 export const RETRY_MS = 100;
 export const CONCURRENCY_LIMIT = 10;
 export const PER_SECOND = 1_000;
+/** The starts a second in the topic "quota", and of each key in "key-quota". */
+export const QUOTA = 50;
 export const BATCH = { size: 100, ms: 5 };
 export const POOL_SIZE = 10;
 

@@ -70,6 +70,8 @@ export class Context {
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
   /** The `aloneGraceMs` that nodes have promised in their member records. It is needed after a record has gone. */
   readonly aloneGraces = new RecentMap<Incarnation, number>(ALONE_GRACES_MAX);
+  /** The leader is known to run this release, so it can read the newest additions to messages. */
+  hasCurrentLeader = false;
   effects: CoreEffect[] = [];
   /** The time of the current event, in milliseconds of the monotonic clock. */
   now: number;
@@ -94,6 +96,10 @@ export class Context {
 
   countersOf(partitionId: PartitionId): TopicCounters {
     return this.topicCounters[topicIndexOf(partitionId)]!;
+  }
+
+  setHasCurrentLeader(hasCurrentLeader: boolean): void {
+    this.hasCurrentLeader = hasCurrentLeader;
   }
 
   updateTopics(topics: ReadonlyMap<number, TopicSettings>): void {

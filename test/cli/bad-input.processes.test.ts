@@ -168,7 +168,7 @@ test("produce stops at a malformed line, names it and says how many tasks were w
   const misspelt = await vouch(["produce", "t", path, "--data-dir", folder]);
   expect(misspelt.code).toBe(2);
   expect(misspelt.err).toStartWith(
-    `${path}, line 1: unknown key "task"; expected only value, text, base64, id, key, runAt, headers, partition (0 task(s) were written`,
+    `${path}, line 1: unknown key "task"; expected only value, text, base64, id, key, runAt, urgent, headers, partition (0 task(s) were written`,
   );
   const elsewhere = await produce('{"value":1,"partition":99}\n');
   expect(elsewhere.code).toBe(2);

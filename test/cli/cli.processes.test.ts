@@ -100,6 +100,14 @@ describe("produce", () => {
     expect((await offsets("t")).reduce((sum, end) => sum + end, 0)).toBe(2);
   });
 
+  test("with --urgent, each record has the header run-first", async () => {
+    await cli("produce", "first", "--count", "2", "--urgent", "--data-dir", folder);
+    const log = openEmbeddedTaskLog({ directory: folder });
+    const records = await readTopicOf(log, "first");
+    await log.close();
+    expect(records.map(({ headers }) => headers["run-first"])).toEqual(["true", "true"]);
+  });
+
   test("with --at, each record says when it may run", async () => {
     const before = Date.now();
     await cli("produce", "later", "--count", "2", "--at", "15m", "--data-dir", folder);

@@ -64,6 +64,8 @@ export interface SentRecord {
   readonly at: string | null;
   /** Only if the record has the header `run-at`: that time, in ISO 8601. */
   readonly runAt?: string;
+  /** Only if the record has the header `run-first`. */
+  readonly isUrgent?: true;
   /** The record waits in the topic's backlog, and no node has read it yet. */
   readonly isUnread: boolean;
   /** The task that sent it as a follow-up. */

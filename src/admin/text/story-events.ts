@@ -23,9 +23,10 @@ const MOVE_DUE_TIME = /(?<=^later[^"]*, to wait until it is due) at [\d :.-]+ UT
 export function buildStoryEvents({ timeline, records, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
   // A replay always begins with its check, so that shows no doubt.
   const isReplay = records.some(({ end }) => end?.replay !== undefined);
-  const sends = sent.map(({ at, topic, place }, index) => {
+  const sends = sent.map(({ at, topic, place, isUrgent }, index) => {
     const isFirst = sent.findIndex((each) => each.topic === topic) === index;
-    return { at, topic, kind: "skipped", text: `${isFirst ? "sent" : "sent again"}: ${place}` } as const;
+    const how = `${isFirst ? "sent" : "sent again"}${isUrgent ? " as urgent" : ""}`;
+    return { at, topic, kind: "skipped", text: `${how}: ${place}` } as const;
   });
   // The timeline already has the run that succeeded.
   const calls = runs

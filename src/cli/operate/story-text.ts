@@ -48,10 +48,10 @@ function activityLines(activity: TaskActivity): string[] {
   ].map(escapeText);
 }
 
-function recordLines({ topic, at, record }: SentRecord): string[] {
+function recordLines({ topic, at, isUrgent, record }: SentRecord): string[] {
   const { key = null, value = null } = record ?? {};
   const facts = [
-    `sent to ${topic}${at === null ? "" : ` at ${timeText(at)}`}`,
+    `sent${isUrgent ? " as urgent" : ""} to ${topic}${at === null ? "" : ` at ${timeText(at)}`}`,
     ...(key === null ? [] : [`key ${idText(previewText(key))}`]),
     ...(value === null
       ? []

@@ -19,6 +19,7 @@ import {
   type TaskLog,
 } from "../../backends/task-log/task-log.ts";
 import { RUN_AT } from "../../tasks/records/headers.ts";
+import { withUrgency } from "../../tasks/sending/task-fields.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/lifecycle/backends.ts";
@@ -93,6 +94,7 @@ const options = {
     group: GROUP,
     description: "when the tasks may run; for example 15m (from now) or 2026-12-24T06:00 (UTC)",
   }),
+  urgent: { ...offByDefault(GROUP, "the tasks start before those that wait"), flagOnly: true },
   partitions: option({
     type: integer(1, 10_000),
     default: DEFAULT_PARTITIONS,
@@ -109,7 +111,7 @@ export const produceCommand: Command = {
   name: "produce",
   summary: "writes tasks to a topic",
   details:
-    'It reads JSON objects, one after the other or in an array: {"value" (JSON), "text" or "base64", "id"?, "key"?, "runAt"?, "headers"?, "partition"?}. With --id, it reads CSV or any objects.',
+    'It reads JSON objects, one after the other or in an array: {"value" (JSON), "text" or "base64", "id"?, "key"?, "runAt"?, "urgent"?, "headers"?, "partition"?}. With --id, it reads CSV or any objects.',
   positionals: ["<topic>", "[file, or - for standard input]"],
   options,
   mainOptions: ["id", "key", "numbers", "at", "count", "partitions", "kafkaBrokers", "dataDir", "json"],
@@ -169,7 +171,8 @@ async function produce(context: CliContext): Promise<ExitCode> {
         check,
         warn,
       });
-  const tasks = runAt === "" ? source : withRunAt(source, runAt);
+  const timed = runAt === "" ? source : withRunAt(source, runAt);
+  const tasks = values.urgent ? asUrgent(timed) : timed;
   const produced = await send(log, tasks, { topic, where, batch: values.batch, warn });
   const seconds = Number(((performance.now() - startedAt) / 1_000).toFixed(3));
   warn(`${produced} task(s) written to ${topic} in ${seconds} s (${where})${runAt === "" ? "" : `, due at ${runAt}`}`);
@@ -200,6 +203,10 @@ async function ensureTopic(log: TaskLog, topic: string, wanted: number): Promise
 
 async function* withRunAt(source: AsyncIterable<OutgoingRecord>, runAt: string): AsyncIterable<OutgoingRecord> {
   for await (const task of source) yield { ...task, headers: [...toHeaderList(task.headers), [RUN_AT, runAt]] };
+}
+
+async function* asUrgent(source: AsyncIterable<OutgoingRecord>): AsyncIterable<OutgoingRecord> {
+  for await (const task of source) yield { ...task, headers: withUrgency(toHeaderList(task.headers), true) };
 }
 
 function hasRunAt({ headers }: OutgoingRecord): boolean {

@@ -6,6 +6,7 @@
  * `holdsNothing` means that it has no grant left, and that the whole in-sync set knows that.
  */
 import type { Incarnation } from "../protocol/identity.ts";
+import { Demand } from "./grants/holders.ts";
 import type { LeaderState } from "./leader-state.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
 import { SELF, type Peer } from "./replication/peer.ts";
@@ -31,7 +32,7 @@ function revokeHeldTasks(leader: LeaderState, peer: Peer): boolean {
       if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) !== peer.incarnation)
         continue;
       // `true` makes the question a revoke.
-      leader.holders.ask(partitionId, offset, true);
+      leader.holders.ask(partitionId, offset, Demand.revoke);
       asked++;
     }
   }

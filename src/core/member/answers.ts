@@ -80,7 +80,7 @@ function attestFetchedTask(state: MemberState, partition: PartitionState, item: 
   if (status !== null) return status;
   // The node has the task's grant, and has not started the task.
   const holdsUnusedGrant = current === LocalTaskState.granted || current === LocalTaskState.adopted;
-  if (!item.revoke && holdsUnusedGrant && giveWay(state, partition, offset)) return refuse(state, item);
+  if (!item.revoke && holdsUnusedGrant && giveWay(state, partition, item)) return refuse(state, item);
   // The table can still give the task to this node although the node has no grant: the grant became void (R10), or a
   // refusal was lost with its connection. If the node will not claim the task again soon, it refuses now.
   // `gaveWay` and `givenBack` both mean that the task has given a grant back before.
@@ -100,8 +100,9 @@ function attestFetchedTask(state: MemberState, partition: PartitionState, item: 
  * Another record with this task id waits for this task, which has an unused grant. If this task must wait long itself,
  * it becomes a doubt, and asks again only when the other record has had time to take the grant. Returns whether it did.
  */
-function giveWay(state: MemberState, partition: PartitionState, offset: number): boolean {
-  const reason = whyGivesWay(state, partition, offset);
+function giveWay(state: MemberState, partition: PartitionState, item: QuestionItem): boolean {
+  const { offset } = item;
+  const reason = whyGivesWay(state, partition, item);
   if (reason === null) return false;
   const { now, settings } = state.ctx;
   if (partition.stateOf(offset) === LocalTaskState.granted) partition.hold(offset);
@@ -116,9 +117,9 @@ function giveWay(state: MemberState, partition: PartitionState, offset: number):
 function whyGivesWay(
   state: MemberState,
   partition: PartitionState,
-  offset: number,
-): "order" | "breaker" | "backlog" | null {
-  const { keys, partitionId, reservedOffsets } = partition;
+  { offset, isForUrgent }: QuestionItem,
+): "order" | "breaker" | "backlog" | "promotion" | null {
+  const { keys, partitionId, reservedOffsets, waits } = partition;
   // With `order: "key"`, this task may in turn be queued behind the other record, which would be a deadlock (R26).
   if (keys?.isBehind(offset) === true) return "order";
   // A task that has passed its check would be in doubt again without its grant.
@@ -131,9 +132,24 @@ function whyGivesWay(
   const isBehindBreaker =
     gate?.isHeldBack === true || (keys?.isLimited === true && state.slots.of(partitionId).health.breaker.isOpen);
   if (isBehindBreaker && isGranted && !reservedOffsets.mayStart(offset)) return "breaker";
+  // An urgent task gives way neither to another one nor for a backlog, which it passes (R32).
+  if (waits.isUrgent(offset) && !partition.lanes.timed.has(offset)) return null;
+  if (isForUrgent === true && isGranted && !waits.wasTried(offset) && mayGiveBack(partition, offset))
+    return "promotion";
   // A backlog can last for hours (R28). The other record may have come back from it, and then holds up the next pull.
   // Or it has another key, and holds up the commit of its partition, whose read-ahead fills.
   return gate?.isBehindBacklog(partition, state.ctx.now) === true ? "backlog" : null;
+}
+
+/**
+ * The grant table does not know that a check (`Flag.checked`) or an operator's decision has cleared a doubt. Such a
+ * task would be in doubt again. A task with a cancel marker needs its grant to be cancelled.
+ */
+export function mayGiveBack(partition: PartitionState, offset: number): boolean {
+  const state = partition.stateOf(offset);
+  if (partition.requeued.decisionAt(offset) !== undefined || partition.waits.cancelMarkers.has(offset)) return false;
+  if (state === LocalTaskState.adopted) return !partition.doubts.get(offset)!.checking;
+  return state === LocalTaskState.granted && !partition.has(offset, Flag.checked);
 }
 
 /** Kafka can lose the end of a partition. Then another record can have the offset that the leader asks about. */

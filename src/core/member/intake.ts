@@ -233,6 +233,11 @@ function takeRecords(state: MemberState, partition: PartitionState, batch: Deliv
     if (id !== null && partition.requeued.parseOriginalPosition(id) !== null) offsetsToDoubt.push(offset);
   }
   partition.requeued.take(batch, offsetsToDoubt);
+  for (const offset of batch.urgent ?? []) {
+    if (offset >= batch.nextPosition) break;
+    partition.setFlags(offset, Flag.urgent);
+    partition.waits.lineUp(offset);
+  }
   for (const [offset, wait] of batch.waits ?? [])
     if (offset < batch.nextPosition) partition.waits.takeWait(offset, wait, state.ctx.now);
   if ((batch.waits?.size ?? 0) > 0) partition.preReservation.noteDelayed();

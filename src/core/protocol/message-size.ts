@@ -6,7 +6,7 @@ import type { PeerMessage } from "./messages.ts";
 
 const HEAD_BYTES = 256;
 /** A verdict never takes more bytes than its part of the question, so every answer fits into a frame. */
-export const QUESTION_BYTES = { head: 128, claim: 13, doubt: 81, requeued: 33 } as const;
+export const QUESTION_BYTES = { head: 128, claim: 13, doubt: 82, requeued: 33 } as const;
 
 export function estimateBytesMax(value: unknown): number {
   if (typeof value === "number") return 9;

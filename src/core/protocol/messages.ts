@@ -145,6 +145,8 @@ export interface DoubtPage extends ClaimBatch {
   /** Per task, the runs with an unknown outcome that commits have counted (R23g); missing if all are 0. */
   readonly unknownRuns?: Uint8Array | undefined;
   readonly firstRecords?: Uint8Array | undefined; // an `OriginalRecordMatch` per task; missing if all are unproven
+  /** 1 for each task that is urgent and due (R32); missing if none is. */
+  readonly urgent?: Uint8Array | undefined;
 }
 
 /**
@@ -346,6 +348,8 @@ export interface QuestionItem extends RecordPosition {
   readonly grantNumber: number;
   /** True: the holder gives the task back, unless the task runs. False: the holder only reports the status. */
   readonly revoke: boolean;
+  /** An urgent record with the same task id waits for this one (R32). */
+  readonly isForUrgent?: boolean | undefined;
 }
 
 /** The leader asks a node what has become of tasks that it holds. The node replies with an `AnswerMessage` (R11). */

@@ -7,6 +7,7 @@ import {
   PARENT_HEADER,
   peekHeaderText,
   RUN_AT,
+  RUN_FIRST,
 } from "../../tasks/records/headers.ts";
 import { DueRecord } from "../../tasks/records/later.ts";
 import { parseRedriveHeaders } from "../../tasks/records/redrive.ts";
@@ -18,12 +19,13 @@ import { isTracerHeader } from "./tracer-headers.ts";
 /** Only a "coalescible" task can be covered, or cover others. "exempt": an operator or a schedule wants it to run. */
 export type TaskKind = "coalescible" | "chosen-id" | "no-key" | "exempt";
 
-/** These differ between two sends of the same job: ids, and the time, which is compared by itself. */
+/** These differ between two sends of the same job: ids, the priority, and the time, which is compared by itself. */
 const UNCOMPARED_HEADERS: ReadonlySet<string> = new Set([
   DEFAULT_HEADER,
   GENERATED_ID_HEADER,
   PARENT_HEADER,
   RUN_AT,
+  RUN_FIRST,
   CANCELLABLE_HEADER,
 ]);
 

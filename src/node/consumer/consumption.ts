@@ -51,7 +51,10 @@ export interface ConsumptionOptions {
   readonly consumer: (topics: readonly string[]) => TaskConsumer;
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
-  readonly later: Pick<LaterTopics, "own" | "pause" | "restoreRecords" | "computeWaits" | "deleteFinished">;
+  readonly later: Pick<
+    LaterTopics,
+    "own" | "pause" | "restoreRecords" | "computeWaits" | "findUrgent" | "deleteFinished"
+  >;
   /** The dead-letter topics whose records are calls of `onFailed`. */
   readonly failureTopics?: ReadonlySet<string>;
   readonly coalescing?: Pick<Coalescing, "appliesTo" | "findCover" | "repeatsLastRun" | "gatheringIn">;
@@ -438,6 +441,7 @@ export class Consumption {
           logEpoch,
           logEnd,
           mayFollowElection,
+          urgent: later.findUrgent(part, this.#options.names.topicOf(partitionId)),
           ...(waits === undefined ? {} : { waits }),
         },
       });

@@ -12,8 +12,8 @@ import type { EffectOf } from "../../core/protocol/effects.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
 import { describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { CANCELLABLE_HEADER, isPlainRecord, readHeaderText } from "../../tasks/records/headers.ts";
-import { buildTombstone, DueRecord, isInBacklog, parseRunAt } from "../../tasks/records/later.ts";
+import { CANCELLABLE_HEADER, isPlainRecord, isSentAsUrgent, readHeaderText } from "../../tasks/records/headers.ts";
+import { buildTombstone, DueRecord, isInBacklog, isUrgent, parseRunAt } from "../../tasks/records/later.ts";
 import type {
   AssignedPartition,
   CommitOutcome,
@@ -62,6 +62,8 @@ export class LaterTopics {
   readonly #errorLog: MoveErrorLog;
   /** The topics whose tasks run in order per key (`order: "key"`). */
   readonly #ordered: ReadonlySet<string>;
+  /** Those of them about whose urgent tasks the node has warned. */
+  readonly #warned = new Set<string>();
   readonly #open = new Map<string, LaterTopic>();
   /** The pulls that are not written yet, by topic and key. A topic is here while its pulls are being written. */
   readonly #pulls = new Map<string, Map<number, number>>();
@@ -207,7 +209,8 @@ export class LaterTopics {
         continue;
       }
       const runAt = parseRunAt(record);
-      const gatherMs = runAt === 0 && gatherUntil !== undefined ? gatherUntil(record) - nowMs : 0;
+      const gatherMs =
+        runAt === 0 && gatherUntil !== undefined && !isSentAsUrgent(record) ? gatherUntil(record) - nowMs : 0;
       if (gatherMs > 0)
         (waits ??= new Map()).set(record.offset, { attempts: 0, ms: gatherMs, isCancellable: true, isGathering: true });
       // In a topic with an order (`order: "key"`), a record with a key and `run-at` is refused when its key's turn
@@ -224,6 +227,19 @@ export class LaterTopics {
       });
     }
     return waits;
+  }
+
+  /** Returns the offsets of the urgent tasks (R32), or undefined if no record asks for that. */
+  findUrgent(records: readonly TaskRecord[], topic: string): number[] | undefined {
+    if (!records.some(isSentAsUrgent)) return undefined;
+    const isOrdered = this.#ordered.has(topic);
+    if (isOrdered && !this.#warned.has(topic) && records.some((each) => each.key !== null && isSentAsUrgent(each))) {
+      this.#warned.add(topic);
+      this.#options.log("warn", `${topic} has order: "key", so its urgent tasks with a key keep their places`, {
+        topic,
+      });
+    }
+    return records.filter((record) => isUrgent(record, isOrdered)).map(({ offset }) => offset);
   }
 
   /** Writes tombstones for finished records of a due partition, so that compaction removes them. */

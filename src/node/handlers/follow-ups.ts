@@ -38,7 +38,7 @@ import { describeError } from "../../util/errors.ts";
 import { isJsonObject, shown } from "../../util/values.ts";
 import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { findFollowUpSource, callHeaderName } from "../../tasks/records/failure-call.ts";
-import { findHeader, PARENT_HEADER } from "../../tasks/records/headers.ts";
+import { findHeader, isSameName, PARENT_HEADER, RUN_FIRST } from "../../tasks/records/headers.ts";
 import { followUpId, isParentImpliedById } from "../../tasks/records/follow-up.ts";
 import { GENERATED_ID_HEADER } from "../../tasks/records/generated-id.ts";
 import { type EarlierFollowUps, readReplay } from "../../tasks/records/replay.ts";
@@ -321,7 +321,7 @@ export class FollowUps {
 /**
  * Builds the task to send. User code often passes on all headers of the parent, so Vouch's reserved headers are left
  * out if they have the parent's value. With another value they are refused, because ignoring a new `run-at` would run
- * the follow-up too early.
+ * the follow-up too early. Nor does a follow-up inherit `run-first`.
  * @throws SendError
  */
 export function buildFollowUp(
@@ -332,7 +332,7 @@ export function buildFollowUp(
   const { headers } = options;
   if (!isJsonObject(headers)) return outgoingTask(payload, options);
   const kept = Object.entries(headers).filter(([name, value]) => {
-    if (name !== "" && !RESERVED_HEADER.test(name)) return true;
+    if (name !== "" && !RESERVED_HEADER.test(name) && !isSameName(name, RUN_FIRST)) return true;
     // `onFailed` passes on the headers of the failed task, which its call has under other names.
     const inherited = [name, callHeaderName(name)].flatMap((each) => findHeader(parent.headers, each) ?? []);
     const isBytes = typeof value === "string" || isUint8Array(value);

@@ -11,6 +11,7 @@ export interface FollowUp {
   readonly payload: unknown;
   /** The option of that name, as a time in ISO 8601. */
   readonly runAt?: string;
+  readonly urgent?: true;
 }
 
 /** What became of one task. */

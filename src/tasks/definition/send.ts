@@ -13,6 +13,8 @@ export interface SendOptions {
   readonly key?: TextOrInteger | Uint8Array | null | undefined;
   /** When the task may run: a date, milliseconds since 1970, or a time in ISO 8601 with a zone. */
   readonly runAt?: Date | number | string | null | undefined;
+  /** The task starts before the waiting tasks of its topic and key, within the same limits. */
+  readonly urgent?: boolean | null | undefined;
   /** A header whose value is null or undefined is left out. */
   readonly headers?: Readonly<Record<string, TextOrInteger | Uint8Array | null | undefined>> | undefined;
 }

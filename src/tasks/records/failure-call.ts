@@ -17,7 +17,15 @@ import {
   listHeaders,
   STACK_HEADER,
 } from "./dead-letter.ts";
-import { hasVouchPrefix, isSameName, PARENT_HEADER, readHeaderText, REPLAY_HEADER, RUN_AT } from "./headers.ts";
+import {
+  hasVouchPrefix,
+  isSameName,
+  PARENT_HEADER,
+  readHeaderText,
+  REPLAY_HEADER,
+  RUN_AT,
+  RUN_FIRST,
+} from "./headers.ts";
 import { isReplayId } from "./replay-id.ts";
 import { DEFAULT_HEADER, type TaskName } from "./task-id.ts";
 
@@ -52,7 +60,9 @@ export function readFailedAtMs(letter: TaskRecord): number {
 
 export function callHeaderName(name: string): string {
   const isActedOn =
-    hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
+    hasVouchPrefix(name) ||
+    isBookkeepingHeader(name) ||
+    [RUN_AT, RUN_FIRST, DEFAULT_HEADER].some((each) => isSameName(name, each));
   return isActedOn ? PREFIX + name : name;
 }
 

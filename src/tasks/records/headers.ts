@@ -5,6 +5,8 @@ import { NO_HEADERS, type TaskRecord } from "../../backends/task-log/task-log.ts
 export const VOUCH_PREFIX = "vouch-";
 /** Producers set this header to run a task later. */
 export const RUN_AT = "run-at";
+/** With the value "true", the task is urgent (R32). It lacks the prefix `vouch-`, so that any release passes it on. */
+export const RUN_FIRST = "run-first";
 /** With this header, a delayed task waits in `<topic>.later` even if it is due soon, so that it can be cancelled. */
 export const CANCELLABLE_HEADER = "vouch-cancellable";
 /** The task that sent this follow-up, as `topic:id`. */
@@ -46,6 +48,13 @@ const hasSpecialHeader = memoizeByHeaderNames((names) =>
  */
 export function isPlainRecord(record: TaskRecord): boolean {
   return record.laterHeaders === undefined && !hasSpecialHeader(record);
+}
+
+const hasRunFirst = memoizeByHeaderNames((names) => names.some((name) => isSameName(name, RUN_FIRST)));
+
+/** Whether the record's sender has asked that it be urgent. It is cheap enough for every record. */
+export function isSentAsUrgent(record: TaskRecord): boolean {
+  return hasRunFirst(record) && readHeaderText(record.headers, RUN_FIRST).toLowerCase() === "true";
 }
 
 /** Returns the header with exactly this name, or else the last one whose name differs only in case. */

@@ -35,7 +35,15 @@ import {
   type TaskRecord,
 } from "../../backends/task-log/task-log.ts";
 import { parseDecisionKey } from "./decision-key.ts";
-import { RUN_AT, findHeader, isPlainRecord, memoizeByHeaderNames, peekHeaderText, readHeaderText } from "./headers.ts";
+import {
+  RUN_AT,
+  findHeader,
+  isPlainRecord,
+  isSentAsUrgent,
+  memoizeByHeaderNames,
+  peekHeaderText,
+  readHeaderText,
+} from "./headers.ts";
 import {
   listHeaders,
   isBookkeepingHeader,
@@ -262,6 +270,15 @@ export function parseDueTime(record: TaskRecord, group: string): number | null {
 export function isInBacklog(headers: TaskRecord["headers"]): boolean {
   const text = readHeaderText(headers, DeadLetterHeader.backlog);
   return text !== "" && text === readHeaderText(headers, DeadLetterHeader.due);
+}
+
+/**
+ * Whether the task goes before the other waiting ones (R32). In a topic with `order: "key"`, a task with a key keeps its
+ * place. So does one that has waited in the backlog of its key.
+ */
+export function isUrgent(record: TaskRecord, isOrdered: boolean): boolean {
+  if (!isSentAsUrgent(record) || (isOrdered && record.key !== null)) return false;
+  return record.laterHeaders === undefined || !isInBacklog(record.laterHeaders);
 }
 
 /** Returns null if the header is missing, or is not a whole number. */

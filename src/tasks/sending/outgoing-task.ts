@@ -27,7 +27,7 @@ export interface OutgoingTask extends OutgoingRecord {
 }
 
 export const ID_HEADER = "task-id";
-export const SEND_OPTIONS: readonly string[] = ["id", "key", "runAt", "headers"];
+export const SEND_OPTIONS: readonly string[] = ["id", "key", "runAt", "urgent", "headers"];
 
 export const RESERVED_HEADER = /^(task-id$|run-at$|vouch-|__connect\.errors\.)/i;
 const INSTEAD: ReadonlyMap<string, string> = new Map([

@@ -3,6 +3,7 @@ import { isUint8Array } from "node:util/types";
 import { isRawNumber } from "../../util/exact-numbers.ts";
 import { parseZonedTime } from "../../util/iso-time.ts";
 import { isJsonObject, kindOf, shown } from "../../util/values.ts";
+import { isSameName, RUN_FIRST } from "../records/headers.ts";
 import { badInput, knownFields } from "./send-error.ts";
 
 export type Bytes = string | Uint8Array;
@@ -33,13 +34,24 @@ const TIME_MAX_MS = Date.UTC(10_000, 0);
  * random id, and each repeated send would be a new task.
  */
 export function taskFields(fields: Fields, label: FieldLabel): TaskFields {
-  const { key = null, runAt = null, headers = null } = fields;
+  const { key = null, runAt = null, urgent = null, headers = null } = fields;
+  if (urgent !== null && typeof urgent !== "boolean") throw badInput(label("urgent"), "true or false", shown(urgent));
   return {
     id: "id" in fields ? parseIdentifier(fields["id"], label("id")) : null,
     key: key === null ? null : parseBytes(key, label("key")),
     runAt: runAt === null ? null : parseRunAtOption(runAt, label("runAt")),
-    headers: headers === null ? [] : parseHeaders(headers, label("headers")),
+    headers: withUrgency(headers === null ? [] : parseHeaders(headers, label("headers")), urgent),
   };
+}
+
+/** `urgent` becomes an ordinary header, so the outbox and `POST /tasks` carry it like any other. It replaces a given one. */
+export function withUrgency<Given extends readonly [name: string, value: unknown]>(
+  headers: readonly Given[],
+  urgent: boolean | null,
+): readonly (Given | Header)[] {
+  if (urgent === null) return headers;
+  const others = headers.filter(([name]) => !isSameName(name, RUN_FIRST));
+  return urgent ? [...others, [RUN_FIRST, "true"]] : others;
 }
 
 /**

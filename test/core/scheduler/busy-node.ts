@@ -50,6 +50,7 @@ export interface Task {
   isRunning: boolean;
   /** The leader answers the claim with "doubtful", and the question with "adopted". */
   isSuspect: boolean;
+  readonly isUrgent: boolean;
   end: string; // "executed", or the reason of its letter
   endedAt: number;
 }
@@ -121,6 +122,7 @@ export class BusyNode {
       isSuspect = false,
       isDue = false,
       isTick = false,
+      isUrgent = false,
       isRescheduled = false,
       stored = undefined as Partial<StartConditions> | undefined,
       keyOf = (_index: number): number => 0,
@@ -133,6 +135,7 @@ export class BusyNode {
       key: keyOf(i),
       handler,
       isSuspect,
+      isUrgent,
       starts: [],
     }));
     this.#deliver(
@@ -232,6 +235,7 @@ export class BusyNode {
         keys: Uint32Array.from(tasks, ({ key }) => key),
         keyAt: (_, offset) => log[offset]!.key,
         waits,
+        urgent: wait?.isBacklog === true ? [] : offsets.filter((offset) => log[offset]!.isUrgent),
       },
     });
   }

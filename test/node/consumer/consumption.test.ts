@@ -80,6 +80,7 @@ function make(identity?: TopicIdentity) {
       pause: () => undefined,
       restoreRecords: (_, records) => records,
       computeWaits: () => undefined,
+      findUrgent: () => undefined,
       deleteFinished: () => undefined,
     },
     post: (event) => events.push(event),

@@ -31,7 +31,7 @@ test.each<[string, unknown]>([
 });
 
 test.each<[string, unknown]>([
-  ['options: expected only id, key, runAt, headers, got "delay"', { delay: 5 }],
+  ['options: expected only id, key, runAt, urgent, headers, got "delay"', { delay: 5 }],
   ['options: expected an object, got "order-1"', "order-1"],
   ["id: expected a text that is not empty, or a whole number, got undefined", { id: undefined }],
   ["or a whole number, got null", { id: null }],
@@ -42,6 +42,7 @@ test.each<[string, unknown]>([
   ["half of a surrogate pair", { id: "a\ud800" }],
   ["key: expected a text, a whole number or bytes, got NaN", { key: Number.NaN }],
   ["got an invalid Date", { runAt: new Date("soon") }],
+  ['urgent: expected true or false, got "yes"', { urgent: "yes" }],
   ["got 60000", { runAt: 60_000 }],
   ["got 1800000000", { runAt: 1_800_000_000 }],
   ['got "2027-01-31T08:00:00"', { runAt: "2027-01-31T08:00:00" }],
@@ -61,6 +62,8 @@ test.each<[string, object]>([
     { key: "9007199254740995", headers: { "task-id": "9007199254740993", n: "9007199254740997" } },
   ],
   ['"id":0,"key":{"base64":"AP8"}', { key: Buffer.from([0, 255]), headers: { "task-id": "0" } }],
+  ['"id":"a","urgent":true', { key: null, headers: { "task-id": "a", "run-first": "true" } }],
+  ['"id":"a","urgent":false,"headers":{"Run-First":"true"}', { key: null, headers: { "task-id": "a" } }],
   ...['"2027-01-15 09:00:00+01"', "1800000000000", "1800000000000.0"].map((time): [string, object] => [
     `"id":"a","runAt":${time}`,
     { key: null, headers: { "task-id": "a", "run-at": "2027-01-15T08:00:00.000Z", "vouch-cancellable": "true" } },

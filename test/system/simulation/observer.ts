@@ -172,6 +172,7 @@ export interface SimulationSettings {
   readonly checkIsTruthful: boolean;
   readonly onUnknown: "execute" | "drop" | "park";
   readonly onError?: "retry" | "unknown";
+  readonly urgent?: number; // share of the records that are urgent, and of the task ids that are promoted
   readonly snoozes?: number; // share of the runs that throw `Snooze` while faults come
   readonly throwsAfterEffect?: boolean; // a handler that throws an ordinary error has had its effect
   readonly headerIds: number; // share of records with a task id in the header, 0..1

@@ -9,7 +9,7 @@ import { decodeInSync, decodePauses, decodeTopic, INITIAL_PAUSES } from "../../.
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { toIncarnation, LATER_FROM, type PartitionId } from "../../../src/core/protocol/identity.ts";
-import { CANCELLABLE_HEADER, RUN_AT, readHeaderText } from "../../../src/tasks/records/headers.ts";
+import { CANCELLABLE_HEADER, RUN_AT, RUN_FIRST, readHeaderText } from "../../../src/tasks/records/headers.ts";
 import { DeadLetterHeader } from "../../../src/tasks/records/dead-letter.ts";
 import {
   LATER_BEFORE_NEW,
@@ -78,12 +78,15 @@ export interface RecordExtras {
   readonly key?: string;
   readonly delayMs?: number;
   readonly isCancellable?: boolean;
+  /** Default: drawn by the world's share of urgent records. */
+  readonly isUrgent?: boolean;
 }
 
 export class Simulation implements World {
   readonly settings: SimulationSettings;
   readonly random: Random;
   #keys: Random | undefined;
+  #urgency: Random | undefined;
   readonly time: VirtualTime;
   readonly history = new History();
   readonly network: SimulatedNetwork;
@@ -518,11 +521,16 @@ export class Simulation implements World {
   }
 
   produce(partition: number, taskId: string | null, payload: number, extras: RecordExtras = {}): number {
-    const { key, delayMs, isCancellable } = extras;
+    const { key, delayMs, isCancellable, isUrgent = this.#drawUrgency() } = extras;
     const headers: Record<string, string> = taskId === null ? {} : { "task-id": taskId };
     if (delayMs !== undefined) headers[RUN_AT] = String(Math.ceil(this.kafka.settings.wallMs(this.now + delayMs)));
     if (isCancellable === true) headers[CANCELLABLE_HEADER] = "true";
+    if (isUrgent) headers[RUN_FIRST] = "true";
     return this.append(partition, { key: key ?? this.#keyIn(partition, extras), value: String(payload), headers });
+  }
+
+  #drawUrgency(): boolean {
+    return (this.#urgency ??= this.random.split("urgent records")).chance(this.settings.urgent ?? 0);
   }
 
   /** Most records have a key, if the world has keys. With an order, a record with a key may have no `run-at`. */

@@ -199,6 +199,7 @@ const PER_KEY_SHARE = 0.2;
 /** Without an order or limits, keys matter only when their tasks fail. */
 const PLAIN_KEYS_SHARE = 0.15;
 const SNOOZES_SHARE = 0.2;
+const URGENT_SHARE = 0.35;
 
 const BATCHES_SHARE = 0.15;
 
@@ -274,7 +275,9 @@ export function swarmSettings(random: Random): SimulationSettings {
   const plain = random.split("plain keys");
   const keys = settings.keys || (plain.chance(PLAIN_KEYS_SHARE) ? plain.pick([1, 3]) : 0);
   const snoozes = random.split("snoozes").chance(SNOOZES_SHARE) ? 0.15 : 0;
-  return { ...settings, keys, snoozes, cellLimits: drawCellLimits(random.split("cell limits"), settings) };
+  const urgency = random.split("urgent");
+  const urgent = urgency.chance(URGENT_SHARE) ? urgency.pick([0.05, 0.3, 0.8]) : 0;
+  return { ...settings, keys, snoozes, urgent, cellLimits: drawCellLimits(random.split("cell limits"), settings) };
 }
 
 /**

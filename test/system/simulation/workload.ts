@@ -45,6 +45,7 @@ export class Workload implements Behaviour {
   readonly #snoozes: Random;
   readonly #calls: Random;
   readonly #lateEffects: Random;
+  readonly #promotions: Random;
   readonly #equalTasks: EqualTasks;
   readonly #badCallRate: number;
   /** How attempts fail while the provider is down. */
@@ -77,6 +78,7 @@ export class Workload implements Behaviour {
     this.#snoozes = random.split("snoozes");
     this.#calls = random.split("calls");
     this.#lateEffects = random.split("late effects");
+    this.#promotions = random.split("promotions");
     this.#equalTasks = new EqualTasks(random.split("equal tasks"), settings);
     this.#badCallRate = this.#calls.pick([0.03, 0.1, 0.3]);
     this.#downKind = this.#troubles.pick(["error", "refused", "throttled"] as const);
@@ -204,11 +206,21 @@ export class Workload implements Behaviour {
     const id = `id${known}`;
     this.#ids.push(id);
     this.#payloads.push(1);
-    simulation.produce(partition, id, 1);
+    this.#promote(simulation, id, partition, simulation.produce(partition, id, 1));
     if (random.chance(this.#settings.duplicateIds / 2))
       simulation.time.after(random.below(100), () =>
         simulation.produce(random.below(this.#settings.partitions), id, 1),
       );
+  }
+
+  /** Sends some tasks again as urgent (R32). A record with a key goes to that key's partition, and any other anywhere. */
+  #promote(simulation: Simulation, id: string, partition: number, offset: number): void {
+    const random = this.#promotions;
+    if (!random.chance(this.#settings.urgent ?? 0)) return;
+    const { key = null } = simulation.log[partition]![offset]!;
+    const to = key === null ? random.below(this.#settings.partitions) : partition;
+    const extras = { isUrgent: true, ...(key !== null && { key: Buffer.from(key).toString() }) };
+    simulation.time.after(random.below(random.pick([100, 1_500])), () => simulation.produce(to, id, 1, extras));
   }
 
   /** The delay is short, or a little too long to wait in place, or far beyond the end of the run. */

@@ -57,13 +57,17 @@ export interface KnownId extends RecordPosition {
   readonly payloadLo: number;
 }
 
+/** What the leader wants of a holder, the weakest first. */
+export const Demand = { status: 0, giveWayToUrgent: 1, revoke: 2 } as const;
+export type Demand = (typeof Demand)[keyof typeof Demand];
+
 /**
  * The last question about one entry. It is not repeated before `until`. `lastAnswer` is "" until there is an answer.
  */
 interface Asked {
   until: number;
   readonly holder: Incarnation;
-  readonly revoke: boolean;
+  readonly demand: Demand;
   lastAnswer: Attestation | "";
 }
 
@@ -102,24 +106,30 @@ export class Holders {
   }
 
   /**
-   * With `revoke`, the holder must give the task back, unless the task runs. If the holder is not connected, the
+   * With `Demand.revoke`, the holder must give the task back, unless the task runs. If the holder is not connected, the
    * partition's new owner is asked instead. The new owner cannot give the task back, but it can supply the task id.
    */
-  ask(partitionId: PartitionId, offset: number, revoke: boolean): void {
+  ask(partitionId: PartitionId, offset: number, demand: Demand): void {
     const leader = this.#leader;
     const { now } = leader.ctx;
     const table = leader.replica.table.partition(partitionId);
     const holder = table.holderOf(offset);
     const key = positionKey(partitionId, offset);
     const known = this.#asked.get(key);
-    if (known !== undefined && known.holder === holder && (known.revoke || !revoke) && now < known.until) return;
+    if (known !== undefined && known.holder === holder && known.demand >= demand && now < known.until) return;
     if (this.#asked.size >= this.#tidyAt) this.#tidy();
     const lastAnswer = known !== undefined && known.holder === holder ? known.lastAnswer : "";
-    this.#asked.set(key, { until: now + ASK_AGAIN_MS, holder, revoke, lastAnswer });
+    this.#asked.set(key, { until: now + ASK_AGAIN_MS, holder, demand, lastAnswer });
     const isHere = leader.connected(holder);
     const asked = isHere ? holder : leader.owners.of(partitionId).incarnation;
     if (!leader.connected(asked)) return;
-    const item = { partitionId, offset, grantNumber: this.#grantNumberHere(table, offset), revoke: revoke && isHere };
+    const item = {
+      partitionId,
+      offset,
+      grantNumber: this.#grantNumberHere(table, offset),
+      revoke: isHere && demand === Demand.revoke,
+      ...(isHere && demand === Demand.giveWayToUrgent && { isForUrgent: true }),
+    };
     const items = this.#outgoing.get(asked);
     if (items === undefined) this.#outgoing.set(asked, [item]);
     else items.push(item);
@@ -216,12 +226,12 @@ export class Holders {
   /**
    * Frees the entry and returns true if its holder can no longer run the task. Otherwise asks the holder, if connected.
    */
-  tryToFree(partitionId: PartitionId, offset: number, revoke: boolean): boolean {
+  tryToFree(partitionId: PartitionId, offset: number, demand: Demand): boolean {
     const leader = this.#leader;
     const table = leader.replica.table.partition(partitionId);
     const holder = table.holderOf(offset);
     if (leader.connected(holder)) {
-      this.ask(partitionId, offset, revoke);
+      this.ask(partitionId, offset, demand);
       return false;
     }
     if (!this.#isCommitRead(partitionId, holder)) return false;

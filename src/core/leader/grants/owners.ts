@@ -27,7 +27,7 @@ import { NO_RANGES, RangeBuilder, type Ranges } from "../../collections/ranges.t
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { LostPartition, SharedState } from "../shared-state.ts";
 import { findFinishedEnd, type Jump, type OwnerState, type Owner } from "./owner.ts";
-import type { Holders } from "./holders.ts";
+import { Demand, type Holders } from "./holders.ts";
 import type { JournalBarrier } from "./journal-barrier.ts";
 import type { ColdStart } from "./cold-start.ts";
 import type { PersistedPartitions } from "./persisted-partitions.ts";
@@ -316,7 +316,7 @@ function waitsForHeld(leader: Needs, partitionId: PartitionId, table: PartitionT
   let waits = false;
   for (let offset = table.watermark; offset < table.top; offset++) {
     if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.isFree(offset)) continue;
-    if (!leader.holders.tryToFree(partitionId, offset, true)) waits = true;
+    if (!leader.holders.tryToFree(partitionId, offset, Demand.revoke)) waits = true;
   }
   return waits;
 }

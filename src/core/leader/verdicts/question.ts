@@ -59,6 +59,8 @@ export interface Question {
   readonly decision: AskedDecision | null;
   /** For a cancel: whether the asker can ask the task's check, and whether that has answered "not-executed" once. */
   readonly cancelCheck: "impossible" | "due" | "passed";
+  /** The record is urgent and due, so a record of its task that waits for its first start gives way (R32). */
+  readonly isUrgent: boolean;
 }
 
 export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage, i: number): Question {
@@ -91,6 +93,7 @@ export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage
     requeuedFrom: readRequeuedFrom(page, i, offset, original),
     decision: action === undefined ? null : { action, target: answers ?? { partitionId, offset }, since: checkedTo },
     cancelCheck: asked === "unchecked-cancel" ? "due" : asked === "checked-cancel" ? "passed" : "impossible",
+    isUrgent: page.urgent?.[i] === 1 && action === undefined && leader.hasOnlyCurrentNodes,
   };
 }
 

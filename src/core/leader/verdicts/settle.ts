@@ -41,6 +41,7 @@ import { isDonePhase, isFinalPhase, type Entry } from "../../replica/partition-t
 import type { Peer } from "../replication/peer.ts";
 import { queueVerdicts, mustRefuse, recordClaimedOffsets } from "./claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
+import { Demand } from "../grants/holders.ts";
 import { wasClosedSinceItsEnd } from "./closed-records.ts";
 import { findConflictInDoubt, isConflict, toFirstRun, withPayloadOfClosed } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
@@ -137,7 +138,7 @@ function decide(question: Question): Answer {
   if (prior === "cancelled") return decision === null ? ClaimVerdict.committed : ClaimVerdict.stale;
   const wasClosed = decision === null && isSuspect(table, offset) && wasClosedSinceItsEnd(question);
   if (wasClosed !== false) return wasClosed === "wait" ? ClaimVerdict.wait : ClaimVerdict.committed;
-  if (id !== null && typeof prior !== "object" && leader.openDecisions.isKeptForCancel(hash)) return ClaimVerdict.wait;
+  if (id !== null && typeof prior !== "object" && isKeptForAnother(question)) return ClaimVerdict.wait;
   if (prior === "park") {
     // The holder "" with `FREE_FLAG` means that no node holds the entry.
     ensureEntry(question, "", GrantPhase.granted, FREE_FLAG);
@@ -200,7 +201,7 @@ function settleHolder(question: Question, own: Entry): ClaimVerdict | null {
   const { offset, holder } = own;
   if (holder === "") return null;
   if (holder !== asker.incarnation)
-    return mustWaitForHolder(question, own, partitionId, true) ? ClaimVerdict.wait : null;
+    return mustWaitForHolder(question, own, partitionId, Demand.revoke) ? ClaimVerdict.wait : null;
   // The asker is the holder.
   if (lastRunEnd === LastRunEnd.none) {
     // The task may have run. Decide again, because the journal may have got the row of that run since the last grant.
@@ -222,11 +223,11 @@ function mustWaitForHolder(
   { leader, asker, partitionId }: Question,
   entry: Entry,
   entryPartitionId: PartitionId,
-  revoke: boolean,
+  demand: Demand,
 ): boolean {
   const { offset, holder } = entry;
   if (leader.connected(holder)) leader.waiting.waitFor(entryPartitionId, offset, asker.incarnation, partitionId);
-  return !leader.holders.tryToFree(entryPartitionId, offset, revoke);
+  return !leader.holders.tryToFree(entryPartitionId, offset, demand);
 }
 
 /**
@@ -294,22 +295,30 @@ function findPriorInEntry(question: Question, id: string, partitionId: Partition
   const table = leader.replica.table.partition(partitionId);
   if (isSuspect(table, offset) && !leader.coldStart.mayBeAdopted(partitionId)) return "wait";
   const known = holders.idOf(partitionId, offset);
-  if (isHeld && isCancel(question)) leader.openDecisions.keepForCancel(question.hash);
+  if (isHeld && isCancel(question)) leader.keptForCancel.keep(question.hash);
   // Two cancels of one task would revoke each other without an end.
   const takesAway = isCancel(question) && !leader.openDecisions.isCancelAt({ partitionId, offset });
   const revoke = takesAway || owners.of(partitionId).incarnation !== holder;
+  const promotes = question.isUrgent && isHeld && !entry.dirty;
+  if (promotes) leader.keptForUrgent.keep(question.hash);
+  const demand = revoke ? Demand.revoke : promotes ? Demand.giveWayToUrgent : Demand.status;
   if (known === undefined) {
     // If a dead node held the record and never started it, its id does not matter.
-    const isFree = isHeld && !leader.connected(holder) && holders.tryToFree(partitionId, offset, revoke);
+    const isFree = isHeld && !leader.connected(holder) && holders.tryToFree(partitionId, offset, demand);
     if (isFree && !table.isDirty(offset)) return "nothing";
     waiting.waitFor(partitionId, offset, asker.incarnation, question.partitionId);
-    holders.ask(partitionId, offset, isHeld && revoke);
+    holders.ask(partitionId, offset, isHeld ? demand : Demand.status);
     return "wait";
   }
   if (known.taskId !== id) return "nothing";
   if (wasDone) return { executed: toFirstRun(known) };
-  if (isHeld && mustWaitForHolder(question, entry, partitionId, revoke)) return "wait";
+  if (isHeld && mustWaitForHolder(question, entry, partitionId, demand)) return "wait";
   return isFinalPhase(phase) || table.isDirty(offset) ? "unknown" : "nothing";
+}
+
+/** Whether a cancel (J14) or an urgent record (R32) is about to ask for the task that it has taken from its holder. */
+function isKeptForAnother({ leader, hash, isUrgent }: Question): boolean {
+  return leader.keptForCancel.has(hash) || (!isUrgent && leader.keptForUrgent.has(hash));
 }
 
 /** J14: a cancel takes the task away from a holder that has not started it. */

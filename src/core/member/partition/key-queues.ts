@@ -37,6 +37,8 @@ export interface KeyQueue {
   retries: number;
   /** The queued tasks that need not wait for those before them: see `GateListener.goesFirst`. */
   priority: Set<number> | null;
+  /** The queued tasks that are urgent (R32). */
+  urgent: Set<number> | null;
   admitted: number;
   /** With limits per key: the admitted tasks that wait for a retry or a check. */
   admittedRetries: Set<number> | null;
@@ -61,7 +63,7 @@ export interface GateListener {
 }
 
 /** Whether a task could enter a lane now, and as what. */
-export type Readiness = "not-ready" | "untried" | "retry";
+export type Readiness = "not-ready" | "untried" | "urgent" | "retry";
 
 const Standing = { none: 0, ungated: 1, idle: 2, queued: 3, admitted: 4, started: 5 } as const;
 type Standing = (typeof Standing)[keyof typeof Standing];
@@ -187,6 +189,15 @@ export class KeyQueues {
     return offset;
   }
 
+  /** The first task in the key's queue that is not urgent, or `NO_OFFSET`. */
+  firstOrdinary(key: number): number {
+    const { first, queued, urgent } = this.#queues.get(key)!;
+    if (urgent?.size === queued) return NO_OFFSET;
+    let offset = first;
+    while (urgent?.has(offset) === true) offset = this.successor(offset);
+    return offset;
+  }
+
   /** When the task's last attempt or check began; -Infinity if none has. */
   startedAt(offset: number): number {
     return this.#startedAt[offset & this.#mask]!;
@@ -218,6 +229,8 @@ export class KeyQueues {
       this.#flags[offset & this.#mask]! |= IS_RETRY;
       queue.retries++;
     }
+    if (readiness === "urgent") (queue.urgent ??= new Set()).add(offset);
+    else queue.urgent?.delete(offset);
     if (this.isOrdered ? this.#holdsKey(offset) : this.#listener?.goesFirst(offset) === true) {
       (queue.priority ??= new Set()).add(offset);
       this.#markChanged(key);
@@ -339,6 +352,7 @@ export class KeyQueues {
     if (this.isRetry(offset)) queue.retries--;
     this.#flags[offset & this.#mask]! &= ~IS_RETRY;
     queue.priority?.delete(offset);
+    queue.urgent?.delete(offset);
     queue.queued--;
     this.queued--;
   }
@@ -369,6 +383,7 @@ function newQueue(): KeyQueue {
     queued: 0,
     retries: 0,
     priority: null,
+    urgent: null,
     admitted: 0,
     admittedRetries: null,
     started: 0,

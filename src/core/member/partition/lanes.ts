@@ -1,24 +1,24 @@
 /**
  * The tasks of one partition that wait for their start, in four lanes: untried tasks, retries, tasks in doubt that are
- * due for their check, and ticks of schedules. The scheduler divides the starts among the lanes.
+ * due for their check, and urgent tasks. The scheduler divides the starts among the lanes.
  *
  * A task is in at most one lane, or waits for its time in `timed`. A task that waits for the leader's decision about a
  * doubt, or at the gate of its key, is in none. `Waits.lineUp` chooses the lane.
  *
  * A task is *granted* when the leader allows this node to run it. One *in doubt* may have run before; when the leader
  * lets this node *adopt* it, the user's check function says whether it was done. A *tick* is a task that a schedule
- * has created.
+ * has created. It shares the lane of the urgent tasks.
  */
 import { assert } from "../../assert.ts";
 import type { Move } from "../../collections/ring.ts";
 import { PriorityQueue } from "../../collections/priority-queue.ts";
 import { probeIndex } from "../circuit-breaker.ts";
 
-export const LANES = ["untried", "retries", "checks", "ticks"] as const;
+export const LANES = ["untried", "retries", "checks", "urgent"] as const;
 export type Lane = (typeof LANES)[number];
 
 export function isFirstAttempt(lane: Lane): boolean {
-  return lane === "untried" || lane === "ticks";
+  return lane === "untried" || lane === "urgent";
 }
 
 export class Lanes {
@@ -28,8 +28,8 @@ export class Lanes {
   readonly #retries = new Set<number>();
   /** The retries that go before those, because an operator has rescheduled them. */
   readonly #firstRetries = new Set<number>();
-  /** Granted ticks of schedules that were never tried. Among `untried`, they would wait for all lower offsets (R29). */
-  readonly ticks = new Set<number>();
+  /** Granted urgent tasks and ticks that were never tried. Among `untried`, they would wait for all lower offsets. */
+  readonly urgent = new Set<number>();
   /** Tasks in doubt that this node has adopted, and whose check is due, in the order in which they became due. */
   readonly checks = new Set<number>();
   /** The offsets of the tasks that wait for their time, by that time. */
@@ -46,7 +46,7 @@ export class Lanes {
 
   /** How many tasks could start now. */
   get size(): number {
-    return this.untried + this.#retries.size + this.#firstRetries.size + this.checks.size + this.ticks.size;
+    return this.untried + this.#retries.size + this.#firstRetries.size + this.checks.size + this.urgent.size;
   }
 
   sizeOf(lane: Lane): number {
@@ -105,7 +105,7 @@ export class Lanes {
 
   /** Whether the task is in a lane. The offset must lie in the fetched range. */
   has(offset: number): boolean {
-    return this.isUntried(offset) || this.hasRetry(offset) || this.checks.has(offset) || this.ticks.has(offset);
+    return this.isUntried(offset) || this.hasRetry(offset) || this.checks.has(offset) || this.urgent.has(offset);
   }
 
   hasRetry(offset: number): boolean {
@@ -139,7 +139,7 @@ export class Lanes {
       this.untried--;
       return;
     }
-    if (this.#retries.delete(offset) || this.checks.delete(offset) || this.ticks.delete(offset)) return;
+    if (this.#retries.delete(offset) || this.checks.delete(offset) || this.urgent.delete(offset)) return;
     if (!this.#firstRetries.delete(offset)) this.timed.delete(offset);
   }
 
@@ -152,7 +152,7 @@ export class Lanes {
       assert(offset >= this.#first, "no untried task lies below the first one");
     }
     assert(this.untried === untried, "`untried` counts the tasks of that lane");
-    const others = [...this.inOrder("retries"), ...this.ticks, ...this.checks, ...this.timed.keys()];
+    const others = [...this.inOrder("retries"), ...this.urgent, ...this.checks, ...this.timed.keys()];
     const isInOneLane = new Set(others).size === others.length && !others.some((offset) => this.isUntried(offset));
     assert(isInOneLane, "a task is in at most one lane, or waits for its time");
     assert(

@@ -8,8 +8,8 @@
  * circuit breaker lets start.
  */
 import type { AnswerItem } from "../../protocol/messages.ts";
-import { buildAnswer } from "../answers.ts";
-import { LocalTaskState, Flag, UNKNOWN_TASK } from "../partition/task-life.ts";
+import { buildAnswer, mayGiveBack } from "../answers.ts";
+import { LocalTaskState, UNKNOWN_TASK } from "../partition/task-life.ts";
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { MemberState } from "../state/state.ts";
 
@@ -62,15 +62,4 @@ export function releaseIdleGrants(state: MemberState, partition: PartitionState)
     claims.gaveBack(offset, backsOff);
   }
   return items.length === 0 ? null : items;
-}
-
-/**
- * The grant table does not know that a check (`Flag.checked`) or an operator's decision has cleared a doubt. Such a
- * task would be in doubt again. A task with a cancel marker needs its grant to be cancelled.
- */
-function mayGiveBack(partition: PartitionState, offset: number): boolean {
-  const state = partition.stateOf(offset);
-  if (partition.requeued.decisionAt(offset) !== undefined || partition.waits.cancelMarkers.has(offset)) return false;
-  if (state === LocalTaskState.adopted) return !partition.doubts.get(offset)!.checking;
-  return state === LocalTaskState.granted && !partition.has(offset, Flag.checked);
 }

@@ -99,7 +99,7 @@ export class StartForecast {
       const checks = Math.min(lanes.checks.waiting, slots.roomIn(topic, "checks", retries));
       // A start needs a slot of both the topic and the node. A handler that ends frees one of each.
       const room = Math.max(0, Math.min(limit - topic.used, free)) + ending;
-      return Math.min(lanes.untried.waiting + lanes.ticks.waiting + retries + checks, room, topic.attemptsAllowed(ms));
+      return Math.min(lanes.untried.waiting + lanes.urgent.waiting + retries + checks, room, topic.attemptsAllowed(ms));
     };
     // Tokens are of use only in the slots of the present share. The demand for slots ignores that share, or it could
     // never grow.

@@ -1,5 +1,5 @@
 /**
- * One lane (untried tasks, retries, checks or ticks) of a topic's ready queue: which partitions supply its next tasks.
+ * One lane (untried, retries, checks or urgent) of a topic's ready queue: which partitions supply its next tasks.
  *
  * A task needs a grant and a commit before it starts, so the choice must be made in advance, and must then stay. But an
  * object for each task would cost too much. Each partition keeps its own tasks in order, so the queue only holds

@@ -12,7 +12,7 @@
  *
  * A task may start only after the leader has granted it (in response to a claim), and after a commit has reserved its
  * offset, so that the next owner knows that it may have run. A slot is "promised" to a task that lacked one of the two.
- * The side lanes are the retries, checks and ticks.
+ * The side lanes are the retries, the checks and the urgent tasks.
  */
 import type { NextTasks } from "../partition/reserved-offsets.ts";
 import { RESERVED_RANGES_MAX } from "../partition/metadata.ts";
@@ -64,7 +64,7 @@ export class LookAhead {
     if (!topic.parksOrDropsUnknown && isAhead && hasOnlyUntried && untried.promised === 0) return;
     const total = Math.min(this.forecast.startsWithin(ms), this.#claimsMax);
     topic.wantGrants(total);
-    if (lanes.ticks.length + lanes.retries.length + lanes.checks.length === 0) this.#queue.resizeSideLanes(total);
+    if (lanes.urgent.length + lanes.retries.length + lanes.checks.length === 0) this.#queue.resizeSideLanes(total);
     if (untried.claimed >= Math.min(untried.waiting, Math.max(untried.promised, total / 2))) return;
     untried.fill(total);
     untried.setClaimed(total);

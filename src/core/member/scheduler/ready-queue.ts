@@ -16,8 +16,7 @@
  * Invariants: an offer starts no more tasks than it has slots, and promises each slot to at most one task. Only untried
  * tasks take a slot that is promised to another. Tasks in doubt are always reserved, so they would take every one.
  *
- * Each lane has the tasks of one kind: untried ones, due retries, due checks of tasks in doubt, or ticks (tasks that a
- * schedule creates).
+ * Each lane has the tasks of one kind: untried ones, due retries, due checks of tasks in doubt, or urgent ones.
  */
 import { assert } from "../../assert.ts";
 import { isFirstAttempt, type Lane } from "../partition/lanes.ts";
@@ -57,20 +56,20 @@ export class ReadyQueue {
       untried: queue("untried"),
       retries: queue("retries"),
       checks: queue("checks"),
-      ticks: queue("ticks"),
+      urgent: queue("urgent"),
     };
-    this.sideLanes = [this.lanes.ticks, this.lanes.retries, this.lanes.checks];
+    this.sideLanes = [this.lanes.urgent, this.lanes.retries, this.lanes.checks];
     this.allLanes = [...this.sideLanes, this.lanes.untried];
   }
 
   get waiting(): number {
-    const { untried, retries, checks, ticks } = this.lanes;
-    return untried.waiting + retries.waiting + checks.waiting + ticks.waiting;
+    const { untried, retries, checks, urgent } = this.lanes;
+    return untried.waiting + retries.waiting + checks.waiting + urgent.waiting;
   }
 
   get promised(): number {
-    const { untried, retries, checks, ticks } = this.lanes;
-    return untried.promised + retries.promised + checks.promised + ticks.promised;
+    const { untried, retries, checks, urgent } = this.lanes;
+    return untried.promised + retries.promised + checks.promised + urgent.promised;
   }
 
   get hasOnlyUntried(): boolean {
@@ -78,8 +77,8 @@ export class ReadyQueue {
   }
 
   has(partition: PartitionState): boolean {
-    const { untried, retries, checks, ticks } = this.lanes;
-    return untried.has(partition) || retries.has(partition) || checks.has(partition) || ticks.has(partition);
+    const { untried, retries, checks, urgent } = this.lanes;
+    return untried.has(partition) || retries.has(partition) || checks.has(partition) || urgent.has(partition);
   }
 
   /** The offset of the untried task that starts next in the topic, if it lies in this partition. */
@@ -161,7 +160,7 @@ export class ReadyQueue {
   }
 
   /**
-   * Serves the ticks, retries and checks. With `isWithinTenth`, the last two get at most a tenth of the topic's slots
+   * Serves urgent tasks, retries and checks. With `isWithinTenth`, the last two get at most a tenth of the topic's slots
    * each. The part of the untried tasks is left over, because they take all that remains in one batch.
    */
   #serveSideLanes(isWithinTenth: boolean, start: Start): void {
@@ -182,8 +181,8 @@ export class ReadyQueue {
 
   /** A task that has failed before is the probe of a back-off only if no other waits: it may have caused the refusal. */
   #yieldsProbe(lane: Lane): boolean {
-    const { untried, ticks } = this.lanes;
-    return !isFirstAttempt(lane) && this.topic.backoff.awaitsProbe && untried.waiting + ticks.waiting > 0;
+    const { untried, urgent } = this.lanes;
+    return !isFirstAttempt(lane) && this.topic.backoff.awaitsProbe && untried.waiting + urgent.waiting > 0;
   }
 
   /** Gives the lane up to `share` slots. Queued tasks that are ready start, and the other slots are promised. */

@@ -3,7 +3,7 @@
  * tasks wait and there is none, `stall-monitor.ts` raises an alarm. Nothing here changes the state.
  *
  * `node/inspect/wait-reasons.ts` adds those of single tasks. A lane holds a partition's tasks of one kind: untried tasks,
- * retries, checks or ticks.
+ * retries, checks or urgent tasks.
  */
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { Lane } from "../partition/lanes.ts";

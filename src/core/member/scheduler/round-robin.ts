@@ -17,23 +17,23 @@
  * `cost(A) / cost(B) + 1`. Between two starts of a partition, each other partition of its lane gets at most one. After
  * a batch, `cost(A)` is the highest cost of any lane.
  *
- * A lane is a kind of task: untried, retries, checks, or ticks (tasks that a schedule creates).
+ * A lane is a kind of task: untried, retries, checks, or urgent.
  */
 import type { Lane } from "../partition/lanes.ts";
 
-/** While untried tasks wait, one start in ten is a retry. While ticks wait, one in ten is an untried task. */
-const NINE_TO_ONE = 9;
-const TICK_COST = 1;
-const UNTRIED_COST = NINE_TO_ONE * TICK_COST;
+/** While untried tasks wait, one start in ten is a retry. While urgent ones wait, one in ten is an untried one. */
+export const NINE_TO_ONE = 9;
+const URGENT_COST = 1;
+const UNTRIED_COST = NINE_TO_ONE * URGENT_COST;
 
 /**
  * What one start costs in a lane. With few `slots` each start takes long, so retries and checks wait for fewer of them.
- * Ticks can come faster than the probes of a circuit breaker, which must search the whole backlog: they get every
- * third.
+ * Urgent tasks can come faster than the probes of a circuit breaker, which must search the whole backlog: they get
+ * every third.
  */
 export function startCost(lane: Lane, slots: number, isProbe = false): number {
   if (lane === "untried") return UNTRIED_COST;
-  if (lane === "ticks") return isProbe ? 2 * UNTRIED_COST : TICK_COST;
+  if (lane === "urgent") return isProbe ? 2 * UNTRIED_COST : URGENT_COST;
   return UNTRIED_COST * Math.min(NINE_TO_ONE, Math.max(1, slots - 1));
 }
 

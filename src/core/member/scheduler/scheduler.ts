@@ -67,6 +67,8 @@ export class Scheduler {
   readonly #unready = new PriorityQueue<ReadyQueue>();
   /** The queues whose tasks have got slots, and may not be reserved. */
   readonly #unreserved = new Set<ReadyQueue>();
+  /** Until a commit reserves the first task of an urgent lane, the tasks that are reserved would take its starts. */
+  #hasNewUrgent = false;
   /** When time alone changes a partition or a topic. */
   readonly #deadlines = new PriorityQueue<Pick<Tracked, "touch">>();
   /** The moving average of the time from a question to its verdict. */
@@ -144,7 +146,10 @@ export class Scheduler {
     const { lanes, writes, claims, fetching } = partition;
     const { ctx, active } = this.#state;
     const queue = this.#queueOf(partition);
+    const hadUrgent = queue.lanes.urgent.waiting > 0;
     queue.update(partition, this.#isWorking(partition));
+    if (!hadUrgent && queue.lanes.urgent.waiting > 0)
+      this.#hasNewUrgent ||= !partition.reservedOffsets.mayStart(lanes.urgent.values().next().value!);
     this.claims.update(partition);
     if (lanes.size + partition.held > 0) this.#stalls.watch(partition);
     // The partition's next deadline: a task or a write to a side topic is due, idle grants are to be given back, the
@@ -286,8 +291,9 @@ export class Scheduler {
     this.#deadlines.set(topic, Math.min(topic.slowStart.doubleAt, queue.waiting > 0 ? ctx.now + pollMs : Infinity));
   }
 
-  /** Whether a task that has got a slot since the last call is not reserved. */
+  /** Whether a task that has got a slot since the last call is not reserved, or an urgent one that has just come. */
   needsCommit(): boolean {
+    if (this.#hasNewUrgent) return true;
     for (const queue of this.#unreserved) {
       this.#unreserved.delete(queue);
       if (queue.topic.room > 0 && this.#lookAheads[queue.topic.number]!.needsCommit) return true;
@@ -298,6 +304,7 @@ export class Scheduler {
   /** The unstarted tasks that the next commit reserves, for each active partition. */
   plan(): Map<PartitionState, NextTasks> {
     this.#unreserved.clear();
+    this.#hasNewUrgent = false;
     const plan = new Map<PartitionState, NextTasks>();
     const byQueue = Map.groupBy(this.#state.active, (partition) =>
       this.#isWorking(partition) ? this.#queueOf(partition) : null,

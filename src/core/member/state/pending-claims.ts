@@ -233,7 +233,8 @@ export class PendingClaims {
     const compared = originalMatches.size > 0 && {
       firstRecords: Uint8Array.from(offsets, (offset) => originalMatches.get(offset) ?? OriginalRecordMatch.unproven),
     };
-    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided, ...counted, ...compared };
+    const more = { ...counted, ...compared, ...this.#packUrgent(partition, offsets) };
+    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided, ...more };
     // The other columns are for records that have come back from `<topic>.later`. `answers` is the position of the
     // record that an operator's decision is about.
     if (dueRecords.size === 0) return page;
@@ -255,6 +256,14 @@ export class PendingClaims {
         answers: toColumn(decisions.map(({ answers }) => answers)),
       },
     };
+  }
+
+  /** An urgent task whose time has come asks a waiting record with its id to give way (R32). */
+  #packUrgent({ waits }: PartitionState, offsets: readonly number[]): Pick<DoubtPage, "urgent"> | null {
+    const { now, hasCurrentLeader } = this.#state.ctx;
+    const isUrgent = (offset: number): boolean => waits.isUrgent(offset) && (waits.startsAt.get(offset) ?? 0) <= now;
+    if (!hasCurrentLeader || !offsets.some(isUrgent)) return null;
+    return { urgent: Uint8Array.from(offsets, (offset) => Number(isUrgent(offset))) };
   }
 
   /** Something has changed for the tasks in doubt of these partitions. This node asks the leader about them at once. */

@@ -24,7 +24,7 @@ import { parseEntry, type UnresolvedEntry } from "../../unresolved/entry-records
 import { backgroundReader, type PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
-import { DueRecord, isInBacklog, readySinceMs, WAITING_PARTITION } from "../../../tasks/records/later.ts";
+import { DueRecord, isInBacklog, isUrgent, readySinceMs, WAITING_PARTITION } from "../../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { isBareDecision } from "../../../tasks/records/bare-decision.ts";
 import { parseRetryingSince } from "../../../tasks/records/retrying.ts";
@@ -124,6 +124,20 @@ export class NodeShare {
     return isRetrying ? this.#question.without !== "retrying" : this.#question.state !== "retrying";
   }
 
+  /**
+   * Leaves out a record that waits for its first start although its id is executed, such as the original of a promoted
+   * task. It will not run, and its id is on the list of finished tasks. Only an operator can make such a record run.
+   */
+  #add(stop: Stop, task: ListedTask, record: TaskRecord | null): void {
+    const { topic, id, text, attempts, isRetrying } = task;
+    const isUntried = attempts === 0 && isRetrying !== true;
+    const isDecided = record instanceof DueRecord && record.decision !== null;
+    if (isUntried && !isDecided && this.#question.state !== "running" && this.#viewOf(topic).isExecuted(id)) return;
+    const isOrdered = this.#node.options.tasks.some((type) => type.topic === topic && type.order !== undefined);
+    const goesFirst = isUntried && record !== null && isUrgent(record, isOrdered);
+    this.#rows.push({ ...stop, task: goesFirst ? { ...task, text: `${text}; urgent`, isUrgent: true } : task });
+  }
+
   /** Adds the tasks in the core's memory, and unfetched ones. Returns where it stopped, or null if it has added all. */
   async #addHeld(held: readonly HeldTasks[]): Promise<Stop | null> {
     for (const { partitionId, tasks, unfetched } of held) {
@@ -137,7 +151,7 @@ export class NodeShare {
         if (!this.#matches(id) || isBareDecision(record)) continue;
         const origin = this.#originOf(partitionId, task.offset, record);
         const stop = this.#stopAt(partitionId, task.offset);
-        this.#rows.push({ ...stop, task: { ...this.#listed(partitionId, task, id), origin } });
+        this.#add(stop, { ...this.#listed(partitionId, task, id), origin }, record);
         if (this.#isFull) return stop;
       }
       if (this.#question.state !== "waiting" || unfetched === null) continue;
@@ -176,7 +190,7 @@ export class NodeShare {
         const at = isoTime(readySinceMs(record));
         const attempts = record instanceof DueRecord ? record.attempts : 0;
         const origin = this.#originOf(partitionId, record.offset, record);
-        this.#rows.push({ ...stop, task: { topic, id, origin, text: `waits for ${waitsFor}`, at, attempts } });
+        this.#add(stop, { topic, id, origin, text: `waits for ${waitsFor}`, at, attempts }, record);
         if (this.#isFull) return stop;
       }
       if (this.#isBudgetSpent) return this.#stopAt(partitionId, part.next - 1);
@@ -216,7 +230,7 @@ export class NodeShare {
                 origin,
                 ...(isRetrying && { isRetrying }),
               };
-              this.#rows.push({ cursor, searched, task });
+              this.#add({ cursor, searched }, task, DueRecord.of(unresolved.record, view.topic, view.cell.group));
             }
           }
           if (this.#isFull || done === most) return { cursor, searched };

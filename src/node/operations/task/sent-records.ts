@@ -13,6 +13,7 @@ import { endsWithin } from "../../../util/waiting.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { readFailedTask, readFailureSource } from "../../../tasks/records/failure-call.ts";
 import { findParent } from "../../../tasks/records/follow-up.ts";
+import { isSentAsUrgent } from "../../../tasks/records/headers.ts";
 import { parseRunAt } from "../../../tasks/records/later.ts";
 import { isPositionId } from "../../../tasks/records/task-id.ts";
 import { shownCall, shownRecord } from "../failed/shown-tasks.ts";
@@ -105,6 +106,7 @@ function toSentRecord(
     place: positionText(wanted),
     at: record.timestampMs > 0 ? new Date(record.timestampMs).toJSON() : null,
     ...(runAtMs > 0 && { runAt: new Date(runAtMs).toJSON() }),
+    ...(isSentAsUrgent(record) && { isUrgent: true }),
     isUnread: wanted.isUnread === true,
     parent: findParent(record, group, topics),
     ...shownCall(record, wanted.topic, tasks),

@@ -104,6 +104,7 @@ const doubts = field.record<DoubtPage>(
     requeued: field.addition(field.record<RequeuedColumns>({ origins: positions, actions, answers: positions })),
     unknownRuns: field.addition(counts),
     firstRecords: field.addition(firstRecords),
+    urgent: field.addition(flags),
   },
   (value) => {
     const { count } = value.offsets;
@@ -123,6 +124,7 @@ const doubts = field.record<DoubtPage>(
       return `${value.unknownRuns?.length} run counts for ${count} doubts`;
     if ((value.firstRecords?.length ?? count) !== count)
       return `${value.firstRecords?.length} first records for ${count} doubts`;
+    if ((value.urgent?.length ?? count) !== count) return `${value.urgent?.length} urgent flags for ${count} doubts`;
     return checkQuestion(value);
   },
 );
@@ -262,7 +264,13 @@ const partitionInfo = field.record<PartitionInfo>({
   grantedEnd: field.addition(offset),
 });
 
-const question = field.record<QuestionItem>({ partitionId, offset, grantNumber: counter, revoke: field.flag });
+const question = field.record<QuestionItem>({
+  partitionId,
+  offset,
+  grantNumber: counter,
+  revoke: field.flag,
+  isForUrgent: field.addition(field.flag),
+});
 
 const attestation = field.oneOf<Attestation>({
   pending: 0,

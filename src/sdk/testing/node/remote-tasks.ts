@@ -9,7 +9,7 @@ import { judgedError, OutcomeUnknown } from "../../../tasks/errors/outcome-error
 import { ID_HEADER } from "../../../tasks/sending/outgoing-task.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { decodeJson } from "../../../tasks/decoding/decode-json.ts";
-import { VOUCH_PREFIX, RUN_AT } from "../../../tasks/records/headers.ts";
+import { isSentAsUrgent, VOUCH_PREFIX, RUN_AT } from "../../../tasks/records/headers.ts";
 import { taskIdReader } from "../../../tasks/records/task-id.ts";
 import type { Channel } from "../channel.ts";
 import {
@@ -68,7 +68,8 @@ export class RemoteTasks {
     const { [ID_HEADER]: _id, [RUN_AT]: runAt, ...all } = record.headers;
     // `send` adds Vouch's own headers again.
     const headers = Object.fromEntries(Object.entries(all).filter(([name]) => !name.startsWith(VOUCH_PREFIX)));
-    const options = { ...names, headers, key: record.key ?? undefined, runAt: runAt?.toString() };
+    const urgent = isSentAsUrgent({ ...record, offset: 0 });
+    const options = { ...names, headers, key: record.key ?? undefined, runAt: runAt?.toString(), urgent };
     return (await this.#contexts.get(call)!.send(topic, record.value, options)).id;
   }
 

@@ -119,12 +119,14 @@ const doubt = size.chain((count) =>
       fc.option(arbitraryRequeuedColumns(count)),
       fc.option(bytesOf(count)),
       fc.option(bytesOf(count, originalMatch)),
+      fc.option(bytesOf(count, flag01)),
     )
-    .map(([page, offsets, requeued, unknownRuns, firstRecords]) => ({
+    .map(([page, offsets, requeued, unknownRuns, firstRecords, urgent]) => ({
       ...page,
       ...(offsets && { checkedTo: Float64Array.from(offsets), ...(requeued && { requeued }) }),
       ...(unknownRuns && { unknownRuns }),
       ...(firstRecords && { firstRecords }),
+      ...(urgent && { urgent }),
     })),
 );
 function arbitraryRequeuedColumns(count: number) {
@@ -294,7 +296,12 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
   },
   question: {
     number,
-    items: some(fc.record({ partitionId, offset: counter, grantNumber: counter, revoke: fc.boolean() })),
+    items: some(
+      fc.record(
+        { partitionId, offset: counter, grantNumber: counter, revoke: fc.boolean(), isForUrgent: fc.constant(true) },
+        { requiredKeys: ["partitionId", "offset", "grantNumber", "revoke"] },
+      ),
+    ),
   },
   answer: {
     number,

@@ -55,7 +55,7 @@ test("enqueue refuses a pool and bad input, and leaves the transaction usable", 
     [[tx, "orders", Number.NaN], "payload: expected a finite number"],
     [[tx, "orders", 1, { id: undefined }], "id: expected"],
     [[tx, "orders", 1, { id: "a\0b" }], "id: expected no zero character"],
-    [[tx, "orders", 1, { delay: 5 }], "only id, key, runAt, headers"],
+    [[tx, "orders", 1, { delay: 5 }], "only id, key, runAt, urgent, headers"],
   ];
   for (const [given, message] of refusals)
     expect(await Reflect.apply(enqueue, null, given).catch(String)).toContain(message);
@@ -119,12 +119,13 @@ test.concurrent(
     }
     const runAt = new Date(Date.now() + 300);
     const [key, headers] = [Buffer.from([0, 255]), { text: "ü\0\\", bytes: Buffer.from([200]), number: 7 }];
-    await enqueue(tx, "mails", Buffer.from('{ "order": 1.10 }'), { id: "full", key, headers, runAt });
+    await enqueue(tx, "mails", Buffer.from('{ "order": 1.10 }'), { id: "full", key, headers, runAt, urgent: true });
     await tx.query(insertSql!);
     await until("the mails", () => mails.size >= 8);
     const full = mails.get("full")!;
     expect([full.key, String(full.value), String(full.headers["text"])]).toEqual([key, '{ "order": 1.10 }', "ü\0\\"]);
     expect([full.headers["bytes"], String(full.headers["number"])]).toEqual([headers.bytes, "7"]);
+    expect(String(full.headers["run-first"])).toBe("true");
     const numbers = [...mails.values()].map(({ payload }) => (payload as { order: number }).order);
     expect(numbers.toSorted((a, b) => a - b)).toEqual([0, 1, 1.1, 3, 4, 6, 7, 17]);
     expect([setups, early]).toEqual([1, 0]);

@@ -569,7 +569,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r6-waits",
     bug: "a duplicate does not wait for the record of its id that is held",
-    find: 'if (isHeld && mustWaitForHolder(question, entry, partitionId, revoke)) return "wait";',
+    find: 'if (isHeld && mustWaitForHolder(question, entry, partitionId, demand)) return "wait";',
     replace: "",
   },
   {
@@ -581,7 +581,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r6-exclusive",
     bug: "a task in doubt is given to two nodes",
-    find: "return mustWaitForHolder(question, own, partitionId, true) ? ClaimVerdict.wait : null;",
+    find: "return mustWaitForHolder(question, own, partitionId, Demand.revoke) ? ClaimVerdict.wait : null;",
     replace: "return null;",
   },
   {

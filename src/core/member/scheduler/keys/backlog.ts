@@ -97,6 +97,7 @@ export class Backlog {
     // Tasks below `committable` are finished. `stopped` is "" unless the partition is stopped.
     if (offset < partition.committable || partition.stopped !== "" || partition.keys?.isQueued(offset) !== true)
       return 0;
-    return partition.keys.queue(partition.keys.keyAt(offset))!.queued;
+    const { queued, urgent } = partition.keys.queue(partition.keys.keyAt(offset))!;
+    return queued - (urgent?.size ?? 0);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { isLater, type PartitionId } from "../../../protocol/identity.ts";
 import type { Limit } from "../../../protocol/settings.ts";
-import type { KeyQueue } from "../../partition/key-queues.ts";
+import { type KeyQueue, NO_OFFSET } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import { TokenBucket } from "../../slots/token-bucket.ts";
 import { RoundRobin, startCost } from "../round-robin.ts";
@@ -37,6 +37,8 @@ export class KeyGate {
   throttle: TokenBucket | null = null;
   /** Since when untried tasks have passed its retries, none of which has started (`overtaking.ts`). */
   overtakenSince = Infinity;
+  /** How many urgent tasks were admitted since another of its tasks has started (`overtaking.ts`). */
+  urgentInARow = 0;
   #probes = 0;
   #roundRobin: RoundRobin<PartitionState> | null = null;
   readonly #wake: (gate: KeyGate) => void;
@@ -76,6 +78,14 @@ export class KeyGate {
     this.overtakenSince = Math.min(this.overtakenSince, now);
   }
 
+  urgentAdmitted(): void {
+    this.urgentInARow++;
+  }
+
+  ordinaryStarted(): void {
+    this.urgentInARow = 0;
+  }
+
   retryStarted(): void {
     this.overtakenSince = Infinity;
   }
@@ -113,6 +123,12 @@ export class KeyGate {
 
   queueIn(partition: PartitionState): Readonly<KeyQueue> | undefined {
     return partition.keys?.queue(this.key);
+  }
+
+  /** The urgent task that has waited longest at this gate in the partition, or `NO_OFFSET`. */
+  firstUrgent(partition: PartitionState): number {
+    if (partition.stopped !== "") return NO_OFFSET;
+    return this.queueIn(partition)?.urgent?.values().next().value ?? NO_OFFSET;
   }
 
   /**

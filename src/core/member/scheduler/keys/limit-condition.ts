@@ -128,8 +128,9 @@ export class LimitCondition {
         return former > 0 ? "former-owner" : "concurrency";
     }
     if (lacksToken) return "rate";
-    // Backlogs and rounds hold back only untried tasks, not retries or tasks in doubt.
+    // Backlogs and rounds hold back only untried tasks, not retries, tasks in doubt or urgent tasks.
     if (partition.stateOf(offset) !== LocalTaskState.granted || partition.waits.wasTried(offset)) return null;
+    if (partition.waits.isUrgent(offset)) return null;
     if (gate.isBehindBacklog(partition, now)) return "backlog";
     return this.#rounds!.holdsBack(gate.key, partition, offset) ? "round" : null;
   }

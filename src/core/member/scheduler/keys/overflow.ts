@@ -8,6 +8,9 @@
  * Their tasks move to their backlogs in `<topic>.later`. Tasks with an order cannot move, and the order is never given
  * up. So those that were read count as tasks without a key, and no key's circuit breaker holds them.
  *
+ * Urgent tasks would lose their priority in a backlog, so they stay (R32). If they stop the partition themselves, they
+ * move to its due partition, where they are still urgent. Only if they stop that one too do they join the backlog.
+ *
  * "An order" is `order: "key"`. A gate is where the tasks of one key wait, and `committable` is the partition's lowest
  * unfinished offset.
  */
@@ -84,6 +87,7 @@ export class Overflow {
     const keys = partition.keys!;
     // In a partition of `<topic>.later` that some other task keeps full, the moved tasks could not come back.
     if (isLater(partitionId) && !keys.isQueued(committable) && now > commits.blockedSince + MEASURED_MS) return;
+    const urgentStay = !this.#isSlow || !keys.isQueued(committable) || !partition.waits.isUrgent(committable);
     for (const gate of gates) {
       // Stop as soon as no more tasks wait at gates than could start. A lane holds tasks that wait only for a slot.
       if (keys.queued <= lanes.size - lanes.untried + untriedInReach(state, partition)) return;
@@ -104,12 +108,14 @@ export class Overflow {
         if (!mayMove || (taskState !== LocalTaskState.granted && !isInDoubt)) continue;
         // An operator waits for the result of a rerun. A task in doubt gets its check first, if that can come soon.
         if (partition.requeued.decisionAt(at) !== undefined) continue;
+        const isUrgent = partition.waits.isUrgent(at);
+        if (isUrgent && urgentStay) continue;
         const waitsLong = gate.isHeldBack || this.#delays.delayedUntil(gate, partition, at) > 0;
         if (isInDoubt && (!waitsLong || gate.queueIn(partition)!.priority?.has(at) === true)) continue;
         const outcome = isInDoubt ? JournalOutcome.postponedUnclear : JournalOutcome.postponed;
         // A backlog returns when its key has room. A task that is here only for its early check is not due yet (R23i).
-        if (partition.waits.awaitsEarlyCheck(at)) {
-          moveToSideTopic(state, partition, at, { outcome, at: partition.waits.startsAt.get(at)! });
+        if (partition.waits.awaitsEarlyCheck(at) || (isUrgent && !isLater(partitionId))) {
+          moveToSideTopic(state, partition, at, { outcome, at: isUrgent ? now : partition.waits.startsAt.get(at)! });
           continue;
         }
         const backlog = gate.openBacklog();

@@ -1,5 +1,6 @@
 /**
- * Keeps a retry that cannot start from blocking its key (R28).
+ * Lets a queued task take the place of an admitted one of its key: of a retry that cannot start (R28), or of any untried
+ * task, if the queued one is urgent (R32).
  *
  * An admitted task holds a place in its key's limits until it starts. But retries and checks may not use all slots
  * (R21). With two slots and `perKey: { perSecond: 4 }`, a slow retry of any key fills their part. If a key's next retry
@@ -12,6 +13,7 @@
 import { NO_OFFSET } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
+import { NINE_TO_ONE } from "../round-robin.ts";
 import type { KeyGate } from "./key-gate.ts";
 import type { LimitCondition } from "./limit-condition.ts";
 
@@ -35,6 +37,33 @@ export function yieldToUntried(state: SharedState, limits: LimitCondition, gate:
     return { partition, offset };
   }
   return null;
+}
+
+/**
+ * Takes back the admission of an untried task, and returns the urgent one that the caller must admit instead, or null.
+ * With `perKey: { concurrency: 1 }` in a busy topic, the admitted task can wait long for a slot, and the urgent one
+ * would wait with it. But the task that has got the tenth turn after nine urgent ones keeps it.
+ */
+export function yieldToUrgent(limits: LimitCondition, gate: KeyGate): Place | null {
+  if (gate.urgentInARow >= NINE_TO_ONE) return null;
+  for (const partition of gate.partitions) {
+    const offset = gate.firstUrgent(partition);
+    if (offset === NO_OFFSET || limits.whyWaits(gate, partition, offset, gate.count("admitted") - 1) !== null) continue;
+    return gate.partitions.some((each) => revokeLastUntried(gate, each)) ? { partition, offset } : null;
+  }
+  return null;
+}
+
+function revokeLastUntried(gate: KeyGate, partition: PartitionState): boolean {
+  const { keys, lanes, waits, firstUntried, fetchPosition, stopped } = partition;
+  if (stopped !== "" || (gate.queueIn(partition)?.admitted ?? 0) === 0) return false;
+  let last = NO_OFFSET;
+  for (let at = firstUntried; at < fetchPosition; at = lanes.nextUntried(at + 1, fetchPosition))
+    if (keys!.keyAt(at) === gate.key) last = at;
+  if (last === NO_OFFSET) return false;
+  keys!.revokeAdmission(last);
+  waits.lineUp(last);
+  return true;
 }
 
 /** An admitted retry whose lane is full, while a slot is free that no admitted task of its key can use. */

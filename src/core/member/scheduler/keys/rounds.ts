@@ -141,7 +141,7 @@ export class Rounds {
   /** Call this before a task is admitted. If the last round is over, that begins the next. */
   recordAdmission(key: number, partition: PartitionState, offset: number): void {
     const round = this.#rounds.get(partition)!;
-    if (round.isStrict && partition.waits.wasTried(offset)) return;
+    if (round.isStrict && (partition.waits.wasTried(offset) || partition.waits.isUrgent(offset))) return;
     if (round.isOver) round.begin(this.#state.ctx.now);
     if (!round.isStrict) return;
     round.served.add(key);

@@ -109,6 +109,11 @@ export class LocalTopicView {
     return this.node.core.ids.find(...this.node.parts.hasher.taskIdPair(topic, id), topic);
   }
 
+  /** Whether the dedup index has a success with the hash of this id. Good enough to show, but not to decide. */
+  isExecuted(id: string): boolean {
+    return this.locateRows(this.lazyIndex.index.storedId(id)).some((row) => row.outcomeClass === DedupClass.executed);
+  }
+
   /**
    * Reads the journal rows that the dedup window has for these stored ids, in the journal's order. It looks only for
    * rows of the class `lowest` or above, but may return others that are in the same journal records. Rows
