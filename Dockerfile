@@ -12,7 +12,7 @@ ARG BUILD_BASE=node:22-bookworm-slim
 ARG BASE=debian:bookworm-slim
 
 FROM ${BUILD_BASE} AS packages
-# The init process of both images. As process 1, a node would ignore the kernel's timer that ends it when it is frozen.
+# The init process of both images. It reaps the orphans of the programs that handlers start.
 RUN [ -x /usr/bin/tini-static ] || { apt-get update && apt-get install -y --no-install-recommends tini; }
 WORKDIR /vouch
 COPY package.json package-lock.json .npmrc ./

@@ -11,7 +11,8 @@ export async function threadText(): Promise<string> {
   const { outputs } = await Bun.build({
     entrypoints: [join(FOLDER, "watchdog-worker.ts")],
     root: FOLDER,
-    target: "bun",
+    target: "node",
+    format: "cjs",
   });
   return `// Made from watchdog-worker.ts by \`npm run generate\`; do not edit it here.\n${await outputs[0]!.text()}`;
 }

@@ -1,6 +1,5 @@
 /** The lines that frame a node's start in its log: what starts, and that it is ready. */
 import type { Role } from "../../core/protocol/effects.ts";
-import { PROCESS_ONE } from "../handlers/watchdog/kernel-timer.ts";
 import type { MissingTimer } from "../handlers/watchdog/kill-timer.ts";
 import type { NodeStatus } from "../../admin/api/node-status.ts";
 import { readiness } from "../../admin/cell-health/readiness.ts";
@@ -18,9 +17,6 @@ export function logStart({ version, nodeId, cell, tasks, log }: Options, missing
   log("info", `vouch ${version} starts node ${nodeId} of cell ${cell}, for ${topicsText(tasks)}${gap}`, {});
   if (missing && !missing.isUnsupported) log("warn", missingTimerWarning(missing), {});
 }
-
-/** `vouch doctor` says the same. */
-export const PROCESS_ONE_WARNING: string = missingTimerWarning(PROCESS_ONE);
 
 function missingTimerWarning({ cause, remedy }: MissingTimer): string {
   return `the kill timer is off, because ${cause}. After a long freeze, a handler can repeat an effect; to do: ${remedy}`;

@@ -28,7 +28,7 @@ const DAY_MS = 86_400_000;
 
 /** A process that the kernel kills can log nothing, so its successor says where to look. */
 const KILL_CAUSES =
-  "If it ended with exit code 137 and no message, it was frozen for too long (a paused host or container), ran out of " +
+  "If it ended with exit code 137 (64 as process 1) and no message, it was frozen for too long (a paused host or container), ran out of " +
   "memory, or was killed by its supervisor: see docs/operate/troubleshooting.md#exit-code-137-without-a-message";
 
 export class CrashLog {

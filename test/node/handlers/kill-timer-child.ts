@@ -23,6 +23,10 @@ const modes: Record<string, () => unknown> = {
     open(200).setArmed(true);
     freeze();
   },
+  blocks() {
+    open(200).setArmed(true);
+    Bun.sleepSync(60_000);
+  },
   "freezes after another node has stopped"() {
     const other = open(60_000);
     other.setArmed(true);

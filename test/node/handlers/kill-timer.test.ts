@@ -29,9 +29,21 @@ needs(LINUX).describe("R12: the kernel", () => {
   });
 });
 
-needs(PID_NAMESPACE).test("process 1 gets no timer, and the remedy is an init process", async () => {
-  const { output } = await run("is idle", [...UNSHARE, "--pid", "--fork", "--kill-child", "--mount-proc"]);
-  expect(output).toStartWith("process 1 ignores its signal: start the node under an init process");
+needs(PID_NAMESPACE, program("prlimit")).describe("R12: process 1 of a container", () => {
+  const container = [...UNSHARE, "--pid", "--fork", "--kill-child", "--mount-proc"];
+
+  test("ends at its deadline, although no SIGKILL from inside reaches it", async () => {
+    expect(await run("blocks", container)).toEqual({ code: 64, output: "" });
+  });
+
+  test("is left alone while it is idle", async () => {
+    expect(await run("is idle", container)).toEqual({ code: 0, output: "alive\n" });
+  });
+
+  test("is refused if it can have no timer", async () => {
+    const ended = await run("is idle", [...container, "prlimit", "--sigpending=0"]);
+    expect(ended).toEqual({ code: 1, output: expect.stringMatching(/refused timer_create.*docker run --init/) });
+  });
 });
 
 needs(program("prlimit")).test("a process that may have no pending signal gets no timer, and no error", async () => {

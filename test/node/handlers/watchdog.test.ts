@@ -56,7 +56,7 @@ describe("R12: the watchdog kills a process", () => {
   needs(PID_NAMESPACE).test("that is process 1 of a container, which ignores signals from inside", async () => {
     const container = [...UNSHARE, "--pid", "--fork", "--kill-child", "--mount", "--mount-proc"];
     const { exitCode, out, err } = await run("blocks-forever", container);
-    expect({ exitCode, out }).toEqual({ exitCode: 137, out: "running\n" });
+    expect({ exitCode, out }).toEqual({ exitCode: 64, out: "running\n" });
     expect(err).toContain("killing process 1");
   });
 });

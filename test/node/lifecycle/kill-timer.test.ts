@@ -1,7 +1,6 @@
 /** What a node asks of the kernel's timer (R12). A real one would kill the test; see `frozen.processes.test.ts`. */
 import { expect, test } from "bun:test";
 import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
-import { PROCESS_ONE } from "../../../src/node/handlers/watchdog/kernel-timer.ts";
 import type { KernelTimer, MissingTimer } from "../../../src/node/handlers/watchdog/kill-timer.ts";
 import { killDelayMs, killTimerDelayMs } from "../../../src/node/lifecycle/kill-delay.ts";
 import { type RunningNode, runtimeOptions } from "../../../src/node/lifecycle/node.ts";
@@ -94,8 +93,8 @@ test("on a system without timers a node runs its tasks, and its start line has t
 
 test("a node that could have a timer in another setup warns, with the remedy", async () => {
   await using cell = await EmbeddedCell.open();
-  await using _node = await startWithOneTask(cell, PROCESS_ONE, {});
-  const message = /^the kill timer is off, because process 1 .*; to do: .*docker run --init/;
+  await using _node = await startWithOneTask(cell, { cause: "C", remedy: "R" }, {});
+  const message = /^the kill timer is off, because C\. .*; to do: R$/;
   expect(cell.logged[1]).toMatchObject({ level: "warn", message: expect.stringMatching(message) });
 });
 

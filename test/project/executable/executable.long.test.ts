@@ -171,7 +171,7 @@ needs(PID_NAMESPACE).describe(
     test("as process 1 of a container, which no signal from inside reaches", async () => {
       const { code, err } = await blocked((root, ...argv) => root.commandAsProcessOne(...argv));
       expect(LAST_WORDS.exec(err)?.[1]).toBe("1");
-      expect(code).toBe(137);
+      expect(code).toBe(64);
     });
   },
 );

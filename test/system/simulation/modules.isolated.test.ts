@@ -62,7 +62,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/backends/coordinator/kafka/begun-move.ts": "finds an interrupted move; no simulated cell moves",
   "src/backends/coordinator/kafka/expired-cell.ts": "serves `vouch recover`, which runs while the cell is stopped",
   "src/node/handlers/watchdog/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
-  "src/node/handlers/watchdog/kernel-timer.ts": "a timer of the kernel; simulated nodes freeze without one",
   "src/node/lifecycle/node.ts": "opens the real servers; a simulation runs the parts that it assembles",
   "src/node/start-guards/lost-cell.ts":
     "refuses a start after the cell's topic was lost; no simulated node starts then",

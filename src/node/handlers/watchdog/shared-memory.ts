@@ -44,4 +44,5 @@ export interface WatchdogStart {
   readonly awakeMs: Int32Array;
   readonly pollMs: number;
   readonly topics: readonly string[];
+  readonly killSignal: number;
 }

@@ -3,8 +3,8 @@
  * that never yields blocks the main thread, but not this thread. `watchdog.ts` explains the design. A node runs the
  * bundle `lib/watchdog-thread.txt`, so run `npm run generate` after a change.
  */
-import { dlopen } from "bun:ffi";
 import { readFileSync, write } from "node:fs";
+import { parentPort } from "node:worker_threads";
 import { AwakeClock } from "./awake-clock.ts";
 import { type KillReason, type Moment, DeadlineMonitor } from "./deadline-monitor.ts";
 import { describeCurrentTask, Field, type WatchdogStart } from "./shared-memory.ts";
@@ -59,23 +59,6 @@ function now(): Moment {
   return { monotonicMs: performance.now(), uptimeMs: uptimeMs() };
 }
 
-const KILLED_EXIT_CODE = 137;
-
-/**
- * Returns the function that ends this process. In a container, the node is often process 1. The kernel ignores a
- * SIGKILL that process 1 sends to itself, so such a process must call `_exit`.
- */
-function prepareProcessKill(): () => void {
-  if (process.pid !== 1) return () => process.kill(process.pid, "SIGKILL");
-  try {
-    const libc = dlopen("libc.so.6", { _exit: { args: ["i32"], returns: "void" } });
-    return () => libc.symbols._exit(KILLED_EXIT_CODE);
-  } catch (cause) {
-    const message = "libc's _exit, without which process 1 of a container cannot be ended from inside, was not found";
-    throw new Error(`${message}; start the container with an init process ("docker run --init")`, { cause });
-  }
-}
-
 function kill(words: () => string, end: () => void): void {
   setTimeout(end, KILL_MESSAGE_MS); // set first, so that nothing below can prevent the kill
   // Standard error may be a full pipe that nobody reads. A synchronous write would block the kill.
@@ -83,7 +66,7 @@ function kill(words: () => string, end: () => void): void {
 }
 
 function watch(start: WatchdogStart): void {
-  const end = prepareProcessKill();
+  const end = (): void => void process.kill(process.pid, start.killSignal);
   const monitor = new DeadlineMonitor(start.memory, start.pollMs, now());
   const awake = new AwakeClock(start.awakeMs, start.pollMs, performance.now());
   // A timer would cost more than twice as much, because each iteration of an event loop has its own overhead.
@@ -94,4 +77,4 @@ function watch(start: WatchdogStart): void {
   }
 }
 
-addEventListener("message", (event: MessageEvent<WatchdogStart>) => watch(event.data), { once: true });
+parentPort!.once("message", watch);

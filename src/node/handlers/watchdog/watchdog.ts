@@ -22,6 +22,7 @@ import type { PartitionId } from "../../../core/protocol/identity.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { Periodic } from "../../../util/waiting.ts";
 import threadText from "../../../../lib/watchdog-thread.txt";
+import { prepareKillSignal } from "./kernel-timer.ts";
 import { encodeDuration, describeCurrentTask, Field, FIELDS, type WatchdogStart } from "./shared-memory.ts";
 
 /** The part of the watchdog that `Runner` uses. */
@@ -78,12 +79,14 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
     this.work(0, Number.POSITIVE_INFINITY);
     this.#askedAtMs = this.#now();
     Atomics.add(this.#memory, Field.question, 1);
+    const { topics = [], pollMs = POLL_MS } = options;
+    const killSignal = prepareKillSignal();
+    const start: WatchdogStart = { memory: this.#memory, awakeMs: this.#awakeMs, pollMs, topics, killSignal };
     this.#worker = new Worker(THREAD_URL);
     this.#worker.addEventListener("error", (event) => this.#fail(event.message));
     this.#worker.addEventListener("close", () => this.#fail("the thread ended"));
     this.#worker.unref();
-    const { topics = [], pollMs = POLL_MS } = options;
-    this.#worker.postMessage({ memory: this.#memory, awakeMs: this.#awakeMs, pollMs, topics } satisfies WatchdogStart);
+    this.#worker.postMessage(start);
     this.timer = new Periodic(options.askMs ?? ASK_MS, () => this.#ask());
     this.timer.unref();
   }
