@@ -220,6 +220,34 @@ var init_values = __esm(() => {
 });
 
 // src/util/errors.ts
+var exports_errors = {};
+__export(exports_errors, {
+  ConfigurationError: () => ConfigurationError,
+  NewerFormatError: () => NewerFormatError,
+  RecordRefusedError: () => RecordRefusedError,
+  TO_DO: () => TO_DO,
+  TaskModuleError: () => TaskModuleError,
+  TopicMissingError: () => TopicMissingError,
+  TopicRefusedError: () => TopicRefusedError,
+  VouchError: () => VouchError,
+  bunAdvice: () => bunAdvice,
+  causeChain: () => causeChain,
+  classOf: () => classOf,
+  codeOf: () => codeOf,
+  describeData: () => describeData,
+  describeError: () => describeError,
+  describeRootCause: () => describeRootCause,
+  describeSourceLocation: () => describeSourceLocation,
+  directCauses: () => directCauses,
+  findRootCause: () => findRootCause,
+  formatStack: () => formatStack,
+  listed: () => listed,
+  listenError: () => listenError,
+  mayBeOneRecord: () => mayBeOneRecord,
+  shortened: () => shortened,
+  summarizeError: () => summarizeError,
+  toError: () => toError
+});
 function mayBeOneRecord(thrown) {
   if (!(thrown instanceof VouchError) || thrown instanceof TopicRefusedError)
     return false;
@@ -229,6 +257,10 @@ function listed(kind, violations) {
   return `${violations.length} ${kind} error${violations.length === 1 ? "" : "s"}:
   - ${violations.join(`
   - `)}`;
+}
+function listenError(option, address, thrown) {
+  const why = LISTEN_ERROR_TEXTS[codeOf(thrown)] ?? describeError(thrown);
+  return new VouchError("configuration", `--${option} ${address} cannot be opened: ${why}`);
 }
 function toError(thrown) {
   try {
@@ -288,8 +320,8 @@ function plainText(data) {
 function directCauses(error, listedMax) {
   const fields = error;
   const { errors } = fields;
-  const listed = Array.isArray(errors) ? errors.slice(0, listedMax) : [];
-  return [...CAUSE_FIELDS.map((name) => fields[name]), ...listed].filter((each) => each !== undefined && each !== null);
+  const listed2 = Array.isArray(errors) ? errors.slice(0, listedMax) : [];
+  return [...CAUSE_FIELDS.map((name) => fields[name]), ...listed2].filter((each) => each !== undefined && each !== null);
 }
 function walkCauses(thrown) {
   const found = [];
@@ -354,6 +386,10 @@ function findRootCause(thrown) {
   const root = findRootIndex(causes);
   return root <= 0 ? undefined : causes[root].value;
 }
+function describeRootCause(thrown) {
+  const cause = findRootCause(thrown);
+  return cause === undefined ? undefined : `${classOf(cause)}: ${summarizeError(cause)}`;
+}
 function hasOwnMessage(cause) {
   try {
     return Boolean(typeof cause === "string" ? cause : cause.message);
@@ -411,7 +447,7 @@ function describeSourceLocation(thrown) {
 function bunAdvice(thrown) {
   const text = process.versions["bun"] === undefined ? "" : describeError(thrown);
   if (NEEDS_NODE.test(text))
-    return `; a node runs on Bun: if this library needs Node.js, ${IN_NODE}`;
+    return `; this runs on Bun: if this library needs Node.js, ${IN_NODE}`;
   if (!NEEDS_COMPILER.test(text))
     return "";
   return `; if this code works after tsc, as entities that refer to each other do, give the compiled module in dist/, or ${IN_NODE}`;
@@ -420,7 +456,7 @@ function codeOf(thrown) {
   const { code } = Object(thrown);
   return typeof code === "string" ? code : "";
 }
-var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_redact();
   init_values();
@@ -455,6 +491,11 @@ var init_errors = __esm(() => {
       super(code, `${what} was written by a newer Vouch (expected format ${known} or older, got ${found}). It is left as it is. ` + "Run the newer version: there is no way back from an upgrade");
     }
   };
+  TopicMissingError = class TopicMissingError extends VouchError {
+    constructor(message, options = {}) {
+      super("task-log", message, options);
+    }
+  };
   TopicRefusedError = class TopicRefusedError extends VouchError {
     constructor(message, options = {}) {
       super("task-log", message, options);
@@ -464,6 +505,11 @@ var init_errors = __esm(() => {
     constructor(message, options = {}) {
       super("task-log", message, options);
     }
+  };
+  LISTEN_ERROR_TEXTS = {
+    EADDRINUSE: "another process has this port; choose another one, or port 0 for any that is free",
+    EADDRNOTAVAIL: "this machine has no such address",
+    EACCES: "this user may not open this port"
   };
   CAUSE_FIELDS = ["cause", "suppressed", "error", "originalError", "original", "driverError"];
   LIST_CLASSES = ["AggregateError", "SuppressedError"];
@@ -751,6 +797,37 @@ var init_ambiguous_errors = __esm(() => {
 });
 
 // src/tasks/errors/outcome-errors.ts
+var exports_outcome_errors = {};
+__export(exports_outcome_errors, {
+  BATCH_FAILED: () => BATCH_FAILED,
+  FailedForGood: () => FailedForGood,
+  NothingHappened: () => NothingHappened,
+  OUTAGE: () => OUTAGE,
+  OutcomeUnknown: () => OutcomeUnknown,
+  Snooze: () => Snooze,
+  classifyThrown: () => classifyThrown,
+  failedAtService: () => failedAtService,
+  findServiceFailure: () => findServiceFailure,
+  flagAsReturned: () => flagAsReturned,
+  freeRepeat: () => freeRepeat,
+  isFailedForGood: () => isFailedForGood,
+  isFreeRepeat: () => isFreeRepeat,
+  isNotStarted: () => isNotStarted,
+  isNothingHappened: () => isNothingHappened,
+  isReturned: () => isReturned,
+  isShared: () => isShared,
+  isTemporaryFailure: () => isTemporaryFailure,
+  judgeThrown: () => judgeThrown,
+  judgedError: () => judgedError,
+  notStarted: () => notStarted,
+  readOutcomeMarker: () => readOutcomeMarker,
+  refusalAdvice: () => refusalAdvice,
+  refusedInDoubt: () => refusedInDoubt,
+  sharedFailure: () => sharedFailure,
+  snoozeMsOf: () => snoozeMsOf,
+  snoozedInDoubt: () => snoozedInDoubt,
+  waitsInDoubt: () => waitsInDoubt
+});
 function snoozeMsOf(thrown) {
   return JUDGED.get(thrown)?.snoozeMs ?? orNull(() => thrown[SNOOZE] ? thrown.ms : null);
 }
@@ -791,6 +868,10 @@ function judgeThrown(thrown, mayHaveActed) {
     hasRefusal: hasRefusal(thrown),
     snoozeMs: snoozeMsOf(thrown)
   };
+}
+function judgedError(error, judgement) {
+  JUDGED.set(error, judgement);
+  return error;
 }
 function classifyThrown(thrown, mayHaveActed) {
   const judged = JUDGED.get(thrown);
@@ -1727,7 +1808,13 @@ var init_utf8 = __esm(() => {
 // src/tasks/definition/json.ts
 function parseJson(json) {
   const text = typeof json === "string" ? json : decodeText(json);
-  return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
+  try {
+    return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
+  } catch (error) {
+    if (error instanceof SyntaxError && error.message.endsWith(" is not valid JSON"))
+      throw new SyntaxError(/^Unexpected token '.+?'/s.exec(error.message)?.[0] ?? "Unexpected token");
+    throw error;
+  }
 }
 function decodeText(bytes) {
   if (!ArrayBuffer.isView(bytes))
@@ -2111,6 +2198,67 @@ var init_closing_monitor = __esm(() => {
   AWAY_STATUSES = new Set([502, 503, 504]);
 });
 
+// src/util/direct-fetch.ts
+function directFetch(url, init, tls = {}) {
+  if (process.versions["bun"] !== undefined)
+    return fetch(url, init);
+  const { method, signal, keepalive } = init;
+  const [{ request }, agent] = url.protocol === "https:" ? [import_node_https.default, agents.https] : [import_node_http.default, agents.http];
+  const headers = Object.fromEntries(new Headers(init.headers));
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const sent = request(url, { method, headers, agent: keepalive !== false && agent, ...tls });
+    let incoming;
+    const abort = () => (incoming ?? sent).destroy(signal.reason);
+    signal?.addEventListener("abort", abort);
+    sent.on("error", reject).on("close", () => {
+      signal?.removeEventListener("abort", abort);
+      if (incoming === undefined)
+        reject(new Error("the connection closed without a response"));
+    });
+    sent.on("response", (response) => {
+      try {
+        resolve(toResponse(incoming = response));
+      } catch (error) {
+        response.destroy();
+        reject(error);
+      }
+    });
+    sent.end(init.body ?? undefined);
+  });
+}
+function toResponse(incoming) {
+  const status = incoming.statusCode;
+  const headers = Object.entries(incoming.headersDistinct).map(([name, all]) => [
+    name,
+    all.join(", ")
+  ]);
+  if (STATUSES_WITHOUT_BODY.includes(status) || incoming.headers["content-length"] === "0") {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const chunks = incoming[Symbol.asyncIterator]();
+  const body = new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done)
+        controller.close();
+      else
+        controller.enqueue(value);
+    },
+    cancel: () => void incoming.destroy()
+  });
+  return new Response(body, { status, headers });
+}
+var import_node_http, import_node_https, KEEP_ALIVE, STATUSES_WITHOUT_BODY, agents;
+var init_direct_fetch = __esm(() => {
+  import_node_http = __toESM(require("node:http"), 1);
+  import_node_https = __toESM(require("node:https"), 1);
+  KEEP_ALIVE = { keepAlive: true, timeout: 4000 };
+  STATUSES_WITHOUT_BODY = [204, 205, 304];
+  agents = { http: new import_node_http.default.Agent(KEEP_ALIVE), https: new import_node_https.default.Agent(KEEP_ALIVE) };
+});
+
 // src/tasks/http/lockstep.ts
 class Lockstep {
   #doubts = new Map;
@@ -2261,7 +2409,7 @@ class Service {
     };
     request.signal.throwIfAborted();
     try {
-      return await fetch(url, options);
+      return await directFetch(url, options);
     } catch (thrown) {
       request.signal.throwIfAborted();
       throw classifyFetchError(thrown, requestText(request.method, url));
@@ -2287,6 +2435,7 @@ var init_service = __esm(() => {
   init_responses();
   init_closing_monitor();
   init_headers();
+  init_direct_fetch();
   import_node_crypto3 = require("node:crypto");
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
   PLAIN_WORD = /^[a-z]{1,15}$/;
@@ -2357,6 +2506,11 @@ var init_http_tasks = __esm(() => {
 });
 
 // src/tasks/definition/fencing-token.ts
+var exports_fencing_token = {};
+__export(exports_fencing_token, {
+  FencingToken: () => FencingToken
+});
+
 class FencingToken {
   epoch;
   sequence;
@@ -2393,6 +2547,134 @@ var init_definitions = __esm(() => {
   init_json();
 });
 
+// src/tasks/sending/send-error.ts
+var exports_send_error = {};
+__export(exports_send_error, {
+  SendError: () => SendError,
+  badInput: () => badInput,
+  checkAll: () => checkAll,
+  knownFields: () => knownFields
+});
+function checkAll(tasks, check) {
+  if (!Array.isArray(tasks))
+    throw badInput("tasks", "a list", shown(tasks));
+  try {
+    return check(tasks);
+  } catch (error) {
+    if (!(error instanceof SendError))
+      throw error;
+    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
+  }
+}
+function badInput(what, expected, got) {
+  return new SendError("usage", `${what}: expected ${expected}, got ${got}`);
+}
+function knownFields(what, given, known) {
+  if (!isJsonObject(given))
+    throw badInput(what, "an object", shown(given));
+  for (const name of Object.keys(given))
+    if (!known.includes(name))
+      throw badInput(what, `only ${known.join(", ")}`, shown(name));
+  return given;
+}
+var SendError;
+var init_send_error = __esm(() => {
+  init_errors();
+  init_values();
+  SendError = class SendError extends VouchError {
+    ids;
+    id;
+    mayBeStored;
+    unconfirmed;
+    constructor(code, message, facts = {}) {
+      const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
+      super(code, message, { cause });
+      this.name = "SendError";
+      this.ids = ids;
+      this.id = ids[0];
+      this.mayBeStored = mayBeStored;
+      this.unconfirmed = unconfirmed;
+    }
+  };
+});
+
+// src/util/files/own-package.ts
+function findPackageRoot(user) {
+  const own = String(module.filename);
+  const folder = import_node_path.dirname(own.startsWith("file:") ? import_node_url.fileURLToPath(own) : own);
+  const root = [import_node_path.join(folder, ".."), import_node_path.join(folder, "../../..")].find((each) => import_node_fs.existsSync(import_node_path.join(each, THIS_FILE)));
+  if (root !== undefined)
+    return root;
+  const remedy = 'mark "vouch" as external in the bundler';
+  throw new VouchError("usage", `${user} must be loaded from its package, but was bundled into ${folder}; ${remedy}`);
+}
+function findBun(root) {
+  if (process.versions["bun"] !== undefined)
+    return process.execPath;
+  const platform = `${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
+  const names = [`@oven/bun-${platform}/bin/bun`, `@oven/bun-${platform}-musl/bin/bun`];
+  if (import_node_fs.existsSync("/etc/alpine-release"))
+    names.reverse();
+  for (let folder = import_node_fs.realpathSync(root);; folder = import_node_path.dirname(folder)) {
+    const found = [...names, "bun/bin/bun.exe"].map((name) => import_node_path.join(folder, "node_modules", name)).find(import_node_fs.existsSync);
+    if (found !== undefined || folder === import_node_path.dirname(folder))
+      return found ?? "bun";
+  }
+}
+var import_node_fs, import_node_path, import_node_url, THIS_FILE = "src/util/files/own-package.ts";
+var init_own_package = __esm(() => {
+  init_errors();
+  import_node_fs = require("node:fs");
+  import_node_path = require("node:path");
+  import_node_url = require("node:url");
+});
+
+// src/sdk/nodejs/start-node.ts
+async function startNode(options, tasks) {
+  const { node: version } = process.versions;
+  if (Number.parseInt(version) < NODEJS_VERSION_MIN) {
+    const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
+    throw new VouchError("usage", `startNode: ${why}${TO_DO}upgrade, or serve the handlers with vouch/http`);
+  }
+  loading ??= loadNode().catch((error) => {
+    loading = undefined;
+    throw error;
+  });
+  return (await loading)(options, tasks);
+}
+async function loadNode() {
+  const root = findPackageRoot("startNode");
+  const script = ["--no-env-file", "--no-install", "src/sdk/nodejs/bundle.ts", ...Object.keys(SHARED_MODULES)];
+  const options = { cwd: root, env: { PATH: process.env["PATH"] }, maxBuffer: Infinity };
+  const { stdout: code } = await import_node_util.promisify(import_node_child_process.execFile)(findBun(root), script, options).catch((cause) => {
+    const why = `Bun could not bundle the node's code: ${describeError(cause)}`;
+    throw new ConfigurationError([`${why}${TO_DO}install vouch with its optional dependencies`]);
+  });
+  const module2 = { exports: {} };
+  const file = import_node_path2.join(root, "node-bundle.cjs");
+  const source = `"use strict";${code}
+//# sourceURL=${encodeURI(file)}`;
+  new Function("require", "module", "sharedModules", source)(import_node_module.createRequire(file), module2, SHARED_MODULES);
+  return module2.exports.loadStartNode();
+}
+var import_node_child_process, import_node_module, import_node_path2, import_node_util, NODEJS_VERSION_MIN = 24, SHARED_MODULES, loading;
+var init_start_node = __esm(() => {
+  init_outcome_errors();
+  init_send_error();
+  init_errors();
+  init_own_package();
+  import_node_child_process = require("node:child_process");
+  import_node_module = require("node:module");
+  import_node_path2 = require("node:path");
+  import_node_util = require("node:util");
+  SHARED_MODULES = {
+    "src/tasks/definition/fencing-token.ts": exports_fencing_token,
+    "src/tasks/errors/outcome-errors.ts": exports_outcome_errors,
+    "src/tasks/sending/send-error.ts": exports_send_error,
+    "src/util/errors.ts": exports_errors
+  };
+});
+
 // src/outside-bun.ts
 var exports_outside_bun = {};
 __export(exports_outside_bun, {
@@ -2409,11 +2691,8 @@ __export(exports_outside_bun, {
   parseJson: () => parseJson,
   startNode: () => startNode
 });
-async function startNode() {
-  throw new VouchError("usage", "startNode needs Bun: run this program with `bun`, or a node with `vouch run tasks.ts`");
-}
 var init_outside_bun = __esm(() => {
-  init_errors();
+  init_start_node();
   init_definitions();
 });
 
@@ -2559,24 +2838,24 @@ function detectEncoding(bytes) {
 }
 function readSettingsFile(path) {
   const bytes = Buffer.allocUnsafe(SETTINGS_BYTES_MAX + 1);
-  const file = import_node_fs.openSync(path, "r");
+  const file = import_node_fs2.openSync(path, "r");
   let length = 0;
   try {
     for (let read = 1;read > 0 && length < bytes.length; length += read)
-      read = import_node_fs.readSync(file, bytes, length, bytes.length - length, null);
+      read = import_node_fs2.readSync(file, bytes, length, bytes.length - length, null);
   } finally {
-    import_node_fs.closeSync(file);
+    import_node_fs2.closeSync(file);
   }
   if (length > SETTINGS_BYTES_MAX)
     throw new RangeError(`expected at most ${SETTINGS_BYTES_MAX} bytes, got more`);
   const decoder = new TextFileDecoder;
   return [...decoder.decode(bytes.subarray(0, length)), ...decoder.decode(null)].join("").replace(/^\ufeff+/, "");
 }
-var import_node_buffer2, import_node_fs, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, NotUtf8Error, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
+var import_node_buffer2, import_node_fs2, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, NotUtf8Error, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
 var init_text_file = __esm(() => {
   init_utf8();
   import_node_buffer2 = require("node:buffer");
-  import_node_fs = require("node:fs");
+  import_node_fs2 = require("node:fs");
   LineError = class LineError extends Error {
     line;
     why;
@@ -2602,10 +2881,10 @@ var init_text_file = __esm(() => {
 
 // src/util/files/followed-file.ts
 function isContent(path) {
-  return CONTENT.test(path) && !import_node_fs2.existsSync(path);
+  return CONTENT.test(path) && !import_node_fs3.existsSync(path);
 }
 function withoutPath(path, error) {
-  if (import_node_fs2.existsSync(FIRST_FOLDER.exec(path)?.[0] ?? path))
+  if (import_node_fs3.existsSync(FIRST_FOLDER.exec(path)?.[0] ?? path))
     return null;
   const { code } = error;
   return `the file cannot be opened (${code}); expected a path, and what came is not shown, because it may be the secret itself`;
@@ -2632,7 +2911,7 @@ class FollowedFile {
     try {
       this.#text = readSettingsFile(path);
       this.#value = form.parse(this.#text);
-      this.#canChange = import_node_fs2.statSync(path).isFile();
+      this.#canChange = import_node_fs3.statSync(path).isFile();
     } catch (error) {
       const hidden = form.isPublic === true ? null : withoutPath(path, error);
       throw new ConfigurationError([hidden === null ? this.#describe(error) : `${form.option}: ${hidden}`]);
@@ -2669,11 +2948,11 @@ class FollowedFile {
     return `${option} ${this.#path}: ${(error instanceof LineError ? ifBinary : undefined) ?? describeError(error)}`;
   }
 }
-var import_node_fs2, READ_AGAIN_MS = 100, CONTENT, FIRST_FOLDER, NOT_A_PATH = "expected the path of a file, got its content";
+var import_node_fs3, READ_AGAIN_MS = 100, CONTENT, FIRST_FOLDER, NOT_A_PATH = "expected the path of a file, got its content";
 var init_followed_file = __esm(() => {
   init_errors();
   init_text_file();
-  import_node_fs2 = require("node:fs");
+  import_node_fs3 = require("node:fs");
   CONTENT = /-----BEGIN |LS0tLS1CRUdJ|\beyJ[\w-]+\.[\w-]+\.|^([\w.-]+:)?[\da-f]{32,}\s*$/;
   FIRST_FOLDER = /^[/\\]*[^/\\]+(?=[/\\])/;
 });
@@ -2991,7 +3270,7 @@ function post({ url, tls }, form, more, signal) {
     "content-type": "application/x-www-form-urlencoded",
     "content-length": body.length
   };
-  const [request, agent] = url.protocol === "https:" ? [import_node_https.request, new import_node_https.Agent({ ...tls.options() })] : [import_node_http.request, new import_node_http.Agent];
+  const [request, agent] = url.protocol === "https:" ? [import_node_https2.request, new import_node_https2.Agent({ ...tls.options() })] : [import_node_http2.request, new import_node_http2.Agent];
   return new Promise((resolve, reject) => {
     request(url, { method: "POST", headers, signal, agent }, resolve).on("error", (error) => {
       reject(new Error(tlsCause(error, tls) ?? (describeError(error) || error.code)));
@@ -3007,14 +3286,14 @@ async function readBody2(response) {
   }
   return text;
 }
-var import_node_http, import_node_https, RESPONSE_BYTES_MAX = 1048576, REFUSAL_STATUSES, TRANSIENT_ERRORS;
+var import_node_http2, import_node_https2, RESPONSE_BYTES_MAX = 1048576, REFUSAL_STATUSES, TRANSIENT_ERRORS;
 var init_client_credentials = __esm(() => {
   init_errors();
   init_tls_cause();
   init_token();
   init_values();
-  import_node_http = require("node:http");
-  import_node_https = require("node:https");
+  import_node_http2 = require("node:http");
+  import_node_https2 = require("node:https");
   REFUSAL_STATUSES = [400, 401, 403];
   TRANSIENT_ERRORS = /^(temporarily_unavailable|server_error|slow_down)$/;
 });
@@ -3215,7 +3494,7 @@ var init_token_cache = __esm(() => {
 
 // src/backends/task-log/kafka/access/token-provider.ts
 function providedTokens(given) {
-  const provider = typeof given === "string" ? import_node_path.resolve(given) : given;
+  const provider = typeof given === "string" ? import_node_path3.resolve(given) : given;
   return async (signal) => {
     const result = await (typeof provider === "string" ? await importProvider(provider) : provider)(signal);
     const { token, expiresAt } = typeof result === "string" ? { token: result } : Object(result);
@@ -3229,7 +3508,7 @@ function providedTokens(given) {
   };
 }
 async function importProvider(path) {
-  const module2 = await import(import_node_url.pathToFileURL(path).href).catch((error) => {
+  const module2 = await import(import_node_url2.pathToFileURL(path).href).catch((error) => {
     throw providerError(`the module cannot be loaded: ${describeError(error)}`);
   });
   if (typeof module2.default === "function")
@@ -3244,12 +3523,12 @@ function describeShape(value) {
     return String(value);
   return typeof value === "object" ? `{ ${Object.keys(value).slice(0, 10).join(", ")} }` : `a ${typeof value}`;
 }
-var import_node_path, import_node_url;
+var import_node_path3, import_node_url2;
 var init_token_provider = __esm(() => {
   init_errors();
   init_token();
-  import_node_path = require("node:path");
-  import_node_url = require("node:url");
+  import_node_path3 = require("node:path");
+  import_node_url2 = require("node:url");
 });
 
 // src/backends/task-log/kafka/access/kafka-access.ts
@@ -3291,7 +3570,7 @@ function createLogin(options, files) {
   }
   if (provider !== "") {
     const source = files.option("oauth-provider") + (typeof provider === "string" ? ` ${provider}` : "");
-    if (typeof provider === "string" && !import_node_fs3.existsSync(provider)) {
+    if (typeof provider === "string" && !import_node_fs4.existsSync(provider)) {
       refuseContentAsPath(files.option("oauth-provider"), provider);
       throw new ConfigurationError([`${source}: no such file`]);
     }
@@ -3343,7 +3622,7 @@ function parseSecret(text) {
     throw new Error("expected a secret, got an empty file");
   return secret;
 }
-var import_node_fs3;
+var import_node_fs4;
 var init_kafka_access = __esm(() => {
   init_errors();
   init_followed_file();
@@ -3353,7 +3632,7 @@ var init_kafka_access = __esm(() => {
   init_token_cache();
   init_token_provider();
   init_token();
-  import_node_fs3 = require("node:fs");
+  import_node_fs4 = require("node:fs");
 });
 
 // src/tasks/records/generated-id.ts
@@ -3373,50 +3652,6 @@ var import_node_crypto5, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH
 var init_generated_id = __esm(() => {
   import_node_crypto5 = require("node:crypto");
   RANDOM_LENGTH = UUID_LENGTH - CHECKSUM_DIGITS;
-});
-
-// src/tasks/sending/send-error.ts
-function checkAll(tasks, check) {
-  if (!Array.isArray(tasks))
-    throw badInput("tasks", "a list", shown(tasks));
-  try {
-    return check(tasks);
-  } catch (error) {
-    if (!(error instanceof SendError))
-      throw error;
-    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
-  }
-}
-function badInput(what, expected, got) {
-  return new SendError("usage", `${what}: expected ${expected}, got ${got}`);
-}
-function knownFields(what, given, known) {
-  if (!isJsonObject(given))
-    throw badInput(what, "an object", shown(given));
-  for (const name of Object.keys(given))
-    if (!known.includes(name))
-      throw badInput(what, `only ${known.join(", ")}`, shown(name));
-  return given;
-}
-var SendError;
-var init_send_error = __esm(() => {
-  init_errors();
-  init_values();
-  SendError = class SendError extends VouchError {
-    ids;
-    id;
-    mayBeStored;
-    unconfirmed;
-    constructor(code, message, facts = {}) {
-      const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
-      super(code, message, { cause });
-      this.name = "SendError";
-      this.ids = ids;
-      this.id = ids[0];
-      this.mayBeStored = mayBeStored;
-      this.unconfirmed = unconfirmed;
-    }
-  };
 });
 
 // src/tasks/sending/payload.ts
@@ -4298,7 +4533,7 @@ function produceRequest({ versions }, topic, id, batches) {
 async function compressed(batch) {
   const writer = new RequestWriter(expectedBytesOf(batch));
   writeRecords(writer, batch, findTimestampRange(batch).baseMs);
-  return { ...batch, gzipped: await import_node_util.promisify(import_node_zlib.gzip)(writer.written()) };
+  return { ...batch, gzipped: await import_node_util2.promisify(import_node_zlib.gzip)(writer.written()) };
 }
 function expectedBytesOf({ records, gzipped }) {
   return gzipped?.length ?? records.reduce((sum, record) => sum + estimateRecordBytes(record), 0);
@@ -4353,13 +4588,13 @@ function decodeResponse(payload, version) {
   const clientSideThrottleTime = version >= VERSION.clientThrottles ? payload.readInt32BE(throttleAt) : 0;
   return { byPartition, clientSideThrottleTime };
 }
-var import_node_util, import_node_zlib, PRODUCE_KEY = 0, VERSION, NO_TRANSACTION = -1, ALL_REPLICAS = -1, REPLICAS_MS = 8000, MAGIC = 2, GZIP = 1, BATCH_BYTES = 96, TIMESTAMP_MAX;
+var import_node_util2, import_node_zlib, PRODUCE_KEY = 0, VERSION, NO_TRANSACTION = -1, ALL_REPLICAS = -1, REPLICAS_MS = 8000, MAGIC = 2, GZIP = 1, BATCH_BYTES = 96, TIMESTAMP_MAX;
 var init_produce_request = __esm(() => {
   init_crc32c();
   init_split();
   init_task_log();
   init_direct_request();
-  import_node_util = require("node:util");
+  import_node_util2 = require("node:util");
   import_node_zlib = require("node:zlib");
   VERSION = { withLogStart: 5, clientThrottles: 6, highest: 7 };
   TIMESTAMP_MAX = 2 ** 63 - 1024;
@@ -5312,8 +5547,9 @@ async function fetchFromNode(url, {
   }
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, "")))
     request.proxy = false;
+  const send = isDirect ? directFetch : fetch;
   for (;; ) {
-    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : fetch(url, request));
+    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : send(url, request));
     const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1000 : 0;
     if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt)
       return response;
@@ -5323,6 +5559,7 @@ async function fetchFromNode(url, {
 }
 var import_node_querystring, import_promises2;
 var init_node_request = __esm(() => {
+  init_direct_fetch();
   init_errors();
   init_address();
   init_last_release();
@@ -5348,7 +5585,7 @@ class NodeTrust {
     const tls = name === "" ? signed : { ...signed, checkServerIdentity };
     try {
       if (process.versions["bun"] === undefined)
-        return await this.#fetchInNode(url, init, tls);
+        return await directFetch(url, init, { ...tls, agent: this.#agent ??= new import_node_https3.Agent(KEEP_ALIVE) });
       if (name === "" || import_node_net3.isIP(name) !== 0)
         return await fetch(url, { ...init, tls });
       return await fetch(url, { ...init, tls: { ...signed, serverName: name } }).catch((error) => Object(error).code === WRONG_NAME ? fetch(url, { ...init, tls }) : Promise.reject(error));
@@ -5365,25 +5602,6 @@ class NodeTrust {
       return tlsCause(thrown, this.#options.files);
     return `${mismatch}; give a name that it has in ${this.#options.files.option("server-name")}`;
   }
-  #fetchInNode(url, { method, headers, body, signal }, tls) {
-    const agent = this.#agent ??= new import_node_https2.Agent({ keepAlive: true, timeout: IDLE_MS2 });
-    const options = { ...tls, agent, method, headers: Object.fromEntries(new Headers(headers)) };
-    return new Promise((resolve, reject) => {
-      const sent = import_node_https2.request(url, { ...options, ...signal && { signal } }, (response) => {
-        const init = {
-          status: response.statusCode,
-          headers: { "retry-after": response.headers["retry-after"] ?? "" }
-        };
-        try {
-          resolve(new Response(response, init));
-        } catch (error) {
-          response.destroy();
-          reject(error);
-        }
-      });
-      sent.on("error", reject).end(body);
-    });
-  }
 }
 function nameError(certificate, names) {
   if (names.some((name) => isFor(certificate, name)))
@@ -5399,11 +5617,12 @@ function firstName({ subjectAltName = "" }) {
   const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
   return first.replace(/^\*/, "node");
 }
-var import_node_crypto6, import_node_https2, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", IDLE_MS2 = 5000, NO_HANDSHAKE = "NO_HANDSHAKE";
+var import_node_crypto6, import_node_https3, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
 var init_node_trust = __esm(() => {
+  init_direct_fetch();
   init_tls_cause();
   import_node_crypto6 = require("node:crypto");
-  import_node_https2 = require("node:https");
+  import_node_https3 = require("node:https");
   import_node_net3 = require("node:net");
 });
 
@@ -10242,7 +10461,7 @@ class ConfirmedRows {
   #byPosition = new Map;
   has(row) {
     const confirmed = this.#byPosition.get(row.position);
-    return confirmed !== undefined && import_node_util2.isDeepStrictEqual(confirmed, row);
+    return confirmed !== undefined && import_node_util3.isDeepStrictEqual(confirmed, row);
   }
   add(batch, positions) {
     for (const row of batch)
@@ -10258,10 +10477,10 @@ class ConfirmedRows {
       this.forget(await findDeleted(client, [...this.#byPosition.keys()]));
   }
 }
-var import_node_util2;
+var import_node_util3;
 var init_confirmed_rows = __esm(() => {
   init_table();
-  import_node_util2 = require("node:util");
+  import_node_util3 = require("node:util");
 });
 
 // src/sdk/postgres/outbox/lock.ts
@@ -10981,10 +11200,9 @@ class CellProcess {
   #calls = 0;
   #isReleased = false;
   constructor(test) {
-    const root = packageRoot();
-    const [program, ...before] = bunCommand(root);
-    this.#folder = import_node_fs4.mkdtempSync(import_node_path2.join(import_node_os2.tmpdir(), "vouch-test-"));
-    const child = this.#child = import_node_child_process.spawn(program, [...before, import_node_path2.join(root, MAIN), this.#folder], {
+    const root = findPackageRoot("vouch/test");
+    this.#folder = import_node_fs5.mkdtempSync(import_node_path4.join(import_node_os2.tmpdir(), "vouch-test-"));
+    const child = this.#child = import_node_child_process2.spawn(findBun(root), [import_node_path4.join(root, MAIN), this.#folder], {
       cwd: this.#folder,
       env: { PATH: process.env["PATH"], HOME: process.env["HOME"] },
       stdio: ["pipe", "pipe", "pipe", "ipc"],
@@ -11008,7 +11226,7 @@ class CellProcess {
       child.on("exit", (code, signal) => resolve(`has ended (${signal ?? `exit code ${code}`}) ${stderrTail}`.trim()));
     }).then((why) => {
       this.#channel.close(new VouchError("closed", `the node of the test cell ${why}`));
-      import_node_fs4.rmSync(this.#folder, { recursive: true, force: true });
+      import_node_fs5.rmSync(this.#folder, { recursive: true, force: true });
     });
   }
   call = (name, ...given) => this.#keepAliveDuring(this.#channel.call(name, ...given));
@@ -11033,27 +11251,16 @@ class CellProcess {
     }
   }
 }
-function packageRoot() {
-  const own = module.filename;
-  const folder = import_node_path2.dirname(own.startsWith("file:") ? import_node_url2.fileURLToPath(own) : own);
-  const root = [import_node_path2.join(folder, ".."), import_node_path2.join(folder, "..", "..", "..")].find((each) => import_node_fs4.existsSync(import_node_path2.join(each, MAIN)));
-  if (root !== undefined)
-    return root;
-  throw new VouchError("usage", `vouch/test must be loaded from its package, but was bundled into ${folder}`);
-}
-function bunCommand(root) {
-  return process.versions["bun"] === undefined ? ["/bin/sh", import_node_path2.join(root, "bin/bun")] : [process.execPath];
-}
-var import_node_child_process, import_node_fs4, import_node_os2, import_node_path2, import_node_readline, import_node_url2, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
+var import_node_child_process2, import_node_fs5, import_node_os2, import_node_path4, import_node_readline, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
 var init_cell_process = __esm(() => {
   init_errors();
+  init_own_package();
   init_channel();
-  import_node_child_process = require("node:child_process");
-  import_node_fs4 = require("node:fs");
+  import_node_child_process2 = require("node:child_process");
+  import_node_fs5 = require("node:fs");
   import_node_os2 = require("node:os");
-  import_node_path2 = require("node:path");
+  import_node_path4 = require("node:path");
   import_node_readline = require("node:readline");
-  import_node_url2 = require("node:url");
 });
 
 // src/node/handlers/activity.ts
@@ -11331,15 +11538,15 @@ function isInspected() {
 }
 function readCommandLine() {
   try {
-    return import_node_fs5.readFileSync("/proc/self/cmdline", "utf8");
+    return import_node_fs6.readFileSync("/proc/self/cmdline", "utf8");
   } catch {
-    return import_node_child_process2.spawnSync("ps", ["-ww", "-o", "args=", "-p", String(process.pid)], { encoding: "utf8" }).stdout ?? "";
+    return import_node_child_process3.spawnSync("ps", ["-ww", "-o", "args=", "-p", String(process.pid)], { encoding: "utf8" }).stdout ?? "";
   }
 }
-var import_node_child_process2, import_node_fs5, import_node_inspector, INSPECT_FLAG;
+var import_node_child_process3, import_node_fs6, import_node_inspector, INSPECT_FLAG;
 var init_inspector = __esm(() => {
-  import_node_child_process2 = require("node:child_process");
-  import_node_fs5 = require("node:fs");
+  import_node_child_process3 = require("node:child_process");
+  import_node_fs6 = require("node:fs");
   import_node_inspector = require("node:inspector");
   INSPECT_FLAG = /^--inspect(-wait|-brk)?(=|$)/;
 });

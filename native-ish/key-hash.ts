@@ -7,6 +7,9 @@
  *
  * Texts must be well-formed UTF-16: a lone surrogate is hashed as U+FFFD.
  */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { pathToFileURL } from "node:url";
 import xxhash, { type XXHashAPI } from "xxhash-wasm";
 import { requireInteger, SEED_MAX } from "./bloom-sizing.ts";
 
@@ -41,16 +44,16 @@ let engine: Promise<Engine> | undefined;
 
 async function loadEngine(): Promise<Engine> {
   const api = await xxhash();
-  return (await loadDirectEngine(api)) ?? wrappedEngine(api);
+  return loadDirectEngine(api) ?? wrappedEngine(api);
 }
 
 /**
  * Calls the WebAssembly without the package's wrapper, which saves about half of the time per key. Returns undefined if
  * this does not work. Then the wrapper is used, with the same results.
  */
-async function loadDirectEngine(api: XXHashAPI): Promise<Engine | undefined> {
+function loadDirectEngine(api: XXHashAPI): Engine | undefined {
   try {
-    const module = new WebAssembly.Module(await Bun.file(wasmFile()).bytes());
+    const module = new WebAssembly.Module(readFileSync(wasmFile()));
     const { mem, xxh64 } = new WebAssembly.Instance(module).exports;
     const memory = new Uint8Array((mem as WebAssembly.Memory).buffer);
     const call = xxh64 as (at: number, length: number, seed: bigint) => bigint;
@@ -66,7 +69,7 @@ async function loadDirectEngine(api: XXHashAPI): Promise<Engine | undefined> {
 /** An executable contains no `node_modules` folder, so the build puts xxhash.wasm beside the code. */
 function wasmFile(): URL {
   if (Bun.isStandaloneExecutable) return new URL("./xxhash.wasm", import.meta.url);
-  return new URL("../workerd/xxhash.wasm", import.meta.resolve("xxhash-wasm"));
+  return new URL("../workerd/xxhash.wasm", pathToFileURL(createRequire(import.meta.url).resolve("xxhash-wasm")));
 }
 
 function wrappedEngine(api: XXHashAPI): Engine {

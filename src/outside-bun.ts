@@ -1,11 +1,3 @@
-/** The exports of the package "vouch" in Node.js. Task modules can be loaded there, but a node runs only in Bun. */
-import { VouchError } from "./util/errors.ts";
-
+/** The exports of the package "vouch" in Node.js. They are those of `index.ts`, which has their types. */
 export * from "./definitions.ts";
-
-export async function startNode(): Promise<never> {
-  throw new VouchError(
-    "usage",
-    "startNode needs Bun: run this program with `bun`, or a node with `vouch run tasks.ts`",
-  );
-}
+export { startNode } from "./sdk/nodejs/start-node.ts";

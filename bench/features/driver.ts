@@ -22,6 +22,8 @@ export type View = "overview" | "finished" | "delayed" | "failed" | "task" | "se
 /** The calls after `sendMany` go to the topic "plain". Each throws unless the answer says that it has worked. */
 export interface Driver {
   readonly crew: Crew;
+  /** The processes that store its tasks. */
+  readonly serverPids?: readonly number[];
   /** What `nodejs.cjs` needs to reach this contestant. */
   readonly address?: Readonly<Record<string, unknown>>;
   send(feature: Feature, task: NewTask): Promise<unknown>;

@@ -4,8 +4,9 @@ import { type JobsOptions, Queue, QueueEvents } from "bullmq";
 import { Logger, makeWorkerUtils } from "graphile-worker";
 import { Redis } from "ioredis";
 import { Kafka, logLevel } from "kafkajs";
+import { installNodejs } from "../../scripts/setup/nodejs.ts";
 import { startRedis } from "../compare/redis.ts";
-import { Crew } from "../harness/crew.ts";
+import { Crew, type Runtime } from "../harness/crew.ts";
 import type { Job } from "../harness/job.ts";
 import { type Contestant, type Driver, expectEqual, type NewTask, type Setting } from "./driver.ts";
 import { CONCURRENCY_LIMIT, type Feature, RETRY_MS, topicOf } from "./work.ts";
@@ -14,13 +15,14 @@ const BULK = { tasks: 1_000, bytes: 900_000 };
 /** Redis ends a blocking call only at a tick of this rate. At its default of 10, delayed jobs start 50 ms late. */
 const REDIS_HZ_FOR_DELAYS = 100;
 
-const bullmq: Contestant = {
-  name: "bullmq",
-  title: "BullMQ",
+const bullmqOn = (runtime: "Bun" | "Node.js"): Contestant => ({
+  name: runtime === "Bun" ? "bullmq" : "bullmq-nodejs",
+  title: runtime === "Bun" ? "BullMQ" : "BullMQ on Node.js",
   kind: "bullmq",
   async open(setting, stack) {
     const { stage, job } = setting;
-    const redisPort = await stage.network.portFor("redis", (await startRedis(stack)).port);
+    const server = await startRedis(stack);
+    const redisPort = await stage.network.portFor("redis", server.port);
     const connection = { host: "127.0.0.1", port: redisPort };
     const redis = stack.adopt(new Redis(connection), (own) => own.disconnect());
     if (job.topics.includes("delayed")) await redis.config("SET", "hz", REDIS_HZ_FOR_DELAYS);
@@ -42,9 +44,11 @@ const bullmq: Contestant = {
     const send = (feature: Feature, task: NewTask) =>
       queues.get(feature)!.add("task", task.payload, optionsOf(feature, task));
     const remove = async (id: string): Promise<void> => expectEqual("removed jobs", await plain.remove(id), 1);
-    const crew = startWorkers("bullmq", setting, stack, { redisPort });
+    const executable = runtime === "Bun" ? undefined : await installNodejs();
+    const crew = startWorkers("bullmq", setting, stack, { redisPort, executable });
     return {
       crew,
+      serverPids: [server.pid],
       address: { connection },
       send,
       sendMany: inBulks((feature, tasks) =>
@@ -76,7 +80,7 @@ const bullmq: Contestant = {
       },
     };
   },
-};
+});
 
 const graphile: Contestant = {
   name: "graphile",
@@ -139,11 +143,17 @@ const kafkajs: Contestant = {
   },
 };
 
-export const PEERS: readonly Contestant[] = [bullmq, graphile, kafkajs];
+export const PEERS: readonly Contestant[] = [bullmqOn("Bun"), graphile, kafkajs];
+export const BULLMQ_ON_NODEJS: Contestant = bullmqOn("Node.js");
 
-function startWorkers(peer: string, setting: Setting, stack: AsyncDisposableStack, servers: Partial<Job>): Crew {
+function startWorkers(
+  peer: string,
+  setting: Setting,
+  stack: AsyncDisposableStack,
+  { executable, ...servers }: Partial<Job> & Runtime,
+): Crew {
   const commands = Array.from({ length: setting.workers }, () => [join(import.meta.dir, "worker.ts"), peer]);
-  return stack.use(new Crew(setting.stage, { ...setting.job, ...servers }, commands));
+  return stack.use(new Crew(setting.stage, { ...setting.job, ...servers }, commands, { executable }));
 }
 
 function inBulks(send: Driver["sendMany"]): Driver["sendMany"] {

@@ -18,6 +18,16 @@ const withKeys = (index: number) => ({ key: `key-${index % KEYS}`, ms: 5 });
 export const TASK_ROWS: readonly Row[] = [
   row("run.1", "from a send to the start", ALL_PEERS, one("plain")),
   row("run.10000", "the same for the last of 10,000", ALL_PEERS, (trial) => trial.backlog("plain", 10_000)),
+  {
+    ...row("cpu.workers", "CPU of the workers for one of 50,000 tasks, in µs", ALL_PEERS, (trial) => cpu(trial, [])),
+    setting: { apart: "cpu" },
+  },
+  {
+    ...row("cpu.all", "the same with that of Kafka and ZooKeeper, or of Redis", ["bullmq"], (trial) =>
+      cpu(trial, trial.driver.serverPids!),
+    ),
+    setting: { apart: "cpu with servers" },
+  },
   row("large.1", "one task of 100 kB", ALL_PEERS, (trial) =>
     trial.series({ calls: 20 }, () => trial.sendToStart("plain", { text: LARGE_TEXT })),
   ),
@@ -83,6 +93,13 @@ function rowsOf(
     feature,
     setting: { apart: APART[feature] ?? "features" },
   }));
+}
+
+/** From the first send until the workers have stored the last outcome. */
+async function cpu(trial: Trial, servers: readonly number[]): Promise<Figure> {
+  const count = trial.scaled(50_000);
+  if (trial.isFirstRound) await trial.finished(count);
+  return { value: (1_000 * (await trial.cpuMsDuring(() => trial.finished(count), servers))) / count };
 }
 
 function one(feature: Feature): Row["measure"] {

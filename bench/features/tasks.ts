@@ -1,4 +1,5 @@
 /** The task module of Vouch's nodes. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "pg";
 import { batched, defineTasks, FailedForGood, httpTasks, NothingHappened } from "vouch";
 import { outboxRelay, postgresTasks } from "vouch/postgres";
@@ -72,7 +73,7 @@ function definitionOf(feature: string): unknown {
 
 async function runBatch(tasks: readonly { readonly payload: Payload }[]): Promise<void> {
   for (const { payload } of tasks) record(payload);
-  await Bun.sleep(BATCH.ms);
+  await sleep(BATCH.ms);
 }
 
 export default [...job.topics.map(definitionOf), ...(job.topics.includes("outbox") ? [outboxRelay({ pool })] : [])];

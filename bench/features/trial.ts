@@ -187,9 +187,9 @@ export class Trial {
     return this.#kept.get(name) as Promise<Value>;
   }
 
-  /** The CPU time of all workers, in ms. */
-  async cpuMsDuring(work: () => Promise<unknown>): Promise<number> {
-    const { pids } = this.driver.crew;
+  /** The CPU time of all workers, and of the processes `others`, in ms. */
+  async cpuMsDuring(work: () => Promise<unknown>, others: readonly number[] = []): Promise<number> {
+    const pids = [...this.driver.crew.pids, ...others];
     const before = sum(pids.map(exactCpuMs));
     await work();
     return sum(pids.map(exactCpuMs)) - before;

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
 import type { Client } from "../../src/sdk/client/index.ts";
+import { vouchOnNodejs } from "../../test/support/nodejs/program.ts";
 import { serverFlags, startCell } from "../harness/cell.ts";
 import { ROOT, untilReady } from "../harness/vouch-process.ts";
 import { type Action, type Contestant, type Driver, expectEqual, type Setting, type View } from "./driver.ts";
@@ -32,14 +33,29 @@ export function vouch(commit?: string, root: string = ROOT): Contestant {
   return { name: `vouch${at}`, title: `Vouch${at}`, kind: "vouch", open: (...args) => open(root, ...args) };
 }
 
-async function open(root: string, setting: Setting, stack: AsyncDisposableStack): Promise<VouchDriver> {
+/** Its nodes run in Node.js, through `startNode` of `lib`. Its client and its command are those of `vouch`. */
+export const VOUCH_ON_NODEJS: Contestant = {
+  name: "nodejs",
+  title: "Vouch on Node.js",
+  kind: "vouch",
+  open: async (...args) => open(ROOT, ...args, await vouchOnNodejs()),
+};
+
+async function open(
+  root: string,
+  setting: Setting,
+  stack: AsyncDisposableStack,
+  [executable, script]: readonly string[] = [],
+): Promise<VouchDriver> {
   const { stage, job, workers, partitions, coordinator } = setting;
   const { createClient } = (await import(join(root, "src/sdk/client/index.ts"))) as typeof import("vouch/client");
   const { enqueue } = (await import(join(root, "src/sdk/postgres/index.ts"))) as typeof import("vouch/postgres");
   await Promise.all(job.topics.map((feature) => stage.admin.createTopic(topicOf(job, feature), partitions)));
   const listeners = await Promise.all(Array.from({ length: workers }, () => stage.network.nodeListeners()));
   const module = join(import.meta.dir, "tasks.ts");
-  const { crew } = stack.use(startCell(stage, job, { nodes: workers, coordinator, root, module, listeners }));
+  const { crew } = stack.use(
+    startCell(stage, job, { nodes: workers, coordinator, root, module, listeners, executable, script }),
+  );
   const node = listeners.map(({ url }) => url);
   await Promise.all(node.map(untilReady)).catch((cause: unknown) => {
     throw new Error(`the nodes are not ready:\n${crew.output()}`, { cause });
@@ -65,6 +81,7 @@ async function open(root: string, setting: Setting, stack: AsyncDisposableStack)
 
   return {
     crew,
+    serverPids: [stage.kafka.pid, stage.zookeeper.pid],
     httpClient,
     topic,
     url,

@@ -1,5 +1,6 @@
 /** What the benchmark and the workers of all contestants agree on: the topics, the payload, and what a handler does. */
 import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Job, ownJob } from "../harness/job.ts";
 import { now } from "../harness/meter.ts";
 
@@ -77,7 +78,7 @@ export function ownWork(): Work {
     if (failsOnce === true && attempt.isFirst) throw new attempt.Retriable("the first attempt fails");
     if (failsWhile !== undefined && existsSync(failsWhile)) throw new attempt.Final("the handler is broken");
     const startedAt = now();
-    if (ms !== undefined) await Bun.sleep(ms);
+    if (ms !== undefined) await sleep(ms);
     meter.record(n, startedAt, now());
     if (chain > 0) await attempt.send([{ n: n + 1, chain: chain - 1 }]);
     if (fan > 0) await attempt.send(Array.from({ length: fan }, (_, index) => ({ n: n + 1 + index })));

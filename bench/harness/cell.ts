@@ -24,6 +24,8 @@ export interface CellShape {
   readonly root?: string | undefined;
   /** The path of a compiled executable, which runs in place of the sources. */
   readonly executable?: string | undefined;
+  /** The script that `executable` runs, if that is a runtime. */
+  readonly script?: string | undefined;
   /** The path of another task module than the usual one. */
   readonly module?: string;
   /** One for each node. Default: free ports without a delay. */
@@ -47,7 +49,7 @@ export interface Cell extends Team {
 }
 
 export function startCell(stage: Stage, job: Job, shape: CellShape): Cell {
-  const { nodes, coordinator, flags = [], root = ROOT, executable, module } = shape;
+  const { nodes, coordinator, flags = [], root = ROOT, executable, script, module } = shape;
   const { kafka, zookeeper } = stage;
   const common = [
     [...serverFlags(stage, coordinator), "--start-at", "earliest"],
@@ -56,7 +58,7 @@ export function startCell(stage: Stage, job: Job, shape: CellShape): Cell {
     flags,
   ].flat();
   const listeners = shape.listeners ?? Array.from({ length: nodes }, freeListeners);
-  const entry = executable === undefined ? [join(root, "node.ts")] : [];
+  const entry = executable === undefined ? [join(root, "node.ts")] : script === undefined ? [] : [script];
   const run = [...entry, "run", module ?? join(import.meta.dir, "tasks.ts")];
   const commands = listeners.map((own, index) => [...run, "--node-id", `n${index + 1}`, ...own.flags, ...common]);
   // The nodes of another commit give themselves their own settings of Bun.

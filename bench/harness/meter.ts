@@ -2,7 +2,8 @@
  * What the handlers of one process have done. It lies in a file that this process and the benchmark both map into their
  * memory. So the benchmark watches without messages, and can kill the process at the end.
  */
-import { writeFileSync } from "node:fs";
+import { openSync, statSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
 
 const TASKS = 0;
 const TIMED_TASKS = 1;
@@ -17,6 +18,15 @@ const FIELD_BYTES = Float64Array.BYTES_PER_ELEMENT;
 /** Wall-clock time in milliseconds, so that the times of several processes can be compared. */
 export function now(): number {
   return performance.timeOrigin + performance.now();
+}
+
+/** Node.js has no `mmap`, so it calls libc's, through the addon that a node uses too. */
+function mapFile(file: string): ArrayBufferLike {
+  if (process.versions["bun"] !== undefined) return Bun.mmap(file).buffer;
+  const koffi = createRequire(import.meta.url)(`@koromix/koffi-linux-${process.arch}`);
+  const mmap = koffi.load("libc.so.6").func("void *mmap(void *, size_t, int, int, int, long)");
+  const [{ size }, READ_AND_WRITE, SHARED] = [statSync(file), 3, 1];
+  return koffi.view(mmap(null, size, READ_AND_WRITE, SHARED, openSync(file, "r+"), 0), size);
 }
 
 export class Meter {
@@ -39,7 +49,7 @@ export class Meter {
 
   constructor(file: string) {
     this.file = file;
-    const { buffer } = Bun.mmap(file);
+    const buffer = mapFile(file);
     this.#fields = new Float64Array(buffer, 0, FIELDS);
     const timed = this.#fields[TIMED_TASKS]!;
     this.starts = new Float64Array(buffer, FIELDS * FIELD_BYTES, timed);

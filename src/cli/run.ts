@@ -8,6 +8,7 @@ import type { TaskType } from "../tasks/definition/task-type.ts";
 import { resolveTasks } from "../tasks/loading/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
 import { startNode } from "../node/lifecycle/node.ts";
+import { hasDrained } from "../node/lifecycle/running-node.ts";
 import { preflight } from "../node/lifecycle/preflight.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
@@ -103,7 +104,9 @@ async function runNode(
   });
   if (node === null) return ExitCode.done;
   exit.node = node;
-  const { clean, reason, error } = await node.ended;
+  const end = await node.ended;
+  const { reason, error } = end;
+  const clean = hasDrained(end);
   if (error !== null) throw error;
   use.logger.log(clean ? "info" : "error", clean ? "drained" : `stopped, not drained: ${reason}`, {
     node: config.nodeId,

@@ -87,7 +87,7 @@ function restart(env: typeof process.env = process.env): void {
 export function fetchLimitWarnings(runs: number): string[] {
   const given = /^\d+$/.test(fetchLimitAtStart ?? "") ? Number(fetchLimitAtStart) : 0;
   const limit = given >= 1 && given <= BUN_MAX ? given : BUN_DEFAULT;
-  if (runs <= limit) return [];
+  if (runs <= limit || process.versions["bun"] === undefined) return [];
   const cure = limit < BUN_MAX ? `start the process with ${VARIABLE}=${BUN_MAX}` : "lower --concurrency";
   return [
     `${runs} handlers and checks can run at once, but Bun's fetch sends only ${limit} requests at once, and the others may time out while they wait: ${cure}`,

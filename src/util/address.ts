@@ -21,3 +21,8 @@ export function formatAddress({ host, port }: Address): string {
 export function localUrl({ host, port }: Address, certFile: string = ""): string {
   return `${certFile === "" ? "http" : "https"}://${formatAddress({ host: host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host, port })}`;
 }
+
+/** Bun has opened a port when `listen` or `serve` returns. In Node.js, that and its failure come later. */
+export async function whenListening(listener: object): Promise<void> {
+  await (listener as { readonly listening?: Promise<void> }).listening;
+}

@@ -4,9 +4,9 @@
 const VERSION_MIN = "1.3.12";
 const VERSION_TESTED = "1.4.5";
 
-/** Returns "" if a node can start on this version. */
-export function whyBunIsTooOld(version: string = process.versions.bun): string {
-  if (Bun.semver.order(version, VERSION_MIN) >= 0) return "";
+/** Returns "" if a node can start on this version, or if this is not Bun. */
+export function whyBunIsTooOld(version: string | undefined = process.versions["bun"]): string {
+  if (version === undefined || Bun.semver.order(version, VERSION_MIN) >= 0) return "";
   const tested = `Vouch is tested on ${VERSION_TESTED}`;
   return `expected Bun ${VERSION_MIN} or newer (${tested}), got Bun ${version} at ${process.execPath}`;
 }

@@ -185,7 +185,7 @@ test("the errors for entities that refer to each other, and for better-sqlite3, 
     "better_sqlite3.node": "",
     ...saying('require("../better_sqlite3.node")'),
   });
-  expect(second.log).toMatch(/not yet supported in Bun.* in Node.js with vouch\/http/);
+  expect(second.log).toMatch(/not yet supported in Bun.* in Node.js with startNode/);
 });
 
 test.each([

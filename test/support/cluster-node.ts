@@ -20,6 +20,8 @@ export interface NodeSpec {
   readonly argv: readonly string[];
   /** A command that starts the node, such as `unshare`. Then `pid` and the signals concern that command. */
   readonly wrapper?: readonly string[];
+  /** The command that stands for a first argument "node.ts". Default: `VOUCH`. */
+  readonly vouch?: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
   readonly httpPort: number;
   readonly peerPort: number;
@@ -179,10 +181,10 @@ export class TestNode {
   }
 
   #start(): ChildProcess {
-    const { name, argv, wrapper = [], environment, logFile } = this.spec;
+    const { name, argv, wrapper = [], vouch = VOUCH, environment, logFile } = this.spec;
     // `bun test` sets NODE_ENV to "test", but the node must run as it does for users.
     const env = { ...environment, NODE_ENV: "production" };
-    const command = argv[0] === "node.ts" ? [...VOUCH, ...argv.slice(1)] : [process.execPath, "run", ...argv];
+    const command = argv[0] === "node.ts" ? [...vouch, ...argv.slice(1)] : [process.execPath, "run", ...argv];
     return startProcess(`node ${name}`, [...wrapper, ...command], {
       cwd: ROOT,
       env,

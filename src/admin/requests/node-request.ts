@@ -5,6 +5,7 @@
 import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaderInfo, MemberInfo } from "../../backends/coordinator/coordinator.ts";
+import { directFetch } from "../../util/direct-fetch.ts";
 import { codeOf, describeError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
@@ -129,8 +130,9 @@ export async function fetchFromNode(
   }
   // The proxy in `HTTP_PROXY` would get the token, and could not reach this machine's loopback address.
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, ""))) request.proxy = false;
+  const send = isDirect ? directFetch : fetch;
   for (;;) {
-    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : fetch(url, request));
+    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : send(url, request));
     const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1_000 : 0;
     if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt) return response;
     await response.body?.cancel();

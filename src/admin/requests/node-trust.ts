@@ -3,14 +3,13 @@
  * here switches verification off.
  */
 import { X509Certificate } from "node:crypto";
-import { Agent, request } from "node:https";
+import { Agent } from "node:https";
 import { isIP } from "node:net";
+import { directFetch, KEEP_ALIVE } from "../../util/direct-fetch.ts";
 import { tlsCause } from "../../util/files/tls-cause.ts";
 import type { TlsFiles, TlsOptions } from "../../util/files/tls-files.ts";
 
 const WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID";
-/** Shorter than the time after which a node closes an idle connection. */
-const IDLE_MS = 5_000;
 
 export interface TrustOptions {
   /** The files with the trusted certificate authorities. */
@@ -35,6 +34,7 @@ export const NO_HANDSHAKE = "NO_HANDSHAKE";
 
 export class NodeTrust {
   readonly #options: TrustOptions;
+  /** In Node.js. A shared one could hand out a connection that was verified for another name. */
   #agent: Agent | null = null;
 
   constructor(options: TrustOptions) {
@@ -52,7 +52,8 @@ export class NodeTrust {
       nameError(new X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
     const tls = name === "" ? signed : { ...signed, checkServerIdentity };
     try {
-      if (process.versions["bun"] === undefined) return await this.#fetchInNode(url, init, tls);
+      if (process.versions["bun"] === undefined)
+        return await directFetch(url, init, { ...tls, agent: (this.#agent ??= new Agent(KEEP_ALIVE)) });
       if (name === "" || isIP(name) !== 0) return await fetch(url, { ...init, tls });
       // With `checkServerIdentity`, Bun opens a new connection for each request. So it is used only in a second try.
       return await fetch(url, { ...init, tls: { ...signed, serverName: name } }).catch((error: unknown) =>
@@ -73,29 +74,6 @@ export class NodeTrust {
     if (code === "EPROTO") return "the TLS handshake failed; if it has no certificate, its URL begins with http://";
     if (code !== WRONG_NAME) return tlsCause(thrown, this.#options.files);
     return `${mismatch}; give a name that it has in ${this.#options.files.option("server-name")}`;
-  }
-
-  /** The `fetch` of Node.js accepts no certificate authority. */
-  #fetchInNode(url: URL, { method, headers, body, signal }: BunFetchRequestInit, tls: Verification): Promise<Response> {
-    const agent = (this.#agent ??= new Agent({ keepAlive: true, timeout: IDLE_MS }));
-    const options = { ...tls, agent, method, headers: Object.fromEntries(new Headers(headers)) };
-    return new Promise((resolve, reject) => {
-      const sent = request(url, { ...options, ...(signal && { signal }) }, (response) => {
-        const init = {
-          status: response.statusCode!,
-          headers: { "retry-after": response.headers["retry-after"] ?? "" },
-        };
-        try {
-          // The body stays a stream, so that the client sees the progress of a long action.
-          resolve(new Response(response, init));
-        } catch (error) {
-          // `Response` refuses a status such as 204 or 999, which no node sends.
-          response.destroy();
-          reject(error);
-        }
-      });
-      sent.on("error", reject).end(body);
-    });
   }
 }
 

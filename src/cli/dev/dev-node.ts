@@ -17,6 +17,7 @@ import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.t
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
 import { type RunningNode, runtimeOptions, startWithApps } from "../../node/lifecycle/node.ts";
+import { hasDrained } from "../../node/lifecycle/running-node.ts";
 import type { AdminServices } from "../../node/operations/admin-services.ts";
 import { describeError, TaskModuleError } from "../../util/errors.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -110,7 +111,9 @@ function work(
       if (!isRestart) logLocations(config, log);
       if (dead.length > 0) setTimeout(() => logWhyIdle(node, config, log), JOIN_MS);
       supervisor.send({ vouch: "working", incarnation: node.incarnation });
-      const { clean, reason, error } = await node.ended;
+      const end = await node.ended;
+      const { reason, error } = end;
+      const clean = hasDrained(end);
       if (!clean && error === null) log.print(`stopped, not drained: ${reason}`, "error");
       return clean ? ExitCode.done : ExitCode.gaveUp;
     } catch (error) {

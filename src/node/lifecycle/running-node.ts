@@ -57,6 +57,13 @@ export interface NodeEnd {
 
 /** The `reason` of a node that has ended because its own code threw. */
 export const FAULT = "a fault in Vouch";
+/** The `reason` of a node that has drained, apart from a handler that hangs. Its process must end, or it is killed. */
+const HANDLER_HANGS = "a handler hangs";
+
+/** For the command, whose process ends with its node, and takes a hanging handler with it. */
+export function hasDrained({ clean, reason }: NodeEnd): boolean {
+  return clean || reason === HANDLER_HANGS;
+}
 
 /** `onAdminServices` is for a caller that acts on the cell without an HTTP port. */
 export async function startRuntime(
@@ -491,8 +498,11 @@ export class RunningNode implements AsyncDisposable {
     }
     const flushed = flushSpans(this.#options.log);
     // If a handler hangs, the watchdog will kill the process. So nothing may delay its orderly end.
-    if (this.#parts?.runner.running() === 0) await flushed.then(this.#options.closeApps);
+    const running = this.#parts?.runner.running();
+    if (running === 0) await flushed.then(this.#options.closeApps);
     else if (this.#parts !== null) this.#log("warn", killWarning(this.#parts.runner, this.#parts.settings), {});
-    this.#ended.resolve({ clean: clean && this.#error === null, reason, error: this.#error });
+    const isDrained = clean && this.#error === null;
+    if (isDrained && running) this.#ended.resolve({ clean: false, reason: HANDLER_HANGS, error: null });
+    else this.#ended.resolve({ clean: isDrained, reason, error: this.#error });
   }
 }

@@ -40,9 +40,10 @@ function zoneWarning(zone: string, nowMs: number, folder: string): string | null
   const days = Array.from({ length: DAYS_COMPARED }, (_, day) => nowMs + day * DAY_MS);
   const ms = days.find((each) => own(each) !== system(each));
   if (ms === undefined) return null;
+  const runtime = process.versions["bun"] === undefined ? "Node.js" : "Bun";
   return (
     `the rules of the time zone ${zone} differ: on ${new Date(ms).toISOString().slice(0, 10)} it has ` +
-    `${offsetText(own(ms))} in Bun, and ${offsetText(system(ms))} in ${folder}. Schedules follow Bun. ` +
+    `${offsetText(own(ms))} in ${runtime}, and ${offsetText(system(ms))} in ${folder}. Schedules follow ${runtime}. ` +
     "If the system's rules are the newer ones, name a zone that has the right offset (docs/tasks/schedules.md#zone-rules)"
   );
 }

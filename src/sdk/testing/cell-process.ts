@@ -4,12 +4,12 @@
  * kill the test's process. Most calls use the IPC channel. The synchronous ones use standard input and output.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { VouchError } from "../../util/errors.ts";
+import { findBun, findPackageRoot } from "../../util/files/own-package.ts";
 import { Channel, type Message } from "./channel.ts";
 import type { NodeCalls, TestCalls, BlockingCalls } from "./messages.ts";
 
@@ -30,11 +30,10 @@ export class CellProcess {
   #isReleased = false;
 
   constructor(test: TestCalls & BlockingCalls) {
-    const root = packageRoot();
-    const [program, ...before] = bunCommand(root);
+    const root = findPackageRoot("vouch/test");
     this.#folder = mkdtempSync(join(tmpdir(), "vouch-test-"));
     // In its own folder and without the test's variables, it reads none of the project's settings.
-    const child = (this.#child = spawn(program, [...before, join(root, MAIN), this.#folder], {
+    const child = (this.#child = spawn(findBun(root), [join(root, MAIN), this.#folder], {
       cwd: this.#folder,
       // Bun keeps transpiled files under HOME, which saves each cell a third of its loading time.
       env: { PATH: process.env["PATH"], HOME: process.env["HOME"] },
@@ -86,17 +85,4 @@ export class CellProcess {
       if (this.#isReleased) for (const handle of handles) handle?.unref?.();
     }
   }
-}
-
-/** This file is in `src/sdk/testing`, or in the bundle in `lib`. A CommonJS bundle has a path in place of the URL. */
-function packageRoot(): string {
-  const own = import.meta.url;
-  const folder = dirname(own.startsWith("file:") ? fileURLToPath(own) : own);
-  const root = [join(folder, ".."), join(folder, "..", "..", "..")].find((each) => existsSync(join(each, MAIN)));
-  if (root !== undefined) return root;
-  throw new VouchError("usage", `vouch/test must be loaded from its package, but was bundled into ${folder}`);
-}
-
-function bunCommand(root: string): readonly [string, ...string[]] {
-  return process.versions["bun"] === undefined ? ["/bin/sh", join(root, "bin/bun")] : [process.execPath];
 }

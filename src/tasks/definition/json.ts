@@ -15,7 +15,14 @@ const DIGITS_MAX = 1_000;
  */
 export function parseJson<T = unknown>(json: Uint8Array | string | null): T {
   const text = typeof json === "string" ? json : decodeText(json);
-  return (MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text)) as T;
+  try {
+    return (MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text)) as T;
+  } catch (error) {
+    // Node.js quotes the text around the mistake. That would bring a payload into the log, so there is no `cause`.
+    if (error instanceof SyntaxError && error.message.endsWith(" is not valid JSON"))
+      throw new SyntaxError(/^Unexpected token '.+?'/s.exec(error.message)?.[0] ?? "Unexpected token");
+    throw error;
+  }
 }
 
 function decodeText(bytes: Uint8Array | null): string {

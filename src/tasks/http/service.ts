@@ -25,6 +25,7 @@ import {
   formatRunHeader,
   sharedHeaders,
 } from "./headers.ts";
+import { directFetch } from "../../util/direct-fetch.ts";
 import { Lockstep } from "./lockstep.ts";
 import type { Fingerprints } from "./service-keys.ts";
 
@@ -200,7 +201,7 @@ export class Service<T> {
     };
     request.signal.throwIfAborted();
     try {
-      return await fetch(url, options);
+      return await directFetch(url, options);
     } catch (thrown) {
       request.signal.throwIfAborted();
       throw classifyFetchError(thrown, requestText(request.method, url));

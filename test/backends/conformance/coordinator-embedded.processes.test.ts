@@ -3,11 +3,10 @@ import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { join } from "node:path";
 import { openEmbeddedCoordinator } from "../../../src/backends/coordinator/embedded/embedded-coordinator.ts";
 import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
-import { type CoordinatorService, coordinatorConformance, LONG_SESSION_MS } from "./coordinator.ts";
-import { ChildNode, TestNode, WAIT_MS, cellOf, codeOf } from "./coordinator-nodes.ts";
+import { coordinatorConformance, LONG_SESSION_MS } from "./coordinator.ts";
+import { ChildNode, TestNode, WAIT_MS, codeOf } from "./coordinator-nodes.ts";
+import { embeddedService, SESSION_MS } from "./coordinator-services.ts";
 import type { EmbeddedSpec } from "./coordinator-spec.ts";
-
-const SESSION_MS = 2_400;
 
 function specIn(directory: string, sessionMs = LONG_SESSION_MS, cell = "c"): EmbeddedSpec {
   return { kind: "embedded", directory, cell, sessionMs };
@@ -17,40 +16,7 @@ function fileOf(spec: EmbeddedSpec): string {
   return join(spec.directory, `coordinator-${spec.cell}.sqlite`);
 }
 
-async function embeddedService(): Promise<CoordinatorService> {
-  const folder = await temporaryFolder("vouch-coordinator");
-  const specs = new Map<string, EmbeddedSpec>();
-  const blockers: Database[] = [];
-  return {
-    sessionMs: SESSION_MS,
-    cell(cell, sessionMs) {
-      const spec = specIn(folder.path, sessionMs, cell);
-      specs.set(cell, spec);
-      return cellOf(spec);
-    },
-    async pause() {
-      // An open transaction blocks all other processes.
-      for (const spec of specs.values()) {
-        const blocker = new Database(fileOf(spec), { readwrite: true, create: true });
-        blocker.run("PRAGMA busy_timeout = 2000");
-        blocker.run("BEGIN IMMEDIATE");
-        blockers.push(blocker);
-      }
-    },
-    async resume() {
-      for (const blocker of blockers.splice(0)) blocker.close();
-    },
-    async removeLeader(cell) {
-      const database = new Database(join(folder.path, `coordinator-${cell}.sqlite`), { readwrite: true });
-      database.run("PRAGMA busy_timeout = 2000");
-      database.run("DELETE FROM leader");
-      database.close();
-    },
-    [Symbol.asyncDispose]: () => folder.remove(),
-  };
-}
-
-coordinatorConformance("embedded", embeddedService);
+coordinatorConformance("embedded", async () => embeddedService(await temporaryFolder("vouch-coordinator")));
 
 afterEach(() => {
   setSystemTime();

@@ -61,10 +61,11 @@ test("a stopped node warns of the kill, and keeps its timer until its hanging ha
   const hanging = { handlerTimeoutMs: 50, abortGraceMs: 50, execute: () => handler.promise };
   await using node = await startWithOneTask(cell, timer, hanging);
   await until(() => node.status()!.hanging.length > 0);
-  await node.stop();
+  const end = await node.stop();
   const { killAtMs, isClosed } = timer;
   const lastLine = cell.logged.at(-1);
   handler.resolve();
+  expect(end).toEqual({ clean: false, reason: "a handler hangs", error: null });
   expect({ isArmed: killAtMs < Infinity, isClosed }).toEqual({ isArmed: true, isClosed: false });
   await until(() => timer.isClosed);
   const message = /^the node has stopped, but the handler of orders:\d:0 hangs.* killed within 16\.5 s .* another node/;

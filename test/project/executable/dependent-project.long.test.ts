@@ -2,8 +2,10 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { Dev } from "../../cli/dev/project.ts";
 import { blocks } from "../docs/markdown.ts";
+import { startPostgres } from "../../support/servers/postgres.ts";
 import { freePort, waitUntil } from "../../support/servers/processes.ts";
 import { CREATE_TOPIC, shortRun, shortTasks } from "./short-run.ts";
 
@@ -222,6 +224,34 @@ for (const [manager, add] of Object.entries(MANAGERS)) {
   });
 }
 
+/** Each runs a file of `nodejs-app`, which prints what its handlers have done. */
+const RUNNERS = {
+  "plain Node.js": ["plain.mjs"],
+  tsx: ["node_modules/tsx/dist/cli.mjs", "typed.ts"],
+  "a Nest build": ["dist/nest.cjs"],
+  Jest: ["node_modules/jest/bin/jest.js", "--testRegex", "in-jest.cjs$"],
+  Vitest: ["node_modules/vitest/vitest.mjs", "run"],
+};
+
+for (const manager of ["npm", "pnpm"] as const) {
+  describe.each(Object.entries(SOURCES))(`after ${manager} has installed %s without scripts`, (_, source) => {
+    const stack = new AsyncDisposableStack();
+    let [folder, nodejs, DATABASE_URL] = ["", "", ""];
+    beforeAll(async () => {
+      [nodejs, DATABASE_URL] = await Promise.all([installNodejs(), startPostgres(stack)]);
+      folder = mkdtempSync(join(top, "nodejs-app"));
+      cpSync(join(import.meta.dir, "nodejs-app"), folder, { recursive: true });
+      await done([...(await MANAGERS[manager]()), "--ignore-scripts", source()], folder);
+      await done([nodejs, "node_modules/typescript/bin/tsc"], folder);
+    });
+    afterAll(() => stack.disposeAsync().then(() => rmSync(folder, { recursive: true, force: true })));
+
+    test.each(Object.entries(RUNNERS))("a node runs in %s, with common packages in its handlers", async (_, argv) => {
+      expect(await done([nodejs, ...argv], folder, { DATABASE_URL })).toContain("all handlers have worked");
+    });
+  });
+}
+
 test("Yarn 4 with the linker node-modules starts the command, and passes SIGTERM on to the node", async () => {
   const yarn = await inTools(".bin/yarn");
   const folder = await installed("yarn", ["touch", "yarn.lock"]);
@@ -272,10 +302,11 @@ test("a server that was bundled with the library in it starts its node, watchdog
   expect(await done([process.execPath, "dist/own.js"], project)).toBe("started, with its page\n");
 });
 
-test("in Node a task module loads by `import` and by `require`, and starting a node is a usage error", async () => {
+test("in Node a task module loads by `import` and by `require`, and an older one starts no node", async () => {
   const use = `
     const tasks = defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute() { throw new NothingHappened("down"); } });
     try { tasks.execute(); } catch (error) { console.log(tasks.topic, error instanceof NothingHappened, error.message); }
+    Object.defineProperty(process.versions, "node", { value: "22.1.0" });
     startNode().catch((error) => console.log(error.code));`;
   const names = "{ defineTasks, NothingHappened, startNode }";
   const said = "t true down\nusage\n";

@@ -21,5 +21,9 @@ test("an install needs no script: pnpm refuses a package that has one, or depend
 
 test("users get the Bun that the tests run with", () => {
   const { optionalDependencies, devDependencies, engines } = packageJson;
-  expect([...new Set([...Object.values(optionalDependencies), engines.bun])]).toEqual([devDependencies.bun]);
+  const versions = Object.entries(optionalDependencies).flatMap(([name, version]) =>
+    name.startsWith("@oven/") ? [version] : [],
+  );
+  expect(versions).not.toBeEmpty();
+  expect([...new Set([...versions, engines.bun])]).toEqual([devDependencies.bun]);
 });

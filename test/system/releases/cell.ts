@@ -158,6 +158,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat10 = false;
   /** The nodes also run `format-11-tasks.ts`. */
   hasFormat11 = false;
+  /** The command that runs today's nodes. */
+  vouch: readonly string[] = VOUCH;
   /** The coordinator of a cell with servers. */
   coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
@@ -247,7 +249,13 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.hasFormat10 ? ["format-10-tasks.ts"] : []),
       ...(this.hasFormat11 ? ["format-11-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
-    const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
+    const command = [
+      ...(root === TODAY ? this.vouch : vouchIn(root)),
+      "run",
+      ...(module === undefined ? modules : [module]),
+      "--config",
+      config,
+    ];
     const env = {
       NODE_ENV: "production",
       LEDGER: this.ledger,

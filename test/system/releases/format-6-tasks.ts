@@ -1,5 +1,6 @@
 /** A fifth task module, for releases since 0.5.0: an operator aborts the tasks of one topic, and limits another. */
 import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineTasks } from "vouch";
 import payments from "./payments.ts";
 
@@ -21,7 +22,7 @@ export default [
     topic: `${topic}-slowed`,
     async execute(task, context) {
       if (++running > 1) console.log(`overlaps: ${task.payload.name}`);
-      await Bun.sleep(20);
+      await sleep(20);
       running--;
       await payments.execute(task, context);
     },

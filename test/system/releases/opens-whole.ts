@@ -242,8 +242,13 @@ async function expectOperatorsActionsHold(cell: PaymentCell): Promise<string[]> 
   return names;
 }
 
-export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
+export async function expectOpensWhole(
+  fixture: Fixture,
+  servers: ClusterServers | null,
+  vouch?: readonly string[],
+): Promise<void> {
   await using cell = await restore(fixture, servers);
+  cell.vouch = vouch ?? cell.vouch;
   if (hasFormat4(fixture.release)) await expectFormat4IsStored(cell, fixture);
   const readOwners = () => cell.query("SELECT * FROM vouch_outbox_owner");
   const owners = cell.hasFormat6 ? await readOwners() : [];

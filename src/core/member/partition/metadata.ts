@@ -115,7 +115,7 @@ const PRE_RESERVATION_BYTES_MAX = 2 * (8 + PRE_RESERVATION_BOUND.length);
 
 export function formatMetadata(metadata: FullCommitMetadata): string {
   const { dedupEpoch, topicGeneration, clusterUuid, epoch, from, logEpoch, journal } = metadata;
-  const packed = pack(metadata).toBase64();
+  const packed = Buffer.from(pack(metadata)).toString("base64");
   return `v3|${dedupEpoch}|${topicGeneration}|${clusterUuid}|${epoch}|${from}|${logEpoch}|${journal.end}|${journal.atMs}|${packed}`;
 }
 
@@ -330,11 +330,8 @@ export function highestEpoch(partitions: readonly AssignedEvent[], clusterUuid: 
 }
 
 function decodeBase64(text: string): Uint8Array | null {
-  try {
-    return Uint8Array.fromBase64(text);
-  } catch {
-    return null;
-  }
+  const bytes = Buffer.from(text, "base64"); // skips what is not Base64
+  return bytes.toString("base64") === text ? bytes : null;
 }
 
 /** The index after the last bit that is set; 0 if none is set. */

@@ -1,5 +1,5 @@
 /** The socket of the HTTP port. With TLS, it switches to a new certificate when the files change. */
-import { type Address, formatAddress } from "../../../util/address.ts";
+import { type Address, formatAddress, whenListening } from "../../../util/address.ts";
 import { listenError } from "../../../util/errors.ts";
 import type { TlsFiles, TlsOptions } from "../../../util/files/tls-files.ts";
 
@@ -14,7 +14,7 @@ const IDLE_SECONDS = 10;
 const LOOK_AT_FILES_MS = 1_000;
 
 export class HttpListener implements AsyncDisposable {
-  readonly port: number;
+  port: number;
   readonly #host: string;
   readonly #handler: RequestHandler;
   readonly #timer: ReturnType<typeof setInterval> | undefined;
@@ -35,6 +35,15 @@ export class HttpListener implements AsyncDisposable {
     }
     this.port = this.#server.port ?? address.port;
     this.#timer = tls && setInterval(() => this.#follow(tls.options()), LOOK_AT_FILES_MS);
+  }
+
+  /** `port` is final once this has resolved. @throws as the constructor does */
+  async listening(): Promise<void> {
+    const server = this.#server!;
+    await whenListening(server).catch((error: unknown) => {
+      throw listenError("http-listen", formatAddress({ host: this.#host, port: this.port }), error);
+    });
+    this.port = server.port ?? this.port;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -59,7 +68,9 @@ export class HttpListener implements AsyncDisposable {
   /** After a failure, the next look at the files tries again. */
   #tryToServe(tls: TlsOptions | undefined): Server | null {
     try {
-      return this.#serve(this.port, tls);
+      const server = this.#serve(this.port, tls);
+      whenListening(server).catch(() => (this.#server = null));
+      return server;
     } catch {
       return null;
     }

@@ -29,6 +29,7 @@ export interface HttpOptions extends NodeState, Tokens {
 
 export interface HttpServer extends AsyncDisposable {
   readonly port: number;
+  listening(): Promise<void>;
 }
 
 interface Port {

@@ -4,6 +4,7 @@
  * The states are those of `client.status`. For an id that it does not know, the schedule's record says whether the run
  * was missed or skipped (`recent-ticks.ts`).
  */
+import { isDeepStrictEqual } from "node:util";
 import { Cron } from "../../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.ts";
 import { hasFailed, type MissedRuns, type ScheduleRun, type ScheduleRuns } from "../../../admin/api/schedules.ts";
@@ -127,7 +128,7 @@ async function listTimes(record: ScheduleRecord, known: Times | undefined): Prom
   try {
     const ticks = new Cron(cron, timeZone);
     const newer = listLastTicks(ticks, known?.record.throughMs ?? sinceMs, throughMs);
-    const hasSameNotes = known !== undefined && Bun.deepEquals(notesOf(known.record), notesOf(record));
+    const hasSameNotes = known !== undefined && isDeepStrictEqual(notesOf(known.record), notesOf(record));
     const missed = hasSameNotes ? known.missed : await findMissedRuns(record, ticks);
     return { record, times: [...(known?.times ?? []), ...newer].slice(-RECENT_TICKS), missed };
   } catch {

@@ -8,7 +8,7 @@
  */
 import type { Socket, TCPSocketListener } from "bun";
 import assert from "node:assert/strict";
-import { formatAddress } from "../../../util/address.ts";
+import { formatAddress, whenListening } from "../../../util/address.ts";
 import { codeOf, describeError, listenError, VouchError } from "../../../util/errors.ts";
 import { Periodic } from "../../../util/waiting.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
@@ -111,6 +111,13 @@ export class PeerEndpoint {
       throw listenError("peer-listen", options.listen, error);
     }
     this.sweeper = new Periodic(SWEEP_INTERVAL_MS, () => this.#sweep());
+  }
+
+  /** `address` has its final port once this has resolved. @throws as the constructor does */
+  listening(): Promise<void> {
+    return whenListening(this.#listener).catch((error) =>
+      Promise.reject(listenError("peer-listen", this.address, error)),
+    );
   }
 
   get address(): string {

@@ -27,6 +27,8 @@ export interface NodeOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** The path of the `node.ts` to test, which may belong to an older version. */
   readonly program?: string;
+  /** The command in place of `vouch`, such as that of `vouchOnNodejs`. */
+  readonly vouch?: readonly string[];
   /** A script that runs instead of `node.ts run <modules>`, with the same flags and environment. */
   readonly entry?: string;
   /** For a node that does not belong to this cell. */
@@ -95,7 +97,8 @@ export class CellNodes extends CellRecord {
     const setting = { [SETTING_ENVIRONMENT]: this.#writeSetting(name, more.tasks) };
     const environment = { ...this.options.environment, ...more.environment, ...setting };
     const logFile = join(this.folder, `${name}.log`);
-    const node = new TestNode({ name, argv, wrapper, environment, httpPort, peerPort, proxy, logFile });
+    const { vouch } = more;
+    const node = new TestNode({ name, argv, wrapper, vouch, environment, httpPort, peerPort, proxy, logFile });
     this.nodes.push(node);
     return node;
   }

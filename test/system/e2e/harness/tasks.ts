@@ -1,6 +1,7 @@
 /** The handler and the check of every cell. The payload of a record says what they do. */
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { EffectReader, EffectWriter } from "../../../../src/cli/demo/effect-record.ts";
 import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
 import {
@@ -167,7 +168,7 @@ function handlerOf(setting: TaskSetting, topic: string): Definition["execute"] {
   const writer = new EffectWriter(effects);
   const isOpen = (gate: string): boolean => existsSync(gateFile(folder, gate));
   const until = async (holds: () => boolean): Promise<void> => {
-    while (!holds()) await Bun.sleep(pollMs ?? GATE_POLL_MS);
+    while (!holds()) await sleep(pollMs ?? GATE_POLL_MS);
   };
   const startsOf = (id: string): number => {
     using reader = new EffectReader(effects);
@@ -194,7 +195,7 @@ function handlerOf(setting: TaskSetting, topic: string): Definition["execute"] {
     }
     const ms = setting.handlerMs ?? task.payload.ms ?? 0;
     const end = performance.now() + ms;
-    if (ms > 0) await (pollMs === undefined ? Bun.sleep(ms) : until(() => performance.now() >= end));
+    if (ms > 0) await (pollMs === undefined ? sleep(ms) : until(() => performance.now() >= end));
     if (computeMs > 0) blockFor(computeMs);
     if (service !== undefined) await fetch(service, { method: "POST", signal });
     if (failsForGood && !isOpen(FIXED)) throw new FailedForGood("it was told to fail");
@@ -217,7 +218,7 @@ function checkOf(setting: TaskSetting): NonNullable<Definition["check"]> {
     let answer: CheckAnswer = "unknown";
     try {
       if (setting.check === "service") await fetch(setting.service!, { signal });
-      if (setting.checkMs !== undefined) await Bun.sleep(setting.checkMs);
+      if (setting.checkMs !== undefined) await sleep(setting.checkMs);
       readNew();
       answer = done.has(taskId) ? "executed" : "not-executed";
       return answer;

@@ -21,7 +21,7 @@ const CODECS: Readonly<Record<number, Codec>> = {
   1: { name: "gzip", decompress: (bytes, limit) => gunzipSync(bytes, { maxOutputLength: limit }) },
   2: { name: "snappy", decompress: snappy },
   3: { name: "lz4", decompress: lz4 },
-  4: { name: "zstd", decompress: (bytes, limit) => zstdDecompressSync(bytes, { maxOutputLength: limit }) },
+  4: { name: "zstd", decompress: zstd },
 };
 
 export function decompress(bytes: Buffer, compression: number, limit: number = DECOMPRESSED_BYTES_MAX): Buffer {
@@ -35,6 +35,26 @@ export function decompress(bytes: Buffer, compression: number, limit: number = D
   } catch (error) {
     throw new Error(`${codec.name} data cannot be decompressed: ${describeError(error)}`, { cause: error });
   }
+}
+
+/** What zlib returns with the option `info`. Its `bytesWritten` counts the compressed bytes that it has taken. */
+interface Decompressed {
+  readonly buffer: Buffer;
+  readonly engine: { readonly bytesWritten: number };
+}
+
+/** A batch can have several frames. Node.js stops after the first one, without an error. */
+function zstd(bytes: Buffer, limit: number): Buffer {
+  const parts: Buffer[] = [];
+  let [rest, room] = [bytes, limit];
+  do {
+    const options = { maxOutputLength: Math.max(1, room), info: true };
+    const { buffer, engine } = zstdDecompressSync(rest, options) as unknown as Decompressed;
+    if ((room -= buffer.length) < 0) throw new Error(`expected at most ${limit} bytes, got more`);
+    parts.push(buffer);
+    rest = rest.subarray(engine.bytesWritten || rest.length);
+  } while (rest.length > 0);
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
 }
 
 const XERIAL_MAGIC = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0]);

@@ -1,0 +1,57 @@
+/**
+ * Runs in Bun, and bundles code that was written for Bun into one CommonJS module for Node.js. What Node.js lacks comes
+ * from `stand-ins`: the modules `bun:…` are replaced, and each file that uses one of `GLOBALS` imports it instead. So no
+ * global of the application changes, and a node on Bun pays nothing for this.
+ *
+ * The packages are bundled too. So the node's changes to kafkajs never meet the application's copy.
+ */
+import { readFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import type { BunPlugin } from "bun";
+
+const ROOT = join(import.meta.dir, "../../..");
+const STAND_INS = join(import.meta.dir, "stand-ins");
+/** The exports of `stand-ins/globals.ts`, and how to recognise a file that needs each. */
+const GLOBALS = {
+  Bun: /\bBun\./,
+  Map: /\bnew Map\b|\bMap\.groupBy\b/,
+  WeakMap: /\bnew WeakMap\b/,
+  Worker: /new Worker\(/,
+};
+
+export const STAND_INS_PLUGIN: BunPlugin = {
+  name: "stand-ins",
+  setup(build) {
+    build.onResolve({ filter: /^bun:(ffi|jsc|sqlite)$/ }, ({ path }) => ({
+      path: join(STAND_INS, `${path.slice("bun:".length)}.ts`),
+    }));
+    build.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+      const text = readFileSync(path, "utf8");
+      const used = Object.entries(GLOBALS).flatMap(([name, use]) => (use.test(text) ? [name] : []));
+      if (used.length === 0 || path.startsWith(STAND_INS)) return undefined;
+      return { contents: `import { ${used.join()} } from ${JSON.stringify(join(STAND_INS, "globals.ts"))};${text}` };
+    });
+  },
+};
+
+/** `shared`: files whose exports the bundle takes from the variable `sharedModules`, by their paths in the package. */
+export async function bundleNode(shared: readonly string[]): Promise<string> {
+  const sharing: BunPlugin = {
+    name: "sharing",
+    setup(build) {
+      const filter = new RegExp(`^(${shared.map((path) => RegExp.escape(join(ROOT, path))).join("|")})$`);
+      build.onLoad({ filter }, ({ path }) => ({
+        contents: `module.exports = sharedModules[${JSON.stringify(relative(ROOT, path))}];`,
+      }));
+    },
+  };
+  const { outputs } = await Bun.build({
+    entrypoints: [join(import.meta.dir, "entry.ts")],
+    target: "node",
+    format: "cjs",
+    plugins: [sharing, STAND_INS_PLUGIN],
+  });
+  return outputs[0]!.text();
+}
+
+if (import.meta.main) await Bun.write(Bun.stdout, await bundleNode(process.argv.slice(2)));

@@ -1,0 +1,3 @@
+const scene = require("./scene.cjs");
+
+test("a node", () => scene(require("vouch"), require("vouch/postgres")), 200_000);
