@@ -207,7 +207,7 @@ test("a bulk cancel of one key keeps the older marker of another key as long as 
     expect([markersIn(cell).map(({ key }) => key), countWaiting(cell)]).toEqual([["käy-0", "käy-1"], 6]);
   }));
 
-test("look-ups that give up after 2 s find a waiting task in the end, although its owner never answers", () =>
+test("each look-up finds a waiting task in the snapshot, although its owner never answers", () =>
   inCell("zookeeper", (cell) => {
     fillWithSnapshot(cell, DAY_MS);
     const { unresolvedTasks } = servicesOf(cell, ownerIn(cell)!).node.parts;
@@ -220,7 +220,7 @@ test("look-ups that give up after 2 s find a waiting task in the end, although i
     };
     cell.nodes.get("a")!.process.enter(() => void lookUp());
     cell.until(() => found.length === 5, 20_000);
-    expect([found[0], found[4]]).toMatchObject([null, [{ state: "delayed" }]]);
+    expect(found).toMatchObject(Array(5).fill([{ state: "delayed" }]));
   }));
 
 test("a bulk cancel whose caller leaves before its marker is stored cancels nothing", () =>

@@ -164,7 +164,7 @@ export class UnfinishedRecords {
     // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
     const stored = await this.#view.node.parts.unresolvedTasks.stored(topic);
     this.listedTo = stored.listedTo;
-    const answer = ids && (await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal }));
+    const answer = ids && (await this.owner.locate(ids, { snapshot: stored.snapshot, signal }));
     const commits = await pendingCommits;
     const { entries, version, ends } =
       (answer && (await this.#readLocated(answer, ids, stored, signal))) ??
@@ -188,7 +188,7 @@ export class UnfinishedRecords {
   /** Returns the entries in partition 0 of `<topic>.later` that have these stored ids. */
   async inWaitingPartition(ids: ReadonlySet<string>, signal: AbortSignal): Promise<WaitingEntries["entries"]> {
     const stored = await this.#view.node.parts.unresolvedTasks.stored(this.#view.topic);
-    const answer = await this.owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
+    const answer = await this.owner.locate(ids, { snapshot: stored.snapshot, signal });
     const found = answer && (await this.#readLocated(answer, ids, stored, signal));
     return (found ?? (await this.#searchOwnIndex(ids, stored, signal, undefined))).entries;
   }
