@@ -6,7 +6,6 @@ import {
   ANSWERED,
   AT_CONCURRENCY,
   BACKLOG_OF,
-  MOVE_AFTER_CHECK,
   NO_ANSWER,
   NOTHING_CHANGED_TEXT,
   SAFE_TO_REPEAT,
@@ -23,7 +22,6 @@ export type RequestFailure = "timeout" | "closed" | "no-connection" | "refused" 
 
 export function waitCodeOf({ waitCode, waitsFor }: { waitCode?: WaitCode; waitsFor: string }): WaitCode {
   if (waitCode !== undefined) return waitCode;
-  if (waitsFor.endsWith(MOVE_AFTER_CHECK)) return "moves-after-check";
   if (waitsFor.endsWith(AT_CONCURRENCY)) return waitsFor.startsWith(TURN_WAIT) ? "turn-at-concurrency" : "concurrency";
   return waitsFor === TURN_WAIT ? "turn" : "other";
 }

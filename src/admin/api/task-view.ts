@@ -51,9 +51,9 @@ export interface DoubtView {
 
 /**
  * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
- * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later`.
+ * "turn-at-concurrency": for both.
  */
-export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "moves-after-check" | "other";
+export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "other";
 
 /** The task's state on this node. */
 export interface OwnView {

@@ -21,7 +21,6 @@
  * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
  */
 import { PositionMap } from "../../core/collections/position-map.ts";
-import type { Activity } from "./activity.ts";
 import { assert } from "../../core/assert.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
@@ -311,11 +310,10 @@ export class Runner implements AsyncDisposable {
     return this.#attempts.find(partitionId, offset)?.activity ?? null;
   }
 
-  /** Returns the progress of all running attempts of a topic. */
-  progressIn(topicNumber: number): PositionMap<Activity["progress"]> {
-    const found = new PositionMap<Activity["progress"]>();
-    for (const { partitionId, offset, activity } of this.#attempts.inTopic(topicNumber))
-      if (activity !== null) found.set(partitionId, offset, activity.progress);
+  /** Returns all running attempts of a topic. */
+  attemptsIn(topicNumber: number): PositionMap<Pick<Attempt, "activity" | "deadlineMs">> {
+    const found = new PositionMap<Attempt>();
+    for (const attempt of this.#attempts.inTopic(topicNumber)) found.set(attempt.partitionId, attempt.offset, attempt);
     return found;
   }
 

@@ -150,10 +150,9 @@ export function describeWaitWith(finder: WaitFinder, partition: PartitionState, 
   const marker = reason === "duplicate" ? undefined : partition.waits.cancelMarkers.byOffset.get(offset);
   const stop = marker?.isConfirmed === true ? `; ${stoppedText(marker)}` : "";
   const laneWait = { reason, partition, lane: partition.waits.laneFor(offset) };
-  const waitCode = movesAfterCheck(partition, offset) ? "moves-after-check" : codeOf(finder.state, laneWait);
   return {
-    waitsFor: reasonText(finder, laneWait, offset) + stop + (waitCode === "moves-after-check" ? MOVE_AFTER_CHECK : ""),
-    waitCode,
+    waitsFor: reasonText(finder, laneWait, offset) + stop + (movesAfterCheck(partition, offset) ? MOVE_AFTER_CHECK : ""),
+    waitCode: codeOf(finder.state, laneWait),
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),
   };

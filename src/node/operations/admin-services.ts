@@ -68,14 +68,15 @@ export class AdminServices implements AsyncDisposable {
       locate: (topic, wanted, signal) => this.decisions.readersOf(topic).records.owner.locateSoon(wanted, signal),
     });
     this.#stack.defer(() => this.failed.close());
+    this.states = new TaskStates(this);
     this.decisions = new Decisions({
       node,
+      states: this.states,
       failed: this.failed,
       task: (question, signal) => askCell(node, this.monitor.members(), question, { signal }),
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
-    this.states = new TaskStates(this);
     this.cancelledFollowUps = new CancelledFollowUps(node, this.states);
     this.followUps = new FollowUpSearch(node, (topic) => this.decisions.readersOf(topic));
     this.results = new ResultSearch(this);

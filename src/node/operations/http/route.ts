@@ -11,6 +11,8 @@ export interface Route<Context = void> {
    * "act": a POST of JSON, from a caller who may act.
    */
   readonly access: "open" | "read" | "act";
+  /** A route that only reads, but whose question needs a body. */
+  readonly isPost?: true;
   /** The client token is accepted for this route too. */
   readonly forClients?: true;
   /** This route is a POST but changes nothing, so the read token is accepted too. */

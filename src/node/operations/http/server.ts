@@ -72,7 +72,7 @@ async function handleRequest(request: Request, port: Port): Promise<Response> {
   const [, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)$/s.exec(request.url) ?? [];
   const route = routes.find((each) => each.path === path);
   if (route === undefined) return json({ error: "not found", paths: routes.flatMap(({ usage }) => usage ?? []) }, 404);
-  const methods = route.access === "act" ? ["POST"] : ["GET", "HEAD"];
+  const methods = route.access === "act" || route.isPost ? ["POST"] : ["GET", "HEAD"];
   if (!methods.includes(request.method)) throw new HttpError(405, `only ${methods[0]}`, { allow: methods.join(", ") });
   const address = server.requestIP(request)?.address ?? "";
   try {

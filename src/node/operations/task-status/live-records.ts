@@ -4,7 +4,7 @@ import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { formatTaskPosition } from "../../handlers/attempt.ts";
 import { getFromMember } from "../../../admin/requests/node-request.ts";
 import type { PolledStatus } from "../../../admin/api/polled-status.ts";
-import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
+import type { DoubtStage, TaskInMemory } from "../../inspect/tasks-by-id.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import type { SeenRecord } from "../../../admin/task-state/id-state.ts";
 import { stateOfEntry } from "../actions/lookup/stored-records.ts";
@@ -23,6 +23,9 @@ export interface LiveRecord extends Pick<PolledStatus, "progress"> {
   readonly state: SeenRecord["state"];
   /** See `node/inspect/unstarted-in-queue.ts`. */
   readonly isUnstartedInQueue?: true | undefined;
+  /** While a handler runs: a number that differs for the record's next attempt. Nodes of 0.10.0 send neither of these. */
+  readonly attempt?: number | undefined;
+  readonly doubt?: DoubtStage | undefined;
 }
 
 export interface RecordsQuestion {
@@ -40,17 +43,6 @@ interface FoundRecords {
 export const SHARE_PATH = "/tasks/status/share";
 const REQUEST_TIMEOUT_MS = 2_000;
 const UNRESOLVED_MS = 500;
-
-/** Returns the records by id. A node that gives no answer adds none. */
-export async function collectRecords(
-  node: RecordsNode,
-  members: readonly MemberInfo[],
-  question: RecordsQuestion,
-): Promise<Map<string, LiveRecord[]>> {
-  const replies = askForRecords(node, members, question);
-  await replies.wait();
-  return joinRecords(replies, new Set());
-}
 
 export function askForRecords(
   node: RecordsNode,
@@ -84,14 +76,15 @@ export async function findOwnRecords(node: RecordsNode, question: RecordsQuestio
   if (type === undefined) return [];
   const forms = ids.flatMap((id) => candidateTaskIds(id).map((stored) => ({ id, stored })));
   const askedAs = Map.groupBy(forms, ({ stored }) => stored);
-  const progresses = parts.runner.progressIn(topicNumber);
+  const attempts = parts.runner.attemptsIn(topicNumber);
   const found = core.tasksById(topicNumber, new Set(askedAs.keys())).flatMap((task): LiveRecord[] => {
-    const { partitionId, offset, isUnstartedInQueue } = task;
+    const { partitionId, offset, isUnstartedInQueue, doubt } = task;
     if (isBareDecision(parts.consumption.record(partitionId, offset))) return [];
     const position = formatTaskPosition(topic, partitionId, offset);
     const state = stateInMemory(task, type);
-    const progress = (state === "running" && progresses.get(partitionId, offset)) || null;
-    return askedAs.get(task.id)!.map(({ id }) => ({ id, position, state, progress, isUnstartedInQueue }));
+    const { activity, deadlineMs: attempt } = (state === "running" && attempts.get(partitionId, offset)) || {};
+    const record = { position, state, progress: activity?.progress ?? null, isUnstartedInQueue, attempt, doubt };
+    return askedAs.get(task.id)!.map(({ id }) => ({ id, ...record }));
   });
   return [...found, ...(await findUnresolved(node, topic, ids.slice(0, unresolved)))];
 }

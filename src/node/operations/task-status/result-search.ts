@@ -7,7 +7,6 @@ import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
 import { type IndexedTask, lookUpInIndex } from "./indexed-rows.ts";
-import { collectRecords } from "./live-records.ts";
 import { StatusRounds } from "./rounds.ts";
 import type { FoundState, StateSources, TaskStates } from "./task-states.ts";
 
@@ -47,10 +46,10 @@ export class ResultSearch {
   /** Both are by `IndexedTask.key`. */
   readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
   readonly #withoutRows = new RecentMap<string, WithoutRows>(KEPT_MAX);
-  readonly #entries = new StatusRounds((topic, ids) => {
-    const { node, monitor } = this.#sources;
-    return collectRecords(node, monitor.members(), { topic, ids, unresolved: ids.length });
-  }, LOOK_PAUSE_MS);
+  readonly #entries = new StatusRounds(
+    (topic, ids) => this.#sources.states.findInMemory(topic, ids, ids.length),
+    LOOK_PAUSE_MS,
+  );
 
   constructor(sources: Sources) {
     this.#sources = sources;

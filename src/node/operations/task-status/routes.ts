@@ -39,15 +39,17 @@ export const taskStatusRoute: Route<RouteContext> = {
   },
 };
 
-/** Only other nodes call this. Whoever may act may also see the text of a progress. */
+/** Only other nodes call this. Without an admin token, they may only read. */
 export const statusShareRoute: Route<RouteContext> = {
   path: SHARE_PATH,
-  access: "act",
+  access: "read",
+  isPost: true,
   unlimited: true,
-  async respond({ request, query }, { node }) {
+  async respond({ request, query, seesPayloads }, { node }) {
     const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
     const unresolved = numberParameter(query, "unresolved", [0, ids.length]) ?? 0;
-    return json({ records: await findOwnRecords(node, { topic, ids, unresolved }) });
+    const records = await findOwnRecords(node, { topic, ids, unresolved });
+    return json({ records: seesPayloads ? records : records.map((record) => ({ ...record, progress: null })) });
   },
 };
 

@@ -28,14 +28,7 @@ import type { Decisions } from "../actions/decisions.ts";
 import type { SearchLimits, StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { type IndexedTask, type IndexingNode, lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
-import {
-  askForRecords,
-  collectRecords,
-  joinRecords,
-  type LiveRecord,
-  type RecordsNode,
-  withQueuedCancels,
-} from "./live-records.ts";
+import { askForRecords, joinRecords, type LiveRecord, type RecordsNode, withQueuedCancels } from "./live-records.ts";
 import type { StepAside } from "./rounds.ts";
 
 export interface StateSources {
@@ -126,6 +119,13 @@ export class TaskStates {
     return answers;
   }
 
+  /** Only the nodes' memory, by id. A node that gives no answer adds nothing. See `RecordsQuestion` for `unresolved`. */
+  async findInMemory(topic: string, ids: readonly string[], unresolved = 0): Promise<Map<string, LiveRecord[]>> {
+    const replies = askForRecords(this.#sources.node, this.#sources.monitor.members(), { topic, ids, unresolved });
+    await replies.wait();
+    return joinRecords(replies, new Set());
+  }
+
   /** Brings `search.open` up to date with the index of the journal, and answers the tasks that their rows settle. */
   async #readRows(search: Search, tasks: readonly IndexedTask[]): Promise<void> {
     const { topic, open, wants } = search;
@@ -178,7 +178,7 @@ export class TaskStates {
   }
 
   async #answerFromKafka(search: Search): Promise<void> {
-    const { node, monitor } = this.#sources;
+    const { node } = this.#sources;
     const { topic, open, wants } = search;
     const before = new Map(open);
     const stored = await this.#searchKafka(search);
@@ -196,7 +196,7 @@ export class TaskStates {
     } else if (wants === "end") {
       // Only its owner can know that a marked record has not started.
       const ids = [...open.keys()].filter((id) => stored.get(id)?.some((r) => r.markedBy && r.state !== "cancelled"));
-      live = await collectRecords(node, monitor.members(), { topic, ids, unresolved: 0 });
+      live = await this.findInMemory(topic, ids);
     }
     await this.#readJournal(search);
     for (const [id, { task, byRows, last }] of open) {

@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { createClient } from "../../../../src/sdk/client/client.ts";
+import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -146,5 +147,20 @@ test("a client's cancel right after a 429 waits until the attempt has settled, a
     cell.advance(500);
     const answer = runApplication(cell, () => createClient({ node: nodeUrls(cell)[0]! }).cancel(FIRST_TOPIC, ID));
     expect(answer.outcome).toBe("cancelled");
+  });
+});
+
+test("a cancel that is too late for 150 running attempts leaves each its retry", () => {
+  const ids = idsOf("export", 150);
+  const runs: string[] = [];
+  const work: Trouble["work"] = async ({ attempt }, { id }) => {
+    runs.push(id);
+    if (attempt === 1) await Bun.sleep(20_000).then(() => Promise.reject(new NothingHappened("busy")));
+  };
+  inIncident({ work, nodes: 3, options: { concurrency: ids.length } }, false, (cell) => {
+    for (const [i, id] of ids.entries()) cell.produce(i % 3, id, i);
+    expect(cell.until(() => runs.length === ids.length, 15_000)).toBe(true);
+    expect(cancel(cell, ids).outcomes).toEqual({ "too-late": ids.length });
+    expect(cell.until(() => runs.length === 2 * ids.length, 120_000)).toBe(true);
   });
 });

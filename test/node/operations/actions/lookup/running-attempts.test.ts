@@ -1,15 +1,17 @@
-/** The rules of the wait, on prepared reports. `test/sdk/client/cancel-polling.long.test.ts` has real tasks. */
+/** The rules of the wait, on prepared facts. `test/sdk/client/cancel-polling.long.test.ts` has real tasks. */
 import { expect, test } from "bun:test";
 import {
   type RunningAttempt,
   RunningAttempts,
 } from "../../../../../src/node/operations/actions/lookup/running-attempts.ts";
 import { LATER_FROM } from "../../../../../src/core/protocol/identity.ts";
-import type { TaskReport } from "../../../../../src/admin/api/task-answer.ts";
+import { positionText } from "../../../../../src/admin/api/task-end.ts";
+import type { TaskStates } from "../../../../../src/node/operations/task-status/task-states.ts";
 
-const at = (offset: number): object => ({ topic: "orders", partition: LATER_FROM + 1, offset });
-const runs = (offset: number): object => ({ ...at(offset), end: null, live: { runsOn: "a", attempts: 0 } });
-const snoozed = (offset: number): object => ({ ...at(offset), end: { outcome: "later" }, live: null });
+const at = (offset: number) => ({ topic: "orders", partition: LATER_FROM + 1, offset });
+const runs = (offset: number) => ({ position: positionText(at(offset)), state: "running", attempt: offset });
+/** Its row is at the same offset of the journal. */
+const snoozed = (offset: number) => ({ ...at(offset), outcome: "later" });
 
 test.each([
   ["snoozes", [runs(3), snoozed(2)], [300]],
@@ -17,19 +19,20 @@ test.each([
   ["runs on", [runs(2), snoozed(1)], []],
   ["has no row yet", [snoozed(1)], []],
 ])("a short wait looks at each of 300 tasks whose attempt %s", async (_what, afterwards, expected) => {
-  let records = [runs(2), snoozed(1)];
-  const nodes = [{ nodeId: "a", answer: {} }];
-  const attempts = new RunningAttempts(async () => ({ records, nodes }) as unknown as TaskReport);
+  const ids = Array.from({ length: 300 }, (_, i) => `t${i}`);
+  const forEachId = <Value>(value: Value) => new Map(ids.map((id) => [id, value]));
+  const attempts = new RunningAttempts({
+    findInMemory: async () => forEachId(afterwards.filter((each) => "state" in each)),
+    find: async () => forEachId({ rows: afterwards.filter((each) => "outcome" in each) }),
+    rowSources: { get: ({ offset }: { offset: number }) => ({ journalOffset: offset }) },
+  } as unknown as TaskStates);
   const { signal } = new AbortController();
-  const found = await Array.fromAsync(
-    { length: 300 },
-    async (_, i) => (await attempts.find({ id: `t${i}`, topic: "orders" }, signal)) as RunningAttempt,
-  );
-  records = afterwards;
+  const found = ids.map((id) => ({ ...runs(2), id, since: 2 }) as RunningAttempt);
   const passes: number[] = [];
   const tooLate: string[] = [];
 
   await attempts.awaitEnds(found, {
+    topic: "orders",
     waitMs: 20,
     signal,
     onNoEffect: async (ids) => void passes.push(ids.length),
