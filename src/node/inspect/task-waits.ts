@@ -151,7 +151,8 @@ export function describeWaitWith(finder: WaitFinder, partition: PartitionState, 
   const stop = marker?.isConfirmed === true ? `; ${stoppedText(marker)}` : "";
   const laneWait = { reason, partition, lane: partition.waits.laneFor(offset) };
   return {
-    waitsFor: reasonText(finder, laneWait, offset) + stop + (movesAfterCheck(partition, offset) ? MOVE_AFTER_CHECK : ""),
+    waitsFor:
+      reasonText(finder, laneWait, offset) + stop + (movesAfterCheck(partition, offset) ? MOVE_AFTER_CHECK : ""),
     waitCode: codeOf(finder.state, laneWait),
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),

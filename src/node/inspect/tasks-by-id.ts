@@ -67,7 +67,8 @@ function findDoubt({ table }: MemberState, partition: PartitionState, offset: nu
   if (entry?.dirty === true || partition.stateOf(offset) === LocalTaskState.adopted) return "recorded";
   const { openRun, verdictLost } = partition.doubts.get(offset) ?? {};
   // After a throw, the node still has the grant of that attempt.
-  const hasGrant = entry?.holder && entry.grantNumber === partition.grantNumbers[partition.slot(offset)] && !verdictLost;
+  const hasGrant =
+    entry?.holder && entry.grantNumber === partition.grantNumbers[partition.slot(offset)] && !verdictLost;
   const ranUnknown = openRun === LastRunEnd.unknown || openRun === LastRunEnd.aborted;
   return ranUnknown || (hasGrant && partition.attemptsOf(offset) > 0) ? "thrown" : "possible";
 }

@@ -135,10 +135,6 @@ export class JournalSearch {
   /**
    * Returns the rows of these task ids, in the order of the journal. `offsets`: the journal records that can have them,
    * in rising order. `sources` collects more about each row.
-   *
-   * The dedup index keeps only the first and the newest rows of an id. So after some retries, the two rows of a
-   * dismissal evict that of the death, and the task would seem to wait for its next attempt. But the dismissal names
-   * the record with that row, which is then read too.
    */
   async findByIds(
     offsets: readonly number[],
@@ -147,27 +143,44 @@ export class JournalSearch {
     sources: WeakMap<TaskEnd, RowSource> = new WeakMap(),
   ): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
-    const dismissedAt = new Set<number>();
     const wanted = new Map(
       [...Map.groupBy(ids, ({ topic }) => topic)].map(([topic, some]) => [topic, new Set(some.map(({ id }) => id))]),
     );
+    const isWanted = (topic: string, id: string): boolean => wanted.get(topic)?.has(id) === true;
+    await this.forEachRow(offsets, isWanted, ({ journalOffset, record, rows, i }) => {
+      found.push(this.#describeRow(record, rows, i, details));
+      const calls = isDeadOrParked(rows.ends[i] ?? JournalOutcome.executed) ? noteAt(rows.notes, i)?.calls : [];
+      // Attempt 0 is a check.
+      const [, , , , error = ""] = calls?.findLast(([, , attempt]) => attempt > 0) ?? [];
+      sources.set(found.at(-1)!, { journalOffset, error });
+    });
+    return found.sort((a, b) => sources.get(a)!.journalOffset - sources.get(b)!.journalOffset);
+  }
+
+  /**
+   * Calls `take` for the wanted rows in the journal records at these offsets, which must rise.
+   *
+   * The dedup index keeps only the first and the newest rows of an id. So after some retries, the two rows of a
+   * dismissal evict that of the death, and the task would seem to wait for its next attempt. But the dismissal names
+   * the record with that row, which is then read too, after the others.
+   */
+  async forEachRow(
+    offsets: readonly number[],
+    isWanted: (topic: string, id: string) => boolean,
+    take: (row: FoundRow) => void,
+  ): Promise<void> {
+    const dismissedAt = new Set<number>();
     const read = async (some: readonly number[]): Promise<void> => {
       for await (const { offset, record } of this.recordsAt(some))
         for (const rows of record.rows)
           for (let i = 0; i < rows.ids.length; i++) {
-            if (wanted.get(rows.topic)?.has(rows.ids[i]!) !== true) continue;
-            found.push(this.#describeRow(record, rows, i, details));
-            const calls = isDeadOrParked(rows.ends[i] ?? JournalOutcome.executed) ? noteAt(rows.notes, i)?.calls : [];
-            // Attempt 0 is a check.
-            const [, , , , error = ""] = calls?.findLast(([, , attempt]) => attempt > 0) ?? [];
-            sources.set(found.at(-1)!, { journalOffset: offset, error });
+            if (!isWanted(rows.topic, rows.ids[i]!)) continue;
+            take({ journalOffset: offset, record, rows, i });
             if (rows.decision?.action === "dismiss") dismissedAt.add(rows.decision.since);
           }
     };
     await read(offsets);
-    if (dismissedAt.size === 0) return found;
-    await read([...dismissedAt.difference(new Set(offsets))].sort((a, b) => a - b));
-    return found.sort((a, b) => sources.get(a)!.journalOffset - sources.get(b)!.journalOffset);
+    if (dismissedAt.size > 0) await read([...dismissedAt.difference(new Set(offsets))].sort((a, b) => a - b));
   }
 
   /** Returns the first rows of this task from the offset `from` on, if a few reads reach them. */

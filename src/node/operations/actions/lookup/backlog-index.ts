@@ -34,6 +34,19 @@ export function uncommittedRange({ committed, logEnd }: PartitionRange): readonl
   return [Math.min(committed ?? 0, logEnd), logEnd];
 }
 
+/** Yields the uncommitted records of these partitions, one read at a time. */
+export async function* readUncommitted(
+  log: NamedLog,
+  ranges: readonly PartitionRange[],
+  signal: AbortSignal,
+): AsyncGenerator<Omit<FoundRecord, "id">[]> {
+  for (const range of ranges)
+    for await (const { records } of backgroundReader(log, range.partition).readRange(...uncommittedRange(range))) {
+      signal.throwIfAborted();
+      yield records.map((record) => ({ partition: range.partition, record }));
+    }
+}
+
 export class BacklogIndex {
   readonly #log: NamedLog;
   readonly #idOf: IdOf;

@@ -34,8 +34,6 @@ export interface FoundEntries {
   readonly hasDeleted: boolean;
 }
 
-const OFFSETS_PER_CALL_MAX = 500;
-
 /** Returns null if the log no longer has what the owner has read. */
 export async function lookUpEntries(
   { offsets, lastRead }: Omit<EntryLocations, "version">,
@@ -53,20 +51,19 @@ export async function lookUpEntries(
   };
 
   const reader = backgroundReader(later, WAITING_PARTITION);
-  const scattered = new ScatteredReader(reader);
   const tailFrom = lastRead?.offset ?? 0;
-  const unread = [...new Set(offsets)].filter((offset) => offset < tailFrom).sort((a, b) => a - b);
+  const located = [...new Set(offsets)].filter((offset) => offset < tailFrom).sort((a, b) => a - b);
   // The first read of the tail goes out beside those of the entries. Its records count after theirs.
   const tail = reader.readRange(tailFrom, logEnd);
   const firstPart = tail.next();
   firstPart.catch(() => undefined); // thrown below
-  while (unread.length > 0) {
+  let missing = located.length;
+  for await (const record of new ScatteredReader(reader).readAll(located)) {
     signal.throwIfAborted();
-    const { records, missing } = await scattered.read(unread.slice(0, OFFSETS_PER_CALL_MAX));
-    unread.splice(0, records.length + missing.length);
-    records.forEach(take);
-    hasDeleted ||= missing.length > 0;
+    take(record);
+    missing--;
   }
+  hasDeleted ||= missing > 0;
 
   let isSameLog = lastRead === null;
   for (let part = await firstPart; part.done !== true; part = await tail.next()) {

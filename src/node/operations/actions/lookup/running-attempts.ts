@@ -84,7 +84,11 @@ export class RunningAttempts {
     for (let hasTime = watch.waitMs > 0; watched.size > 0 && (hasTime || !(await endsWithin(cancels, PAUSE_MS)));) {
       signal.throwIfAborted();
       hasTime = performance.now() < deadlineMs;
-      const found = await this.#rounds.ask(topic, Array.from(watched.keys(), ({ id }) => id), 0);
+      const found = await this.#rounds.ask(
+        topic,
+        Array.from(watched.keys(), ({ id }) => id),
+        0,
+      );
       const withoutEffect: string[] = [];
       for (const attempt of watched.keys()) {
         const state = this.#stateOf(attempt, found.get(attempt.id)!);

@@ -124,32 +124,26 @@ export class LocalTopicView {
     lowest: DedupClass = DedupClass.failed,
     from: number = -Infinity,
   ): Promise<Map<string, TaskRow[]>> {
-    const { parts } = this.node;
-    const topic = topicIndexOf(this.partitionIdOf(0));
-    const indexed = [...ids].flatMap((id) => this.locateRows(id)).filter(({ offset }) => offset >= from);
+    const { index } = this.lazyIndex;
+    const indexed = [...ids].flatMap((id) => this.locateRows(id));
+    const wanted = indexed.filter(({ offset, outcomeClass }) => offset >= from && outcomeClass >= lowest);
     const found = new Map([...ids].map((id) => [id, [] as TaskRow[]]));
-    const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
-    // A dismissal names the record with the death, whose row it may have evicted: see `JournalSearch.findByIds`.
-    const offsetsToRead = [...wanted].sort((a, b) => a - b);
-    for (const journalOffset of offsetsToRead)
-      for await (const { rows } of parts.journal.scan.between(journalOffset, journalOffset + 1))
-        for (const { partitionId, offsets, ends, decision, payloads, ids: named } of rows)
-          for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : []) {
-            const ofId = found.get(id!);
-            if (ofId === undefined) continue;
-            ofId.push({
-              partitionId,
-              offset: offsetAt(offsets, i),
-              journalOffset,
-              outcome: ends[i] ?? JournalOutcome.executed,
-              decision,
-              payloadHi: payloads[2 * i] ?? 0,
-              payloadLo: payloads[2 * i + 1] ?? 0,
-            });
-            if (decision?.action !== "dismiss" || decision.since < from || wanted.has(decision.since)) continue;
-            wanted.add(decision.since);
-            offsetsToRead.push(decision.since);
-          }
+    await this.node.parts.journal.search.forEachRow(
+      [...new Set(wanted.map(({ offset }) => offset))].sort((a, b) => a - b),
+      (topic, id) => topic === this.topic && ids.has(index.storedId(id)),
+      ({ journalOffset, rows, i }) => {
+        if (journalOffset < from) return;
+        found.get(index.storedId(rows.ids[i]!))!.push({
+          partitionId: this.partitionIdOf(rows.partition),
+          offset: offsetAt(rows.offsets, i),
+          journalOffset,
+          outcome: rows.ends[i] ?? JournalOutcome.executed,
+          decision: rows.decision,
+          payloadHi: rows.payloads[2 * i] ?? 0,
+          payloadLo: rows.payloads[2 * i + 1] ?? 0,
+        });
+      },
+    );
     for (const rows of found.values()) rows.sort((a, b) => a.journalOffset - b.journalOffset);
     return found;
   }

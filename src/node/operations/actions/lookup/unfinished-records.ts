@@ -10,14 +10,13 @@ import { bitAt, type CommitMetadata, parseMetadata } from "../../../../core/memb
 import type { PositionInTopic } from "../../../../core/protocol/events.ts";
 import { LATER_FROM } from "../../../../core/protocol/identity.ts";
 import { isDonePhase } from "../../../../core/replica/partition-table.ts";
-import { backgroundReader } from "../../../../backends/task-log/partition-reader.ts";
 import type { TaskLog, TaskRecord } from "../../../../backends/task-log/task-log.ts";
 import { peekHeaderText } from "../../../../tasks/records/headers.ts";
 import { DueRecord, WAITING_PARTITION } from "../../../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
 import { parseEntry, type UnresolvedEntry } from "../../../unresolved/entry-records.ts";
 import { verifiedJournalOffset } from "../../../unresolved/verified-journal-offset.ts";
-import { BacklogIndex, type FoundRecord, type PartitionRange, uncommittedRange } from "./backlog-index.ts";
+import { BacklogIndex, type FoundRecord, type PartitionRange, readUncommitted } from "./backlog-index.ts";
 import { lookUpEntries } from "./entry-lookup.ts";
 import { IndexOwner, type OwnerAnswer } from "./index-owner.ts";
 import type { LocalTopicView } from "./topic-view.ts";
@@ -161,21 +160,17 @@ export class UnfinishedRecords {
     keys?: readonly string[],
   ): AsyncGenerator<LaterRecord> {
     const { lazyIndex, topic, cell } = this.#view;
-    // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
-    const stored = await this.#view.node.parts.unresolvedTasks.stored(topic);
-    this.listedTo = stored.listedTo;
-    const answer = ids && (await this.owner.locate(ids, { snapshot: stored.snapshot, signal }));
+    const { entries, version, ends } = await this.inWaitingPartition(ids, signal, { after: pendingCommits, keys });
     const commits = await pendingCommits;
-    const { entries, version, ends } =
-      (answer && (await this.#readLocated(answer, ids, stored, signal))) ??
-      (await this.#searchOwnIndex(ids, stored, signal, keys));
     for await (const unresolved of entries)
       yield { unresolved, task: DueRecord.of(unresolved.record, topic, cell.group), due: null };
     const ranges = (ends ?? (await this.#fetchEnds(lazyIndex.later.name)))
       .filter(({ partition }) => partition !== WAITING_PARTITION)
       .map((each) => ({ ...each, committed: commits.all.get(LATER_FROM + each.partition)?.committed ?? null }));
     const parts =
-      ids === null ? this.#readDue(ranges, signal) : [await this.#dueIndex(version).find(ids, ranges, signal)];
+      ids === null
+        ? readUncommitted(lazyIndex.later, ranges, signal)
+        : [await this.#dueIndex(version).find(ids, ranges, signal)];
     for await (const part of parts)
       for (const { partition, record } of part) {
         const unresolved = parseEntry(record, cell);
@@ -185,12 +180,19 @@ export class UnfinishedRecords {
       }
   }
 
-  /** Returns the entries in partition 0 of `<topic>.later` that have these stored ids. */
-  async inWaitingPartition(ids: ReadonlySet<string>, signal: AbortSignal): Promise<WaitingEntries["entries"]> {
+  /** The part of `inLaterTopic` in partition 0, which is read once `after` has resolved. */
+  async inWaitingPartition(
+    ids: ReadonlySet<string> | null,
+    signal: AbortSignal,
+    { after, keys }: { readonly after?: unknown; readonly keys?: readonly string[] | undefined } = {},
+  ): Promise<WaitingEntries> {
+    // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
     const stored = await this.#view.node.parts.unresolvedTasks.stored(this.#view.topic);
-    const answer = await this.owner.locate(ids, { snapshot: stored.snapshot, signal });
+    this.listedTo = stored.listedTo;
+    const answer = ids && (await this.owner.locate(ids, { snapshot: stored.snapshot, signal }));
+    await after;
     const found = answer && (await this.#readLocated(answer, ids, stored, signal));
-    return (found ?? (await this.#searchOwnIndex(ids, stored, signal, undefined))).entries;
+    return found ?? this.#searchOwnIndex(ids, stored, signal, keys);
   }
 
   /** Returns null if the log no longer has what the owner has read. */
@@ -237,16 +239,6 @@ export class UnfinishedRecords {
     return { entries: load(), version: String(version), ends: null };
   }
 
-  async *#readDue(ranges: readonly PartitionRange[], signal: AbortSignal): AsyncGenerator<Omit<FoundRecord, "id">[]> {
-    for (const range of ranges)
-      for await (const { records } of backgroundReader(this.#view.lazyIndex.later, range.partition).readRange(
-        ...uncommittedRange(range),
-      )) {
-        signal.throwIfAborted();
-        yield records.map((record) => ({ partition: range.partition, record }));
-      }
-  }
-
   /**
    * Returns the index of the due partitions, which hold a long backlog behind a rate limit. It is rebuilt when the
    * index of partition 0 starts over, because `<topic>.later` may have been replaced.
@@ -275,16 +267,11 @@ export class UnfinishedRecords {
     keys?: readonly string[],
   ): Promise<void> {
     const { topic, lazyIndex } = this.#view;
-    for (const each of commits.topic)
-      for await (const part of backgroundReader(lazyIndex.open(topic), each.partition).readRange(
-        ...uncommittedRange(each),
-      )) {
-        signal.throwIfAborted();
-        for (const record of part.records) {
-          const position = [each.partition, record.offset] as const;
-          if (this.statusOf(position, commits) !== "final" && this.#view.isTask(record))
-            take(record, position, () => this.#view.idOf(record, each.partition));
-        }
+    for await (const part of readUncommitted(lazyIndex.open(topic), commits.topic, signal))
+      for (const { partition, record } of part) {
+        const position = [partition, record.offset] as const;
+        if (this.statusOf(position, commits) !== "final" && this.#view.isTask(record))
+          take(record, position, () => this.#view.idOf(record, partition));
       }
     for await (const { task, unresolved } of this.inLaterTopic(null, commits, signal, keys))
       if (task !== null) take(task, task.originalPosition(topic), () => unresolved.taskId);

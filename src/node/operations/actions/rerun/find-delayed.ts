@@ -11,7 +11,7 @@ export async function findDelayed(
   const { index } = view.lazyIndex;
   const asked = index.byStoredId(ids);
   const found = new Map<string, UnresolvedEntry>();
-  for await (const entry of await records.inWaitingPartition(new Set(asked.keys()), signal))
+  for await (const entry of (await records.inWaitingPartition(new Set(asked.keys()), signal)).entries)
     if (entry.kind === "later") found.set(asked.get(index.storedId(entry.taskId))!, entry);
   return found;
 }

@@ -20,10 +20,9 @@ import { LIST_LIMIT_MAX, type ListedTask, type ListState } from "../../../../adm
 import { WAITING_PARTITION } from "../../../../tasks/records/later.ts";
 import { hashedTaskId, idFromPosition, isDigest } from "../../../../tasks/records/task-id.ts";
 import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
-import { backgroundReader } from "../../../../backends/task-log/partition-reader.ts";
 import { timeText } from "../../../../admin/text/words.ts";
 import { describeError } from "../../../../util/errors.ts";
-import { uncommittedRange } from "../../actions/lookup/backlog-index.ts";
+import { readUncommitted, uncommittedRange } from "../../actions/lookup/backlog-index.ts";
 import type { FailedTasks } from "../../failed/failed-tasks.ts";
 import type { NodeWith } from "../../node-handle.ts";
 import type { ShareSources } from "../node-share.ts";
@@ -99,27 +98,23 @@ export class CellCount {
   }
 
   async #readUncommitted(topic: string): Promise<void> {
-    const { node, failed, viewOf } = this.#sources;
+    const { node, failed, viewOf, signal } = this.#sources;
     await node.parts.learnIdentity(topic); // for the ids of tasks that have none of their own
     if (!failed.handles(topic)) return this.#warnOfBacklog(topic);
     const view = viewOf(topic);
     using _ = view.lazyIndex.hold();
-    for (const range of await failed.offsetsOf(topic)) {
-      const { partition } = range;
-      const reader = backgroundReader(view.lazyIndex.open(topic), partition);
-      for await (const { records } of reader.readRange(...uncommittedRange(range))) {
-        await this.#rest();
-        const markers = node.parts.pauses.markersOf(topic);
-        for (const record of records) {
-          // An older record may have a row that is not read, and would seem to wait. If it does wait, a list has it.
-          if (record.timestampMs < this.#sinceMs || !view.isTask(record)) continue;
-          const id = view.idOf(record, partition);
-          if (!this.#matches(id)) continue;
-          // A cancelled task gets its row only when a node reads it. If it has started, a list or a row says so.
-          const state = markers.findMarker(record, partition)?.isConfirmed === true ? "cancelled" : "waiting";
-          const position = positionText({ topic, partition, offset: record.offset });
-          this.#tally.addRecord(topic, this.#storedId(id), { position, state });
-        }
+    for await (const part of readUncommitted(view.lazyIndex.open(topic), await failed.offsetsOf(topic), signal)) {
+      await this.#rest();
+      const markers = node.parts.pauses.markersOf(topic);
+      for (const { partition, record } of part) {
+        // An older record may have a row that is not read, and would seem to wait. If it does wait, a list has it.
+        if (record.timestampMs < this.#sinceMs || !view.isTask(record)) continue;
+        const id = view.idOf(record, partition);
+        if (!this.#matches(id)) continue;
+        // A cancelled task gets its row only when a node reads it. If it has started, a list or a row says so.
+        const state = markers.findMarker(record, partition)?.isConfirmed === true ? "cancelled" : "waiting";
+        const position = positionText({ topic, partition, offset: record.offset });
+        this.#tally.addRecord(topic, this.#storedId(id), { position, state });
       }
     }
   }

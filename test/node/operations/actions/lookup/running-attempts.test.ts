@@ -11,7 +11,7 @@ import type { TaskStates } from "../../../../../src/node/operations/task-status/
 const at = (offset: number) => ({ topic: "orders", partition: LATER_FROM + 1, offset });
 const runs = (offset: number) => ({ position: positionText(at(offset)), state: "running", attempt: offset });
 /** Its row is at the same offset of the journal. */
-const snoozed = (offset: number) => ({ ...at(offset), outcome: "later" });
+const snoozed = (offset: number) => ({ ...at(offset), outcome: "later", end: "postponed" });
 
 test.each([
   ["snoozes", [runs(3), snoozed(2)], [300]],
