@@ -2914,9 +2914,9 @@ export declare class VouchError extends Error {
 
 /**
  * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
- * "turn-at-concurrency": for both. "moves-after-check": after its early check, the task moves to `.later`.
+ * "turn-at-concurrency": for both.
  */
-export declare type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "moves-after-check" | "other";
+export declare type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "other";
 
 /** With a schema, `decode` may return anything. */
 export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" | "schema"> & {

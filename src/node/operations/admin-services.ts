@@ -23,7 +23,7 @@ import { KeySearch } from "./search/key-search.ts";
 import { FailureGate } from "./on-failed/failure-gate.ts";
 import { LastErrors } from "./task-status/last-errors.ts";
 import { ResultSearch } from "./task-status/result-search.ts";
-import { StatusRounds } from "./task-status/rounds.ts";
+import { StatusRounds } from "./actions/lookup/rounds.ts";
 import { type FoundState, TaskStates } from "./task-status/task-states.ts";
 import { CancelledFollowUps } from "./cancelled-follow-ups.ts";
 import { HeldRequests } from "./waits/held-requests.ts";

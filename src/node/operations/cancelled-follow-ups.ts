@@ -15,7 +15,7 @@
 import { VouchError } from "../../util/errors.ts";
 import type { FollowUpIds } from "../handlers/follow-ups.ts";
 import { lookUpInIndex } from "./task-status/indexed-rows.ts";
-import { StatusRounds } from "./task-status/rounds.ts";
+import { StatusRounds } from "./actions/lookup/rounds.ts";
 import type { FoundState, StateSources, TaskStates } from "./task-status/task-states.ts";
 import { ACTION_TIMEOUT_MS } from "./actions/markers/cancel-marker-store.ts";
 

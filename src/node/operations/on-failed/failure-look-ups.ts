@@ -11,7 +11,7 @@ import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { garbage } from "../../../util/garbage.ts";
 import { AHEAD_MAX, CallLookAhead } from "./call-look-ahead.ts";
 import { lookUpInIndex, readsToEnd } from "../task-status/indexed-rows.ts";
-import { StatusRounds } from "../task-status/rounds.ts";
+import { StatusRounds } from "../actions/lookup/rounds.ts";
 import type { FoundState, StateSources, TaskStates } from "../task-status/task-states.ts";
 
 export type CallSources = Pick<StateSources, "node"> & { readonly states: TaskStates };

@@ -7,7 +7,7 @@ import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
 import { type IndexedTask, lookUpInIndex } from "./indexed-rows.ts";
-import { StatusRounds } from "./rounds.ts";
+import { StatusRounds } from "../actions/lookup/rounds.ts";
 import type { FoundState, StateSources, TaskStates } from "./task-states.ts";
 
 export interface FoundResult {

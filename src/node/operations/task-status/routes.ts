@@ -4,8 +4,8 @@ import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { HttpError, json, numberParameter, requireTopic, type Route } from "../http/route.ts";
 import { addError, type LastErrors } from "./last-errors.ts";
-import { findOwnRecords, type RecordsNode, SHARE_PATH } from "./live-records.ts";
-import type { StatusRounds } from "./rounds.ts";
+import { findOwnRecords, type RecordsNode, SHARE_PATH } from "../actions/lookup/live-records.ts";
+import type { StatusRounds } from "../actions/lookup/rounds.ts";
 import type { FoundState } from "./task-states.ts";
 
 interface RouteContext {

@@ -28,8 +28,14 @@ import type { Decisions } from "../actions/decisions.ts";
 import type { SearchLimits, StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { type IndexedTask, type IndexingNode, lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
-import { askForRecords, joinRecords, type LiveRecord, type RecordsNode, withQueuedCancels } from "./live-records.ts";
-import type { StepAside } from "./rounds.ts";
+import {
+  askForRecords,
+  joinRecords,
+  type LiveRecord,
+  type RecordsNode,
+  withQueuedCancels,
+} from "../actions/lookup/live-records.ts";
+import type { StepAside } from "../actions/lookup/rounds.ts";
 
 export interface StateSources {
   readonly node: IndexingNode & RecordsNode & NodeWith<"cellClock", "pauses">;

@@ -9,7 +9,7 @@ import { stateOfEntries } from "../../../admin/task-state/entry-state.ts";
 import { stoppedText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
 import type { NodeWith } from "../node-handle.ts";
-import { withQueuedCancels } from "../task-status/live-records.ts";
+import { withQueuedCancels } from "../actions/lookup/live-records.ts";
 import type { FoundState, IdRecord, TaskStates } from "../task-status/task-states.ts";
 
 export interface ReportSources {

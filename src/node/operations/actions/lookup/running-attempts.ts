@@ -17,10 +17,11 @@
  */
 import { LATER_FROM } from "../../../../core/protocol/identity.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../../../../admin/api/task-end.ts";
+import type { RowSource } from "../../../journal/journal-search.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
-import type { LiveRecord } from "../../task-status/live-records.ts";
-import { StatusRounds } from "../../task-status/rounds.ts";
-import type { TaskStates } from "../../task-status/task-states.ts";
+import type { LiveRecord } from "./live-records.ts";
+import { StatusRounds } from "./rounds.ts";
+import type { TooLate } from "./too-late.ts";
 
 /** A record whose handler runs, or has ended in doubt while the task is still to move to `<topic>.later`. */
 export interface RunningAttempt extends LiveRecord {
@@ -28,16 +29,23 @@ export interface RunningAttempt extends LiveRecord {
   readonly since: number;
 }
 
-/**
- * - running: the attempt has not ended, or nobody knows yet how.
- * - no-effect: it has snoozed or failed, and the task waits for another attempt.
- * - in-doubt: it may have had its effect. The check or `onUnknown` decides whether the task runs again.
- * - done: the task is executed, or was ended for good.
- * - failed: the task is dead or parked.
- */
-export type AttemptState = "running" | "no-effect" | "in-doubt" | "done" | "failed";
+/** What a cancel uses of `TaskStates`. */
+export interface CancelStates {
+  readonly rowSources: WeakMap<TaskEnd, RowSource>;
+  findInMemory(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, readonly LiveRecord[]>>;
+  find(
+    topic: string,
+    ids: readonly string[],
+    options: typeof ALL_ROWS,
+  ): Promise<ReadonlyMap<string, Pick<Facts, "rows">>>;
+}
 
-export type TooLate = Exclude<AttemptState, "no-effect">;
+/**
+ * - no-effect: it has snoozed or failed, and the task waits for another attempt.
+ * - unclear: it is over, or its node is silent, and nobody knows yet whether it has had an effect.
+ * - waits-in-doubt: it may have had its effect, and the task waits for its check or `onUnknown`.
+ */
+type AttemptState = TooLate | "no-effect" | "unclear" | "waits-in-doubt";
 
 /** What an action does with its running tasks. Each task is given to exactly one of the two functions. */
 export interface AttemptWatch {
@@ -59,17 +67,18 @@ interface Facts {
 
 /** Each round makes every node scan its tables. */
 const PAUSE_MS = 100;
+const ALL_ROWS = { wants: "records", skipsBacklog: true, skipsLater: true } as const;
 
 export class RunningAttempts {
-  readonly #states: Pick<TaskStates, "find" | "findInMemory" | "rowSources">;
+  readonly #states: CancelStates;
   /** A record leaves the memory only after its row is written, so the journal comes second. */
   readonly #rounds = new StatusRounds<Facts>(async (topic, ids) => {
     const live = await this.#states.findInMemory(topic, ids);
-    const found = await this.#states.find(topic, ids, { wants: "records", skipsBacklog: true, skipsLater: true });
+    const found = await this.#states.find(topic, ids, ALL_ROWS);
     return new Map(ids.map((id) => [id, { live: live.get(id) ?? [], rows: found.get(id)!.rows }]));
   }, PAUSE_MS);
 
-  constructor(states: Pick<TaskStates, "find" | "findInMemory" | "rowSources">) {
+  constructor(states: CancelStates) {
     this.#states = states;
   }
 
@@ -110,7 +119,7 @@ export class RunningAttempts {
     await cancels;
   }
 
-  #stateOf(attempt: RunningAttempt, { live, rows }: Facts): AttemptState | "unclear" | "waits-in-doubt" {
+  #stateOf(attempt: RunningAttempt, { live, rows }: Facts): AttemptState {
     // After a rebalance, both the former owner and the new one can have the record.
     const seen = live.filter(({ position }) => position === attempt.position);
     const running = seen.find(({ state }) => state === "running");
@@ -131,7 +140,7 @@ export class RunningAttempts {
 }
 
 /** `outcome` is the coarse result of the record's row, and `end` the exact one. */
-function stateAfter({ outcome, end }: TaskEnd): AttemptState | "waits-in-doubt" {
+function stateAfter({ outcome, end }: TaskEnd): AttemptState {
   if (end === "postponedUnclear") return "waits-in-doubt";
   if (end === "hanging" || outcome === "unclear") return "in-doubt";
   if (outcome === "later" || outcome === "cancelled") return "no-effect";

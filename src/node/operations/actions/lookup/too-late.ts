@@ -8,7 +8,9 @@ import {
 import { isDecisionRow } from "../../../../core/protocol/decisions.ts";
 import { DedupClass, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../../../admin/api/actions.ts";
-import type { TooLate } from "./running-attempts.ts";
+
+/** `TEXTS` explains each. "running" also holds while nobody knows how the attempt has ended. */
+export type TooLate = "running" | "in-doubt" | "done" | "failed";
 
 export interface Circumstances {
   readonly action: "cancel" | "reschedule" | "abort";

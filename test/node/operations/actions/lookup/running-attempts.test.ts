@@ -1,12 +1,12 @@
 /** The rules of the wait, on prepared facts. `test/sdk/client/cancel-polling.long.test.ts` has real tasks. */
 import { expect, test } from "bun:test";
 import {
+  type CancelStates,
   type RunningAttempt,
   RunningAttempts,
 } from "../../../../../src/node/operations/actions/lookup/running-attempts.ts";
 import { LATER_FROM } from "../../../../../src/core/protocol/identity.ts";
 import { positionText } from "../../../../../src/admin/api/task-end.ts";
-import type { TaskStates } from "../../../../../src/node/operations/task-status/task-states.ts";
 
 const at = (offset: number) => ({ topic: "orders", partition: LATER_FROM + 1, offset });
 const runs = (offset: number) => ({ position: positionText(at(offset)), state: "running", attempt: offset });
@@ -25,7 +25,7 @@ test.each([
     findInMemory: async () => forEachId(afterwards.filter((each) => "state" in each)),
     find: async () => forEachId({ rows: afterwards.filter((each) => "outcome" in each) }),
     rowSources: { get: ({ offset }: { offset: number }) => ({ journalOffset: offset }) },
-  } as unknown as TaskStates);
+  } as unknown as CancelStates);
   const { signal } = new AbortController();
   const found = ids.map((id) => ({ ...runs(2), id, since: 2 }) as RunningAttempt);
   const passes: number[] = [];

@@ -1,16 +1,16 @@
 /** Asks all nodes which records of some tasks they have in memory. That takes one request to each other node. */
-import type { TaskType } from "../../../tasks/definition/task-type.ts";
-import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
-import { formatTaskPosition } from "../../handlers/attempt.ts";
-import { getFromMember } from "../../../admin/requests/node-request.ts";
-import type { PolledStatus } from "../../../admin/api/polled-status.ts";
-import type { DoubtStage, TaskInMemory } from "../../inspect/tasks-by-id.ts";
-import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
-import type { SeenRecord } from "../../../admin/task-state/id-state.ts";
-import { stateOfEntry } from "../actions/lookup/stored-records.ts";
-import { isBareDecision } from "../../../tasks/records/bare-decision.ts";
-import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
-import { PeerReplies } from "../peer-replies.ts";
+import type { TaskType } from "../../../../tasks/definition/task-type.ts";
+import type { MemberInfo } from "../../../../backends/coordinator/coordinator.ts";
+import { formatTaskPosition } from "../../../handlers/attempt.ts";
+import { getFromMember } from "../../../../admin/requests/node-request.ts";
+import type { PolledStatus } from "../../../../admin/api/polled-status.ts";
+import type { DoubtStage, TaskInMemory } from "../../../inspect/tasks-by-id.ts";
+import { candidateTaskIds } from "../../../../tasks/records/task-id.ts";
+import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
+import { stateOfEntry } from "./stored-records.ts";
+import { isBareDecision } from "../../../../tasks/records/bare-decision.ts";
+import { type NodeWith, peerRequestOptions } from "../../node-handle.ts";
+import { PeerReplies } from "../../peer-replies.ts";
 
 export type RecordsNode = NodeWith<"options" | "core" | "names", "consumption" | "runner" | "self" | "unresolvedTasks">;
 

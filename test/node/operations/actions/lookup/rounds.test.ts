@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { StatusRounds } from "../../../../src/node/operations/task-status/rounds.ts";
+import { StatusRounds } from "../../../../../src/node/operations/actions/lookup/rounds.ts";
 
 test.each([
   ["one id", 1, 30, 2_000],

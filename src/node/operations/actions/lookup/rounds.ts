@@ -8,8 +8,8 @@
  *
  * Other users of the look-up have instances of their own, so that polls do not hold them up.
  */
-import { yieldToEventLoop } from "../../../util/waiting.ts";
-import { HttpError } from "../http/route.ts";
+import { yieldToEventLoop } from "../../../../util/waiting.ts";
+import { HttpError } from "../../http/route.ts";
 
 /** A search calls this with the answers that it has so far, before it waits for a silent node. */
 export type StepAside<Status> = (answers: ReadonlyMap<string, Status>) => void;
