@@ -886,6 +886,7 @@ export declare interface LiveReport {
     readonly unknownRuns: number;
     readonly ageMs: number | null;
     readonly waitsFor: string;
+    readonly waitCode?: OwnView["waitCode"];
     readonly withinMs: number | null;
     readonly verdict: string;
     readonly attestation: string;
@@ -2712,6 +2713,8 @@ export declare interface TaskStatus {
     readonly state: ListState | "unknown";
     /** As in `ListedTask`. */
     readonly isRetrying?: true;
+    /** Only in doubt: whether the record has never run, and only waits for another with its id. */
+    readonly isDuplicate?: boolean;
     /** Only for a finished task that has a row. */
     readonly outcome?: DisplayOutcome;
     readonly text: string;
@@ -2915,8 +2918,9 @@ export declare class VouchError extends Error {
 /**
  * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
  * "turn-at-concurrency": for both.
+ * "duplicate": for another record with its id. "decision": a repeated cancel waits for the result of the first.
  */
-export declare type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "other";
+export declare type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "duplicate" | "decision" | "other";
 
 /** With a schema, `decode` may return anything. */
 export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" | "schema"> & {

@@ -11,6 +11,7 @@ import {
   SAFE_TO_REPEAT,
   STARTING,
   TURN_WAIT,
+  DUPLICATE_WAIT,
 } from "../../util/released-texts.ts";
 import type { ActionProgress } from "./actions.ts";
 import type { CoreStatus } from "./core-status.ts";
@@ -23,7 +24,12 @@ export type RequestFailure = "timeout" | "closed" | "no-connection" | "refused" 
 export function waitCodeOf({ waitCode, waitsFor }: { waitCode?: WaitCode; waitsFor: string }): WaitCode {
   if (waitCode !== undefined) return waitCode;
   if (waitsFor.endsWith(AT_CONCURRENCY)) return waitsFor.startsWith(TURN_WAIT) ? "turn-at-concurrency" : "concurrency";
+  if (waitsFor === DUPLICATE_WAIT) return "duplicate";
   return waitsFor === TURN_WAIT ? "turn" : "other";
+}
+
+export function isDuplicateStatus({ isDuplicate, text }: { isDuplicate?: boolean; text: string }): boolean {
+  return isDuplicate ?? text.includes(`waits for ${DUPLICATE_WAIT}`);
 }
 
 export function nodeWaitCodeOf({ waitCode, waitingFor }: CoreStatus): NonNullable<CoreStatus["waitCode"]> {

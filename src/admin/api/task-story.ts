@@ -36,6 +36,8 @@ export interface TaskStatus {
   readonly state: ListState | "unknown";
   /** As in `ListedTask`. */
   readonly isRetrying?: true;
+  /** Only in doubt: whether the record has never run, and only waits for another with its id. */
+  readonly isDuplicate?: boolean;
   /** Only for a finished task that has a row. */
   readonly outcome?: DisplayOutcome;
   readonly text: string;

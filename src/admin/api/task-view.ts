@@ -52,8 +52,9 @@ export interface DoubtView {
 /**
  * The waits that a program tells apart. "turn": only for the tasks before it. "concurrency": for a slot of its topic.
  * "turn-at-concurrency": for both.
+ * "duplicate": for another record with its id. "decision": a repeated cancel waits for the result of the first.
  */
-export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "other";
+export type WaitCode = "turn" | "concurrency" | "turn-at-concurrency" | "duplicate" | "decision" | "other";
 
 /** The task's state on this node. */
 export interface OwnView {

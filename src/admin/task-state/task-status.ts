@@ -3,6 +3,7 @@ import type { TaskRecordReport } from "../api/task-answer.ts";
 import type { TaskStatus } from "../api/task-story.ts";
 import { endText, movedToRetry } from "../text/task-end-text.ts";
 import { idText } from "../../util/escape.ts";
+import { isWaitingDuplicate } from "../api/live-report.ts";
 
 export function statusOfRecord(record: TaskRecordReport): TaskStatus {
   const { state, live, end, stopped } = record;
@@ -12,7 +13,8 @@ export function statusOfRecord(record: TaskRecordReport): TaskStatus {
 }
 
 function stateAndText({ state, text, live, end, stopped }: TaskRecordReport): TaskStatus {
-  if (state === "doubtful" || state === "adopted") return { state: "in-doubt", text };
+  if (state === "doubtful" || state === "adopted")
+    return { state: "in-doubt", text, isDuplicate: isWaitingDuplicate({ live }) };
   if (live !== null) {
     if (live.runsOn !== "") return { state: "running", text };
     return { state: "waiting", text: live.waitsFor === "" ? text : `waits for ${live.waitsFor}` };

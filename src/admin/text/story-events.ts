@@ -3,9 +3,10 @@
  */
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
-import { counted, durationText, isWaitingDuplicate, measuredText, plainOutcome } from "./words.ts";
+import { counted, durationText, measuredText, plainOutcome } from "./words.ts";
 import type { TaskRun } from "../api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
+import { isDuplicateStatus } from "../api/last-release.ts";
 
 export interface StoryEvent extends TaskEvent {
   readonly error?: string;
@@ -130,9 +131,10 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 }
 
 /** The one word for a status, such as "waiting" or "dead". */
-export function statusWord({ state, outcome, text, isRetrying }: TaskStatus): string {
+export function statusWord(status: TaskStatus): string {
+  const { state, outcome, text, isRetrying } = status;
   if (isRetrying && state !== "running") return "retrying";
-  if (state === "in-doubt" && isWaitingDuplicate({ text })) return "waiting";
+  if (state === "in-doubt" && isDuplicateStatus(status)) return "waiting";
   if (state === "delayed" && plainOutcome(text).startsWith("retrying")) return "retrying";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }

@@ -12,7 +12,8 @@ import type { TaskStory } from "../api/task-story.ts";
 import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
-import { ageText, counted, isWaitingDuplicate, reasonWord, timeText, plainOutcome } from "./words.ts";
+import { ageText, counted, reasonWord, timeText, plainOutcome } from "./words.ts";
+import { isWaitingDuplicate } from "../api/live-report.ts";
 
 export interface Headline {
   /** What is the case, such as "retrying". */

@@ -1,6 +1,6 @@
 /** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
 import { escapedJson, idText } from "../../util/escape.ts";
-import { ABORTED_BY, ALL_WELL, DUPLICATE_WAIT } from "../../util/released-texts.ts";
+import { ABORTED_BY, ALL_WELL } from "../../util/released-texts.ts";
 
 const NAMES_MAX = 3;
 
@@ -79,14 +79,6 @@ export function limitText({
 /** Records and JSON give an aborted task the reason "poison". People read "aborted". */
 export function reasonWord({ reason, error }: { readonly reason: string; readonly error: string }): string {
   return reason === "poison" && error.startsWith(`AbortError: ${ABORTED_BY}`) ? "aborted" : reason;
-}
-
-/** What the record of a cancel waits for, if an earlier decision about its task has no result yet. */
-export const DECISION_WAIT = "the result of an earlier decision about the task";
-
-/** JSON gives a waiting duplicate the state of a task in doubt, although it has never run. */
-export function isWaitingDuplicate({ text }: { readonly text: string }): boolean {
-  return text.includes(`waits for ${DUPLICATE_WAIT}`);
 }
 
 /** "attempt 2 of 4, next on …". "" unless the task has failed, and is known to have more attempts. */

@@ -11,7 +11,7 @@ import type { PartitionState } from "../../core/member/partition/partition-state
 import type { KeyGates } from "../../core/member/scheduler/keys/key-gates.ts";
 import { movesAfterCheck } from "../../core/member/retries/retry-policy.ts";
 import { ClaimVerdict } from "../../core/protocol/messages.ts";
-import { DECISION_WAIT, limitText, retryText, timeText } from "../../admin/text/words.ts";
+import { limitText, retryText, timeText } from "../../admin/text/words.ts";
 import type { TopicWait } from "../../admin/api/core-status.ts";
 import type { Wait, WaitCode } from "../../admin/api/task-view.ts";
 import { idText } from "../../util/escape.ts";
@@ -125,8 +125,10 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "key-commit": () => "a commit: a task with its key was moved to a side topic",
   "key-unread": () => "this node to read the other tasks that may have its key",
 
-  duplicate: ({ partition, offset }) =>
-    partition.requeued.decisionAt(offset)?.action === "cancel" ? DECISION_WAIT : DUPLICATE_WAIT,
+  duplicate: (context) =>
+    codeOf(context.state, context, context.offset) === "decision"
+      ? "the result of an earlier decision about the task"
+      : DUPLICATE_WAIT,
   settling: (context) => {
     const { followsFailure, settlesAt } = context.partition.doubts.get(context.offset)!;
     return followsFailure || settlesAt > context.now ? "late effects of its last attempt" : nextQuestionText(context);
@@ -153,7 +155,7 @@ export function describeWaitWith(finder: WaitFinder, partition: PartitionState, 
   return {
     waitsFor:
       reasonText(finder, laneWait, offset) + stop + (movesAfterCheck(partition, offset) ? MOVE_AFTER_CHECK : ""),
-    waitCode: codeOf(finder.state, laneWait),
+    waitCode: codeOf(finder.state, laneWait, offset),
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),
   };
@@ -193,7 +195,8 @@ function wait(waitsFor: string): Wait {
   return { waitsFor, waitCode: "other", withinMs: null };
 }
 
-function codeOf({ slots }: MemberState, { reason, partition }: LaneWait): WaitCode {
+function codeOf({ slots }: MemberState, { reason, partition }: LaneWait, offset: number = -1): WaitCode {
+  if (reason === "duplicate") return partition.requeued.decisionAt(offset)?.action === "cancel" ? "decision" : reason;
   if (reason !== "turn") return reason === "topic-slots" ? "concurrency" : "other";
   const { slotsMax, used } = slots.of(partition.partitionId);
   return slotsMax < slots.concurrency && used + partition.lanes.size > slotsMax ? "turn-at-concurrency" : "turn";

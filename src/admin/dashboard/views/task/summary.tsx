@@ -5,7 +5,7 @@ import type { RelatedTask } from "../../../api/task-runs.ts";
 import type { SentRecord, TaskStory } from "../../../api/task-story.ts";
 import { failureCallsText, followUpsText, lacksFollowUps, statusWord, waitText } from "../../../text/story-events.ts";
 import { findHeadline, mainUnresolvedRecord } from "../../../text/task-headline.ts";
-import { isWaitingDuplicate, operatorText } from "../../../text/words.ts";
+import { operatorText } from "../../../text/words.ts";
 import { ActionButton, WaitingButtons } from "../../actions/buttons.tsx";
 import { useHasCalls } from "../../cell.ts";
 import { inLocalTime } from "../../format.ts";
@@ -14,6 +14,7 @@ import { Badge, Fact, Sign } from "../../parts/layout.tsx";
 import { toneOf } from "../../parts/status.tsx";
 import { Clock, Related, Text, TopicLink } from "../../parts/text.tsx";
 import { UnresolvedButtons } from "./unresolved.tsx";
+import { isWaitingDuplicate } from "../../../api/live-report.ts";
 
 interface SummaryProps {
   readonly story: TaskStory;
