@@ -31,7 +31,7 @@ import type { PartitionState } from "./partition/partition-state.ts";
 
 /** The time for the other record to become a circuit breaker's probe, which tries whether the service works again. */
 const PROBE_WAIT_MS = 10_000;
-/** Two records that both wait for a backlog pass the grant back and forth, at most this often. */
+/** A task that has given way asks again after this time. Two that both wait for a backlog take turns that often. */
 const BACKLOG_WAIT_MS = 1_000;
 
 export function answerQuestion(state: MemberState, item: QuestionItem): AnswerItem {
@@ -132,7 +132,8 @@ function whyGivesWay(
   const isBehindBreaker =
     gate?.isHeldBack === true || (keys?.isLimited === true && state.slots.of(partitionId).health.breaker.isOpen);
   if (isBehindBreaker && isGranted && !reservedOffsets.mayStart(offset)) return "breaker";
-  // An urgent task gives way neither to another one nor for a backlog, which it passes (R32).
+  // An urgent task that is due keeps its grant, so two of them cannot pass it back and forth. Any other untried task
+  // gives way to an urgent record, which promotes it (R32).
   if (waits.isUrgent(offset) && !partition.lanes.timed.has(offset)) return null;
   if (isForUrgent === true && isGranted && !waits.wasTried(offset) && mayGiveBack(partition, offset))
     return "promotion";

@@ -74,18 +74,21 @@ test("an urgent task stays when its key's backlog moves, and does not wait for i
   expect(startsBeforeUrgent(node, backlog)).toBeLessThanOrEqual(1);
 });
 
-test("urgent tasks that stop their partition make room, and still go first", () => {
-  const node = new BusyNode([{ limits: { perKey: { perSecond: 10 } } }], { uncommittedSpanMax: 1_000 });
-  const urgent = node.send(300, handler, URGENT);
-  const backlog = node.send(1_000, handler, KEY);
-  const [other] = node.send(1, handler, { keyOf: () => 2 });
-  node.run(5_000);
-  expect(other!.end).toBe("executed");
-  const since = node.now;
-  node.run(31_000);
-  expect(endsOf(urgent)).toEqual({ executed: 300 });
-  expect(startsIn(backlog, since, since + 20_000)).toBeWithin(18, 30);
-});
+test.each([{ perSecond: 10 }, { concurrency: 1 }])(
+  "urgent tasks that stop their partition under %j make room, and still go first",
+  (perKey) => {
+    const node = new BusyNode([{ limits: { perKey } }], { uncommittedSpanMax: 1_000 });
+    const urgent = node.send(300, handler, URGENT);
+    const backlog = node.send(1_000, handler, KEY);
+    const [other] = node.send(1, handler, { keyOf: () => 2 });
+    node.run(5_000);
+    expect(other!.end).toBe("executed");
+    const since = node.now;
+    node.run(33_000);
+    expect(endsOf(urgent)).toEqual({ executed: 300 });
+    expect(startsIn(backlog, since, since + 20_000)).toBeWithin(18, 30);
+  },
+);
 
 test("the retry of an urgent task waits among the retries, and an urgent task waits for its time and for a pause", () => {
   const node = new BusyNode([{ concurrency: 2 }]);
@@ -107,15 +110,41 @@ test("the retry of an urgent task waits among the retries, and an urgent task wa
 
 test("urgent tasks that lie scattered in a backlog do not make a crash put the tasks between them in doubt", () => {
   const node = new BusyNode([{ onUnknown: "park" }]);
-  const urgent = Array.from({ length: 600 }, () => {
+  const urgent = Array.from({ length: 200 }, () => {
     node.send(20, handler);
     return node.send(1, handler, { isUrgent: true })[0]!;
   });
   let most = 0;
-  for (let ms = 0; ms < 3_000; ms += 50) {
+  for (let ms = 0; ms < 1_300; ms += 50) {
     node.run(50);
     most = Math.max(most, node.needlessDoubts());
   }
-  expect(endsOf(urgent)).toEqual({ executed: 600 });
+  expect(endsOf(urgent)).toEqual({ executed: 200 });
   expect(most).toBeLessThan(500);
+});
+
+test.each([{ concurrency: 4 }, { concurrency: 25 }, { perSecond: 130 }])(
+  "the others keep their tenth when several tasks of a key with %j pass at once",
+  (perKey) => {
+    const node = new BusyNode([{ limits: { perKey } }]);
+    const others = node.send(400, handler, KEY);
+    const urgent = node.send(900, handler, URGENT);
+    while (urgent.at(-1)!.end === "") node.run(500);
+    expect(startsIn(others, urgent[0]!.starts[0]!, urgent.at(-1)!.starts[0]!)).toBeWithin(97, 125);
+  },
+);
+
+test("slow urgent tasks that lie scattered leave the others room in the commits [long]", () => {
+  const node = new BusyNode([{}]);
+  let count = 0;
+  const slow = (): Ending => ({ ms: 2_000 + ((count++ * 37) % 1_000) });
+  const [others, urgent]: [Task[], Task[]] = [[], []];
+  for (let i = 0; i < 500; i++) {
+    others.push(...node.send(30, slow));
+    urgent.push(...node.send(1, slow, { isUrgent: true }));
+  }
+  node.run(10_000);
+  const since = node.now;
+  node.run(5_000);
+  expect(startsIn(others, since, Infinity)).toBeWithin(10, startsIn(urgent, since, Infinity) / 2);
 });

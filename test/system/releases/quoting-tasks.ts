@@ -6,6 +6,7 @@ const { LEDGER: ledger = "", TOPIC: topic = "", PER_SECOND: perSecond } = proces
 
 export default defineTasks({
   topic,
+  startAt: "earliest",
   onUnknown: "park",
   effectSettleMs: 500,
   retry: { attempts: 5, delaysMs: [100] },

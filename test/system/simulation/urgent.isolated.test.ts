@@ -26,10 +26,10 @@ function sendBacklog(cell: Simulation, count: number, extras: RecordExtras = {})
 }
 
 test.each<readonly [string, object, Partial<CellPlan>, number, RecordExtras]>([
-  ["has its grant", RATE, {}, 0, {}],
+  ["has its grant [long]", RATE, {}, 0, {}],
   ["has its grant on another node", RATE, { nodes: 2 }, 1, {}],
   ["waits at the gate of its key", KEY_RATE, {}, 0, { key: "k" }],
-  ["has moved to the backlog of its key", KEY_RATE, { world: { spanMax: 64 } }, 0, { key: "k" }],
+  ["has moved to the backlog of its key [long]", KEY_RATE, { world: { spanMax: 64 } }, 0, { key: "k" }],
 ])("a promoted task that %s runs at once, and only once", (_, keys, plan, partition, extras) => {
   inCell(keys, plan, (cell, started) => {
     sendBacklog(cell, 100, extras);

@@ -2,8 +2,8 @@
  * Limits how many tasks a commit reserves without need. To *reserve* an offset is to list it in the commit's metadata
  * as a task that may run. A commit has room for 64 ranges of reserved offsets, and merges the nearest ones if there are
  * more (rule C3). If 10 and 14 should run and are merged into one range, then 11 to 13, which wait for their keys or
- * were overtaken by urgent tasks, are **over-reserved**. A crash puts them in doubt although they never started. So a partition with too many of them
- * reserves fewer tasks. `commits.ts` applies this to the scheduler's plan.
+ * were overtaken by urgent tasks, are **over-reserved**. A crash puts them in doubt although they never started. So a
+ * partition with too many of them reserves fewer tasks. `commits.ts` applies this to the scheduler's plan.
  */
 import { covers, RangeBuilder } from "../../collections/ranges.ts";
 import type { NextTasks } from "../partition/reserved-offsets.ts";
@@ -53,21 +53,30 @@ function countOverReserved(state: MemberState, partition: PartitionState, { rang
 }
 
 /**
- * Keeps at most `most` of the tasks. Urgent ones get up to nine tenths of the room. Half of what is left goes to tasks
- * that no longer wait for their keys, and the rest to the oldest. So no key starves another.
+ * Keeps at most `most` of the tasks. Urgent ones get up to nine tenths of the room, and of all ranges. Half of what is
+ * left goes to tasks that no longer wait for their keys, and the rest to the oldest. So no key starves another.
  */
 function cut(partition: PartitionState, { ranges }: NextTasks, most: number): NextTasks {
   const tasks: number[] = [];
   for (let i = 0; i < ranges.length; i += 2)
     for (let at = ranges[i]!; at < ranges[i + 1]!; at++) if (isUnfinished(partition, at)) tasks.push(at);
   const heads = tasks.filter((offset) => partition.keys?.isQueued(offset) !== true);
-  const urgent = partition.lanes.inOrder("urgent").take(Math.ceil(0.9 * most));
+  const room = Math.min(Math.ceil(0.9 * most), Math.floor(0.9 * RESERVED_RANGES_MAX) - countRunningUrgent(partition));
+  const urgent = partition.lanes.inOrder("urgent").take(Math.max(0, room));
   const kept = new Set(urgent.filter((offset) => covers(ranges, offset)));
   for (const offset of heads.slice(0, Math.ceil((most - kept.size) / 2))) kept.add(offset);
   for (const offset of tasks) if (kept.size < most) kept.add(offset);
   const fewer = new RangeBuilder(Infinity);
   for (const offset of tasks) if (kept.has(offset)) fewer.add(offset, offset + 1, false);
   return { ranges: fewer.ranges, count: kept.size };
+}
+
+function countRunningUrgent(partition: PartitionState): number {
+  if (partition.lanes.urgent.size === 0) return 0;
+  let count = 0;
+  for (let at = partition.committable; at < partition.freshFrom; at++)
+    if (partition.stateOf(at) === LocalTaskState.executing && partition.has(at, Flag.urgent)) count++;
+  return count;
 }
 
 function isUnfinished(partition: PartitionState, offset: number): boolean {

@@ -7,7 +7,7 @@ import type { Limit } from "../../../protocol/settings.ts";
 import { type KeyQueue, NO_OFFSET } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import { TokenBucket } from "../../slots/token-bucket.ts";
-import { RoundRobin, startCost } from "../round-robin.ts";
+import { NINE_TO_ONE, RoundRobin, startCost } from "../round-robin.ts";
 import { Backlog } from "./backlog.ts";
 
 /** A key saves up its burst, and the tokens of this time: a node that is idle looks at its keys only so often. */
@@ -37,8 +37,8 @@ export class KeyGate {
   throttle: TokenBucket | null = null;
   /** Since when untried tasks have passed its retries, none of which has started (`overtaking.ts`). */
   overtakenSince = Infinity;
-  /** How many urgent tasks were admitted since another of its tasks has started (`overtaking.ts`). */
-  urgentInARow = 0;
+  /** The admissions of urgent tasks, less nine for each start of another task. It remembers two turns at most. */
+  #urgentLead = 0;
   #probes = 0;
   #roundRobin: RoundRobin<PartitionState> | null = null;
   readonly #wake: (gate: KeyGate) => void;
@@ -78,12 +78,17 @@ export class KeyGate {
     this.overtakenSince = Math.min(this.overtakenSince, now);
   }
 
+  /** Whether a task that is not urgent must start before another one may lose its admission (`overtaking.ts`). */
+  get owesOrdinaryStart(): boolean {
+    return this.#urgentLead >= NINE_TO_ONE;
+  }
+
   urgentAdmitted(): void {
-    this.urgentInARow++;
+    this.#urgentLead = Math.min(this.#urgentLead + 1, 2 * NINE_TO_ONE);
   }
 
   ordinaryStarted(): void {
-    this.urgentInARow = 0;
+    this.#urgentLead = Math.max(0, this.#urgentLead - NINE_TO_ONE);
   }
 
   retryStarted(): void {

@@ -87,7 +87,7 @@ export class Overflow {
     const keys = partition.keys!;
     // In a partition of `<topic>.later` that some other task keeps full, the moved tasks could not come back.
     if (isLater(partitionId) && !keys.isQueued(committable) && now > commits.blockedSince + MEASURED_MS) return;
-    const urgentStay = !this.#isSlow || !keys.isQueued(committable) || !partition.waits.isUrgent(committable);
+    const urgentStay = !this.#isSlow || !partition.waits.isUrgent(committable);
     for (const gate of gates) {
       // Stop as soon as no more tasks wait at gates than could start. A lane holds tasks that wait only for a slot.
       if (keys.queued <= lanes.size - lanes.untried + untriedInReach(state, partition)) return;

@@ -1,6 +1,6 @@
 /**
- * Lets a queued task take the place of an admitted one of its key: of a retry that cannot start (R28), or of any untried
- * task, if the queued one is urgent (R32).
+ * Lets a queued task take the place of an admitted one of its key: of a retry that cannot start (R28), or of any
+ * untried task, if the queued one is urgent (R32).
  *
  * An admitted task holds a place in its key's limits until it starts. But retries and checks may not use all slots
  * (R21). With two slots and `perKey: { perSecond: 4 }`, a slow retry of any key fills their part. If a key's next retry
@@ -13,7 +13,6 @@
 import { NO_OFFSET } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
-import { NINE_TO_ONE } from "../round-robin.ts";
 import type { KeyGate } from "./key-gate.ts";
 import type { LimitCondition } from "./limit-condition.ts";
 
@@ -45,7 +44,7 @@ export function yieldToUntried(state: SharedState, limits: LimitCondition, gate:
  * would wait with it. But the task that has got the tenth turn after nine urgent ones keeps it.
  */
 export function yieldToUrgent(limits: LimitCondition, gate: KeyGate): Place | null {
-  if (gate.urgentInARow >= NINE_TO_ONE) return null;
+  if (gate.owesOrdinaryStart) return null;
   for (const partition of gate.partitions) {
     const offset = gate.firstUrgent(partition);
     if (offset === NO_OFFSET || limits.whyWaits(gate, partition, offset, gate.count("admitted") - 1) !== null) continue;
