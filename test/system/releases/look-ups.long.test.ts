@@ -43,6 +43,13 @@ test("status, wait, stories, cancels and reschedules agree in a cell of both rel
     await expectAll(`paid-${n}`, "executed");
     await expectAll(`dead-${n}`, "dead");
     await expectAll(`running-${n}`, "running", "in-flight");
+    for (const node of nodes) {
+      const body = JSON.stringify({ action: "cancel", topic, ids: [`running-${n}`], by: "ann" });
+      const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+      const lines = await (await fetch(`http://${addressOf(node)}/actions?waitMs=500`, request)).text();
+      const { sent, tasks } = JSON.parse(lines.trimEnd().split("\n").at(-1)!);
+      expect([sent, tasks]).toMatchObject([0, [{ outcome: "too-late", isRunning: true }]]);
+    }
     const ends = await Promise.all(clients.map((client) => client.wait(topic, `dead-${n}`, { withError: true })));
     expect(ends).toMatchObject(clients.map(() => ({ outcome: "dead", error: "FailedForGood: no such account" })));
   }
