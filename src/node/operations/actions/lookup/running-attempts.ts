@@ -93,11 +93,8 @@ export class RunningAttempts {
     for (let hasTime = watch.waitMs > 0; watched.size > 0 && (hasTime || !(await endsWithin(cancels, PAUSE_MS)));) {
       signal.throwIfAborted();
       hasTime = performance.now() < deadlineMs;
-      const found = await this.#rounds.ask(
-        topic,
-        Array.from(watched.keys(), ({ id }) => id),
-        0,
-      );
+      const ids = Array.from(watched.keys(), ({ id }) => id);
+      const found = await this.#rounds.ask(topic, ids, 0);
       const withoutEffect: string[] = [];
       for (const attempt of watched.keys()) {
         const state = this.#stateOf(attempt, found.get(attempt.id)!);
