@@ -32,15 +32,14 @@ import {
   startRelay,
   until,
 } from "./support.ts";
+import { recipe } from "../../../project/docs/recipes.ts";
 
 const servers = new AsyncDisposableStack();
 afterAll(() => servers.disposeAsync());
 const serverUrl = await startPostgres(servers);
 const bouncerUrl = await startPgBouncer(servers, serverUrl);
 const throughBouncer = (url: string): string => url.replace(new URL(url).port, new URL(bouncerUrl).port);
-const [repairSql, insertSql, tableSql, lockersSql] = ["SET error = NULL", "convert_to", "CREATE TABLE", "pg_locks"].map(
-  sqlOfPage,
-);
+const [repairSql, insertSql, lockersSql] = ["SET error = NULL", "convert_to", "pg_locks"].map(sqlOfPage);
 
 test("enqueue refuses a pool and bad input, and leaves the transaction usable", async () => {
   await using stack = new AsyncDisposableStack();
@@ -63,7 +62,7 @@ test("enqueue refuses a pool and bad input, and leaves the transaction usable", 
   expect(await left()).toEqual([]);
   await tx.query("COMMIT");
   expect(await left()).toEqual([id]);
-  expect(OUTBOX_SQL.replace(/\s+/g, " ")).toBe(tableSql!.trim().replace(/\s+/g, " "));
+  expect(OUTBOX_SQL.replace(/\s+/g, " ")).toBe(recipe("outbox.sql").replace(/^--.*/, "").trim().replace(/\s+/g, " "));
 });
 
 test("outboxRelay refuses bad options, and the tools that run no node accept it", async () => {
