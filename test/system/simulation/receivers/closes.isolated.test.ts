@@ -269,7 +269,7 @@ async function sendThroughTwoKills(shop: Shop, count: number): Promise<string[]>
     await killAll(shop);
   }
   await sending;
-  await Bun.sleep(shop.cell.names.length === 1 ? 40_000 : 120_000);
+  await Bun.sleep(shop.cell.names.length === 1 ? 68_000 : 120_000);
   return [...ids, ...invalid];
 }
 
