@@ -13,12 +13,8 @@ const runs = (offset: number) => ({ position: positionText(at(offset)), state: "
 /** Its row is at the same offset of the journal. */
 const snoozed = (offset: number) => ({ ...at(offset), outcome: "later", end: "postponed" });
 
-test.each([
-  ["snoozes", [runs(3), snoozed(2)], [300]],
-  ["snoozes, and the next snooze replaces its row in the dedup index", [runs(4), snoozed(3)], [300]],
-  ["runs on", [runs(2), snoozed(1)], []],
-  ["has no row yet", [snoozed(1)], []],
-])("a short wait looks at each of 300 tasks whose attempt %s", async (_what, afterwards, expected) => {
+/** 300 tasks were seen as `attempt`. Returns the sizes of the groups that had no effect, and why the others are too late. */
+async function watch(attempt: object, afterwards: readonly object[]): Promise<[number[], string[]]> {
   const ids = Array.from({ length: 300 }, (_, i) => `t${i}`);
   const forEachId = <Value>(value: Value) => new Map(ids.map((id) => [id, value]));
   const attempts = new RunningAttempts({
@@ -27,7 +23,7 @@ test.each([
     rowSources: { get: ({ offset }: { offset: number }) => ({ journalOffset: offset }) },
   } as unknown as CancelStates);
   const { signal } = new AbortController();
-  const found = ids.map((id) => ({ ...runs(2), id, since: 2 }) as RunningAttempt);
+  const found = ids.map((id) => ({ ...attempt, id, since: 2 }) as RunningAttempt);
   const passes: number[] = [];
   const tooLate: string[] = [];
 
@@ -38,6 +34,27 @@ test.each([
     onNoEffect: async (ids) => void passes.push(ids.length),
     onTooLate: (_id, state) => void tooLate.push(state),
   });
+  return [passes, tooLate];
+}
 
+test.each([
+  ["snoozes", [runs(3), snoozed(2)], [300]],
+  ["snoozes, and the next snooze replaces its row in the dedup index", [runs(4), snoozed(3)], [300]],
+  ["runs on", [runs(2), snoozed(1)], []],
+  ["has no row yet", [snoozed(1)], []],
+])("a short wait looks at each of 300 tasks whose attempt %s", async (_what, afterwards, expected) => {
+  const [passes, tooLate] = await watch(runs(2), afterwards);
   expect([passes, tooLate]).toEqual([expected, Array(300 - (expected[0] ?? 0)).fill("running")]);
 });
+
+test.each([
+  ["delayed", [300], []],
+  ["retrying", [], Array(300).fill("in-doubt")],
+  ["waiting", [], Array(300).fill("in-doubt")],
+])(
+  "a task that a node of 0.10.0 calls %s after its attempt is cancelled only if it cannot be in doubt",
+  async (state, passes, tooLate) => {
+    const { position } = runs(2);
+    expect(await watch({ position, state: "running" }, [{ position, state }])).toEqual([passes, tooLate]);
+  },
+);
