@@ -22,8 +22,11 @@ const GLOBALS = {
 export const STAND_INS_PLUGIN: BunPlugin = {
   name: "stand-ins",
   setup(build) {
-    build.onResolve({ filter: /^bun:(ffi|jsc|sqlite)$/ }, ({ path }) => ({
-      path: join(STAND_INS, `${path.slice("bun:".length)}.ts`),
+    // `onResolve` cannot return the file itself: it refuses a path with "..", which pnpm's folders have in their names.
+    build.onResolve({ filter: /^bun:(ffi|jsc|sqlite)$/ }, ({ path }) => ({ path, namespace: "stand-in" }));
+    build.onLoad({ filter: /^bun:/, namespace: "stand-in" }, ({ path }) => ({
+      contents: `export * from ${JSON.stringify(join(STAND_INS, `${path.slice("bun:".length)}.ts`))};`,
+      loader: "js",
     }));
     build.onLoad({ filter: /\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8");

@@ -49,8 +49,11 @@ async function loadNode(): Promise<StartNode> {
   // Without the application's variables, which could have options for Bun.
   const options = { cwd: root, env: { PATH: process.env["PATH"] }, maxBuffer: Infinity };
   const { stdout: code } = await promisify(execFile)(findBun(root), script, options).catch((cause: unknown) => {
-    const why = `Bun could not bundle the node's code: ${errors.describeError(cause)}`;
-    throw new errors.ConfigurationError([`${why}${errors.TO_DO}install vouch with its optional dependencies`]);
+    const why =
+      errors.codeOf(cause) === "ENOENT"
+        ? `is neither in node_modules nor in PATH${errors.TO_DO}install vouch with its optional dependencies`
+        : `has failed: ${errors.describeError(cause)}`;
+    throw new errors.ConfigurationError([`Bun, which prepares the node's code for Node.js, ${why}`]);
   });
   const module = { exports: {} as { loadStartNode(): Promise<StartNode> } };
   // Stack frames get this name. Log lines skip frames in `node_modules` when they look for the user's code.
