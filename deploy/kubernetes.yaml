@@ -77,7 +77,7 @@ spec:
       containers:
         - name: vouch
           image: registry.example.com/payments:1 # CHANGE: your image, with your modules in /tasks
-          args: [run, /tasks/payments.ts] # CHANGE
+          args: [run, /tasks/payments.ts] # CHANGE: for a worker on Node.js, [node, worker.mjs]
           # Variables, not flags: `kubectl exec vouch-0 -- vouch status` then needs no options.
           env:
             - { name: VOUCH_CELL, value: payments } # CHANGE

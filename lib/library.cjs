@@ -456,7 +456,7 @@ function codeOf(thrown) {
   const { code } = Object(thrown);
   return typeof code === "string" ? code : "";
 }
-var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode", NEEDS_COMPILER, NEEDS_NODE;
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_redact();
   init_values();
@@ -2647,8 +2647,8 @@ async function loadNode() {
   const script = ["--no-env-file", "--no-install", "src/sdk/nodejs/bundle.ts", ...Object.keys(SHARED_MODULES)];
   const options = { cwd: root, env: { PATH: process.env["PATH"] }, maxBuffer: Infinity };
   const { stdout: code } = await import_node_util.promisify(import_node_child_process.execFile)(findBun(root), script, options).catch((cause) => {
-    const why = `Bun could not bundle the node's code: ${describeError(cause)}`;
-    throw new ConfigurationError([`${why}${TO_DO}install vouch with its optional dependencies`]);
+    const why = codeOf(cause) === "ENOENT" ? `is neither in node_modules nor in PATH${TO_DO}install vouch with its optional dependencies` : `has failed: ${describeError(cause)}`;
+    throw new ConfigurationError([`Bun, which prepares the node's code for Node.js, ${why}`]);
   });
   const module2 = { exports: {} };
   const file = import_node_path2.join(root, "node-bundle.cjs");

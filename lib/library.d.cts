@@ -2190,8 +2190,8 @@ export declare interface StandardSchema<Output = unknown> {
  * - **You handle the signals.** On SIGTERM, call `stop()` and wait for it before you end the process.
  * - **You handle the uncaught errors.** Call `node.blame(error)` in `process.on("uncaughtException")`. It returns true
  *   if a handler threw the error. Then the node has dealt with the error.
- * - **You guard the console.** A full disk leaves the tasks that print in doubt, and a pipe that nobody reads freezes
- *   the node. The example in docs/reference/api.md prevents both.
+ * - **You guard the console.** A full disk leaves the tasks that print in doubt. On Bun, a pipe that nobody reads
+ *   freezes the node. See docs/reference/api.md.
  *
  * @throws ConfigurationError with every violation; VouchError "task-module" if only definitions are not usable,
  * "closed" if the signal is aborted before the node has started

@@ -1,10 +1,9 @@
-/** The web server, in Node.js. It sends deposits. With TASKS_SECRET, it also runs them for a node. */
+/** The web server. It sends deposits as tasks, and `worker.ts` runs them. */
 import { BadRequestException, Body, Controller, Module, Param, Put } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { createClient } from "vouch/client";
-import { createHandler } from "vouch/http";
 import { Deposit, Ledger, LedgerModule } from "./ledger";
-import tasks from "./tasks";
+import type tasks from "./tasks";
 
 @Controller("deposits")
 class DepositController {
@@ -31,11 +30,6 @@ class WebModule {}
 
 async function main(): Promise<void> {
   const app = await NestFactory.create(WebModule);
-  const secret = process.env.TASKS_SECRET;
-  // The handler uses this application. Nest waits for open requests before it closes the pool.
-  // `concurrency` is a flag of the node.
-  const served = { ...tasks, setup: () => app, close: undefined, concurrency: undefined };
-  if (secret) app.use("/vouch", createHandler(served, { secret }));
   await app.enableShutdownHooks().listen(process.env.PORT ?? 7610, "127.0.0.1");
 }
 

@@ -1,6 +1,7 @@
 /** The manual's program with `startNode`, as it is printed. */
 import { expect } from "bun:test";
 import { join } from "node:path";
+import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { Project, WAIT_MS } from "../../cli/dev/project.ts";
 import { LINUX, needs } from "../../support/needs.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
@@ -16,13 +17,19 @@ const OUTPUTS = [
   ["nobody reads the pipe of console.log", "console.log", "logger: console,", "3<>pipe >pipe"],
 ] as const;
 
-for (const [trouble, print, options, redirection] of OUTPUTS) {
-  needs(LINUX).test(`the example of startNode parks no task when ${trouble}`, async () => {
+const [worker] = blocks(await Bun.file(join(ROOT, "docs/tasks/application.md")).text(), "js");
+const api = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
+const RUNTIMES = [
+  ["Bun", process.execPath, "src/index.ts", blocks(api, "js").find((text) => text.includes("new Console("))!],
+  ["Node.js [long]", await installNodejs(), "lib/index.cjs", ""],
+] as const;
+const CASES = RUNTIMES.flatMap((runtime) => OUTPUTS.map((output) => [runtime, output] as const));
+
+for (const [[name, runtime, entry, head], [trouble, print, options, redirection]] of CASES) {
+  needs(LINUX).test(`the manual's worker parks no task when ${trouble}, on ${name}`, async () => {
     await using project = new Project();
-    const page = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
-    const example = blocks(page, "ts").find((text) => text.includes("await startNode("))!;
-    const program = example.replace('"vouch"', JSON.stringify(join(ROOT, "src/index.ts")));
-    project.write("main.ts", program.replace("startNode({", `$& ${options}`));
+    const program = `${head}\n${worker}`.replace('"vouch"', JSON.stringify(join(ROOT, entry)));
+    project.write("main.mjs", program.replace("startNode({", `$& ${options}`));
     project.write(
       "payments.ts",
       `import { appendFileSync } from "node:fs";
@@ -31,7 +38,7 @@ for (const [trouble, print, options, redirection] of OUTPUTS) {
         topic: "payments", onUnknown: "park", onError: "retry", startAt: "earliest",
         async execute({ id }, { signal }) {
           ${print}("paying " + id.padEnd(500) + "\\n");
-          await Bun.sleep(5);
+          await new Promise((resolve) => setTimeout(resolve, 5));
           appendFileSync("ends", (signal.aborted ? "aborted" : "paid") + "\\n");
         },
       };`,
@@ -43,8 +50,8 @@ for (const [trouble, print, options, redirection] of OUTPUTS) {
       VOUCH_SINGLE_NODE: "true",
       VOUCH_PEER_LISTEN: "127.0.0.1:0",
     };
-    const shell = `mkfifo pipe; exec "$0" main.ts ${redirection} 2>&1`;
-    const node = Bun.spawn(["sh", "-c", shell, process.execPath], { cwd: project.folder, env });
+    const shell = `mkfifo pipe; exec "$0" main.mjs ${redirection} 2>&1`;
+    const node = Bun.spawn(["sh", "-c", shell, runtime], { cwd: project.folder, env });
     const hasEnded = (): boolean => project.lines("ends").length === TASKS || node.exitCode !== null;
     await waitUntil("the end of all tasks", hasEnded, WAIT_MS);
     expect(project.lines("ends").filter((end) => end === "paid").length).toBe(TASKS);

@@ -1,7 +1,8 @@
 /** Follows the README of examples/nest in a copy, with the tarball. Other libraries of an application join it there. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { buildExecutable } from "../../../scripts/build.ts";
 import type { Fault } from "../docs/effects/faults.ts";
 import { timesIn, WITH_NEST } from "../docs/effects/modules.ts";
@@ -16,7 +17,7 @@ setDefaultTimeout(600_000);
 const ROOT = join(import.meta.dir, "../../..");
 const LIBRARIES = "esbuild@0.28.2 pino@10.4.0 typeorm@1.1.4";
 const readme = await Bun.file(join(ROOT, "examples/nest/README.md")).text();
-const [install, server, inNode, inExecutable, overHttp, send, stop] = blocks(readme, "sh");
+const [install, start, send, stop] = blocks(readme, "sh");
 const stack = new AsyncDisposableStack();
 let project = "";
 let database = "";
@@ -34,7 +35,8 @@ beforeAll(async () => {
 afterAll(() => stack.disposeAsync());
 
 async function shell(script: string, variables: Record<string, string> = {}): Promise<string> {
-  const env = { VOUCH_PEER_LISTEN: "127.0.0.1:0", VOUCH_HTTP_LISTEN: "off", ...variables };
+  const PATH = `${dirname(await installNodejs())}:${process.env["PATH"]}`;
+  const env = { PATH, VOUCH_PEER_LISTEN: "127.0.0.1:0", VOUCH_HTTP_LISTEN: "off", ...variables };
   const whole = `trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\nrm -rf data\n${script}`;
   await using child = startProcess("bash", ["bash", "-ec", whole], { cwd: project, env });
   expect(await child.exited, child.output()).toBe(0);
@@ -42,15 +44,17 @@ async function shell(script: string, variables: Record<string, string> = {}): Pr
 }
 
 test.each([
-  ["in a node", inNode],
-  ["under the executable", inExecutable],
-  ["in Node.js", overHttp],
-])("the example books each deposit once %s", async (_, node) => {
+  ["in its worker", "node dist/worker.js"],
+  ["under `vouch run`", "node_modules/.bin/vouch run dist/tasks.js"],
+  ["under the executable", "../../dist/vouch run src/tasks.ts"],
+])("the example books each deposit once %s", async (_, worker) => {
   await using sql = new Bun.SQL(database);
   await sql`DROP TABLE IF EXISTS accounts, vouch_tasks`;
   const PORT = String(await freePort());
   const address = `127.0.0.1:${await freePort()}`;
-  const script = [server, node, `{ ${send}\n} > answers`, stop].join("\n").replaceAll("7610", PORT);
+  const script = [start!.replace("node dist/worker.js", worker), `{ ${send}\n} > answers`, stop]
+    .join("\n")
+    .replaceAll("7610", PORT);
   const log = await shell(script, {
     DATABASE_URL: database,
     PORT,
@@ -59,7 +63,7 @@ test.each([
   });
   expect((await Bun.file(join(project, "answers")).text()).trim(), log).toBe(blocks(readme, "text")[0]!.trim());
   expect(await sql`SELECT reference FROM vouch_tasks ORDER BY 1`.values()).toEqual([["deposits/d1"], ["deposits/d2"]]);
-  expect(log).toContain('"message":"drained"');
+  expect(log).toContain('"message":"now stopped"');
   expect(log).not.toMatch(/error/i);
 });
 

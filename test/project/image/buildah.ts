@@ -1,7 +1,8 @@
 /** Builds images without a container engine and without an image registry. Needs root. */
-import { cpSync, existsSync, mkdirSync, readFileSync, realpathSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { cp, mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { PROJECT } from "./compose-file.ts";
 
 /** What mmdebstrap puts into each base image. */
@@ -120,7 +121,7 @@ export class ImageStore implements AsyncDisposable {
   }
 }
 
-/** The files must fit this machine's Debian release, because `addNode` adds this machine's Node and libraries. */
+/** The files must fit this machine's Debian release, because `addNode` adds Node.js with this machine's libraries. */
 async function debianFiles(contents: readonly string[]): Promise<string> {
   const release = /^VERSION_CODENAME=(\w+)$/m.exec(readFileSync("/etc/os-release", "utf8"))?.[1] ?? "bookworm";
   const target = join(CACHE, `debian-${release}-${Bun.hash(contents.join()).toString(16)}.tar`);
@@ -133,7 +134,7 @@ async function debianFiles(contents: readonly string[]): Promise<string> {
 }
 
 async function addNode(root: string, folder: string): Promise<void> {
-  const node = realpathSync(Bun.which("node") ?? "node");
+  const node = await installNodejs();
   const libraries = [...(await command(["ldd", node])).matchAll(/(\/\S+) \(0x/g)].map((match) => match[1]!);
   for (const library of libraries) {
     if (!existsSync(join(root, library))) cpSync(library, join(root, library), { dereference: true });

@@ -1,6 +1,6 @@
 /** Builds the Dockerfile that the manual gives to applications, in a project that has installed the package. */
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import packageJson from "../../../package.json" with { type: "json" };
 import { freePorts } from "../../support/servers/processes.ts";
@@ -19,7 +19,9 @@ export async function checkApplication({ store, check, folder }: Omit<ImageCheck
     const [dockerfile] = blocks(readFileSync(join(PROJECT, "docs/operate/deploying.md"), "utf8"), "dockerfile");
     assert.ok(dockerfile !== undefined, "the manual has no Dockerfile");
     writeFileSync(join(project, "Dockerfile"), dockerfile);
-    writeFileSync(join(project, "package.json"), "{}");
+    writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+    const [worker] = blocks(readFileSync(join(PROJECT, "docs/tasks/application.md"), "utf8"), "js");
+    writeFileSync(join(project, "worker.mjs"), worker!);
     writeFileSync(join(project, "payments.ts"), shortTasks("/data/effects"));
     const tarball = (await command(["npm", "pack", PROJECT, "--silent"], project)).trim();
     await command(["npm", "install", "--prefer-offline", "--no-audit", "--no-fund", tarball], project);
@@ -35,24 +37,27 @@ export async function checkApplication({ store, check, folder }: Omit<ImageCheck
     await store.run(container, ["touch", "/data/file"]);
   });
 
-  await check("application: a node runs under an init process, read-only and not as root, and drains", async () => {
-    const [httpPort = 0] = await freePorts(1);
-    const address = `127.0.0.1:${httpPort}`;
-    const options: ContainerOptions = {
-      image,
-      root,
-      data: dataVolume(folder, IMAGE),
-      tasks: join(root, "tasks"),
-      environment: { VOUCH_HTTP_LISTEN: address, VOUCH_PEER_LISTEN: "127.0.0.1:0" },
-    };
-    const produced = await runContainer("produce", options, CREATE_TOPIC);
-    assert.equal(produced.code, 0, produced.output);
-    await using node = await startContainer(IMAGE, options, [...image.command, "--single-node"]);
-    await shortRun({ address, effects: join(options.data, "effects"), project });
-    assert.equal(statusOf(node.pid, "Name"), "tini");
-    assert.match(statusOf(node.pid, "Uid"), /^10001\t/);
-    node.kill("SIGTERM");
-    assert.equal(await node.exited, 0, node.output());
-    assert.match(node.output(), /"drained"/);
-  });
+  await check(
+    "application: the worker runs in Node.js as process 1, read-only and not as root, and drains",
+    async () => {
+      const [httpPort = 0] = await freePorts(1);
+      const address = `127.0.0.1:${httpPort}`;
+      const options: ContainerOptions = {
+        image,
+        root,
+        data: dataVolume(folder, IMAGE),
+        tasks: join(root, "tasks"),
+        environment: { VOUCH_HTTP_LISTEN: address, VOUCH_PEER_LISTEN: "127.0.0.1:0", VOUCH_SINGLE_NODE: "true" },
+      };
+      const produced = await runContainer("produce", options, ["vouch", ...CREATE_TOPIC]);
+      assert.equal(produced.code, 0, produced.output);
+      await using node = await startContainer(IMAGE, options, image.command);
+      await shortRun({ address, effects: join(options.data, "effects"), project });
+      assert.match(readlinkSync(`/proc/${node.pid}/exe`), /\/node$/);
+      assert.match(statusOf(node.pid, "Uid"), /^10001\t/);
+      node.kill("SIGTERM");
+      assert.equal(await node.exited, 0, node.output());
+      assert.match(node.output(), /"now stopped"/);
+    },
+  );
 }
