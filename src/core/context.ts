@@ -33,8 +33,8 @@ import {
 import { RecentMap } from "./collections/recent-map.ts";
 import { Histogram, VERDICT_BOUNDS_MS } from "./histogram.ts";
 
-/** A node whose promise is forgotten gets the long quarantine. */
-const ALONE_GRACES_MAX = 4_096;
+/** A node that is forgotten gets the long quarantine, and may run any release. */
+const KNOWN_NODES_MAX = 4_096;
 
 /**
  * An entry for `status`: this node has acted against another one that seems dead, for example by evicting it. Or it has
@@ -69,7 +69,9 @@ export class Context {
   /** How long this node has waited for the leader's answers to its requests to run tasks. */
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
   /** The `aloneGraceMs` that nodes have promised in their member records. It is needed after a record has gone. */
-  readonly aloneGraces = new RecentMap<Incarnation, number>(ALONE_GRACES_MAX);
+  readonly aloneGraces = new RecentMap<Incarnation, number>(KNOWN_NODES_MAX);
+  /** What the member records have said. That, too, is needed after a record has gone. */
+  readonly releases = new RecentMap<Incarnation, "current" | "older">(KNOWN_NODES_MAX);
   /** The leader is known to run this release, so it can read the newest additions to messages. */
   hasCurrentLeader = false;
   effects: CoreEffect[] = [];

@@ -35,7 +35,7 @@ import { isFinalPhase } from "../../replica/partition-table.ts";
 import type { SharedState } from "../shared-state.ts";
 import type { Grants } from "./grants.ts";
 
-type Needs = Pick<SharedState, "ctx" | "replica" | "hasOnlyCurrentNodes"> & { readonly grants: Grants };
+type Needs = Pick<SharedState, "ctx" | "replica" | "inSync" | "hasOnlyCurrentNodes"> & { readonly grants: Grants };
 
 /** A record of a task. `original`: the record with which the task began, if this one was made from it. */
 interface AskedRecord extends RecordPosition {
@@ -96,8 +96,11 @@ export class Settling {
 
   /** Whether the effect of some task may still arrive although its holder no longer waits for that. */
   get isPending(): boolean {
-    const { now, topics } = this.#leader.ctx;
-    return now < this.#lastSettlesAt || topics.some((_, number) => now < this.#inheritedUntil(number));
+    const { now, topics, releases } = this.#leader.ctx;
+    if (now < this.#lastSettlesAt) return true;
+    // An older node has joined the last set when all had settled, and beside it no task was taken back.
+    if (this.#leader.inSync.last.some((each) => releases.get(each) === "older")) return false;
+    return topics.some((_, number) => now < this.#inheritedUntil(number));
   }
 
   /** For a task in doubt: how long an effect may still arrive. 0 if none can. */

@@ -56,13 +56,16 @@ function joins(leader: LeaderState, peer: Peer): boolean {
 
 /** Whether the node must stay out of the set, because as the next leader it would believe a check too soon (R31). */
 export function waitsForLateEffects(leader: LeaderState, peer: Peer): boolean {
+  const { ctx, inSync, settling } = leader;
   const { incarnation, connection } = peer;
-  if (connection === SELF || !leader.mayBeOlder(incarnation)) return false;
-  const { members, last } = leader.inSync;
-  if (members.includes(incarnation) || last.includes(incarnation) || !leader.settling.isPending) return false;
-  if (!peer.wasHeldOut)
-    leader.ctx.log("info", `${incarnation} may run an older release, so it joins when no late effect can arrive`);
-  peer.markHeldOut();
+  const release = ctx.releases.get(incarnation);
+  if (connection === SELF || release === "current") return false;
+  if ((leader.active ? inSync.members : inSync.last).includes(incarnation) || !settling.isPending) return false;
+  // Without a release, the node's registration is about to arrive.
+  if (release === "older" && !peer.wasHeldOut) {
+    ctx.log("info", `${incarnation} runs an older release, so it joins when no late effect can arrive`);
+    peer.markHeldOut();
+  }
   return true;
 }
 
