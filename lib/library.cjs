@@ -1812,7 +1812,7 @@ function parseJson(json) {
     return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
   } catch (error) {
     if (error instanceof SyntaxError && error.message.endsWith(" is not valid JSON"))
-      throw new SyntaxError(/^Unexpected token '.+?'/s.exec(error.message)?.[0] ?? "Unexpected token");
+      throw new SyntaxError(`${/^Unexpected token '.+?', /s.exec(error.message)?.[0] ?? ""}the text is not valid JSON`);
     throw error;
   }
 }

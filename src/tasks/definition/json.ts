@@ -18,9 +18,10 @@ export function parseJson<T = unknown>(json: Uint8Array | string | null): T {
   try {
     return (MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text)) as T;
   } catch (error) {
-    // Node.js quotes the text around the mistake. That would bring a payload into the log, so there is no `cause`.
+    // Node.js quotes the text around the mistake. That would bring a payload into the log, so there is no `cause`. The
+    // word "JSON" must stay: `mayHaveLostResponse` recognises an unreadable response by it.
     if (error instanceof SyntaxError && error.message.endsWith(" is not valid JSON"))
-      throw new SyntaxError(/^Unexpected token '.+?'/s.exec(error.message)?.[0] ?? "Unexpected token");
+      throw new SyntaxError(`${/^Unexpected token '.+?', /s.exec(error.message)?.[0] ?? ""}the text is not valid JSON`);
     throw error;
   }
 }

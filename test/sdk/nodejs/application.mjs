@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { copyFileSync, mkdtempSync, readFileSync } from "node:fs";
 import http from "node:http";
+import { createConnection } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -78,7 +79,7 @@ await test("a wrong option, and a port that is taken, are refused with the appli
   }
 });
 
-await test("the HTTP port takes a renewed certificate", async () => {
+await test("the HTTP port takes a renewed certificate, and a stop waits for no handshake", async () => {
   const files = { httpCertFile: join(folder, "port.crt"), httpKeyFile: join(folder, "port.key") };
   const install = ({ certFile, keyFile }) => {
     copyFileSync(certFile, files.httpCertFile);
@@ -96,6 +97,16 @@ await test("the HTTP port takes a renewed certificate", async () => {
   assert.equal(await servedName(), "old");
   install(certificates.renewed);
   await until(async () => (await servedName().catch(() => "")) === "renewed");
+
+  // This caller begins a long TLS record, and sends it byte by byte.
+  const slow = createConnection(new URL(cell.url).port, "127.0.0.1").on("error", () => {});
+  slow.write(Uint8Array.of(22, 3, 1, 63, 0, 1, 0, 62, 252));
+  const trickle = setInterval(() => slow.write("x"), 200).unref();
+  await servedName(); // so the node has accepted that caller
+  assert.equal(slow.destroyed, false);
+  await cell.node.stop();
+  clearInterval(trickle);
+  slow.destroy();
 });
 
 await test("httpTasks sends one POST for a 421, and passes the application's dispatcher by", async (t) => {
@@ -123,7 +134,11 @@ await test("httpTasks sends one POST for a 421, and passes the application's dis
   );
 });
 
-await test("the error about a text that is not JSON does not quote it", () => {
-  const error = { name: "SyntaxError", message: "Unexpected token 's'" };
-  assert.throws(() => vouch.parseJson('{"card": secret}'), error);
+await test("a response that is not JSON parks its task, and the log does not quote it", async () => {
+  let runs = 0;
+  const execute = () => (runs++, vouch.parseJson('{"card": secret}'));
+  await using cell = await start({ ...TOPIC, onError: "retry", retry: { attempts: 2, delaysMs: [1] }, execute });
+  assert.deepEqual([await cell.run("a", 1), runs], ["parked", 1]);
+  assert.match(cell.lines.join(), /Unexpected token 's', the text is not valid JSON/);
+  assert.doesNotMatch(cell.lines.join(), /"card/);
 });

@@ -26,7 +26,10 @@ interface Listener {
   stop(closesConnections?: boolean): Promise<void>;
 }
 
-function open(server: net.Server, { hostname, port }: Endpoint, closeConnections?: () => void): Listener {
+function open(server: net.Server, { hostname, port }: Endpoint): Listener {
+  // `closeAllConnections` would miss a connection that has not finished its TLS handshake, and a stop would wait for it.
+  const connections = new Set<net.Socket>();
+  server.on("connection", (each: net.Socket) => connections.add(each.on("close", () => connections.delete(each))));
   // Without `exclusive`, the workers of `node:cluster` or pm2 would share the port. A later error is one of `accept`,
   // such as EMFILE, and must not end the process.
   server.listen({ host: hostname, port, exclusive: true }).on("error", () => undefined);
@@ -36,7 +39,7 @@ function open(server: net.Server, { hostname, port }: Endpoint, closeConnections
     stop: (closesConnections = false) =>
       new Promise((resolve) => {
         server.close(() => resolve());
-        if (closesConnections) closeConnections?.();
+        if (closesConnections) for (const each of connections) each.destroy();
       }),
   };
   return listener;
@@ -87,6 +90,7 @@ interface IncomingRequest {
   readonly headers: Headers;
   readonly signal: AbortSignal;
   readonly body: http.IncomingMessage;
+  readonly socket: net.Socket;
 }
 
 interface ServeOptions extends Endpoint {
@@ -96,17 +100,18 @@ interface ServeOptions extends Endpoint {
 }
 
 const SERVER = {
-  requestIP: ({ body }: IncomingRequest) => ({ address: body.socket.remoteAddress }),
-  timeout: ({ body }: IncomingRequest, seconds: number) => body.socket.setTimeout(seconds * 1_000),
+  requestIP: ({ socket }: IncomingRequest) => ({ address: socket.remoteAddress }),
+  timeout: ({ socket }: IncomingRequest, seconds: number) => socket.setTimeout(seconds * 1_000),
 };
 
 export function serve(options: ServeOptions): Listener {
-  const server = options.tls === undefined ? http.createServer() : https.createServer(options.tls);
-  server.timeout = server.keepAliveTimeout = options.idleTimeout * 1_000;
+  const idleMs = options.idleTimeout * 1_000;
+  const server = options.tls ? https.createServer({ ...options.tls, handshakeTimeout: idleMs }) : http.createServer();
+  server.timeout = server.keepAliveTimeout = idleMs;
   server.on("request", (incoming: http.IncomingMessage, outgoing: http.ServerResponse) => {
     respond(options, incoming, outgoing).catch(() => outgoing.destroy());
   });
-  return open(server, options, () => server.closeAllConnections());
+  return open(server, options);
 }
 
 async function respond(
@@ -117,7 +122,14 @@ async function respond(
   const callerLeft = new AbortController();
   outgoing.on("close", () => outgoing.writableFinished || callerLeft.abort());
   const headers = new Headers(Object.entries(body.headersDistinct).map(([name, values]) => [name, values!.join(", ")]));
-  const request = { method: body.method!, url: body.url!, headers, signal: callerLeft.signal, body };
+  const request = {
+    method: body.method!,
+    url: body.url!,
+    headers,
+    signal: callerLeft.signal,
+    body,
+    socket: body.socket,
+  };
   const response = await options.fetch(request, SERVER);
   outgoing.writeHead(response.status, Object.fromEntries(response.headers));
   await pipeline(response.body ?? [], outgoing);
