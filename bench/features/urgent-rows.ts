@@ -1,4 +1,5 @@
 /** The rows of urgent tasks: 100,000 others wait under a limit of 50 starts a second, for the topic or for their key. */
+import { now } from "../harness/meter.ts";
 import { expectEqual, type NewTask } from "./driver.ts";
 import { type Row, row } from "./row.ts";
 import type { Figure, Trial } from "./trial.ts";
@@ -6,8 +7,8 @@ import { QUOTA, topicOf } from "./work.ts";
 
 const BACKLOG = 100_000;
 const FLOOD = 8 * QUOTA;
-/** Besides its rate, a topic can use the tokens of 200 ms and one more. */
-const SAVED_STARTS = QUOTA / 5 + 1;
+/** By the manual, three nodes exceed the rate by at most this many starts, over any period. */
+const EXTRA_STARTS = 4 * (1 + QUOTA / 5);
 /** The nodes have read all that they can once the number of moved tasks has stayed for this long. */
 const SETTLED_MS = 3_000;
 
@@ -48,8 +49,11 @@ async function unmoved({ parts: { stage, job } }: Trial, feature: Quota): Promis
   return offsets.reduce((sum, { committed, logEnd }) => sum + logEnd - (committed ?? 0), 0);
 }
 
-function sendAsUrgent(trial: Trial, feature: Quota, task: NewTask): Promise<number> {
-  return trial.msToStart([task], () => trial.driver.send(feature, { ...task, urgent: true }));
+/** A waiting task can get its turn just before it is promoted. */
+async function sendAsUrgent(trial: Trial, feature: Quota, task: NewTask): Promise<number> {
+  const sentAt = now();
+  await trial.driver.send(feature, { ...task, urgent: true });
+  return Math.max(0, (await trial.lastStart([task])) - sentAt);
 }
 
 async function urgent(trial: Trial, feature: Quota): Promise<Figure> {
@@ -66,7 +70,7 @@ async function promoted(trial: Trial, feature: Quota): Promise<Figure> {
   });
 }
 
-/** Fails if any second has more starts than the limit allows. */
+/** Fails if any period has more starts than the limit allows. */
 async function flood(trial: Trial, feature: Quota): Promise<Figure> {
   const backlog = await backlogOf(trial, feature);
   const tasks = trial.tasks(FLOOD, () => keyIn(feature)).map((task) => ({ ...task, urgent: true }));
@@ -75,8 +79,9 @@ async function flood(trial: Trial, feature: Quota): Promise<Figure> {
   const lastAt = await trial.lastStart(tasks);
   const firstAt = Math.min(...startsOf(tasks));
   const starts = startsOf([...tasks, ...backlog]).filter((at) => at >= firstAt && at <= lastAt);
-  const isOverLimit = (from: number): boolean =>
-    starts.filter((at) => at >= from && at < from + 1_000).length > QUOTA + SAVED_STARTS;
-  expectEqual("seconds with too many starts", starts.filter(isOverLimit).length, 0);
+  starts.sort((a, b) => a - b);
+  const isOverLimit = (from: number, first: number): boolean =>
+    starts.slice(first).some((at, before) => before + 1 > (QUOTA * (at - from)) / 1_000 + EXTRA_STARTS);
+  expectEqual("periods with too many starts", starts.filter(isOverLimit).length, 0);
   return { value: (100 * tasks.length) / starts.length };
 }
