@@ -93,6 +93,25 @@ test("lists and stories say what is urgent, and a promoted id is only on the lis
   });
 });
 
+test("without a check, a kill in a burst of urgent tasks parks few that have not started [long]", () => {
+  const started = new Set<string>();
+  const execute = async ({ id }: Task<number>): Promise<void> => {
+    started.add(id);
+    await Bun.sleep(id.startsWith("quick") ? 1 : 300);
+  };
+  inCell({ check: undefined, onError: "unknown", concurrency: 10, execute }, { nodes: 3 }, (cell) => {
+    for (let n = 0; n < 100; n++) {
+      cell.produce(0, `quick${n}`, n);
+      cell.advance(3);
+    }
+    sendBacklog(cell, 120, URGENT);
+    cell.advance(60);
+    cell.kill(cell.owner[0]!);
+    cell.advance(40_000);
+    expect(220 - started.size).toBeLessThan(25);
+  });
+});
+
 test("with an order, an urgent task with a key keeps its place, and the node warns once", () => {
   inCell({ ...RATE, ...ORDERED }, { withNotes: true }, (cell, started) => {
     sendBacklog(cell, 20, { key: "k" });

@@ -111,11 +111,13 @@ export function findKeySuccessors(
 
 /**
  * Up to `most` records that Kafka has and will deliver next. None where they will probably not start soon, such as
- * beside delayed tasks: a crash would put them in doubt for nothing.
+ * beside delayed tasks: a crash would put them in doubt for nothing. None beside urgent ones, which get their grants
+ * at once.
  */
 export function findUnfetched(state: SharedState, partition: PartitionState, most: number): NextTasks {
-  const { fetchPosition, log, keys, claims, waits } = partition;
-  if (keys?.isLimited === true || claims.hasMostlyRepeats || waits.startsAt.size > 0) return offsetRange(0, 0);
+  const { fetchPosition, log, keys, claims, waits, lanes } = partition;
+  if (keys?.isLimited === true || claims.hasMostlyRepeats || waits.startsAt.size + lanes.urgent.size > 0)
+    return offsetRange(0, 0);
   return offsetRange(fetchPosition, Math.min(fetchPosition + most, log.end, readAheadEnd(state, partition)));
 }
 

@@ -67,7 +67,10 @@ export class Scheduler {
   readonly #unready = new PriorityQueue<ReadyQueue>();
   /** The queues whose tasks have got slots, and may not be reserved. */
   readonly #unreserved = new Set<ReadyQueue>();
-  /** Until a commit reserves the first task of an urgent lane, the tasks that are reserved would take its starts. */
+  /**
+   * An urgent lane has got its first tasks. Until a commit reserves them, the tasks that are reserved take their starts.
+   * Or they were reserved before they were fetched, and a crash would now park or drop them all.
+   */
   #hasNewUrgent = false;
   /** When time alone changes a partition or a topic. */
   readonly #deadlines = new PriorityQueue<Pick<Tracked, "touch">>();
@@ -149,7 +152,8 @@ export class Scheduler {
     const hadUrgent = queue.lanes.urgent.waiting > 0;
     queue.update(partition, this.#isWorking(partition));
     if (!hadUrgent && queue.lanes.urgent.waiting > 0)
-      this.#hasNewUrgent ||= !partition.reservedOffsets.mayStart(lanes.urgent.values().next().value!);
+      this.#hasNewUrgent ||=
+        queue.topic.parksOrDropsUnknown || !partition.reservedOffsets.mayStart(lanes.urgent.values().next().value!);
     this.claims.update(partition);
     if (lanes.size + partition.held > 0) this.#stalls.watch(partition);
     // The partition's next deadline: a task or a write to a side topic is due, idle grants are to be given back, the
