@@ -6,9 +6,10 @@ import type { TaskResult } from "../../../admin/api/task-answer.ts";
 import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "../../../admin/task-state/id-state.ts";
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
+import { garbage } from "../../../util/garbage.ts";
 import { type IndexedTask, lookUpInIndex } from "./indexed-rows.ts";
 import { StatusRounds } from "../actions/lookup/rounds.ts";
-import type { FoundState, StateSources, TaskStates } from "./task-states.ts";
+import { certainlyWaits, type FoundState, type StateSources, type TaskStates } from "./task-states.ts";
 
 export interface FoundResult {
   /** Null unless the id has ended. */
@@ -39,7 +40,11 @@ const LOOK_AFTER_MS = 5_000;
 const LOOK_AGAIN_MS_MAX = 60_000;
 /** The ids that become due during this pause share the next look. */
 const LOOK_PAUSE_MS = 200;
+/** A look at an id in the index leaves as much garbage as this many records. */
+const GARBAGE_PER_ID = 3;
 const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
+/** For a task whose rows alone say that it waits. Its next row gives it another key. */
+const UNTIL_NEXT_ROW = { ...NOT_ENDED, until: Infinity };
 
 export class ResultSearch {
   readonly #sources: Sources;
@@ -55,31 +60,41 @@ export class ResultSearch {
     this.#sources = sources;
   }
 
-  /** Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as results. */
+  /**
+   * Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as results.
+   *
+   * Clients ask about their open waits again every few seconds. So nothing is kept of an id that needs no search, and
+   * its garbage is collected young. Otherwise 10,000 waits would make the node 100 MB larger.
+   */
   async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node, states } = this.#sources;
-    const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
-    const failedLongAgo = this.#findFailedLongAgo(topic, tasks);
-    const due = tasks.filter((task) => {
-      if (task.offsets.length === 0 && !failedLongAgo.has(task.id)) return false;
+    const now = node.now();
+    const due = new Map<string, IndexedTask>();
+    const toLookAt: WithoutRows[] = [];
+    const answers = ids.map((id): FoundResult => {
+      const task = lookUpInIndex(node, topic, id);
+      garbage.scanned(GARBAGE_PER_ID);
       const kept = this.#unfinished.get(task.key);
+      const mayHaveEnded = task.offsets.length > 0 || this.#hasFailedLongAgo(task, now, toLookAt);
       // A result is never taken from the cache, because its id may have been sent again.
-      return !kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds);
+      if (mayHaveEnded && (!kept || now > kept.until || (kept.knownEnd !== null && !takesKnownEnds))) due.set(id, task);
+      return kept ?? NOT_ENDED;
     });
-    const ends = await states.find(
-      topic,
-      due.map(({ id }) => id),
-      { wants: "end" },
-    );
-    return tasks.map(({ id, key }) => {
+    if (toLookAt.length > 0)
+      for (const some of split(toLookAt, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
+    const ends = await states.find(topic, [...due.keys()], { wants: "end" });
+    return ids.map((id, at) => {
       const found = ends.get(id);
-      if (found === undefined) return this.#unfinished.get(key) ?? NOT_ENDED;
+      if (found === undefined) return answers[at]!;
+      const { key, offsets } = due.get(id)!;
       const knownEnd = toKnownEnd(found, topic);
       const plannedForMs = knownEnd?.outcome === "dead" ? findPlannedTime(found) : null;
       const answer = { result: toResult(found), knownEnd, plannedForMs };
       // A planned time ends waits as a result does, so it is not cached either.
-      if (answer.result === null && plannedForMs === null && found.gap === null)
-        this.#unfinished.set(key, { ...answer, until: node.now() + RESEARCH_MS });
+      if (answer.result === null && plannedForMs === null && found.gap === null) {
+        const needsRow = offsets.length > 0 && found.records.length === 0 && certainlyWaits(found);
+        this.#unfinished.set(key, needsRow ? UNTIL_NEXT_ROW : { ...answer, until: node.now() + RESEARCH_MS });
+      }
       if (takesKnownEnds || answer.knownEnd === null) return answer;
       return answer.knownEnd.outcome === "cancelled" ? NOT_ENDED : { result: answer.knownEnd, knownEnd: null };
     });
@@ -89,18 +104,11 @@ export class ResultSearch {
    * A task can be dead or parked for longer than the journal keeps its rows. But nearly every id without a row is about
    * to run, and must stay cheap. So its entry is looked for late, seldom and in the background, for the next call.
    */
-  #findFailedLongAgo(topic: string, tasks: readonly IndexedTask[]): ReadonlySet<string> {
-    const now = this.#sources.node.now();
-    const failed = new Set<string>();
-    const due: WithoutRows[] = [];
-    for (const { id, key } of tasks.filter(({ offsets }) => offsets.length === 0)) {
-      const known = this.#withoutRows.get(key);
-      if (known === undefined) this.#withoutRows.set(key, { id, since: now, lookAt: now + LOOK_AFTER_MS });
-      else if (now >= known.lookAt) due.push(Object.assign(known, { lookAt: Infinity }));
-      if (known?.hasFailed === true) failed.add(id);
-    }
-    if (due.length > 0) for (const some of split(due, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
-    return failed;
+  #hasFailedLongAgo({ id, key }: IndexedTask, now: number, toLookAt: WithoutRows[]): boolean {
+    const known = this.#withoutRows.get(key);
+    if (known === undefined) this.#withoutRows.set(key, { id, since: now, lookAt: now + LOOK_AFTER_MS });
+    else if (now >= known.lookAt) toLookAt.push(Object.assign(known, { lookAt: Infinity }));
+    return known?.hasFailed === true;
   }
 
   /** Never rejects. */

@@ -287,7 +287,7 @@ function weigh(rows: readonly TaskEnd[], seen: readonly IdRecord[]): FoundState 
 }
 
 /** By the rows alone. No row says for when a task is planned, which matters after a death. */
-function certainlyWaits({ state, rows }: FoundState): boolean {
+export function certainlyWaits({ state, rows }: FoundState): boolean {
   const mayBePlanned = state === "delayed" && rows.some(({ outcome }) => outcome === "dead");
   return isUnfinished(state) && !mayHideDeath(rows) && !mayBePlanned;
 }

@@ -56,9 +56,6 @@ const FULL =
 const LOOK_AGAIN_MS = 1_000;
 /** Such ends are rare. With thousands of ids, a look at them all can wait for the next request. */
 const LOOK_AGAIN_MS_PER_ID = 2;
-const PART_IDS = 100;
-/** A look at an id leaves as much garbage as this many records. */
-const GARBAGE_PER_LOOK = 3;
 const FILTER_SLOTS = 2 ** 20;
 
 export class HeldRequests implements Disposable {
@@ -155,19 +152,12 @@ export class HeldRequests implements Disposable {
     for (const { wakeUp } of this.#all) wakeUp.wake();
   }
 
-  /**
-   * The ids with rows share one look, and so its reads from Kafka. The others need no read, and come in small parts,
-   * whose garbage is collected young. In one piece, 10,000 ids would make the node 100 MB larger.
-   */
+  /** The ids with rows share one look, and so its reads from Kafka. */
   *#splitIntoLooks({ ids, highs, hashes, indexes }: Held): Generator<Look, void> {
     const withRows = new Set(indexes.filter((_, at) => this.#node.core.ids.find(highs[at]!, hashes[at]!).length > 0));
     if (withRows.size > 0) yield { indexes: [...withRows], haveRows: true };
     const others = [...ids.keys()].filter((index) => !withRows.has(index));
-    for (let from = 0; from < others.length; from += PART_IDS) {
-      const part = others.slice(from, from + PART_IDS);
-      yield { indexes: part, haveRows: false };
-      garbage.scanned(GARBAGE_PER_LOOK * part.length);
-    }
+    if (others.length > 0) yield { indexes: others, haveRows: false };
   }
 
   #count({ ids, bytes, hashes }: Held, change: 1 | -1): void {

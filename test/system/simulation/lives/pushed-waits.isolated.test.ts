@@ -1,6 +1,7 @@
 /** `client.wait` in a cell of three, in virtual time: how soon it hears of each kind of end, and what it outlasts. */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { TaskStates } from "../../../../src/node/operations/task-status/task-states.ts";
 import { HELD_MAX } from "../../../../src/node/operations/waits/held-requests.ts";
 import { createClient } from "../../../../src/sdk/client/client.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
@@ -253,6 +254,19 @@ test("a held response says that a task is open although it has rows, so a client
     await Bun.sleep(2_000);
     const text = await (await shop.post("/tasks/results?knownEnds&holdMs=500", ["never sent", "a"])).text();
     expect(Bun.JSONL.parse(text)[0]).toEqual({ indexes: [1], results: [null] });
+  });
+});
+
+test("a wait for a delayed task is searched for once, and again only when the task gets a row", () => {
+  using find = spyOn(TaskStates.prototype, "find");
+  inShop(async (shop) => {
+    await shop.client.send(TOPIC, {}, { id: "a", runAt: Date.now() + 3_600_000 });
+    await Bun.sleep(2_000);
+    const ending = shop.wait("a");
+    await Bun.sleep(10_000);
+    expect(find.mock.calls.flatMap(([, ids]) => ids)).toEqual(["a"]);
+    await shop.client.send(TOPIC, {}, { id: "a", urgent: true });
+    expect(soon(await ending)).toBe("executed");
   });
 });
 
