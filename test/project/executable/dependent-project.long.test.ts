@@ -336,6 +336,8 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
   writeFileSync(join(folder, "payments.ts"), module);
   writeFileSync(join(folder, "payments.test.ts"), itsTest);
   writeFileSync(join(folder, "send.mjs"), blocks(page, "js")[0]!.replace("127.0.0.1:7480", address));
+  // The manual goes on with a worker that imports this module in Node.js.
+  await done([await installNodejs(), "payments.ts"], folder);
 
   const [provider, dev] = develop
     .trim()
