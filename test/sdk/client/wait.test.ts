@@ -157,8 +157,9 @@ test("a wrong topic, time limit, token or request fails at once", async () => {
 
 test("the client token opens no other route and no other action", async () => {
   const opened: string[] = [];
-  for (const { path, access } of [...adminRoutes(() => null, String), { path: "/status", access: "read" }])
-    if (access !== "open" && (await call(path, access === "act" ? {} : undefined)).status !== 403) opened.push(path);
+  for (const { path, access, isPost } of [...adminRoutes(() => null, String), { path: "/status", access: "read" }])
+    if (access !== "open" && (await call(path, access === "act" || isPost ? {} : undefined)).status !== 403)
+      opened.push(path);
   expect(opened).toEqual(["/task", "/task/story", "/actions", "/tasks", "/tasks/results", "/tasks/status"]);
   for (const request of [
     { action: "pause", why: "test" },
