@@ -11,6 +11,7 @@ const handler = (): Ending => ({ ms: 100 });
 const LIMITS: readonly (readonly [string, Partial<TopicSettings>])[] = [
   ["the topic's only slot", { concurrency: 1 }],
   ["the topic's rate", { limits: { perSecond: 10 } }],
+  ["the topic's rate, where a doubt parks its task", { onUnknown: "park", limits: { perSecond: 10 } }],
   ["the key's rate", { limits: { perKey: { perSecond: 10 } } }],
   ["the key's concurrency", { limits: { perKey: { concurrency: 1 } } }],
   ["the topic's slot, with room for five of the key", { concurrency: 1, limits: { perKey: { concurrency: 5 } } }],

@@ -87,6 +87,18 @@ export class LookAhead {
     return this.forecast.startsWithin(1) + Math.floor((topic.limit * SPARE_GRANTS_MS) / runMs);
   }
 
+  /**
+   * A crash puts in doubt what is granted and reserved, and urgent tasks are all granted. So where a doubt parks or drops
+   * its task, commits beside them reach only as far as claims otherwise do. That holds for all lanes, or the others
+   * would take the starts for which no urgent task is reserved.
+   */
+  get #startsToReserve(): number {
+    const { topic, lanes, promised } = this.#queue;
+    const expected = this.forecast.startsWithin(topic.completionRate.horizonMs);
+    if (!topic.parksOrDropsUnknown || lanes.urgent.waiting === 0) return expected;
+    return Math.min(expected, Math.max(1, promised, topic.grantsWanted));
+  }
+
   /** Adds to `plan` what a commit reserves (rule C3). `partitions`: those of the topic that are at work. */
   reserve(plan: Map<PartitionState, NextTasks>, partitions: readonly PartitionState[], gates: KeyGates): void {
     const state = this.#state;
@@ -96,7 +108,7 @@ export class LookAhead {
       // `isUncertain`: a commit's outcome is unknown. `cutAt`: when a commit last reserved less than was wanted.
       if (partition.reservedOffsets.isUncertain || partition.reservedOffsets.cutAt !== null)
         for (const queue of allLanes) queue.sendBack(partition);
-    let room = this.#queue.resizeSideLanes(this.forecast.startsWithin(topic.completionRate.horizonMs));
+    let room = this.#queue.resizeSideLanes(this.#startsToReserve);
     // Pre-reserved offsets were reserved before their records existed. Their tasks get no offer before their grants,
     // and the commit must not take their offsets back.
     if (this.#queue.hasOnlyUntried && partitions.some(({ preReservation }) => preReservation.size > 0))
