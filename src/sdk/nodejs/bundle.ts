@@ -8,6 +8,7 @@
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { BunPlugin } from "bun";
+import { getCompactScript } from "../../node/operations/dashboard/routes.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const STAND_INS = join(import.meta.dir, "stand-ins");
@@ -27,6 +28,10 @@ export const STAND_INS_PLUGIN: BunPlugin = {
     build.onLoad({ filter: /^bun:/, namespace: "stand-in" }, ({ path }) => ({
       contents: `export * from ${JSON.stringify(join(STAND_INS, `${path.slice("bun:".length)}.ts`))};`,
       loader: "js",
+    }));
+    build.onLoad({ filter: /\/lib\/dashboard\/script\.txt$/ }, () => ({
+      contents: getCompactScript(),
+      loader: "text",
     }));
     build.onLoad({ filter: /\.ts$/ }, ({ path }) => {
       const text = readFileSync(path, "utf8");

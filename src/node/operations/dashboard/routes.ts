@@ -31,7 +31,7 @@ const MINIFYING = { loader: "js", minifyWhitespace: true, minify: true } as cons
 let compactScript: string | undefined;
 
 /** The stored script is made to be read. A browser gets it minified. */
-function getCompactScript(): string {
+export function getCompactScript(): string {
   return (compactScript ??= new Bun.Transpiler(MINIFYING).transformSync(script));
 }
 

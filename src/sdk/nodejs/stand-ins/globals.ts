@@ -11,12 +11,13 @@ export const Bun = {
   serve,
   isStandaloneExecutable: false,
   sleep: (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, Math.max(0, ms))),
-  // The rest only saves time or memory on Bun.
-  gc(): void {},
-  peek: { status: (): string => "pending" },
+  /** Its one use is to minify the dashboard's script, which `bundle.ts` has done already. */
   Transpiler: class {
     transformSync = (code: string): string => code;
   },
+  // These two only save time or memory on Bun.
+  gc(): void {},
+  peek: { status: (): string => "pending" },
 };
 
 /** Adds the two methods of the standard that Node.js 24 lacks. */
