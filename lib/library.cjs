@@ -441,7 +441,7 @@ function describeSourceLocation(thrown) {
   const frames = typeof stack === "string" ? stack.split(`
 `).filter((line) => /^\s+at /.test(line)) : [];
   const own = frames.find((line) => !line.includes("node_modules")) ?? "";
-  const location = /(\/[^()]+:\d+:\d+)\)?$/.exec(own)?.[1];
+  const location = /(?:file:\/\/)?(\/[^()]+:\d+:\d+)\)?$/.exec(own)?.[1];
   return location === undefined ? "" : ` (at ${location})`;
 }
 function bunAdvice(thrown) {

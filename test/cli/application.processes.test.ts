@@ -179,7 +179,7 @@ test("the errors for entities that refer to each other, and for better-sqlite3, 
     `import { ${other} } from "./${other}"; const Relation = () => {}; export class ${own} { @Relation other: ${other} }`;
   const cycle = { "app/User.ts": entity("User", "Team"), "app/Team.ts": entity("Team", "User") };
   const first = await run([...SOURCES, ...RUN], { ...DECORATORS, ...cycle, ...saying("", 'import "./User";') });
-  expect(first.log).toMatch(/before initialization.* dist\/, or .* vouch\/http/);
+  expect(first.log).toMatch(/before initialization.* dist\/, or .* with startNode/);
   // Bun refuses this addon by its name.
   const second = await run([...SOURCES, ...RUN], {
     "better_sqlite3.node": "",

@@ -71,6 +71,9 @@ await test("the dashboard gets its files and its events, and a stop ends that st
 await test("a wrong option, and a port that is taken, are refused with the application's error classes", async () => {
   const tasks = { ...TOPIC, execute() {} };
   await assert.rejects(start(tasks, { concurrency: 0 }), vouch.ConfigurationError);
+  await assert.rejects(vouch.startNode(), /expected an object, got nothing/);
+  await assert.rejects(start(tasks, { logger: {} }), /logger.info: expected a function, got nothing/);
+  await assert.rejects(start({ ...tasks, setup: () => assert.fail("no pool") }), /no pool \(at \/\w/);
   await using cell = await start(tasks);
   for (const option of ["httpListen", "peerListen"]) {
     const error = await start(tasks, { [option]: cell.node.httpAddress }).catch((thrown) => thrown);

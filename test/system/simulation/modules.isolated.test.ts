@@ -41,6 +41,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/sdk/testing": "runs in the tests of a task module",
   "src/sdk/client": "runs in an application; a simulated producer writes the tasks",
   "src/node/operations/bearer-token.ts": "reads a file for the HTTP port, which a simulated node does not open",
+  "src/util/read-lines.ts": "reads streamed responses, for the command line and the page",
   "src/util/log.ts": "writes to standard error; the notes of a simulated node go into its history",
   "src/admin/dashboard": "runs in a browser",
   "src/admin/api/named-tasks.ts": "names records for the dialogs of the page",
