@@ -48,14 +48,14 @@ test.each(LIMITS)("many urgent tasks keep to %s, and leave a tenth of the starts
   expect(startsIn(others, 0, Infinity) / all).toBeWithin(0.09, 0.15);
 });
 
-test("with one token in two seconds, an urgent task gets the next one", () => {
+test("R32: with one token in two seconds, an urgent task gets the next one", () => {
   const node = new BusyNode([{ limits: { perKey: { perSecond: 0.5 } } }]);
   const backlog = node.send(50, handler, KEY);
   node.run(4_500);
   expect(startsBeforeUrgent(node, backlog, 3_000)).toBe(0);
 });
 
-test("an urgent task does not wait for the task of its key that waits for a slot behind other keys", () => {
+test("R32: an urgent task does not wait for the task of its key that waits for a slot behind other keys", () => {
   const node = new BusyNode([{ concurrency: 1, limits: { perKey: { concurrency: 1 } } }]);
   const backlog = node.send(200, handler, { keyOf: (index) => 100 - (index % 100) });
   node.run(1_000);
@@ -64,7 +64,7 @@ test("an urgent task does not wait for the task of its key that waits for a slot
   expect(endsOf(backlog)).toEqual({ executed: 200 });
 });
 
-test("an urgent task stays when its key's backlog moves, and does not wait for it", () => {
+test("R32: an urgent task stays when its key's backlog moves, and does not wait for it", () => {
   const node = new BusyNode([{ limits: { perKey: { perSecond: 10 } } }], { uncommittedSpanMax: 1_000 });
   const backlog = node.send(900, handler, KEY);
   const urgent = node.send(50, handler, URGENT);
@@ -91,7 +91,7 @@ test.each([{ perSecond: 10 }, { concurrency: 1 }])(
   },
 );
 
-test("the retry of an urgent task waits among the retries, and an urgent task waits for its time and for a pause", () => {
+test("R32: the retry of an urgent task waits among the retries, and an urgent task waits for its time and for a pause", () => {
   const node = new BusyNode([{ concurrency: 2 }]);
   const [retry] = node.send(1, handler, { isDue: true, attempts: 1, isUrgent: true });
   expect(node.state.partitions.get(retry!.partitionId)!.waits.laneFor(retry!.offset)).toBe("retries");
@@ -109,7 +109,7 @@ test("the retry of an urgent task waits among the retries, and an urgent task wa
   expect(paused!.end).toBe("executed");
 });
 
-test("urgent tasks that lie scattered in a backlog do not make a crash put the tasks between them in doubt", () => {
+test("R32: urgent tasks that lie scattered in a backlog do not make a crash put the tasks between them in doubt", () => {
   const node = new BusyNode([{ onUnknown: "park" }]);
   const urgent = Array.from({ length: 200 }, () => {
     node.send(20, handler);
