@@ -152,6 +152,8 @@ export class TaskStates {
       const rows = indexes.sort((a, b) => a - b).map((index) => found[index]!);
       const known = { task, byRows: weigh(rows, []) };
       open.set(task.id, known);
+      // `ResultSearch` remembers that such a task waits, and needs far less memory for it.
+      if (wants === "end" && certainlyWaits(known.byRows)) continue;
       if (rows.length > 0 || task.offsets.length === 0) this.#known.set(task.key, known, 1 + rows.length);
     }
     for (const [id, { byRows }] of open)
