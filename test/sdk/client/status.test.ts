@@ -155,7 +155,10 @@ test.concurrent("a task that no node has read waits, is cancelled, and waits whe
     "paused",
     Array.from({ length: 5_000 }, (_, id) => ({ payload: 1, key: "k", id })),
   );
-  expect((await client.task(4_999, { topic: "paused" })).text).toContain("no node has read its record");
+  // On a busy machine the search can run out of time. Then the story has a trouble that says to ask again.
+  let story = await client.task(4_999, { topic: "paused" });
+  while (story.troubles.some((text) => text.endsWith("ask again"))) story = await client.task(4_999, { topic: "paused" });
+  expect(story.text).toContain("no node has read its record");
   await expectStatus("paused", "4999", "waiting");
   await client.cancel("paused", 4_999);
   expect((await client.status("paused", 4_999)).state).toBe("cancelled");
