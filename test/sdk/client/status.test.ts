@@ -157,7 +157,8 @@ test.concurrent("a task that no node has read waits, is cancelled, and waits whe
   );
   // On a busy machine the search can run out of time. Then the story has a trouble that says to ask again.
   let story = await client.task(4_999, { topic: "paused" });
-  while (story.troubles.some((text) => text.endsWith("ask again"))) story = await client.task(4_999, { topic: "paused" });
+  while (story.troubles.some((text) => text.endsWith("ask again")))
+    story = await client.task(4_999, { topic: "paused" });
   expect(story.text).toContain("no node has read its record");
   await expectStatus("paused", "4999", "waiting");
   await client.cancel("paused", 4_999);
