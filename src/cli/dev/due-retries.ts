@@ -1,7 +1,7 @@
 /**
  * Makes the retries that wait in `<topic>.later` due when `vouch dev` starts a node. Whoever has just fixed a handler
  * should not wait for the rest of a delay of five minutes. This is an ordinary reschedule, so a task in doubt still gets
- * its check. Delayed and snoozed tasks keep their times.
+ * its check. Delayed and snoozed tasks keep their times, and so does a task that has failed since the start.
  */
 import { LIST_LIMIT_MAX, type ListedTask } from "../../admin/api/task-list.ts";
 import type { AdminServices } from "../../node/operations/admin-services.ts";
@@ -11,12 +11,17 @@ const POLL_MS = 200;
 
 /** Returns how many tasks it has rescheduled. */
 export async function makeRetriesDue(services: AdminServices, topic: string, signal: AbortSignal): Promise<number> {
-  // All pages are read first. Otherwise a task that fails again could be found on a later one.
+  const startedAtMs = Date.now();
   let pages = await listRetrying(services, topic, signal);
   for (; pages === null; pages = await listRetrying(services, topic, signal)) await Bun.sleep(POLL_MS);
   let count = 0;
   for (const tasks of pages) {
-    const ids = tasks.filter(({ canReschedule }) => canReschedule).map(({ id }) => id);
+    const ids: string[] = [];
+    for (const { id, canReschedule } of tasks) {
+      if (!canReschedule) continue;
+      const { tasks: open } = await services.failed.open({ id, topic, withRecord: false });
+      if (!open.some(({ at }) => Date.parse(at) >= startedAtMs)) ids.push(id);
+    }
     if (ids.length === 0) continue;
     const request = { action: "reschedule", topic, ids, runAt: "now", by: "vouch dev", why: "a restart" } as const;
     const last = (await Array.fromAsync(services.act(request, signal))).at(-1)!;
