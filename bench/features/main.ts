@@ -5,8 +5,8 @@
  *
  * Each contestant has three workers with 100 slots each, and its client in this process. They run alone, and serve
  * several rows. The broker warms up first, and most rows do before their first round. A figure is the median of the
- * rounds; for single calls, it is that of their medians, with that of their 90th percentiles in brackets. A row fails if an answer is wrong, if a task
- * does not run, if two of one key overlap, or if Vouch runs one twice.
+ * rounds; for single calls, it is that of their medians, with that of their 90th percentiles in brackets. A row
+ * fails if an answer is wrong, if a task does not run, if two of one key overlap, or if Vouch runs one twice.
  *
  * Vouch has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
  * for the disk; PostgreSQL waits. graphile-worker fetches and completes jobs in batches, unless they have keys. For
