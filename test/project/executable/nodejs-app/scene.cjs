@@ -19,7 +19,7 @@ module.exports = async function scene({ startNode, defineTasks }, postgres) {
   provider.register();
   new UndiciInstrumentation().setTracerProvider(provider);
 
-  const site = createServer(({ headers }, response) => response.end(`<title>${headers["x-via"]}</title>`));
+  const site = createServer(({ headers }, response) => response.end(`<title>${String(headers["x-via"])}</title>`));
   await once(site.listen(0, "127.0.0.1"), "listening");
   const marking = (dispatch) => (request, handler) =>
     dispatch({ ...request, headers: { "x-via": "dispatcher" } }, handler);
@@ -65,6 +65,7 @@ module.exports = async function scene({ startNode, defineTasks }, postgres) {
   const request = spans.find(({ name }) => name === "GET");
   const parent = spans.find((span) => span.spanContext().spanId === request.parentSpanContext.spanId);
   assert.match(parent.name, /pages/);
-  await Promise.all([pool.end(), dispatcher.close(), site.close(), provider.shutdown()]);
+  site.close();
+  await Promise.all([pool.end(), dispatcher.close(), provider.shutdown()]);
   process.stdout.write("all handlers have worked\n");
 };
