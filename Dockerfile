@@ -23,7 +23,7 @@ RUN npm install --omit=dev
 RUN mkdir -p /folders/data /folders/tasks && chown 10001:10001 /folders/data
 # The command `vouch` of the image `sources`. It is a link to node.ts, which names its interpreter, so it needs no shell.
 COPY node.ts ./
-RUN mkdir /command && sed -i '1s|^|#!/vouch/node_modules/.bin/bun\n|' node.ts && chmod 755 node.ts && ln -s /vouch/node.ts /command/vouch
+RUN mkdir /command && sed -i '1s|^|#!/vouch/node_modules/.bin/bun --no-env-file\n|' node.ts && chmod 755 node.ts && ln -s /vouch/node.ts /command/vouch
 
 FROM packages AS build
 COPY bunfig.toml tsconfig.json node.ts ./
@@ -51,11 +51,11 @@ WORKDIR /tasks
 USER 10001:10001
 VOLUME /data
 EXPOSE 7400 7480
-HEALTHCHECK --interval=15s --timeout=5s --start-period=30s CMD ["bun", "run", "/vouch/node.ts", "health"]
+HEALTHCHECK --interval=15s --timeout=5s --start-period=30s CMD ["bun", "run", "--no-env-file", "/vouch/node.ts", "health"]
 # tini passes SIGTERM on, and the node drains. With the defaults this takes up to 91 s.
 STOPSIGNAL SIGTERM
 # With -s, tini also works below another init process, as with `docker run --init`.
-ENTRYPOINT ["/usr/local/bin/tini", "-s", "--", "bun", "run", "/vouch/node.ts"]
+ENTRYPOINT ["/usr/local/bin/tini", "-s", "--", "bun", "run", "--no-env-file", "/vouch/node.ts"]
 CMD ["--help"]
 
 FROM ${BASE} AS executable

@@ -1,5 +1,5 @@
 /** Sets up this process's environment variables at its start, and gives the command that runs this program again. */
-import { envChanges } from "../config/env-files.ts";
+import { readEnvFiles, WITHOUT_ENV_FILES } from "../config/env-files.ts";
 import { restartWithoutInspector, restartWithVariables } from "../config/bun-variables.ts";
 import { standardLogger } from "../util/log.ts";
 import { describeError } from "../util/errors.ts";
@@ -14,7 +14,7 @@ export const LOAD_MODULES: readonly string[] = ["run", "dev", "rehearse", "docto
  * The executable cannot take `bunFlags`.
  */
 export function ownCommand(bunFlags: readonly string[] = []): readonly string[] {
-  return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, "--no-env-file", ...bunFlags, Bun.main];
+  return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, WITHOUT_ENV_FILES, ...bunFlags, Bun.main];
 }
 
 /**
@@ -24,18 +24,11 @@ export function ownCommand(bunFlags: readonly string[] = []): readonly string[] 
  */
 export function prepareProcess([command = "", ...argv]: readonly string[], mayRestart: boolean): void {
   try {
-    const { changes, warnings, lastingWarnings } = envChanges(argv);
-    for (const [name, value] of changes) {
-      if (value === undefined) delete process.env[name];
-      else process.env[name] = value;
-    }
-    const warn = (texts: readonly string[]): void => {
-      if (LOAD_MODULES.includes(command)) warnAtStart(command, texts, (text) => process.stderr.write(text));
-    };
-    warn(warnings);
-    if (mayRestart && command === "run") restartWithVariables(changes.size > 0);
+    const { variables, warnings } = readEnvFiles(argv);
+    for (const [name, value] of variables) process.env[name] = value;
+    if (LOAD_MODULES.includes(command)) warnAtStart(command, warnings, (text) => process.stderr.write(text));
+    if (mayRestart && command === "run") restartWithVariables(variables.size > 0);
     if (mayRestart && command === "dev") restartWithoutInspector();
-    warn(lastingWarnings);
   } catch (error) {
     process.stderr.write(`${describeError(error).split("\n").map(escapeText).join("\n")}\n`);
     process.exit(ExitCode.usage);

@@ -7,6 +7,7 @@
  *   cell.
  */
 import { readFileSync } from "node:fs";
+import { WITHOUT_ENV_FILES } from "./env-files.ts";
 
 const VARIABLE = "BUN_CONFIG_MAX_HTTP_REQUESTS";
 const BUN_DEFAULT = 256;
@@ -74,8 +75,8 @@ function restart(env: typeof process.env = process.env): void {
   if ([...argv, ...Object.values(env)].some((text = "") => /\uFFFD|\/(dev|proc\/self)\/fd\//.test(text))) return;
   // `--cwd` is dropped, because the process is in that folder already.
   const flags = execArgv.filter((flag, i) => !/^--cwd(=|$)/.test(flag) && execArgv[i - 1] !== "--cwd");
-  // The `.env` files are in `env` already. With a NODE_ENV from one of them, Bun would load further ones.
-  const script = Bun.isStandaloneExecutable ? [] : ["--no-env-file", ...flags, Bun.main];
+  // The `.env` files are in `env` already. With a NODE_ENV from one of them, further ones would be loaded.
+  const script = Bun.isStandaloneExecutable ? [] : [WITHOUT_ENV_FILES, ...flags, Bun.main];
   try {
     process.execve?.(execPath, [execPath, ...script, ...argv.slice(2)], { ...env, ...bunVariables() });
   } catch {

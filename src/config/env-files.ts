@@ -1,23 +1,17 @@
 /**
- * Works out how `process.env` must change for `.env` files and `--env-file`. `src/cli/own-process.ts` applies the
- * result.
+ * Reads the `.env` files and those of `--env-file`. `src/cli/own-process.ts` puts the result into `process.env`.
  *
- * Bun loads the `.env` files of the working directory before this program starts, and replaces `$name` even in single
- * quotes, which damages passwords. Bun does not say which variables it has set. So this module repeats Bun's work: a
- * variable that was not inherited, and has the value that Bun would compute, came from a file. Such variables are then
- * computed again with single quotes respected. With `--env-file`, they are removed, and the given files count instead.
+ * Bun's own loader replaces `$name` even in single quotes, which damages passwords. So `bin/vouch` and the images start
+ * Bun with `--no-env-file`, and this module loads the files in its place.
  */
-import { isUtf8 } from "node:buffer";
-import { readFileSync, statSync } from "node:fs";
+import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { parseEnv } from "node:util";
 import { ConfigurationError, describeError } from "../util/errors.ts";
 import { readSettingsFile } from "../util/files/text-file.ts";
-import { namesReadDifferently } from "./dotenv-differences.ts";
-import { readProcSelf } from "./exact-text.ts";
 import { beforeDashes, ENV_FILE } from "./flags.ts";
 
-type Variables = Record<string, string | undefined>;
-type Warn = (text: string) => void;
+/** A flag of Bun for a process that has its variables already. With it, neither Bun nor this module loads `.env`. */
+export const WITHOUT_ENV_FILES = "--env-file=/dev/null";
 
 interface Entry {
   readonly path: string;
@@ -25,42 +19,38 @@ interface Entry {
   readonly text: string;
   /** The value is in single quotes, so a `$` in it must not be expanded. */
   readonly isLiteral: boolean;
+  /** Its quotes end elsewhere than they seem to, as in `A="{"a":1}"` or `B='dir\'`. */
+  readonly isMisquoted: boolean;
 }
 
-export interface EnvChanges {
-  /** undefined removes the variable. */
-  readonly changes: ReadonlyMap<string, string | undefined>;
+export interface EnvFiles {
+  /** Only those that the process does not have yet. */
+  readonly variables: ReadonlyMap<string, string>;
   /** No warning shows a variable's value. */
   readonly warnings: readonly string[];
-  /** Warnings about the files of `--env-file`. Unlike the others, the process finds these again after its restart. */
-  readonly lastingWarnings: readonly string[];
 }
 
 const REFERENCE = /\\\$|\$(\w+)|\$\{(\w*)(?::-((?:\$\{[^}]*\}|[^}])*))?\}/g;
-const QUOTED_START = /^[ \t]*(?:export\s+)?([\w.-]+)\s*[=:]\s*'/gm;
-const QUOTING_ADVICE =
-  "put a value in a kind of quotes that it does not contain, or in none if it ends in a backslash, with only plain spaces around it";
+/** The name and the opening quote of a value. If that quote is closed, also the rest of the line on which it is. */
+const QUOTED = /^[ \t]*(?:export\s+)?([\w.-]+)\s*[=:]\s*(['"`])(?:(?:\\[^]|(?!\2)[^\\])*\2(.*))?/gm;
+const QUOTING_ADVICE = "put a value in a kind of quotes that it does not contain, or in none if it ends in a backslash";
 
-/** What must change in `process.env`. @throws ConfigurationError if a file of `--env-file` cannot be read */
-export function envChanges(argv: readonly string[]): EnvChanges {
-  const { env } = process;
-  const inherited = inheritedVariables();
-  const misread: string[] = [];
-  const found = automaticEntries(inherited, (text) => misread.push(text));
-  const byBun = bunValues(found, inherited);
-  // The flags of Bun and its bunfig.toml can turn the files off.
-  const loaded = effectiveEntries(found, inherited).filter(({ name }) => env[name] === byBun[name]);
-  const paths = givenPaths(argv);
-  const base = { ...env, ...Object.fromEntries(loaded.map(({ name }) => [name, undefined])) };
-  const warnings = paths.length === 0 ? [...misread, ...overrideWarnings(found, loaded)] : [];
-  const lastingWarnings: string[] = [];
-  const given = paths.flatMap((path) => givenEntries(path, (text) => lastingWarnings.push(text)));
-  const entries = paths.length === 0 ? loaded : effectiveEntries(given, base);
-  const values = expandValues(entries, base, ({ path, name }) =>
+/** @throws ConfigurationError if a file cannot be read, or Bun has loaded it wrongly */
+export function readEnvFiles(argv: readonly string[]): EnvFiles {
+  const given = givenPaths(argv);
+  const isLoadedByBun = !process.execArgv.includes("--no-env-file");
+  const usual = usualPaths(isLoadedByBun);
+  if (usual.length > 0 && isLoadedByBun) return { variables: new Map(), warnings: checkBunsVariables(usual, given) };
+  const entries = (given.length > 0 ? given : usual).flatMap(readEntries);
+  const lastByName = new Map(entries.map((entry) => [entry.name, entry]));
+  const effective = entries.filter((entry) => lastByName.get(entry.name) === entry && !(entry.name in process.env));
+  // After its restart, the process has all variables, and has given the warnings.
+  if (effective.length === 0) return { variables: new Map(), warnings: [] };
+  const warnings = [...quoteWarnings(entries), ...(given.length > 0 ? [] : overrideWarnings(entries, effective))];
+  const variables = expandValues(effective, ({ path, name }) =>
     warnings.push(`${path}: ${name} loses a part, because a $ in it names no variable; single quotes keep the text`),
   );
-  const changes = new Map(Object.entries(values).filter(([name, value]) => env[name] !== value));
-  return { changes, warnings: [...new Set(warnings)], lastingWarnings };
+  return { variables, warnings: [...new Set(warnings)] };
 }
 
 function givenPaths(argv: readonly string[]): string[] {
@@ -71,91 +61,88 @@ function givenPaths(argv: readonly string[]): string[] {
   });
 }
 
-function givenEntries(path: string, warn: Warn): Entry[] {
+/** Returns the files that count without `--env-file`. A later one wins. */
+function usualPaths(isLoadedByBun: boolean): string[] {
+  if (Bun.isStandaloneExecutable || process.execArgv.some((flag) => flag.startsWith(ENV_FILE))) return [];
+  const { BUN_ENV, NODE_ENV } = process.env;
+  const mode = ["production", "test"].find((each) => each === (BUN_ENV ?? NODE_ENV)) ?? "development";
+  const paths = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];
+  // If NODE_ENV has come from one of the files, Bun has chosen them without it.
+  if (isLoadedByBun) paths.push(".env.development", ".env.local", ".env.development.local");
+  return [...new Set(paths)].filter(isReadableFile);
+}
+
+/** A `.env` can also be a folder of Python, or another user's file. */
+function isReadableFile(path: string): boolean {
   try {
-    return parseEntries(path, readSettingsFile(path), warn);
-  } catch (error) {
-    throw new ConfigurationError([`${ENV_FILE} ${path}: ${describeError(error)}`]);
+    accessSync(path, constants.R_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
   }
 }
 
-/** Returns the entries of the files that Bun loads by itself. A later entry wins. */
-function automaticEntries({ BUN_ENV, NODE_ENV }: Variables, warn: Warn = () => undefined): Entry[] {
-  if (Bun.isStandaloneExecutable || process.execArgv.includes("--no-env-file")) return [];
-  const mode = ["production", "test"].find((each) => each === (BUN_ENV ?? NODE_ENV)) ?? "development";
-  const paths = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];
-  return paths.flatMap((path) => {
-    try {
-      if (!statSync(path).isFile()) return [];
-      const bytes = readFileSync(path);
-      if (!isUtf8(bytes) || bytes.includes(0))
-        warn(`${path}: expected UTF-8, got another encoding, so its variables can be missing or wrong`);
-      return parseEntries(path, bytes.toString(), warn);
-    } catch {
-      return []; // Bun skips such a file too
-    }
-  });
+/** For a start like `bun node.ts`, in which Bun has loaded the `usual` files. That cannot be undone. Returns warnings. */
+function checkBunsVariables(usual: readonly string[], given: readonly string[]): string[] {
+  const entries = usual.flatMap(readEntries);
+  const damaged = entries
+    .filter(({ isLiteral, name, text }) => isLiteral && text.includes("$") && (process.env[name] ?? text) !== text)
+    .map(({ name }) => name);
+  const wide = usual.filter((path) => readFileSync(path).includes(0));
+  if (given.length === 0 && damaged.length === 0)
+    return [
+      ...wide.map((path) => `${path}: expected UTF-8, got UTF-16, which Bun misreads`),
+      ...quoteWarnings(entries),
+    ];
+  const harm = given.length > 0 ? `they would override ${ENV_FILE}` : `has expanded the $ in ${damaged.join(", ")}`;
+  throw new ConfigurationError([
+    `Bun has loaded the variables of ${usual.join(", ")} by itself, and ${harm}: ` +
+      `use "bun --no-env-file", or the command vouch with ${ENV_FILE}`,
+  ]);
 }
 
-function parseEntries(path: string, written: string, warn: Warn): Entry[] {
-  const content = written.replace(/^\uFEFF/, "").replaceAll(/\r\n?/g, "\n");
-  const quoted = [...content.matchAll(QUOTED_START)];
-  const parsed = parseEnv(content);
-  const names = namesReadDifferently(content, parsed);
-  if (names.length > 0) warn(`${path}: Bun does not read ${names.join(", ")} as dotenv does; ${QUOTING_ADVICE}`);
-  return Object.entries(parsed).map(([name, text = ""]) => {
-    const isLiteral = quoted.some((at) => at[1] === name && content.startsWith(`${text}'`, at.index + at[0].length));
-    return { path, name, text, isLiteral };
-  });
-}
-
-/** Returns the variables that the process was started with. Without /proc, it guesses: those that no file explains. */
-function inheritedVariables(): Variables {
-  const all = Object.entries(process.env);
-  const environmentAtStart = readProcSelf("environ")?.toString();
-  if (environmentAtStart !== undefined)
-    return Object.fromEntries(all.filter(([name]) => `\0${environmentAtStart}`.includes(`\0${name}=`)));
-  const ofFiles = [{}, process.env].map((mode) => bunValues(automaticEntries(mode), {}));
-  return Object.fromEntries(all.filter(([name, value]) => ofFiles.every((values) => values[name] !== value)));
-}
-
-/** Returns the entries that take effect: the last one for each name, unless `base` has that name. */
-function effectiveEntries(entries: readonly Entry[], base: Variables): Entry[] {
-  const byName = new Map(entries.map((entry) => [entry.name, entry]));
-  return entries.filter((entry) => byName.get(entry.name) === entry && base[entry.name] === undefined);
-}
-
-/** Returns the variables as Bun computes them, which expands `$name` in single quotes too. */
-function bunValues(entries: readonly Entry[], base: Variables): Variables {
-  const unquoted = effectiveEntries(entries, base).map((entry) => ({ ...entry, isLiteral: false }));
-  return expandValues(unquoted, base, () => undefined);
+function readEntries(path: string): Entry[] {
+  try {
+    const content = readSettingsFile(path).replaceAll(/\r\n?/g, "\n");
+    const quoted = new Map(content.matchAll(QUOTED).map(([, name, quote, rest]) => [name, { quote, rest }]));
+    return Object.entries(parseEnv(content)).map(([name, text = ""]) => {
+      const { quote, rest } = quoted.get(name) ?? { rest: "" };
+      return { path, name, text, isLiteral: quote === "'", isMisquoted: rest === undefined || /^\s*[^\s#]/.test(rest) };
+    });
+  } catch (error) {
+    throw new ConfigurationError([`${path}: ${describeError(error)}`]);
+  }
 }
 
 /** Expands the `$name` references. As in Bun, a value can refer to its own file, and to the files that win over it. */
-function expandValues(entries: readonly Entry[], base: Variables, onUnset: (entry: Entry) => void): Variables {
-  const values: Variables = Object.assign(Object.create(null), base);
+function expandValues(entries: readonly Entry[], onUnset: (entry: Entry) => void): Map<string, string> {
+  const values = new Map<string, string>();
   const expand = (text: string, entry: Entry): string =>
     text.replaceAll(REFERENCE, (_, bare?: string, braced?: string, fallback?: string) => {
       const name = bare ?? braced;
       if (name === undefined) return "$";
-      if (values[name] === undefined && fallback === undefined) onUnset(entry);
-      return values[name] ?? expand(fallback ?? "", entry);
+      const value = values.get(name) ?? (Object.hasOwn(process.env, name) ? process.env[name] : undefined);
+      if (value === undefined && fallback === undefined) onUnset(entry);
+      return value ?? expand(fallback ?? "", entry);
     });
   for (const file of [...Map.groupBy(entries, ({ path }) => path).values()].reverse()) {
-    for (const { name, text } of file) values[name] = text;
-    for (const entry of file) if (!entry.isLiteral) values[entry.name] = expand(entry.text, entry);
+    for (const { name, text } of file) values.set(name, text);
+    for (const entry of file) if (!entry.isLiteral) values.set(entry.name, expand(entry.text, entry));
   }
   return values;
 }
 
-function overrideWarnings(found: readonly Entry[], loaded: readonly Entry[]): string[] {
-  const plain = new Map(found.filter(({ path }) => path === ".env").map(({ name, text }) => [name, text]));
-  const overridden = new Set(
-    loaded.filter(({ name, text }) => (plain.get(name) ?? text) !== text).map(({ name }) => name),
-  );
-  const overriding = found.filter(({ name, text }) => overridden.has(name) && text !== plain.get(name));
+function quoteWarnings(entries: readonly Entry[]): string[] {
+  return entries
+    .filter(({ isMisquoted }) => isMisquoted)
+    .map(({ path, name }) => `${path}: the quotes of ${name} do not end where its line does; ${QUOTING_ADVICE}`);
+}
+
+function overrideWarnings(entries: readonly Entry[], effective: readonly Entry[]): string[] {
+  const plain = new Map(entries.filter(({ path }) => path === ".env").map(({ name, text }) => [name, text]));
+  const overriding = effective.filter(({ name, text }) => (plain.get(name) ?? text) !== text);
   return [...Map.groupBy(overriding, ({ path }) => path)].map(
-    ([path, entries]) =>
-      `${path} overrides ${entries.map(({ name }) => name).join(", ")} of .env; to load only .env, add ${ENV_FILE} .env`,
+    ([path, own]) =>
+      `${path} overrides ${own.map(({ name }) => name).join(", ")} of .env; to load only .env, add ${ENV_FILE} .env`,
   );
 }

@@ -17,7 +17,7 @@ export function isExactVariable(name: string, value: string): boolean {
   return !value.includes(REPLACEMENT) || readProcSelf("environ")?.includes(`${name}=${value}\0`) === true;
 }
 
-export function readProcSelf(file: "cmdline" | "environ"): Buffer | null {
+function readProcSelf(file: "cmdline" | "environ"): Buffer | null {
   try {
     return readFileSync(`/proc/self/${file}`);
   } catch {

@@ -31,10 +31,7 @@ export function notUtf8(bytes: Uint8Array): string {
 }
 
 /** Returns how many of the first bytes are UTF-8. */
-export function utf8Length(bytes: Uint8Array): number {
-  // Mostly a piece of a longer text just ends within a character.
-  for (let cut = 1; cut < SEQUENCE_BYTES_MAX && cut <= bytes.length; cut++)
-    if (isUtf8(bytes.subarray(0, -cut)) && sequenceLength(bytes, bytes.length - cut) === 0) return bytes.length - cut;
+function utf8Length(bytes: Uint8Array): number {
   let at = 0;
   while (at < bytes.length && sequenceLength(bytes, at) > 0) at += sequenceLength(bytes, at);
   return at;

@@ -7,7 +7,7 @@ import { freePort, temporaryFolder, waitUntil } from "../support/servers/process
 import { BARE_ENVIRONMENT } from "../support/environment.ts";
 
 const ROOT = join(import.meta.dir, "../..");
-const SOURCES = [process.execPath, join(ROOT, "node.ts")];
+const SOURCES = [process.execPath, "--no-env-file", join(ROOT, "node.ts")];
 const ALONE = ["--single-node", "--data-dir", "data", "--peer-listen", "127.0.0.1:0"];
 const RUN = ["run", "app/tasks.ts", ...ALONE, "--http-listen", "off"];
 const REHEARSE = ["rehearse", "app/tasks.ts", "--payload", "1", "--yes"];
@@ -53,11 +53,10 @@ const ENV_FILES = {
 };
 
 test("single quotes in .env keep their text, overrides are named, and a setup that fails ends the node", async () => {
-  const files = { ...ENV_FILES, ".env.development.local": Buffer.from("\uFEFFOTHER=1\r\n", "utf16le") };
+  const files = { ...ENV_FILES, ".env.development.local": Buffer.from("\uFEFFLOCAL=wide\r\n", "utf16le") };
   const { said, log, code } = await run([...SOURCES, ...RUN], files, { GIVEN: "a", VOUCH_URL: "http://app" });
-  expect(said).toEqual(["pa$sword1 db://u:pa$sword1@h development 2 a yes pa$sword1"]);
+  expect(said).toEqual(["pa$sword1 db://u:pa$sword1@h development 2 a wide pa$sword1"]);
   const lines = [
-    ".env.development.local: expected UTF-8",
     ".env.development overrides MODE",
     ".env.local overrides TIER of",
     "BARE loses",
@@ -72,11 +71,31 @@ test("single quotes in .env keep their text, overrides are named, and a setup th
 test.each([
   [[], ""],
   [["--env-file", ".env"], " [long]"],
-])("a warning names what Bun misreads in .env, with the flags %j%s", async (flags) => {
+])("a warning names what is misread in .env, with the flags %j%s", async (flags) => {
   const files = { ".env": `JSON="{"a":"secret"}"\nFINE=1\nDIR='dir\\'\nNEXT='secret'\n`, ...saying("") };
   const { log } = await run([...SOURCES, ...RUN, ...flags], files);
-  expect(log.split(".env: Bun does not read JSON, DIR, NEXT as dotenv does; ")).toHaveLength(2);
+  expect(log.match(/(?<=\.env: the quotes of )\w+/g)).toEqual(["JSON", "DIR"]);
   expect(log).not.toContain("secret");
+});
+
+test.each([
+  [[], ENV_FILES[".env"], "has expanded the $ in PASSWORD, GIVEN: "],
+  [["--env-file", "other"], "A=1", "would override --env-file: "],
+  [[], Buffer.from("A=1\nB=geh\xe4im", "latin1"), ".env: line 2: expected UTF-8"],
+])("a command is refused if Bun has loaded .env wrongly (%#)", async (flags, content, cause) => {
+  const command = [process.execPath, join(ROOT, "node.ts"), "status", ...flags];
+  const { log, code } = await run(command, { ".env": content });
+  expect({ log, code }).toEqual({ log: expect.stringContaining(cause), code: 2 });
+  expect(log).not.toMatch(/sword|geh/);
+});
+
+test("the package gives the variables of .env to a preloaded script [long]", async () => {
+  const files = {
+    ".env": "A=1",
+    "bunfig.toml": 'preload = ["./first.ts"]',
+    "first.ts": "globalThis.a = process.env.A;",
+  };
+  expect((await run([join(ROOT, "bin/vouch"), ...RUN], { ...files, ...saying("a") })).said).toEqual(["1"]);
 });
 
 test.each(PROGRAMS)("--env-file loads only its files, also for a child process, under %s", async (_, program) => {
@@ -92,7 +111,7 @@ test.each(PROGRAMS)("--env-file loads only its files, also for a child process, 
   }
   expect(await run([...(await program()), ...RUN, "--env-file", "lost"], {})).toMatchObject({
     code: 2,
-    log: expect.stringContaining("--env-file lost: "),
+    log: expect.stringContaining("lost: ENOENT"),
   });
 });
 

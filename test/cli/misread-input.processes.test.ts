@@ -32,10 +32,10 @@ describe("bytes that are not UTF-8", () => {
   test("stop produce at their line, with the likely encoding", async () => {
     const path = file("latin1.jsonl", latin1('{"id":"a","value":1}\n{"id":"Bär","value":2}\n{"id":"Bör","value":3}'));
     const { code, err } = await runHere(["produce", "t", path, ...data]);
-    expect(err).toStartWith(`${path}, line 2: expected UTF-8, got 0xE4 as byte 9 (Windows-1252`);
+    expect(err).toStartWith(`${path}, line 2: expected UTF-8, got other bytes (Windows-1252`);
     expect(code).toBe(2);
     const wide = file("wide.jsonl", Buffer.from('\ufeff{"value":1}\n{"id":"\ud800","value":1}', "utf16le"));
-    expect((await runHere(["produce", "t", wide, ...data])).err).toContain("line 2: expected UTF-16, got half");
+    expect((await runHere(["produce", "t", wide, ...data])).err).toContain("line 2: expected utf-16le, got other");
   });
 
   test("are refused on standard input, in an argument and in a variable", async () => {

@@ -5,7 +5,7 @@
 import { createReadStream } from "node:fs";
 import { VouchError } from "../../util/errors.ts";
 import { JsonScanner, JsonSyntaxError, type ScannedValue } from "../../util/json-scanner.ts";
-import { LineError, NotUtf8Error, TextFileDecoder } from "../../util/files/text-file.ts";
+import { LineError, NOT_UTF8, TextFileDecoder } from "../../util/files/text-file.ts";
 import type { OutgoingRecord } from "../../backends/task-log/task-log.ts";
 import { type CsvOptions, CsvTable } from "./csv-table.ts";
 import { formatNames, parsePlainObject, parseTaskLine, quoted } from "./task-object.ts";
@@ -70,8 +70,7 @@ function taskKeysWarning(keys: readonly string[]): string {
 }
 
 function faultText(error: LineError): string {
-  if (error instanceof NotUtf8Error)
-    return `line ${error.line}: expected UTF-8, got ${error.got} (Windows-1252? Then give --encoding windows-1252)`;
+  if (error.why === NOT_UTF8) return `${error.message}; to read that, give --encoding windows-1252`;
   if (!(error instanceof JsonSyntaxError)) return error.message;
   const fault = error.line === error.firstLine ? error.why : error.message;
   return `line ${error.firstLine}: expected a JSON object, got no JSON (${fault})`;

@@ -2,9 +2,8 @@
  * Decodes a text file chunk by chunk, for `vouch produce` and for files with settings. Invalid bytes are an error with
  * a line number. They are never replaced or guessed, because two different task ids could become one.
  */
-import { isUtf8 } from "node:buffer";
 import { closeSync, openSync, readSync } from "node:fs";
-import { REPLACEMENT, utf8Length } from "../utf8.ts";
+import { REPLACEMENT } from "../utf8.ts";
 
 export const NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)";
 
@@ -20,16 +19,6 @@ export class LineError extends Error {
   }
 }
 
-/** The message does not have the byte, which can belong to a secret. */
-export class NotUtf8Error extends LineError {
-  readonly got: string;
-
-  constructor(line: number, got: string) {
-    super(line, NOT_UTF8);
-    this.got = got;
-  }
-}
-
 const HEAD_BYTES = 4;
 const SETTINGS_BYTES_MAX = 1_048_576;
 const NO_TEXT: readonly (readonly [hex: RegExp, what: string])[] = [
@@ -39,65 +28,40 @@ const NO_TEXT: readonly (readonly [hex: RegExp, what: string])[] = [
 ];
 
 export class TextFileDecoder {
-  readonly #fallback: string;
-  #encoding: string | null = null;
-  #legacy: TextDecoder | null = null;
-  /** The first bytes of a character whose end has not come yet. */
-  #rest: Buffer = Buffer.alloc(0);
+  readonly #named: string;
+  /** The bytes that have come while they are too few to show the encoding. */
+  #head: Buffer = Buffer.alloc(0);
+  /** The strict decoder does not say where a fault is. The lenient one marks that place with U+FFFD. */
+  #decoders: readonly TextDecoder[] | null = null;
   /** Both kinds of line end are counted, and the larger count is taken. That is right for LF, CR and CRLF. */
   #lineFeeds = 0;
   #carriageReturns = 0;
-  #bytesInLine = 0;
 
   /** `encoding` is for a file that does not show its own. Byte order marks stay in the text. */
   constructor(encoding: string = "utf-8") {
-    this.#fallback = encoding;
+    this.#named = encoding;
   }
 
   /** `null` ends the file. Yields the text up to a fault, and then throws LineError. */
   *decode(chunk: Buffer | null): Generator<string> {
-    const bytes = chunk === null ? this.#rest : Buffer.concat([this.#rest, chunk]);
-    this.#rest = bytes;
-    if (this.#encoding === null && chunk !== null && bytes.length < HEAD_BYTES) return;
-    this.#encoding ??= detectEncoding(bytes) ?? this.#fallback;
-    if (this.#encoding === "utf-8") yield* this.#utf8(bytes, chunk === null);
-    else if (this.#encoding.startsWith("utf-16")) yield* this.#utf16(bytes, chunk === null);
-    else yield* this.#other(bytes, chunk === null);
-  }
-
-  *#utf8(bytes: Buffer, isLast: boolean): Generator<string> {
-    const length = isUtf8(bytes) ? bytes.length : utf8Length(bytes);
-    const lineStart = Math.max(bytes.lastIndexOf("\n", length), bytes.lastIndexOf("\r", length)) + 1;
-    this.#bytesInLine = lineStart > 0 ? length - lineStart : this.#bytesInLine + length;
-    this.#rest = bytes.subarray(length);
-    yield this.#countLineEnds(bytes.toString("utf8", 0, length));
-    if (this.#rest.length < (isLast ? 1 : HEAD_BYTES)) return;
-    throw new NotUtf8Error(
-      this.#line,
-      `0x${this.#rest[0]!.toString(16).toUpperCase()} as byte ${this.#bytesInLine + 1}`,
-    );
-  }
-
-  *#utf16(bytes: Buffer, isLast: boolean): Generator<string> {
-    const units = Buffer.from(bytes.subarray(0, bytes.length - (bytes.length % 2)));
-    const text = (this.#encoding === "utf-16be" ? units.swap16() : units).toString("utf16le");
-    const length = text.isWellFormed() ? text.length : text.search(/\p{Cs}/u);
-    this.#rest = bytes.subarray(2 * length);
-    yield this.#countLineEnds(text.slice(0, length));
-    if (this.#rest.length >= (isLast ? 1 : HEAD_BYTES))
-      throw new LineError(this.#line, "expected UTF-16, got half of a character");
-  }
-
-  *#other(bytes: Buffer, isLast: boolean): Generator<string> {
-    this.#legacy ??= new TextDecoder(this.#fallback as "utf-8");
-    this.#rest = Buffer.alloc(0);
-    const [text = "", ...more] = this.#legacy.decode(bytes, { stream: !isLast }).split(REPLACEMENT, 2);
+    const stream = chunk !== null;
+    let bytes = chunk ?? Buffer.alloc(0);
+    if (this.#decoders === null) {
+      bytes = this.#head = Buffer.concat([this.#head, bytes]);
+      if (stream && bytes.length < HEAD_BYTES) return;
+      const encoding = (detectEncoding(bytes) ?? this.#named) as "utf-8";
+      this.#decoders = [true, false].map((fatal) => new TextDecoder(encoding, { fatal, ignoreBOM: true }));
+    }
+    const [strict, lenient] = this.#decoders as [TextDecoder, TextDecoder];
+    const text = lenient.decode(bytes, { stream });
+    try {
+      strict.decode(bytes, { stream });
+    } catch {
+      yield this.#countLineEnds(text.split(REPLACEMENT, 1)[0]!);
+      const why = strict.encoding === "utf-8" ? NOT_UTF8 : `expected ${strict.encoding}, got other bytes`;
+      throw new LineError(Math.max(this.#lineFeeds, this.#carriageReturns) + 1, why);
+    }
     yield this.#countLineEnds(text);
-    if (more.length > 0) throw new LineError(this.#line, `expected ${this.#fallback}, got other bytes`);
-  }
-
-  get #line(): number {
-    return Math.max(this.#lineFeeds, this.#carriageReturns) + 1;
   }
 
   #countLineEnds(text: string): string {

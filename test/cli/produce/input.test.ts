@@ -69,9 +69,7 @@ describe("JSON", () => {
 
   test("Windows-1252 is read only if it is named", async () => {
     const bytes = Buffer.from('{"id":"a","value":1}\n{"id":"M\xfcller\x80","value":1}', "latin1");
-    expect(await read(bytes)).toStartWith(
-      "f, line 2: expected UTF-8, got 0xFC as byte 9 (Windows-1252? Then give --enc",
-    );
+    expect(await read(bytes)).toMatch(/^f, line 2: expected UTF-8, got other bytes .* give --encoding windows-1252$/);
     expect(await read(bytes, { encoding: "windows-1252" })).toEqual([task("a", "1"), task("Müller€", "1")]);
   });
 

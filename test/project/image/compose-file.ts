@@ -42,5 +42,5 @@ export const NODE_COMMANDS: readonly (readonly string[])[] = [["run", "/tasks/pa
 export const HEALTH_CHECKS: readonly { readonly command: readonly string[]; readonly route: string }[] = [
   { command: ["/usr/local/bin/vouch", "health", "--ready"], route: "/readyz" },
   { command: ["/usr/local/bin/vouch", "health"], route: "/livez" },
-  { command: ["bun", "run", "/vouch/node.ts", "health"], route: "/livez" },
+  { command: ["bun", "run", "--no-env-file", "/vouch/node.ts", "health"], route: "/livez" },
 ];

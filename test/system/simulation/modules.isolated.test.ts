@@ -27,7 +27,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/node/lifecycle/name-collisions.ts": "refuses topic names before a node starts",
   "src/config/flags.ts": "reads arguments",
   "src/config/env-files.ts": "reads files into the environment",
-  "src/config/dotenv-differences.ts": "warns about those files",
   "src/backends/coordinator/zookeeper/connection.ts":
     "the client library on a socket; the simulated ensemble is in its place",
   "src/util/bun-version.ts": "refuses an old Bun before anything else is loaded",
