@@ -8,7 +8,7 @@ import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { parseEnv } from "node:util";
 import { ConfigurationError, describeError } from "../util/errors.ts";
 import { readSettingsFile } from "../util/files/text-file.ts";
-import { beforeDashes, ENV_FILE } from "./flags.ts";
+import { ENV_FILE, splitArguments } from "./flags.ts";
 
 /** A flag of Bun for a process that has its variables already. With it, neither Bun nor this module loads `.env`. */
 export const WITHOUT_ENV_FILES = "--env-file=/dev/null";
@@ -37,7 +37,8 @@ const QUOTING_ADVICE = "put a value in a kind of quotes that it does not contain
 
 /** @throws ConfigurationError if a file cannot be read, or Bun has loaded it wrongly */
 export function readEnvFiles(argv: readonly string[]): EnvFiles {
-  const given = givenPaths(argv);
+  const flags = splitArguments(argv, (flag) => flag === ENV_FILE);
+  const given = flags.flatMap(({ flag, value }) => (flag === ENV_FILE ? (value ?? []) : []));
   const isLoadedByBun = !process.execArgv.includes("--no-env-file");
   const usual = usualPaths(isLoadedByBun);
   if (usual.length > 0 && isLoadedByBun) return { variables: new Map(), warnings: checkBunsVariables(usual, given) };
@@ -51,14 +52,6 @@ export function readEnvFiles(argv: readonly string[]): EnvFiles {
     warnings.push(`${path}: ${name} loses a part, because a $ in it names no variable; single quotes keep the text`),
   );
   return { variables, warnings: [...new Set(warnings)] };
-}
-
-function givenPaths(argv: readonly string[]): string[] {
-  const flags = beforeDashes(argv);
-  return flags.flatMap((flag, index) => {
-    if (flag.startsWith(`${ENV_FILE}=`)) return flag.slice(ENV_FILE.length + 1);
-    return flags[index - 1] === ENV_FILE && !flag.startsWith("--") ? flag : [];
-  });
 }
 
 /** Returns the files that count without `--env-file`. A later one wins. */
@@ -94,10 +87,12 @@ function checkBunsVariables(usual: readonly string[], given: readonly string[]):
       ...wide.map((path) => `${path}: expected UTF-8, got UTF-16, which Bun misreads`),
       ...quoteWarnings(entries),
     ];
-  const harm = given.length > 0 ? `they would override ${ENV_FILE}` : `has expanded the $ in ${damaged.join(", ")}`;
+  const harm =
+    given.length > 0
+      ? `they would override ${ENV_FILE}:`
+      : `has expanded the $ in ${damaged.join(", ")}: write \\$ in double quotes, or`;
   throw new ConfigurationError([
-    `Bun has loaded the variables of ${usual.join(", ")} by itself, and ${harm}: ` +
-      `use "bun --no-env-file", or the command vouch with ${ENV_FILE}`,
+    `Bun has loaded the variables of ${usual.join(", ")} by itself, and ${harm} start Bun with --no-env-file`,
   ]);
 }
 

@@ -51,10 +51,31 @@ const REMOVED_FLAGS: ReadonlyMap<string, Target> = new Map(
   [...REMOVED_OPTIONS].map(([key, refusal]) => [`--${flagName(key)}`, { key, takesValue: true, refusal }]),
 );
 
-/**
- * Reads `--name value`, `--name=value`, `--switch` and `--no-switch`. Arguments after `--` are not flags. `usage` lists
- * the arguments without a dash: `<topic>`, `[file]`, `[more…]`.
- */
+/** A flag with its value, or a positional argument. */
+export interface Argument {
+  /** Such as `--lease-ms`; "" for a positional argument. */
+  readonly flag: string;
+  readonly value: string | undefined;
+  /** As they were typed: two for `--name value`, and otherwise one. */
+  readonly words: readonly string[];
+}
+
+/** Reads `--name value`, `--name=value` and `--switch`. All words after a `--` become one item with that flag. */
+export function splitArguments(argv: readonly string[], takesValue: (flag: string) => boolean): Argument[] {
+  const found: Argument[] = [];
+  for (let index = 0; index < argv.length; index += found.at(-1)!.words.length) {
+    const [word, next] = [argv[index]!, argv[index + 1]];
+    const [flag = "", value] = word.split(/=(.*)/s);
+    if (word === "--") found.push({ flag, value, words: argv.slice(index) });
+    else if (!word.startsWith("-") || word === "-") found.push({ flag: "", value: word, words: [word] });
+    else if (value === undefined && takesValue(flag) && next?.startsWith("--") === false)
+      found.push({ flag, value: next, words: [word, next] });
+    else found.push({ flag, value, words: [word] });
+  }
+  return found;
+}
+
+/** Also reads `--no-switch`. `usage` lists the arguments without a dash: `<topic>`, `[file]`, `[more…]`. */
 export function readFlags(
   table: OptionTable,
   argv: readonly string[],
@@ -67,36 +88,20 @@ export function readFlags(
   const raw: RawByKey = new Map();
   const positionals: string[] = [];
   let hasStrayFlag = false;
-  for (let index = 0; index < argv.length; index++) {
-    const argument = argv[index] ?? "";
-    if (argument === "--") {
-      positionals.push(...argv.slice(index + 1));
-      break;
-    }
-    if (!argument.startsWith("-") || argument === "-") {
-      positionals.push(argument);
-      continue;
-    }
-    const equals = argument.indexOf("=");
-    const flag = equals < 0 ? argument : argument.slice(0, equals);
-    let value = equals < 0 ? undefined : argument.slice(equals + 1);
+  // An unknown flag that looks like a secret's takes its value too. Otherwise the password after a misspelt flag would
+  // be shown in the error "one argument too many".
+  const takesValue = (flag: string): boolean => targets.get(flag)?.takesValue ?? SECRET_NAME.test(flag);
+  for (const { flag, value, words } of splitArguments(argv, takesValue)) {
     const target = targets.get(flag);
-    const next = argv[index + 1];
-    // An unknown flag that looks like a secret's takes its value too. Otherwise the password after a misspelt flag
-    // would be shown in the error "one argument too many".
-    const takesValue = target?.takesValue ?? SECRET_NAME.test(flag);
-    if (value === undefined && takesValue && next !== undefined && !next.startsWith("--")) {
-      value = next;
-      index++;
-    }
-    if (target === undefined) {
-      const suggestion = suggestClosest(
-        flag,
-        [...targets.keys()].filter((each) => !REMOVED_FLAGS.has(each)),
-      );
+    if (target !== undefined) takeFlag(raw, target, flag, value, violations);
+    else if (flag === "") positionals.push(value!);
+    else if (words[0] === "--") positionals.push(...words.slice(1));
+    else {
+      const known = [...targets.keys()].filter((each) => !REMOVED_FLAGS.has(each));
+      const suggestion = suggestClosest(flag, known);
       violations.push(`${flag}: no such option${suggestion}`);
       hasStrayFlag ||= suggestion === "";
-    } else takeFlag(raw, target, flag, value, violations);
+    }
   }
   checkPositionals(positionals, usage, violations);
   const config = raw.get(CONFIG)?.value;
@@ -114,23 +119,13 @@ export function withoutFlagsOf(
   argv: readonly string[],
 ): { readonly argv: readonly string[]; readonly removed: readonly string[] } {
   const [otherTargets, ownTargets] = [flagTargets(others), flagTargets(own)];
-  const words = beforeDashes(argv);
-  const kept: string[] = [];
-  const removed: string[] = [];
-  for (let index = 0; index < words.length; index++) {
-    const word = words[index]!;
-    const flag = word.split("=")[0]!;
-    const target = ownTargets.has(flag) ? undefined : otherTargets.get(flag);
-    const takesNext = target?.takesValue === true && word === flag && words[index + 1]?.startsWith("--") === false;
-    const value = takesNext ? words[index + 1] : word === flag ? undefined : word.slice(flag.length + 1);
-    if (target === undefined || !acceptsValue(others, target, value)) {
-      kept.push(word);
-      continue;
-    }
-    removed.push(flag);
-    if (takesNext) index++;
-  }
-  return { argv: [...kept, ...argv.slice(words.length)], removed };
+  const otherTarget = (flag: string): Target | undefined => (ownTargets.has(flag) ? undefined : otherTargets.get(flag));
+  const all = splitArguments(argv, (flag) => otherTarget(flag)?.takesValue === true);
+  const { kept = [], removed = [] } = Object.groupBy(all, ({ flag, value }) => {
+    const target = otherTarget(flag);
+    return target !== undefined && acceptsValue(others, target, value) ? "removed" : "kept";
+  });
+  return { argv: kept.flatMap(({ words }) => words), removed: removed.map(({ flag }) => flag) };
 }
 
 /** The file of a secret is not read, because it may exist only on the nodes. */

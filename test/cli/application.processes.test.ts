@@ -91,11 +91,11 @@ test.each([
 
 test("the package gives the variables of .env to a preloaded script [long]", async () => {
   const files = {
-    ".env": "A=1",
+    ".env": String.raw`A="a\$b"`,
     "bunfig.toml": 'preload = ["./first.ts"]',
     "first.ts": "globalThis.a = process.env.A;",
   };
-  expect((await run([join(ROOT, "bin/vouch"), ...RUN], { ...files, ...saying("a") })).said).toEqual(["1"]);
+  expect((await run([join(ROOT, "bin/vouch"), ...RUN], { ...files, ...saying("a") })).said).toEqual(["a$b"]);
 });
 
 test.each(PROGRAMS)("--env-file loads only its files, also for a child process, under %s", async (_, program) => {

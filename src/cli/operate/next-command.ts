@@ -3,7 +3,7 @@ import { flagName, type OptionTable } from "../../config/option.ts";
 import { splitLogin } from "../../admin/requests/node-request.ts";
 import { commandText } from "../../util/shell.ts";
 import { askOptions } from "./cell-client.ts";
-import { beforeDashes } from "../../config/flags.ts";
+import { splitArguments } from "../../config/flags.ts";
 
 /** The flags that select the cell and say how to reach it. Suggested commands repeat them. */
 const CONNECTION_FLAGS = new Map<string, "switch" | "has a value">([
@@ -18,12 +18,8 @@ export type NextCommand = (name: string, positionals: readonly string[], flags?:
 
 /** Returns a builder of commands that reach the same cell as the current command, whose arguments are `argv`. */
 export function nextCommands(argv: readonly string[]): NextCommand {
-  const before = beforeDashes(argv);
-  const connectionFlags = before
-    .filter(
-      (word, index) =>
-        CONNECTION_FLAGS.has(word.split("=")[0]!) || CONNECTION_FLAGS.get(before[index - 1] ?? "") === "has a value",
-    )
+  const connectionFlags = splitArguments(argv, (flag) => CONNECTION_FLAGS.get(flag) === "has a value")
+    .flatMap(({ flag, words }) => (CONNECTION_FLAGS.has(flag) ? words : []))
     .map(withoutLogin);
   return (name, positionals, flags = []) => commandText(name, positionals, [...flags, ...connectionFlags]);
 }
