@@ -1771,9 +1771,6 @@ function notUtf8(bytes) {
   return `expected UTF-8, got 0x${byte} as byte ${at + 1} (Windows-1252, Latin-1 or binary data?)`;
 }
 function utf8Length(bytes) {
-  for (let cut = 1;cut < SEQUENCE_BYTES_MAX && cut <= bytes.length; cut++)
-    if (import_node_buffer.isUtf8(bytes.subarray(0, -cut)) && sequenceLength(bytes, bytes.length - cut) === 0)
-      return bytes.length - cut;
   let at = 0;
   while (at < bytes.length && sequenceLength(bytes, at) > 0)
     at += sequenceLength(bytes, at);
@@ -2761,59 +2758,34 @@ var init_headers2 = __esm(() => {
 
 // src/util/files/text-file.ts
 class TextFileDecoder {
-  #fallback;
-  #encoding = null;
-  #legacy = null;
-  #rest = Buffer.alloc(0);
+  #named;
+  #head = Buffer.alloc(0);
+  #decoders = null;
   #lineFeeds = 0;
   #carriageReturns = 0;
-  #bytesInLine = 0;
   constructor(encoding = "utf-8") {
-    this.#fallback = encoding;
+    this.#named = encoding;
   }
   *decode(chunk) {
-    const bytes = chunk === null ? this.#rest : Buffer.concat([this.#rest, chunk]);
-    this.#rest = bytes;
-    if (this.#encoding === null && chunk !== null && bytes.length < HEAD_BYTES)
-      return;
-    this.#encoding ??= detectEncoding(bytes) ?? this.#fallback;
-    if (this.#encoding === "utf-8")
-      yield* this.#utf8(bytes, chunk === null);
-    else if (this.#encoding.startsWith("utf-16"))
-      yield* this.#utf16(bytes, chunk === null);
-    else
-      yield* this.#other(bytes, chunk === null);
-  }
-  *#utf8(bytes, isLast) {
-    const length = import_node_buffer2.isUtf8(bytes) ? bytes.length : utf8Length(bytes);
-    const lineStart = Math.max(bytes.lastIndexOf(`
-`, length), bytes.lastIndexOf("\r", length)) + 1;
-    this.#bytesInLine = lineStart > 0 ? length - lineStart : this.#bytesInLine + length;
-    this.#rest = bytes.subarray(length);
-    yield this.#countLineEnds(bytes.toString("utf8", 0, length));
-    if (this.#rest.length < (isLast ? 1 : HEAD_BYTES))
-      return;
-    throw new NotUtf8Error(this.#line, `0x${this.#rest[0].toString(16).toUpperCase()} as byte ${this.#bytesInLine + 1}`);
-  }
-  *#utf16(bytes, isLast) {
-    const units = Buffer.from(bytes.subarray(0, bytes.length - bytes.length % 2));
-    const text = (this.#encoding === "utf-16be" ? units.swap16() : units).toString("utf16le");
-    const length = text.isWellFormed() ? text.length : text.search(/\p{Cs}/u);
-    this.#rest = bytes.subarray(2 * length);
-    yield this.#countLineEnds(text.slice(0, length));
-    if (this.#rest.length >= (isLast ? 1 : HEAD_BYTES))
-      throw new LineError(this.#line, "expected UTF-16, got half of a character");
-  }
-  *#other(bytes, isLast) {
-    this.#legacy ??= new TextDecoder(this.#fallback);
-    this.#rest = Buffer.alloc(0);
-    const [text = "", ...more] = this.#legacy.decode(bytes, { stream: !isLast }).split(REPLACEMENT, 2);
+    const stream = chunk !== null;
+    let bytes = chunk ?? Buffer.alloc(0);
+    if (this.#decoders === null) {
+      bytes = this.#head = Buffer.concat([this.#head, bytes]);
+      if (stream && bytes.length < HEAD_BYTES)
+        return;
+      const encoding = detectEncoding(bytes) ?? this.#named;
+      this.#decoders = [true, false].map((fatal) => new TextDecoder(encoding, { fatal, ignoreBOM: true }));
+    }
+    const [strict, lenient] = this.#decoders;
+    const text = lenient.decode(bytes, { stream });
+    try {
+      strict.decode(bytes, { stream });
+    } catch {
+      yield this.#countLineEnds(text.split(REPLACEMENT, 1)[0]);
+      const why = strict.encoding === "utf-8" ? NOT_UTF8 : `expected ${strict.encoding}, got other bytes`;
+      throw new LineError(Math.max(this.#lineFeeds, this.#carriageReturns) + 1, why);
+    }
     yield this.#countLineEnds(text);
-    if (more.length > 0)
-      throw new LineError(this.#line, `expected ${this.#fallback}, got other bytes`);
-  }
-  get #line() {
-    return Math.max(this.#lineFeeds, this.#carriageReturns) + 1;
   }
   #countLineEnds(text) {
     for (let at = text.indexOf(`
@@ -2851,10 +2823,9 @@ function readSettingsFile(path) {
   const decoder = new TextFileDecoder;
   return [...decoder.decode(bytes.subarray(0, length)), ...decoder.decode(null)].join("").replace(/^\ufeff+/, "");
 }
-var import_node_buffer2, import_node_fs2, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, NotUtf8Error, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
+var import_node_fs2, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
 var init_text_file = __esm(() => {
   init_utf8();
-  import_node_buffer2 = require("node:buffer");
   import_node_fs2 = require("node:fs");
   LineError = class LineError extends Error {
     line;
@@ -2863,13 +2834,6 @@ var init_text_file = __esm(() => {
       super(`line ${line}: ${why}`);
       this.line = line;
       this.why = why;
-    }
-  };
-  NotUtf8Error = class NotUtf8Error extends LineError {
-    got;
-    constructor(line, got) {
-      super(line, NOT_UTF8);
-      this.got = got;
     }
   };
   NO_TEXT2 = [
@@ -8609,7 +8573,7 @@ function significantDigits(number) {
 function findReplacedBytes(id, record) {
   if (!id.includes(REPLACEMENT))
     return null;
-  const hasIt = (part) => import_node_buffer3.isUtf8(part) && /\ufffd|\\ufffd/i.test(part.toString());
+  const hasIt = (part) => import_node_buffer2.isUtf8(part) && /\ufffd|\\ufffd/i.test(part.toString());
   if (recordParts(record).some(hasIt))
     return null;
   return "was made from bytes that are not UTF-8; return the bytes, or decode them with their own encoding";
@@ -8617,10 +8581,10 @@ function findReplacedBytes(id, record) {
 function recordParts({ key, value, headers }) {
   return [key, value, ...Object.values(headers)].flatMap((bytes) => bytes === null ? [] : [Buffer.from(bytes)]);
 }
-var import_node_buffer3, MISSING = "was made from a missing value", WORD_AND_NOTHING, OBJECT, MISSING_WORDS, FIXED_TEXT_ONLY, SUSPECT, EXACT_DIGITS = 15, LONG_NUMBERS;
+var import_node_buffer2, MISSING = "was made from a missing value", WORD_AND_NOTHING, OBJECT, MISSING_WORDS, FIXED_TEXT_ONLY, SUSPECT, EXACT_DIGITS = 15, LONG_NUMBERS;
 var init_damaged_id = __esm(() => {
   init_utf8();
-  import_node_buffer3 = require("node:buffer");
+  import_node_buffer2 = require("node:buffer");
   WORD_AND_NOTHING = /^(?:[A-Z]?[a-z]*|[A-Z]*)[-_:/.#| ](?:undefined|null|NaN)$/;
   OBJECT = /\[object [A-Z]\w*\]/;
   MISSING_WORDS = /(?<![A-Za-z])(?:undefined|NaN|Invalid Date)(?![A-Za-z])/g;

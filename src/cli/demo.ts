@@ -16,6 +16,7 @@ import { Progress } from "./demo/progress.ts";
 import { proofText, type DemoResult } from "./demo/report.ts";
 import { Script } from "./demo/script.ts";
 import { ExitCode } from "./exit-code.ts";
+import { onFirstSignal } from "./on-signal.ts";
 
 const GROUP = "Demo";
 /** The demo gives up if no task completes for this long. */
@@ -82,7 +83,9 @@ async function demo(context: CliContext): Promise<ExitCode> {
   let result: DemoResult;
   {
     await using cell = new DemoCell(files);
-    using _signals = endOnSignal(cell);
+    using _signals = onFirstSignal(["SIGINT", "SIGTERM"], () => {
+      void cell[Symbol.asyncDispose]().finally(() => process.exit(ExitCode.gaveUp));
+    });
     print(introText(values, dataDir));
     const feed = (tasks: readonly DemoTask[]): Promise<void> => produce(files, tasks, values.partitions);
     const { nodes, faults } = values;
@@ -151,19 +154,4 @@ async function produce(files: CellFiles, tasks: readonly DemoTask[], partitions:
   const code = await spawnSelf(argv, log).exited;
   if (code !== 0)
     throw new VouchError("task-log", `${tasks.length} tasks could not be produced (exit code ${code}): see ${log}`);
-}
-
-/** Until it is disposed, SIGINT and SIGTERM kill the demo's nodes before this process exits. */
-function endOnSignal(cell: DemoCell): Disposable {
-  const end = (): void => {
-    void cell[Symbol.asyncDispose]().finally(() => process.exit(ExitCode.gaveUp));
-  };
-  process.once("SIGINT", end);
-  process.once("SIGTERM", end);
-  return {
-    [Symbol.dispose]() {
-      process.off("SIGINT", end);
-      process.off("SIGTERM", end);
-    },
-  };
 }

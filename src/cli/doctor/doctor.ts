@@ -3,7 +3,7 @@
  * `--print` it prints a script that creates the topics and ACLs instead (`script.ts`).
  */
 import { loadOptions } from "../../config/load.ts";
-import { ms, offByDefault, option, switchFlag } from "../../config/option.ts";
+import { ms, offByDefault, switchFlag, valueFlag } from "../../config/option.ts";
 import { name } from "../../config/option-types.ts";
 import { planManualSetup } from "./manual-setup.ts";
 import { diagnose } from "./diagnose.ts";
@@ -25,13 +25,7 @@ const TOPICS = name("TOPIC,…", /\S/, "names of topics, with commas between the
 
 const doctorOptions = {
   print: switchFlag(GROUP, "print a script that creates the topics and ACLs, instead of checking"),
-  sendsTo: option({
-    type: TOPICS,
-    default: "",
-    group: GROUP,
-    flagOnly: true,
-    description: "topics that get tasks from context.send or POST /tasks",
-  }),
+  sendsTo: valueFlag(GROUP, TOPICS, "topics that get tasks from context.send or POST /tasks"),
   json: offByDefault(GROUP, "one JSON object instead of text"),
   timeoutMs: ms(GROUP, 5_000, "how long to wait for each connection and each answer", 1, 600_000),
   ...runOptions,

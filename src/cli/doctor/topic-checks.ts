@@ -122,7 +122,9 @@ function checkUserTopic(name: string, report: TopicReport, { config }: DoctorTar
     const command = createCommand(name, config.kafkaBrokers.join(","));
     return [topicFinding("problem", `topic ${name} does not exist`, `create it: ${command}`)];
   }
-  return [leaderFinding(name, report) ?? topicFinding("ok", `topic ${name} has ${partitionsText(report)}`)];
+  return [
+    leaderFinding(name, report) ?? topicFinding("ok", `topic ${name} has ${counted(report.partitions, "partition")}`),
+  ];
 }
 
 /** Checks a missing topic that has `initialPartitions`. Its creation is a warning, because its name may be a typo. */
@@ -161,7 +163,7 @@ async function checkExistingTopic(
   // `checkReplicas` reports too few replicas, so the settings are not called safe then.
   return findings.length > 0 || checkReplicas(new Map([[name, known.get(name)!]]), kafka.size).length > 0
     ? findings
-    : [topicFinding("ok", `topic ${name} has ${partitionsText(report)} and safe settings`)];
+    : [topicFinding("ok", `topic ${name} has ${counted(report.partitions, "partition")} and safe settings`)];
 }
 
 /** Checks a topic of Vouch that is missing or not visible, by asking Kafka whether it would accept its creation. */
@@ -201,8 +203,4 @@ function leaderFinding(name: string, { leaderless }: TopicReport): Finding | nul
 
 function hiddenText(name: string): string {
   return `whether topic ${name} exists, because the Kafka user may not see it`;
-}
-
-function partitionsText({ partitions }: TopicReport): string {
-  return `${partitions} ${partitions === 1 ? "partition" : "partitions"}`;
 }

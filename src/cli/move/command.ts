@@ -71,28 +71,13 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
 }
 
 function describeRecords({ topicList, pauses }: CellRecords): string[] {
-  const row = (label: string, names: readonly string[]): string => `  ${label.padEnd(11)}${names.join(", ") || "none"}`;
   const markers = Map.groupBy(pauses.marks ?? [], ({ topic }) => topic);
-  return [
-    row(
-      "topics",
-      topicList.topics.map(({ topic }) => topic),
-    ),
-    row(
-      "paused",
-      pauses.topics.flatMap(({ topic, action }) => (action === "pause" ? [topic] : [])),
-    ),
-    row(
-      "limited",
-      (pauses.limits ?? []).filter(hasLimit).map(({ topic }) => topic),
-    ),
-    row(
-      "cancels",
-      [...markers].map(([topic, own]) => `${own.length} in ${topic}`),
-    ),
-    row(
-      "schedules",
-      (topicList.schedules ?? []).map(({ topic, name }) => `${name} in ${topic}`),
-    ),
-  ];
+  const namesByLabel = {
+    topics: topicList.topics.map(({ topic }) => topic),
+    paused: pauses.topics.flatMap(({ topic, action }) => (action === "pause" ? [topic] : [])),
+    limited: (pauses.limits ?? []).filter(hasLimit).map(({ topic }) => topic),
+    cancels: [...markers].map(([topic, own]) => `${own.length} in ${topic}`),
+    schedules: (topicList.schedules ?? []).map(({ topic, name }) => `${name} in ${topic}`),
+  };
+  return Object.entries(namesByLabel).map(([label, names]) => `  ${label.padEnd(11)}${names.join(", ") || "none"}`);
 }

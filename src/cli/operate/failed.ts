@@ -3,7 +3,7 @@
  * node builds its report in the background, so the command polls until the report is complete.
  */
 import { loadOptions } from "../../config/load.ts";
-import { option } from "../../config/option.ts";
+import { valueFlag } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
 import type { FailedPage, FailedReport } from "../../admin/api/failures.ts";
 import { counted } from "../../admin/text/words.ts";
@@ -16,13 +16,11 @@ import { nextCommands } from "./next-command.ts";
 import { ProgressLine } from "./progress-line.ts";
 
 const options = {
-  group: option({
-    type: text("KEY", /^\S+$/, "the key of a group"),
-    default: "",
-    group: "Which tasks",
-    description: "list the tasks of this group, the oldest first; with --json, one object per task",
-    flagOnly: true,
-  }),
+  group: valueFlag(
+    "Which tasks",
+    text("KEY", /^\S+$/, "the key of a group"),
+    "list the tasks of this group, the oldest first; with --json, one object per task",
+  ),
   ...askOptions,
 };
 

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
 import { type Loaded, loadOptions } from "../../config/load.ts";
-import { bound, offByDefault, option } from "../../config/option.ts";
+import { bound, offByDefault, option, switchFlag, valueFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { futureMoment, integer, parseFutureMoment, type OptionType, text } from "../../config/option-types.ts";
 import { ConfigurationError } from "../../util/errors.ts";
@@ -45,28 +45,20 @@ const encodingName: OptionType<string> = {
   format: (value) => value,
 };
 
+const fieldName = text("FIELD", /./, "the name of a field or column");
+
 const options = {
-  id: option({
-    type: text("FIELD", /./, "the name of a field or column"),
-    default: "",
-    group: GROUP,
-    description: "for CSV and plain objects: the field with the task id; the whole row is the payload",
-    flagOnly: true,
-  }),
-  key: option({
-    type: text("FIELD", /./, "the name of a field or column"),
-    default: "",
-    group: GROUP,
-    description: "with --id: the field with the record's key, which order and perKey go by",
-    flagOnly: true,
-  }),
-  numbers: option({
-    type: text("FIELD,…", /./, "the names of columns"),
-    default: "",
-    group: GROUP,
-    description: "the columns of CSV that are sent as numbers; the others are strings",
-    flagOnly: true,
-  }),
+  id: valueFlag(
+    GROUP,
+    fieldName,
+    "for CSV and plain objects: the field with the task id; the whole row is the payload",
+  ),
+  key: valueFlag(GROUP, fieldName, "with --id: the field with the record's key, which order and perKey go by"),
+  numbers: valueFlag(
+    GROUP,
+    text("FIELD,…", /./, "the names of columns"),
+    "the columns of CSV that are sent as numbers; the others are strings",
+  ),
   encoding: option({
     type: encodingName,
     default: "utf-8",
@@ -94,7 +86,7 @@ const options = {
     group: GROUP,
     description: "when the tasks may run; for example 15m (from now) or 2026-12-24T06:00 (UTC)",
   }),
-  urgent: { ...offByDefault(GROUP, "the tasks start before those that wait"), flagOnly: true },
+  urgent: switchFlag(GROUP, "the tasks start before those that wait"),
   partitions: option({
     type: integer(1, 10_000),
     default: DEFAULT_PARTITIONS,

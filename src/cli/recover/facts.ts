@@ -10,10 +10,7 @@ import type { EndedRecords } from "./ended-records.ts";
 export type Facts = KeptCellFacts | LostCellFacts;
 
 interface SharedFacts {
-  readonly config: Pick<
-    NodeConfig,
-    "cell" | "coordinator" | "zookeeperRoot" | "kafkaGroupId" | "journalTopic" | "dedupEpoch" | "startAt"
-  >;
+  readonly config: NodeConfig;
   readonly operator: string;
   readonly nowMs: number;
   /** All commits of the group, in any topic. */
@@ -46,7 +43,7 @@ export interface KeptCellFacts extends SharedFacts {
 /** The coordinator has no cell, or an empty one that a refused node has left. */
 export interface LostCellFacts extends SharedFacts {
   readonly kind: "lost";
-  readonly tasks: readonly DefinedTopic[];
+  readonly tasks: readonly TaskType[];
   readonly journal: JournalSummary;
   /** For the partitions without a commit, by `topic#partition`, except those with calls of `onFailed`. */
   readonly progress: ReadonlyMap<string, Progress>;
@@ -55,23 +52,6 @@ export interface LostCellFacts extends SharedFacts {
   /** For a cell of which no commit and no record of the journal has the UUID. */
   readonly spareUuid: string;
 }
-
-export type DefinedTopic = Pick<
-  TaskType,
-  | "topic"
-  | "laterTopic"
-  | "deadTopic"
-  | "parkedTopic"
-  | "startAt"
-  | "initialPartitions"
-  | "taskId"
-  | "check"
-  | "onUnknown"
-  | "onConflict"
-  | "effectSettleMs"
-  | "failuresOf"
-  | "relays"
->;
 
 /** What the journal's records say about the cell that wrote them. Each field is absent if no record has it. */
 export interface JournalSummary {

@@ -1,5 +1,5 @@
 /** Reads the whole journal for `vouch recover`, because a topic's first and last rows can be anywhere in it. */
-import { isUserDefined } from "../../tasks/definition/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import type { RowsEnd } from "../../core/protocol/rows.ts";
@@ -8,12 +8,12 @@ import type { NamedRows } from "../../node/journal/format/journal-columns.ts";
 import { type DecodedRecord, readJournalRecord } from "../../node/journal/format/journal-record.ts";
 import { unpackRecords } from "../../node/journal/format/journal-snapshot.ts";
 import { EndedRecords } from "./ended-records.ts";
-import type { DefinedTopic, JournalSummary, TopicFacts } from "./facts.ts";
+import type { JournalSummary, TopicFacts } from "./facts.ts";
 
 export interface SummaryOptions {
   readonly group: string;
   readonly dedupEpoch: number;
-  readonly tasks: readonly Pick<DefinedTopic, "topic" | "laterTopic" | "failuresOf">[];
+  readonly tasks: readonly TaskType[];
   /** Their topics and `.later` topics, as Kafka has them now. */
   readonly topics: ReadonlyMap<string, TopicFacts>;
   /** Is called after each read, with how much of the journal has been read. */
@@ -46,7 +46,7 @@ export async function summarizeJournal(journal: NamedLog, options: SummaryOption
 
 class SummaryBuilder {
   readonly #options: SummaryOptions;
-  readonly #tasks: ReadonlyMap<string, SummaryOptions["tasks"][number]>;
+  readonly #tasks: ReadonlyMap<string, TaskType>;
   readonly #newest: { uuid?: string; location?: string; topicId?: string; dedupEpoch?: number; end?: RowsEnd } = {};
   /** The first record of the present dedup epoch. */
   #first: { readonly offset: number; readonly atMs: number } | null = null;

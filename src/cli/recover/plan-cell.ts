@@ -14,7 +14,7 @@
  * A watermark cannot say that 115 has ended too. Its task may be dead, closed or cancelled, and in doubt it would run,
  * because its check finds no effect. So such a partition also gets a commit, which marks 115 as final (R15a).
  */
-import { isUserDefined } from "../../tasks/definition/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
 import type { CellTopic, TopicRecord, WatermarkRecord } from "../../backends/coordinator/coordinator.ts";
 import type { CellRecords } from "../../backends/coordinator/record-store.ts";
@@ -25,7 +25,7 @@ import { Shift } from "../../node/failure-calls/shift.ts";
 import { JOURNAL_RECORD_NAME } from "../../node/journal/journal-topic.ts";
 import type { GroupOffset, PartitionCommit } from "../../backends/task-log/task-log.ts";
 import { carryOver, listDuePartitions, parseCommit } from "./commits.ts";
-import type { DefinedTopic, LostCellFacts, Progress } from "./facts.ts";
+import type { LostCellFacts, Progress } from "./facts.ts";
 import { epochAt, refuseUnclearLoss } from "./lost-cell-checks.ts";
 import { withPauses } from "./pauses.ts";
 
@@ -39,7 +39,7 @@ export interface CellPlan {
 }
 
 export interface RestoredTopic {
-  readonly task: DefinedTopic;
+  readonly task: TaskType;
   /** How many records are in doubt, because neither a commit nor the journal shows them finished. */
   readonly inDoubt: number;
   /** See `Progress.beforeJournal`. */
@@ -115,7 +115,7 @@ function planJournal({ config, topics }: LostCellFacts): TopicRecord {
   };
 }
 
-function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
+function planTopic(facts: LostCellFacts, task: TaskType): TopicRecords {
   const { topic, laterTopic, effectSettleMs, onConflict } = task;
   const { dedupEpoch } = facts.config;
   const found = facts.topics.get(topic);

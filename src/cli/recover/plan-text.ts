@@ -1,8 +1,8 @@
 /** The plan of `vouch recover` in words: what has happened, what will run, and what the operator must do. */
-import { isUserDefined } from "../../tasks/definition/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
 import { counted, timeText } from "../../admin/text/words.ts";
-import type { DefinedTopic, Facts, KeptCellFacts, LostCellFacts } from "./facts.ts";
+import type { Facts, KeptCellFacts, LostCellFacts } from "./facts.ts";
 import type { CellPlan, RestoredTopic } from "./plan-cell.ts";
 import type { Renewal, TopicsPlan } from "./plan-topics.ts";
 import type { Plan } from "./plan.ts";
@@ -89,7 +89,7 @@ function listMissingSideTopics({ tasks, topics, journal }: LostCellFacts): SideT
 }
 
 /** Returns false if the topic is still there, as far as the journal shows. */
-function describeLoss({ topic, initialPartitions }: DefinedTopic, { topics, journal }: LostCellFacts): string | false {
+function describeLoss({ topic, initialPartitions }: TaskType, { topics, journal }: LostCellFacts): string | false {
   const gone = "tasks that still waited in it are GONE";
   if (topics.has(topic))
     return journal.recreated.has(topic) && `Topic ${topic} was deleted and created again: the ${gone}.`;

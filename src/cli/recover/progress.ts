@@ -8,6 +8,7 @@
  *
  * Invariant: no record with a final row is in doubt, if that row is known to be about this record.
  */
+import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { BITMAP_OFFSETS_MAX, setBit } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { DueRecord } from "../../tasks/records/later.ts";
@@ -15,14 +16,14 @@ import { hashedTaskId, idFromPosition } from "../../tasks/records/task-id.ts";
 import { type NamedLog, PartitionReader } from "../../backends/task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { EndedOffsets, type EndedRecords } from "./ended-records.ts";
-import type { DefinedTopic, Progress } from "./facts.ts";
+import type { Progress } from "./facts.ts";
 
 export interface UncommittedPartition {
   /** The task topic, or its `.later`. */
   readonly log: NamedLog;
   readonly topicId: string | undefined;
   readonly offset: GroupOffset;
-  readonly task: Pick<DefinedTopic, "topic" | "taskId">;
+  readonly task: TaskType;
   readonly group: string;
   /** Undefined if the journal has no row of the partition. */
   readonly rows: EndedRecords | undefined;

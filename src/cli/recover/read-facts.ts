@@ -1,6 +1,6 @@
 /** Reads from Kafka and the coordinator all that `plan.ts` needs. It changes no record of the cell. */
 import { randomBytes } from "node:crypto";
-import { isUserDefined } from "../../tasks/definition/task-type.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
 import type { TopicRecord, UnresolvedTasksRecord } from "../../backends/coordinator/coordinator.ts";
 import { INITIAL_PAUSES } from "../../backends/coordinator/records.ts";
@@ -16,15 +16,7 @@ import { VouchError } from "../../util/errors.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { CellStore, Servers } from "./cell-store.ts";
 import { listDuePartitions } from "./commits.ts";
-import type {
-  DefinedTopic,
-  Facts,
-  JournalSummary,
-  KeptCellFacts,
-  LostCellFacts,
-  Progress,
-  TopicFacts,
-} from "./facts.ts";
+import type { Facts, JournalSummary, KeptCellFacts, LostCellFacts, Progress, TopicFacts } from "./facts.ts";
 import { EMPTY_SUMMARY, summarizeJournal } from "./journal-summary.ts";
 import { findStart, isRecreated } from "./plan-topics.ts";
 import { findProgress } from "./progress.ts";
@@ -41,7 +33,7 @@ type Shared = "config" | "operator" | "nowMs" | "commits";
 
 export interface Recovery extends Servers {
   readonly store: CellStore;
-  readonly tasks: readonly DefinedTopic[];
+  readonly tasks: readonly TaskType[];
   readonly operator: string;
   /** Says how far a long read is. */
   readonly showProgress: (text: string) => void;

@@ -1,12 +1,6 @@
 /** Facts for the plans of `vouch recover`, without servers. */
-import type {
-  DefinedTopic,
-  Facts,
-  KeptCellFacts,
-  LostCellFacts,
-  Progress,
-  TopicFacts,
-} from "../../../src/cli/recover/facts.ts";
+import type { TaskType } from "../../../src/tasks/definition/task-type.ts";
+import type { Facts, KeptCellFacts, LostCellFacts, Progress, TopicFacts } from "../../../src/cli/recover/facts.ts";
 import { describePlan } from "../../../src/cli/recover/plan-text.ts";
 import { planRecovery } from "../../../src/cli/recover/plan.ts";
 import type { CellTopic } from "../../../src/backends/coordinator/coordinator.ts";
@@ -93,7 +87,7 @@ export function progress(position: number, logEnd: number, more: Partial<Progres
   return { position, finals: new Uint8Array(), inDoubt, beforeJournal: 0, isSameTopic: true, ...more };
 }
 
-export function definitions(orders: Parameters<typeof tasksOf>[0] = {}): readonly DefinedTopic[] {
+export function definitions(orders: Parameters<typeof tasksOf>[0] = {}): readonly TaskType[] {
   return tasksOf(orders, { topic: "mails" });
 }
 
