@@ -8,7 +8,8 @@ import type { Member } from "./member/member.ts";
 import type { Role } from "./protocol/effects.ts";
 import { nodeIdOf } from "./protocol/identity.ts";
 
-interface Node {
+/** The parts of `NodeCore`, for the files that it imports. */
+export interface NodeParts {
   readonly ctx: Context;
   readonly member: Member;
   readonly leader: Leader | null;
@@ -23,7 +24,7 @@ interface Node {
  * its link. The lease is its permission to start handlers. `group` is Kafka's consumer group. `epoch` is 0 until the
  * node has learned of a leader.
  */
-export function deriveRole({ ctx, member: { state }, leader, election, link, epoch }: Node): Role {
+export function deriveRole({ ctx, member: { state }, leader, election, link, epoch }: NodeParts): Role {
   if (state.draining) return "draining";
   if (leader !== null) return leader.state.active ? "leader" : "activating";
   const isLongOut = state.group.standing === "out" && ctx.now - state.lease.lastUntil >= ctx.settings.isolateAfterMs;
@@ -42,7 +43,7 @@ export interface NodeWait {
 }
 
 /** `watch` waits for a leader that seems to have failed. Nodes of 0.10.0 recognise the texts that have a code. */
-export function describeWait({ member, leader, election, link, watch }: Node): NodeWait {
+export function describeWait({ member, leader, election, link, watch }: NodeParts): NodeWait {
   if (leader !== null)
     return { code: "other", text: leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set" };
   if (election.connected && watch.waitingFor !== "") return { code: "leader-link", text: watch.waitingFor };
