@@ -30,10 +30,10 @@ export class Election {
   /** The last in-sync set, while this node waits for one of its members to compete. */
   #awaited: InSyncState | null = null;
   /** The leader that the coordinator names; null if there is none. */
-  #leader: NamedLeader | null = null;
+  leader: NamedLeader | null = null;
   /** Whether the coordinator has reported in this session who leads, or that no node does. */
   #knowsWhoLeads = false;
-  #noLeaderSince: number;
+  noLeaderSince: number;
   #session: "connected" | "suspended" | "lost" = "lost";
   #competing = false;
   /** When this node competes next; Infinity if it does not plan to. */
@@ -41,7 +41,8 @@ export class Election {
   #competeNotBefore = 0;
   #resignAgainAt = 0;
   #newestEpoch = 0;
-  #overlapEndsAt = -Infinity;
+  /** Until then, a leader that was replaced may still act (R17). */
+  overlapEndsAt = -Infinity;
   /** Since when enough nodes suspect the leader of this epoch. */
   #replaceable = { epoch: 0, since: 0 };
   /** Since when this node leads, although a possible successor has read the journal and it has not. */
@@ -53,20 +54,7 @@ export class Election {
     this.#ids = ids;
     this.#ctx = ctx;
     this.#deaths = deaths;
-    this.#noLeaderSince = ctx.now;
-  }
-
-  get leader(): NamedLeader | null {
-    return this.#leader;
-  }
-
-  get noLeaderSince(): number {
-    return this.#noLeaderSince;
-  }
-
-  /** Until then, a leader that was replaced may still act (R17). */
-  get overlapEndsAt(): number {
-    return this.#overlapEndsAt;
+    this.noLeaderSince = ctx.now;
   }
 
   get connected(): boolean {
@@ -74,7 +62,7 @@ export class Election {
   }
 
   get candidate(): boolean {
-    return this.#leader === null && (this.#competing || this.#competeAt !== Infinity);
+    return this.leader === null && (this.#competing || this.#competeAt !== Infinity);
   }
 
   get #backoffMs(): number {
@@ -93,8 +81,8 @@ export class Election {
     const { now } = this.#ctx;
     this.#knowsWhoLeads = true;
     if (leader !== null) this.#elected(leader.epoch);
-    if (leader !== null || this.#leader !== null) this.#noLeaderSince = now;
-    this.#leader = leader;
+    if (leader !== null || this.leader !== null) this.noLeaderSince = now;
+    this.leader = leader;
     this.#awaited = null;
     if (leader === null) {
       // The epoch 0 marks the read as a candidate's, so its result goes to `lastSetRead` and not to a leader.
@@ -116,9 +104,9 @@ export class Election {
     if (epoch <= this.#newestEpoch) return;
     const { now, settings } = this.#ctx;
     const hasMissedOne = this.#newestEpoch > 0 && epoch > this.#newestEpoch + 1;
-    if (this.#leader !== null || hasMissedOne) this.#overlapEndsAt = now + settings.leaseMs;
+    if (this.leader !== null || hasMissedOne) this.overlapEndsAt = now + settings.leaseMs;
     // The cell had a leader until now. So the wait begins anew, after which a leader may start without the table (R4).
-    if (this.#leader !== null) this.#noLeaderSince = now;
+    if (this.leader !== null) this.noLeaderSince = now;
     this.#newestEpoch = epoch;
   }
 
@@ -137,7 +125,7 @@ export class Election {
    * Other nodes wait one lease for it (R4). `inSync` is null if the read has failed.
    */
   lastSetRead(inSync: InSyncState | null, hasState: boolean, draining: boolean): void {
-    if (this.#leader !== null) return;
+    if (this.leader !== null) return;
     if (inSync === null) {
       this.#ctx.emit({ type: "read-in-sync", epoch: 0 });
       return;
@@ -174,7 +162,7 @@ export class Election {
   /** Resigns again, because the coordinator may still name this node. Otherwise no other node could lead. */
   #resignAgainIfNamed(epoch: number): void {
     const { now } = this.#ctx;
-    const leader = this.#leader;
+    const leader = this.leader;
     if (leader?.incarnation !== this.#ctx.incarnation || leader.epoch > epoch) return;
     if (now < this.#resignAgainAt || !this.connected) return;
     this.#resignAgainAt = now + RESIGN_AGAIN_MS;
@@ -203,7 +191,7 @@ export class Election {
 
   notWon(): void {
     this.#competing = false;
-    if (this.#leader === null || this.#leader.incarnation === this.#ctx.incarnation)
+    if (this.leader === null || this.leader.incarnation === this.#ctx.incarnation)
       this.#competeAt = this.#ctx.now + COMPETE_AGAIN_MS * (0.5 + this.#ctx.random());
   }
 

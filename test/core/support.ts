@@ -13,7 +13,7 @@ import type {
   ReportMessage,
   WatermarkRow,
 } from "../../src/core/protocol/messages.ts";
-import { type Offsets, packOffsets } from "../../src/core/protocol/offsets.ts";
+import { type Offsets, packAnyOrder } from "../../src/core/protocol/offsets.ts";
 import { NO_ROWS, type JournalRows } from "../../src/core/protocol/rows.ts";
 import { NodeCore } from "../../src/core/node.ts";
 import type { CoreSettings, TopicSettings } from "../../src/core/protocol/settings.ts";
@@ -96,7 +96,7 @@ export class OneCore {
 }
 
 export function offsetsOf(...offsets: number[]): Offsets {
-  return packOffsets(offsets, 0, offsets.length);
+  return packAnyOrder(offsets);
 }
 
 export function listOf({ base, count, deltas }: Offsets): number[] {

@@ -13,7 +13,7 @@ import {
   GrantPhase,
   type EntryBatch,
 } from "../../src/core/protocol/messages.ts";
-import { offsetAt, OffsetList, packOffsets, sliceOffsets } from "../../src/core/protocol/offsets.ts";
+import { offsetAt, OffsetList, sliceOffsets, packAnyOrder } from "../../src/core/protocol/offsets.ts";
 import { GrantTable } from "../../src/core/replica/grant-table.ts";
 import type { PartitionTable } from "../../src/core/replica/partition-table.ts";
 import { listOf } from "./support.ts";
@@ -178,7 +178,7 @@ describe("PartitionTable", () => {
 describe("a table that is being synchronised", () => {
   const changed = (phase: number, firstGrantNumber: number): EntryBatch => ({
     partitionId: 0,
-    offsets: packOffsets([7], 0, 1),
+    offsets: packAnyOrder([7]),
     holder: "a/1",
     firstGrantNumber,
     phases: Uint8Array.of(phase),
@@ -357,7 +357,7 @@ test("packed offsets are read as they were written", () => {
     fc.property(ascending, fc.nat(2 ** 50), fc.nat(50), (list, base, begin) => {
       const numbers = list.map((offset) => base + offset);
       const from = Math.min(begin, list.length);
-      const packed = packOffsets(numbers, from, list.length);
+      const packed = packAnyOrder(numbers.slice(from));
       expect(Array.from({ length: packed.count }, (_, i) => offsetAt(packed, i))).toEqual(
         list.slice(from).map((offset) => base + offset),
       );

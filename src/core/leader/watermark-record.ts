@@ -18,29 +18,21 @@ const JOURNAL_WAIT_MS = 1_000;
 export class WatermarkRecord {
   readonly #leader: LeaderState;
   #writtenAt: number;
-  #isWriting = false;
+  isWriting = false;
   #againAt = -Infinity;
   #closedAt: number | null = null;
   /** The last delta before the newest write since the close; -1 if there is no such write, or it may have failed. */
   #storedSeq = -1;
-  #last: "no" | "under way" | "done" = "no";
+  /** The state of the final write, which happens when all nodes have drained. */
+  last: "no" | "under way" | "done" = "no";
 
   constructor(leader: LeaderState) {
     this.#leader = leader;
     this.#writtenAt = leader.ctx.now;
   }
 
-  get isWriting(): boolean {
-    return this.#isWriting;
-  }
-
-  /** The state of the final write, which happens when all nodes have drained. */
-  get last(): "no" | "under way" | "done" {
-    return this.#last;
-  }
-
   advance(): void {
-    if (this.#isWriting || this.#last !== "no") return;
+    if (this.isWriting || this.last !== "no") return;
     const { ctx, persisted } = this.#leader;
     const isDue = ctx.now - this.#writtenAt >= ctx.settings.watermarkPersistMs;
     // `persisted.isDue`: grants wait for this write, usually those of a partition that the coordinator lacks.
@@ -63,18 +55,18 @@ export class WatermarkRecord {
   writeLast(): void {
     const { ctx, journalBarrier } = this.#leader;
     if (journalBarrier.holdsCommits && ctx.now < (this.#closedAt ?? 0) + JOURNAL_WAIT_MS) return;
-    this.#last = "under way";
+    this.last = "under way";
     this.#write();
   }
 
   #write(): void {
     const { ctx, epoch, persisted, limits, inSync, peers, replication } = this.#leader;
     persisted.beginWrite();
-    this.#isWriting = true;
+    this.isWriting = true;
     if (this.#closedAt !== null) this.#storedSeq = replication.seq;
     // All peers have drained. A node that is just being added to the set may have lost its link instead.
     // `isIdle` tells the next leader that nothing runs any more, so it need not wait for this leader's nodes.
-    const isIdle = this.#last !== "no" && limits.areIdle && (inSync.pending ?? []).every((each) => peers.has(each));
+    const isIdle = this.last !== "no" && limits.areIdle && (inSync.pending ?? []).every((each) => peers.has(each));
     const partitions = this.#leader.watermarkRows().map((row) => this.#withGrantEnd(row));
     ctx.emit({ type: "write-watermarks", epoch, ...(isIdle && { isIdle }), partitions });
   }
@@ -90,9 +82,9 @@ export class WatermarkRecord {
 
   written(outcome: "written" | "unknown"): void {
     const { ctx, persisted } = this.#leader;
-    this.#isWriting = false;
+    this.isWriting = false;
     this.#writtenAt = ctx.now;
-    if (this.#last === "under way") this.#last = "done"; // also after a failed write: the old watermarks are still true
+    if (this.last === "under way") this.last = "done"; // also after a failed write: the old watermarks are still true
     if (outcome === "unknown") {
       this.#againAt = ctx.now + WRITE_AGAIN_MS;
       this.#storedSeq = -1;

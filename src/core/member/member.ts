@@ -85,7 +85,7 @@ export class Member {
     this.#handOver = new HandOver(this.state, this.commits, send);
     this.#markerScan = new MarkerScan(this.state);
     this.limits = this.state.scheduler.limits;
-    this.reports = new Reports(this.state, replica.ids, send);
+    this.reports = new Reports(this.state, send);
     this.sweep = new Sweep(this.state, this.commits, () => this.#pass());
   }
 
@@ -406,12 +406,11 @@ export class Member {
       // Only a new join can prove that this node still owns the partition, or show where its log ends.
       if (partition.assignment.needsJoin && state.group.standing === "in" && !state.group.barrier)
         this.#leaveGroup("info", JOINS_ANEW);
-      partition.watchOldest(this.#ctx.now);
+      partition.markVisited(this.#ctx.now);
       state.scheduler.update(partition);
       this.commits.update(partition);
       // The visit is over. The next `touch` adds the partition to `changed` again.
       partition.trackIn(changed);
-      partition.markVisited(this.#ctx.now);
     }
     changed.length = 0;
   }

@@ -21,7 +21,6 @@
  * A *claim* asks the leader for the grants of tasks. A task *in doubt* may have run before, and the user's *check* says
  * whether it was done. A *state chunk* is a piece of the leader's whole state, for a node that lacks it.
  */
-import type { IdMemory } from "../journal/id-memory.ts";
 import type { PeerMessage, ProgressRow, ReportMessage, FilterHit } from "../protocol/messages.ts";
 import { estimateBytesMax, FrameBudget } from "../protocol/message-size.ts";
 import { piggybackMs, reportBytesMax, UNNUMBERED } from "../protocol/settings.ts";
@@ -34,7 +33,6 @@ const NONE: readonly never[] = [];
 
 export class Reports {
   readonly #state: MemberState;
-  readonly #ids: Pick<IdMemory, "isReplaying">;
   readonly #send: (message: PeerMessage) => void;
   #attached = false;
   #nextReport = 1;
@@ -59,9 +57,8 @@ export class Reports {
   /** The number of the lease under which successes were sent without a report number; null if none were. */
   #unconfirmedLease: number | null = null;
 
-  constructor(state: MemberState, ids: Pick<IdMemory, "isReplaying">, send: (message: PeerMessage) => void) {
+  constructor(state: MemberState, send: (message: PeerMessage) => void) {
     this.#state = state;
-    this.#ids = ids;
     this.#send = send;
   }
 
@@ -133,7 +130,7 @@ export class Reports {
       generation: partition.generation,
       position: partition.committed,
       // `anchored`: this node has made a commit of its own. `from`: the offset at which the cell began to read.
-      ours: assignment.isOwnCellsCommit || assignment.anchored,
+      ours: assignment.hasCommitOfThisCell,
       hadCommit: assignment.hadCommit || assignment.anchored,
       from: assignment.anchored ? assignment.from : assignment.committedFrom,
       mayRun: Float64Array.from(mayRun),
@@ -321,7 +318,7 @@ export class Reports {
       partitions,
       progress: active ? room.take(this.#progress) : [],
       runsNothing,
-      hasReadJournal: this.#ids.isReplaying ? undefined : true,
+      hasReadJournal: state.ids.isReplaying ? undefined : true,
     };
     if (usages !== undefined) report = { ...report, usages };
     if (limitNumber !== undefined) report = { ...report, limitNumber };

@@ -91,8 +91,7 @@ export function stopIfLogDiverged(state: MemberState, partition: PartitionState)
   // The advice to the operator: an offset above the commit would skip tasks, and to set any offset wipes out the
   // commit's metadata, which says what may have run.
   // `isCommitted`: this cell made the group's commit, on a former owner or here (`anchored`), and it is current.
-  const isCommitted =
-    (partition.assignment.isOwnCellsCommit || partition.assignment.anchored) && partition.committed >= known.watermark;
+  const isCommitted = partition.assignment.hasCommitOfThisCell && partition.committed >= known.watermark;
   const offsets =
     isCommitted && first > partition.committed
       ? "leave the group's offsets as they are"

@@ -24,7 +24,7 @@
 import type { CoreEffect } from "../protocol/effects.ts";
 import type { PartitionId } from "../protocol/identity.ts";
 import type { Commits } from "./commits/commits.ts";
-import { isFinal, LocalTaskState } from "./partition/task-life.ts";
+import { LocalTaskState, UNFINISHED_STATES } from "./partition/task-life.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
 import { isIdle } from "./partition/active-partitions.ts";
 import type { MemberState } from "./state/state.ts";
@@ -38,10 +38,6 @@ const POLL_MS_MAX = 250;
 /** One pass can wake something for the next, as when a start changes what a topic claims. */
 const PASSES_MAX = 8;
 const LOG_INTERVAL_MS = 60_000;
-
-const UNFINISHED_STATES = Object.values(LocalTaskState).filter(
-  (state) => state !== LocalTaskState.absent && !isFinal(state),
-);
 
 export const MISSED_WAKE_UP = "a wake-up was missed";
 
@@ -75,8 +71,8 @@ export class Sweep {
   readonly #state: MemberState;
   readonly #commits: Commits;
   readonly #pass: () => void;
-  /** All partitions with unfinished tasks or unfetched records. Those that have neither leave at the next sweep. */
-  readonly #partitions = new Set<PartitionState>();
+  /** All partitions with unfinished tasks or unfetched records. Finished and revoked ones leave at the next sweep. */
+  readonly partitions = new Set<PartitionState>();
   #dueAt = 0;
   #loggedAt = -Infinity;
   #unloggedFindings = 0;
@@ -87,15 +83,10 @@ export class Sweep {
     this.#pass = pass;
   }
 
-  /** Includes each owned partition that has a backlog. Those that were just revoked or finished may be among them. */
-  get partitions(): ReadonlySet<PartitionState> {
-    return this.#partitions;
-  }
-
   /** Call this for each assignment and each delivery. */
   watch(partitionId: PartitionId): void {
     const partition = this.#state.partitions.get(partitionId);
-    if (partition !== undefined) this.#partitions.add(partition);
+    if (partition !== undefined) this.partitions.add(partition);
   }
 
   /** Call this after an ordinary pass. */
@@ -104,10 +95,10 @@ export class Sweep {
     if (ctx.now < this.#dueAt) return;
     this.#dueAt = ctx.now + SWEEP_INTERVAL_MS;
     const swept: PartitionState[] = [];
-    for (const partition of this.#partitions) {
+    for (const partition of this.partitions) {
       const isOwned = partitions.get(partition.partitionId) === partition;
       if (isOwned && hasUnfinishedTasks(partition)) swept.push(partition);
-      else if (!isOwned || partition.log.end <= partition.fetchPosition) this.#partitions.delete(partition);
+      else if (!isOwned || partition.log.end <= partition.fetchPosition) this.partitions.delete(partition);
     }
     if (swept.length === 0) return;
 

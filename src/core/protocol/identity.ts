@@ -64,6 +64,12 @@ export interface Hash {
   readonly lo: number;
 }
 
+/** The halves of the hash of a record's payload. Both are 0 if the payload is not known. */
+export interface PayloadHash {
+  readonly payloadHi: number;
+  readonly payloadLo: number;
+}
+
 /** One life of a node's process, as `nodeId/bootId`. A node gets a new boot id with every start. */
 export type Incarnation = string;
 

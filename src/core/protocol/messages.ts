@@ -12,10 +12,10 @@
  * Fields that recur: `generation` is that of the Kafka consumer group, `ownership` changes with each assignment of a
  * partition to a node, and `logEpoch` is Kafka's partition leader epoch, which shows whether a log was truncated.
  */
-import type { Hash, Incarnation, PartitionId, RecordPosition } from "./identity.ts";
+import type { Hash, Incarnation, PartitionId, RecordPosition, PayloadHash } from "./identity.ts";
 import type { RowsEnd } from "./rows.ts";
 import type { Offsets } from "./offsets.ts";
-import type { SharesMessage, Usage } from "./shares.ts";
+import type { Share, Usage } from "./shares.ts";
 
 /**
  * The state of a task's entry in the grant table, which the leader replicates. It is coarser than the node's own
@@ -187,12 +187,8 @@ export interface CommitReport {
 /** The value of `PartitionReport.from` if the last commit was made by another cell. */
 export const OTHER_CELLS = -2;
 
-/** A new owner sends this after it has read the last commit of the partition. */
-export interface PartitionReport {
-  readonly partitionId: PartitionId;
-  readonly ownership: number;
-  readonly generation: number;
-  readonly position: number;
+/** A new owner sends this after it has read the last commit of the partition, which the inherited fields describe. */
+export interface PartitionReport extends CommitReport {
   readonly ours: boolean; // this cell has made the last commit
   readonly hadCommit: boolean;
   readonly from: number; // where the cell began to read; negative if the last commit is not from this cell
@@ -200,8 +196,6 @@ export interface PartitionReport {
   readonly finals: Uint8Array; // bitmap of finished offsets, beginning at `position`
   readonly logStart: number;
   readonly logEnd: number;
-  readonly logEpoch: number;
-  readonly journal: RowsEnd; // as in `CommitReport`, of the last commit
 }
 
 /** How far a node has come in one partition. It serves only for `status`. */
@@ -224,10 +218,13 @@ export interface FilterHit {
   readonly index: number;
 }
 
-/** All that a node has for its leader. Every report is also a heartbeat. Several reports can be in flight at once. */
-export interface ReportMessage {
-  readonly kind: "report";
+interface Message<Kind extends string> {
+  readonly kind: Kind;
   readonly epoch: number;
+}
+
+/** All that a node has for its leader. Every report is also a heartbeat. Several reports can be in flight at once. */
+export interface ReportMessage extends Message<"report"> {
   readonly number: number;
   /** With `appliedSeq`: the last delta that the node has applied. This is the acknowledgement. */
   readonly appliedEpoch: number;
@@ -254,9 +251,7 @@ export interface ReportMessage {
 }
 
 /** Renews the lease of the node (R17). */
-export interface AckMessage {
-  readonly kind: "ack";
-  readonly epoch: number;
+export interface AckMessage extends Message<"ack"> {
   readonly number: number; // of the report that this acknowledges
   readonly leaseMs: number;
 }
@@ -276,9 +271,7 @@ export interface VerdictBatch {
   readonly settlesInMs?: Uint32Array | undefined;
 }
 
-export interface VerdictsMessage {
-  readonly kind: "verdicts";
-  readonly epoch: number;
+export interface VerdictsMessage extends Message<"verdicts"> {
   readonly batches: readonly VerdictBatch[];
 }
 
@@ -315,16 +308,12 @@ export interface Delta {
   readonly watermarks: readonly WatermarkRow[];
 }
 
-export interface DeltaMessage {
-  readonly kind: "delta";
-  readonly epoch: number;
+export interface DeltaMessage extends Message<"delta"> {
   readonly delta: Delta;
 }
 
 /** The whole in-sync set knows these watermarks. So nodes may forget finished tasks below them (R13). */
-export interface WatermarksMessage {
-  readonly kind: "watermarks";
-  readonly epoch: number;
+export interface WatermarksMessage extends Message<"watermarks"> {
   readonly rows: readonly WatermarkRow[];
 }
 
@@ -338,9 +327,7 @@ export interface PartitionInfo {
   readonly grantedEnd?: number | undefined; // no former owner has had a grant from this offset on (rule C2)
 }
 
-export interface PartitionsMessage {
-  readonly kind: "partitions";
-  readonly epoch: number;
+export interface PartitionsMessage extends Message<"partitions"> {
   readonly partitions: readonly PartitionInfo[];
 }
 
@@ -353,9 +340,7 @@ export interface QuestionItem extends RecordPosition {
 }
 
 /** The leader asks a node what has become of tasks that it holds. The node replies with an `AnswerMessage` (R11). */
-export interface QuestionMessage {
-  readonly kind: "question";
-  readonly epoch: number;
+export interface QuestionMessage extends Message<"question"> {
   readonly number: number;
   readonly items: readonly QuestionItem[];
 }
@@ -370,51 +355,39 @@ export type FinalState = Exclude<keyof typeof GrantPhase, "granted" | "executing
  */
 export type Attestation = FinalState | "pending" | "running" | "unknown" | "threw" | "aborted" | "refused" | "absent";
 
-export interface AnswerItem extends RecordPosition {
+export interface AnswerItem extends RecordPosition, PayloadHash {
   readonly grantNumber: number;
   readonly status: Attestation;
   readonly attempts: number;
   readonly taskId: string; // "" if the record has no id of its own, or the node does not know it
   readonly idKnown: boolean; // false if the node has nothing about the task
-  readonly payloadHi: number;
-  readonly payloadLo: number;
 }
 
-export interface AnswerMessage {
-  readonly kind: "answer";
-  readonly epoch: number;
+export interface AnswerMessage extends Message<"answer"> {
   readonly number: number;
   readonly items: readonly AnswerItem[];
 }
 
 /** The leader tells a node to ask again about the tasks that had to wait in these partitions. */
-export interface NudgeMessage {
-  readonly kind: "nudge";
-  readonly epoch: number;
+export interface NudgeMessage extends Message<"nudge"> {
   readonly partitionIds: readonly PartitionId[];
 }
 
 /** The first message of a node on a new connection to its leader. The leader replies with a `WelcomeMessage`. */
-export interface AttachMessage {
-  readonly kind: "attach";
-  readonly epoch: number;
+export interface AttachMessage extends Message<"attach"> {
   readonly appliedEpoch: number; // 0 if the node has no complete copy of the state
   readonly appliedSeq: number;
   readonly draining: boolean;
 }
 
-export interface WelcomeMessage {
-  readonly kind: "welcome";
-  readonly epoch: number;
+export interface WelcomeMessage extends Message<"welcome"> {
   readonly active: boolean; // the leader has finished taking over, and takes claims
   readonly resumeSeq: number; // the node gets the deltas after this one; -1: the node gets the whole state
   readonly member: boolean; // the receiver is in the in-sync set
 }
 
 /** A new leader asks a member of the last in-sync set for its grant table and watermarks (R4). */
-export interface StateRequestMessage {
-  readonly kind: "state-request";
-  readonly epoch: number;
+export interface StateRequestMessage extends Message<"state-request"> {
   readonly taken: number; // how many chunks the leader has processed, which sets the sender's pace
 }
 
@@ -433,9 +406,7 @@ export interface TableRows {
 }
 
 /** "merge": a member sends its state to a new leader. "sync": the leader sends its state, with deltas in between. */
-export interface StateChunkMessage {
-  readonly kind: "state-chunk";
-  readonly epoch: number;
+export interface StateChunkMessage extends Message<"state-chunk"> {
   readonly purpose: "merge" | "sync";
   readonly first: boolean;
   readonly last: boolean;
@@ -446,21 +417,18 @@ export interface StateChunkMessage {
 }
 
 /** The receiver is in the in-sync set now, and may claim tasks. */
-export interface AdmittedMessage {
-  readonly kind: "admitted";
-  readonly epoch: number;
-}
+export type AdmittedMessage = Message<"admitted">;
 
 /** The consumer group is about to rebalance, and a node that does not drain is there to take partitions (R22). */
-export interface RegroupMessage {
-  readonly kind: "regroup";
-  readonly epoch: number;
+export type RegroupMessage = Message<"regroup">;
+
+export interface RefusedMessage extends Message<"refused"> {
+  readonly reason: "stale-epoch" | "wrong-incarnation" | "not-leader" | "evicted" | "drained";
 }
 
-export interface RefusedMessage {
-  readonly kind: "refused";
-  readonly epoch: number;
-  readonly reason: "stale-epoch" | "wrong-incarnation" | "not-leader" | "evicted" | "drained";
+/** Only nodes that have sent a `Usage` get this message. */
+export interface SharesMessage extends Message<"shares"> {
+  readonly shares: readonly Share[];
 }
 
 export type PeerMessage =

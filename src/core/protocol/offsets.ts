@@ -4,18 +4,7 @@
  */
 import { NO_WORDS } from "./empty-columns.ts";
 
-/** Packs the items of `list` from index `begin` up to, but not including, `end`. `list` must be ascending. */
-export function packOffsets(list: ArrayLike<number>, begin: number, end: number): Offsets {
-  const count = end - begin;
-  if (count === 0) return { base: 0, count: 0, deltas: NO_WORDS };
-  const base = list[begin]!;
-  if (list[end - 1]! - base === count - 1) return { base, count, deltas: NO_WORDS };
-  const deltas = new Uint32Array(count);
-  for (let i = 0; i < count; i++) deltas[i] = list[begin + i]! - base;
-  return { base, count, deltas };
-}
-
-/** Like `packOffsets`, for a list that need not be ascending. The order is kept. */
+/** The list need not be ascending. Its order is kept. */
 export function packAnyOrder(list: ArrayLike<number>): Offsets {
   let base = Infinity;
   let isRange = true;

@@ -3,7 +3,7 @@
  * one row per task. One Kafka record of the journal (`JournalEntry`) has many rows, grouped by the partition of their
  * tasks (`JournalRows`). So a "journal offset" identifies a record, not a single row.
  */
-import type { Incarnation, PartitionId } from "./identity.ts";
+import type { Incarnation, PartitionId, PayloadHash } from "./identity.ts";
 import { type Offsets, offsetAt, packAnyOrder } from "./offsets.ts";
 import type { Decision } from "./decisions.ts";
 import { JournalOutcome, type DedupClass } from "./outcomes.ts";
@@ -45,12 +45,10 @@ export interface JournalRows {
 }
 
 /** The executed record with the same task id as a duplicate or a conflict. */
-export interface FirstRun {
+export interface FirstRun extends PayloadHash {
   readonly partition: number;
   readonly offset: number;
   readonly atMs: number; // wall clock, in milliseconds since 1970; 0 when it is not known
-  readonly payloadHi: number; // the two halves of that record's payload hash
-  readonly payloadLo: number;
 }
 
 /** A `FirstRun` takes this many numbers in a column `firsts`. */

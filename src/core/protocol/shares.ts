@@ -49,13 +49,6 @@ export interface Share {
   readonly isWithheld: boolean; // some slots are kept for nodes that the leader does not hear
 }
 
-/** Only nodes that have sent a `Usage` get this message. */
-export interface SharesMessage {
-  readonly kind: "shares";
-  readonly epoch: number;
-  readonly shares: readonly Share[];
-}
-
 /** The leader saves up the tokens of this time, and a node may hold as many. */
 const BURST_MS = 200;
 

@@ -4,7 +4,7 @@
  * watermarks come first (the head), and then the entries (the body).
  */
 import { FrameBudget } from "../protocol/message-size.ts";
-import type { StateChunkMessage, TableRows } from "../protocol/messages.ts";
+import type { StateChunkMessage } from "../protocol/messages.ts";
 import type { Replica } from "./replica.ts";
 import type { Limits } from "../protocol/settings.ts";
 
@@ -31,20 +31,11 @@ export function watermarkChunks(replica: Replica, { frameBytesMax }: Limits): Sn
 export function* entryChunks(replica: Replica, limits: Limits): Generator<SnapshotChunk, void, undefined> {
   const bytesMax = Math.min(limits.frameBytesMax, limits.inflightBytesMax / CHUNKS_IN_FLIGHT) - FRAME_BYTES;
   for (const partitionId of replica.table.partitions.keys()) {
-    for (const rows of exportPartition(replica, partitionId, bytesMax)) yield { ...NOTHING, rows: [rows] };
+    let rows = replica.table.exportRows(partitionId, 0, bytesMax);
+    while (rows !== null) {
+      yield { ...NOTHING, rows: [rows] };
+      rows = replica.table.exportRows(partitionId, rows.offsets.at(-1)! + 1, bytesMax);
+    }
   }
   yield { ...NOTHING, last: true };
-}
-
-function* exportPartition(
-  replica: Replica,
-  partitionId: number,
-  bytesMax: number,
-): Generator<TableRows, void, undefined> {
-  for (let from = 0; ;) {
-    const rows = replica.table.exportRows(partitionId, from, bytesMax);
-    if (rows === null) return;
-    from = rows.offsets.at(-1)! + 1;
-    yield rows;
-  }
 }

@@ -1,5 +1,5 @@
 /** Reads each topic's counters and backlog from the core's state. `TopicSampler` completes them to a `TopicStatus`. */
-import { isFinal, LocalTaskState } from "../../core/member/partition/task-life.ts";
+import { isFinal, LocalTaskState, UNFINISHED_STATES } from "../../core/member/partition/task-life.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
@@ -17,10 +17,6 @@ export type TopicCounts = Pick<
   CoreTopic,
   "topic" | "started" | "failedAttempts" | "executed" | "dropped" | "redelivered" | "dead" | "parked"
 >;
-
-const UNFINISHED_STATES = Object.values(LocalTaskState).filter(
-  (state) => state !== LocalTaskState.absent && !isFinal(state),
-);
 
 /** Unlike `coreTopics`, this visits no partition. */
 export function topicCounts({ ctx }: NodeCore): TopicCounts[] {

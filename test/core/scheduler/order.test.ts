@@ -23,7 +23,7 @@ test("R26: the tasks of a key run one after another, and keys run side by side",
   expect(endsOf(tasks)).toEqual({ executed: 2_000 });
   expect(outOfOrder(tasks)).toEqual([]);
   expect(most).toBe(20);
-  expect(node.state.partitions.get(0)!.keys!.isEmpty).toBe(true);
+  expect(node.state.partitions.get(0)!.keys!.keyCount).toBe(0);
 });
 
 test("R26: records without a key have no order, and their retries move", () => {

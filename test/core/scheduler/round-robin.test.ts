@@ -115,7 +115,7 @@ test("a partition with few tasks does not wait for a round of the busy ones", ()
   for (const partition of PARTITIONS.toReversed()) turns.setWaiting(partition, "untried", true);
   expect(turns.waitingIn("untried").map(({ partition }) => partition)).toEqual([...PARTITIONS]);
   for (const partition of PARTITIONS) turns.remove(partition);
-  expect(turns.isEmpty).toBe(true);
+  expect(turns.waitingIn("untried")).toEqual([]);
 });
 
 test("a lane whose starts have become free goes first, although it has had the last start", () => {

@@ -2,9 +2,8 @@
  * The leader's cache of journal records. The dedup index has only hashes, so `row-reader.ts` needs the records
  * themselves to compare full task ids (J5). A record that is not here is fetched from Kafka.
  */
-import type { Incarnation } from "../../protocol/identity.ts";
 import { type FoundRow, RowFinder } from "../../journal/row-finder.ts";
-import { type JournalEntry, type JournalRows, countTaskIds } from "../../protocol/rows.ts";
+import { type JournalEntry, countTaskIds } from "../../protocol/rows.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 
 /** How many rows each of the two maps keeps. A row takes about 200 bytes. */
@@ -17,25 +16,16 @@ const ROWS_PER_PARTITION = 4;
 
 /** A record of the journal. Its rows are made ready for searches when the first task is looked up. */
 export class CachedRecord {
-  readonly offset: number;
-  readonly atMs: number;
-  readonly writer: Incarnation | undefined;
-  /** The journal had lost this record and a node wrote it again, so its offset is higher than those of newer ones. */
-  readonly isRewritten: boolean;
-  readonly #rows: readonly JournalRows[];
+  readonly entry: JournalEntry;
   #finder: RowFinder | null = null;
 
-  constructor({ offset, atMs, rows, writer, formerOffset }: JournalEntry) {
-    this.offset = offset;
-    this.atMs = atMs;
-    this.writer = writer;
-    this.isRewritten = formerOffset !== undefined;
-    this.#rows = rows;
+  constructor(entry: JournalEntry) {
+    this.entry = entry;
   }
 
   /** Returns the rows (outcomes of tasks) with this hash of a task id. `hi` and `lo` are its 32-bit halves. */
   find(hi: number, lo: number): FoundRow[] {
-    return (this.#finder ??= new RowFinder(this.#rows)).find(hi, lo);
+    return (this.#finder ??= new RowFinder(this.entry.rows)).find(hi, lo);
   }
 }
 

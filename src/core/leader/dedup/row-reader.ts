@@ -13,6 +13,7 @@ import {
   type PartitionId,
   type RecordPosition,
   type Hash,
+  type PayloadHash,
 } from "../../protocol/identity.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
@@ -144,9 +145,12 @@ function answerKey(offset: number, { partitionId, id, decided, listsRows }: Aske
 }
 
 /** If no row has the hash, the indexed record was lost, and another one has its offset now (J10). */
-function findIn(entry: CachedRecord, { partitionId, hash, id, decided, listsRows }: AskedId): InRecord {
-  const found = entry.find(hash.hi, hash.lo);
+function findIn(record: CachedRecord, { partitionId, hash, id, decided, listsRows }: AskedId): InRecord {
+  const found = record.find(hash.hi, hash.lo);
   if (found.length === 0) return LOST;
+  const { entry } = record;
+  // The journal had lost this record and a node wrote it again, so its offset is higher than those of newer ones.
+  const isRewritten = entry.formerOffset !== undefined;
   let all: Known = "nothing";
   let sinceDecided: Known | null = null;
   const untilDecided: OverruledRow[] = [];
@@ -173,7 +177,7 @@ function findIn(entry: CachedRecord, { partitionId, hash, id, decided, listsRows
     if (listsRows || (isDecisionRow(outcome) && outcome !== JournalOutcome.happened)) continue;
     const isDecided = position.partitionId === decided?.partitionId && position.offset === decided.offset;
     if (decided != null && sinceDecided === null) untilDecided.push({ ...position, outcomeClass });
-    if (isDecided && outcomeClass !== DedupClass.executed && !entry.isRewritten) sinceDecided ??= "nothing";
+    if (isDecided && outcomeClass !== DedupClass.executed && !isRewritten) sinceDecided ??= "nothing";
     if (isDecided && outcomeClass === DedupClass.unknown) continue;
     if (outcomeClass === DedupClass.failed) continue;
     const result: Known =
@@ -207,6 +211,6 @@ function toFirstRun(atMs: number, rows: JournalRows, i: number): FirstRun {
   };
 }
 
-function payloadOf({ payloads }: JournalRows, i: number): Pick<FirstRun, "payloadHi" | "payloadLo"> {
+function payloadOf({ payloads }: JournalRows, i: number): PayloadHash {
   return { payloadHi: payloads[2 * i] ?? 0, payloadLo: payloads[2 * i + 1] ?? 0 };
 }

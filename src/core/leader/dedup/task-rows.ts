@@ -14,18 +14,15 @@ import {
   isDecisionRow,
 } from "../../protocol/decisions.ts";
 import { isDeadOrParked, DedupClass, toDedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
-import { partitionOf, type RecordPosition } from "../../protocol/identity.ts";
+import { partitionOf, type RecordPosition, type PayloadHash } from "../../protocol/identity.ts";
 
 /** `partitionId` and `offset` name the record that the row is about. */
-export interface TaskRow extends RecordPosition {
+export interface TaskRow extends RecordPosition, PayloadHash {
   readonly journalOffset: number;
   readonly outcome: number; // a `JournalOutcome`
   readonly decision: Decision | undefined;
   /** See `JournalRows.aborted`. */
   readonly isAborted?: boolean;
-  /** The hash of the payload; 0 if the row has none. */
-  readonly payloadHi: number;
-  readonly payloadLo: number;
 }
 
 /** The parts of a decision that the node sends to the leader. `target` is the record that the decision is about. */

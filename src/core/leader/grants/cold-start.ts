@@ -200,29 +200,17 @@ export class ColdStart {
     const table = replica.table.partition(partitionId);
     const slot = table.slot(offset);
     const unmarked = table.isLost(offset);
-    const phase = table.phaseOf(offset) as GrantPhase;
-    const isFinal = table.has(offset) && isFinalPhase(phase) && isUnhashed(table, offset);
+    const isFinal = isFinalPhase(table.phaseOf(offset)) && isUnhashed(table, offset);
     if (!unmarked && !isFinal && !isSuspect(table, offset)) return;
     if (!unmarked && table.hashes[2 * slot] === hi && table.hashes[2 * slot + 1] === lo) return;
     if (hasId) replica.ids.testAndAddGrant(hi, lo);
     const runs = table.unknownRunsOf(offset);
     const attempts = table.attemptsOf(offset);
-    const idFlag = hasId ? HAS_ID_FLAG : 0;
-    if (isFinal)
-      grants.change(partitionId, table, offset, table.holderOf(offset), phase, idFlag, runs, attempts, hi, lo);
-    else
-      grants.change(
-        partitionId,
-        table,
-        offset,
-        "",
-        GrantPhase.executing,
-        SUSPECT_FLAGS | idFlag,
-        runs,
-        attempts,
-        hi,
-        lo,
-      );
+    // A final entry keeps its holder and its phase. Any other is a suspect.
+    const holder = isFinal ? table.holderOf(offset) : "";
+    const phase = isFinal ? (table.phaseOf(offset) as GrantPhase) : GrantPhase.executing;
+    const flags = (isFinal ? 0 : SUSPECT_FLAGS) | (hasId ? HAS_ID_FLAG : 0);
+    grants.change(partitionId, table, offset, holder, phase, flags, runs, attempts, hi, lo);
   }
 
   /**

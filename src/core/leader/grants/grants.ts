@@ -4,7 +4,6 @@
  * token. An entry is "free" if no node holds it, and "dirty" if an earlier run may have had an effect.
  * The holder of a free entry is "". `unknownRuns` counts the runs that died with their process or were aborted.
  */
-import type { Context } from "../../context.ts";
 import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
 import {
   DELAYED_FLAG,
@@ -16,8 +15,6 @@ import {
   GrantPhase,
 } from "../../protocol/messages.ts";
 import { PositionMap } from "../../collections/position-map.ts";
-import type { DeltaBuilder } from "../replication/delta-builder.ts";
-import type { GrantTable } from "../../replica/grant-table.ts";
 import {
   type Entry,
   type EntryRange,
@@ -26,7 +23,6 @@ import {
   SAME_HASHES,
 } from "../../replica/partition-table.ts";
 import { HashIndex } from "./hash-index.ts";
-import type { Waiting } from "../waiting.ts";
 import type { SharedState } from "../shared-state.ts";
 
 type Needs = Pick<SharedState, "ctx" | "epoch" | "replica" | "replication" | "waiting">;
@@ -35,11 +31,7 @@ export class Grants {
   /** Finds the entries that have the same hash of a task id. */
   readonly index: HashIndex;
   grantNumber = 0; // the last one that was used in this epoch
-  readonly #ctx: Context;
-  readonly #epoch: number;
-  readonly #table: GrantTable;
-  readonly #delta: DeltaBuilder;
-  readonly #waiting: Waiting;
+  readonly #leader: Needs;
   /** Per entry: when a run ended with an unknown outcome. Effects of that run may still happen. */
   readonly #unknownSince = new PositionMap<number>();
   /**
@@ -48,13 +40,9 @@ export class Grants {
    */
   readonly #conflicts = new PositionMap<true>();
 
-  constructor({ ctx, epoch, replica, replication, waiting }: Needs) {
-    this.#ctx = ctx;
-    this.#epoch = epoch;
-    this.#table = replica.table;
-    this.#delta = replication.builder;
-    this.#waiting = waiting;
-    this.index = new HashIndex(replica.table);
+  constructor(leader: Needs) {
+    this.#leader = leader;
+    this.index = new HashIndex(leader.replica.table);
   }
 
   /** Writes entries that are new, or have other hashes than before. */
@@ -64,8 +52,8 @@ export class Grants {
   }
 
   #write(partitionId: PartitionId, table: PartitionTable, range: EntryRange): void {
-    table.write(range, this.#epoch, this.grantNumber + 1);
-    this.#delta.change(partitionId, range, this.grantNumber + 1);
+    table.write(range, this.#leader.epoch, this.grantNumber + 1);
+    this.#leader.replication.builder.change(partitionId, range, this.grantNumber + 1);
     this.grantNumber += range.count;
   }
 
@@ -105,8 +93,8 @@ export class Grants {
       for (let i = 0; i < count; i++) this.#unknownSince.delete(partitionId, offset + i);
     if (this.#conflicts.size > 0 && !isFinalPhase(phase))
       for (let i = 0; i < count; i++) this.#conflicts.delete(partitionId, offset + i);
-    if (this.#waiting.size > 0 && (isFinalPhase(phase) || (flags & FREE_FLAG) !== 0))
-      for (let i = 0; i < count; i++) this.#waiting.wake(partitionId, offset + i);
+    if (this.#leader.waiting.size > 0 && (isFinalPhase(phase) || (flags & FREE_FLAG) !== 0))
+      for (let i = 0; i < count; i++) this.#leader.waiting.wake(partitionId, offset + i);
   }
 
   /** Grants the task to `holder`. The entry keeps its dirty flag and its counts. Like `change`, it takes numbers. */
@@ -132,7 +120,7 @@ export class Grants {
   ): void {
     const { offset, unknownRuns, attempts, hashHi, hashLo } = entry;
     const { holder = entry.holder, phase = entry.phase, flags } = change;
-    const table = this.#table.partition(partitionId);
+    const table = this.#leader.replica.table.partition(partitionId);
     this.change(partitionId, table, offset, holder, phase, flags, unknownRuns, attempts, hashHi, hashLo);
   }
 
@@ -141,7 +129,7 @@ export class Grants {
    * partition's owner may make its last commit before that (R23h).
    */
   markPoison(partitionId: PartitionId, entry: Entry): void {
-    const { unknownMax } = this.#ctx.settings;
+    const { unknownMax } = this.#leader.ctx.settings;
     if (entry.unknownRuns < unknownMax)
       this.rewrite(partitionId, { ...entry, unknownRuns: unknownMax }, { flags: DIRTY_FLAG });
   }
@@ -163,7 +151,7 @@ export class Grants {
     const dirty = entry.dirty || change.dirty;
     const flags = FREE_FLAG | (dirty ? DIRTY_FLAG : 0);
     // An operator's abort makes the task poison in the very change that frees it, so no duplicate gets a turn (R23h).
-    const added = change.isAborted === true ? this.#ctx.settings.unknownMax : Number(change.unknownRun);
+    const added = change.isAborted === true ? this.#leader.ctx.settings.unknownMax : Number(change.unknownRun);
     const unknownRuns = Math.min(255, entry.unknownRuns + added);
     const attempts = Math.max(entry.attempts, change.attempts ?? 0);
     // The phase 0 is `GrantPhase.granted`.
@@ -175,10 +163,10 @@ export class Grants {
    * fills the other half stops only itself (R21).
    */
   roomFor({ entries }: PartitionTable): number {
-    const { tableSlotsMax } = this.#ctx.settings;
-    const { partitions } = this.#table;
+    const { tableSlotsMax } = this.#leader.ctx.settings;
+    const { partitions, entries: total } = this.#leader.replica.table;
     const kept = Math.floor(tableSlotsMax / 2 / partitions.size);
-    return Math.max(tableSlotsMax - (partitions.size - 1) * kept - this.#table.entries, kept - entries);
+    return Math.max(tableSlotsMax - (partitions.size - 1) * kept - total, kept - entries);
   }
 
   /**
@@ -191,7 +179,7 @@ export class Grants {
 
   /** Returns when the leader first heard that the holder's run had ended in doubt, which may be now. */
   noteUnknownEnd(partitionId: PartitionId, offset: number): number {
-    const since = this.unknownSince(partitionId, offset) ?? this.#ctx.now;
+    const since = this.unknownSince(partitionId, offset) ?? this.#leader.ctx.now;
     this.#unknownSince.set(partitionId, offset, since);
     return since;
   }
@@ -200,7 +188,8 @@ export class Grants {
    * The phase "parked" does not store why. A conflict that has not run puts no other record in doubt, so note it (J9).
    */
   noteConflict(partitionId: PartitionId, offset: number): void {
-    if (!this.#table.partition(partitionId).isDirty(offset)) this.#conflicts.set(partitionId, offset, true);
+    const table = this.#leader.replica.table.partition(partitionId);
+    if (!table.isDirty(offset)) this.#conflicts.set(partitionId, offset, true);
   }
 
   isUnstartedConflict(partitionId: PartitionId, offset: number): boolean {

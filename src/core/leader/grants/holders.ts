@@ -27,7 +27,7 @@ import {
 import { PositionMap } from "../../collections/position-map.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 import { covers } from "../../collections/ranges.ts";
-import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import { isFinalPhase } from "../../replica/partition-table.ts";
 import type { Peer } from "../replication/peer.ts";
 import { hasStopped, type QuarantineNeeds } from "../quarantine/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -126,20 +126,14 @@ export class Holders {
     const item = {
       partitionId,
       offset,
-      grantNumber: this.#grantNumberHere(table, offset),
+      // Grant numbers start again in each epoch. An old one would make the holder ignore new grants, so 0 is sent.
+      grantNumber: table.epochOf(offset) === leader.epoch ? table.grantNumberOf(offset) : 0,
       revoke: isHere && demand === Demand.revoke,
       ...(isHere && demand === Demand.giveWayToUrgent && { isForUrgent: true }),
     };
     const items = this.#outgoing.get(asked);
     if (items === undefined) this.#outgoing.set(asked, [item]);
     else items.push(item);
-  }
-
-  /**
-   * Grant numbers start again in each epoch. An old one would make the holder ignore new grants, so 0 is sent instead.
-   */
-  #grantNumberHere(table: PartitionTable, offset: number): number {
-    return table.epochOf(offset) === this.#leader.epoch ? table.grantNumberOf(offset) : 0;
   }
 
   #tidy(): void {

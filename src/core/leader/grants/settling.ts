@@ -35,7 +35,9 @@ import { isFinalPhase } from "../../replica/partition-table.ts";
 import type { SharedState } from "../shared-state.ts";
 import type { Grants } from "./grants.ts";
 
-type Needs = Pick<SharedState, "ctx" | "replica" | "inSync" | "hasOnlyCurrentNodes"> & { readonly grants: Grants };
+type Needs = Pick<SharedState, "ctx" | "replica" | "inSync" | "hasOnlyCurrentNodes" | "active" | "activatedAt"> & {
+  readonly grants: Grants;
+};
 
 /** A record of a task. `original`: the record with which the task began, if this one was made from it. */
 interface AskedRecord extends RecordPosition {
@@ -56,15 +58,15 @@ export class Settling {
   #tidyAt = 0;
   /** The topics that had entries in doubt when this leader became active. */
   readonly #inherited = new Set<number>();
-  #inheritedAt = -Infinity;
+  #mergedAt = -Infinity;
 
   constructor(leader: Needs) {
     this.#leader = leader;
   }
 
-  /** Call this when the leader has merged the tables, and again when it becomes active. */
+  /** Call this when the leader has merged the tables. They do not change from then until it is active. */
   inherit(): void {
-    this.#inheritedAt = this.#leader.ctx.now;
+    this.#mergedAt = this.#leader.ctx.now;
     for (const [partitionId, table] of this.#leader.replica.table.partitions)
       for (let offset = table.watermark; offset < table.top; offset++) {
         if (!table.has(offset)) continue;
@@ -120,11 +122,12 @@ export class Settling {
    * journal has a row about that.
    */
   #inheritedUntil(number: number): number {
-    const { ctx, replica } = this.#leader;
+    const { ctx, replica, active, activatedAt } = this.#leader;
     const topic = ctx.topics[number]!;
     if (!settlesAfterHold(topic)) return -Infinity;
-    const lastAt = this.#inherited.has(number) ? this.#inheritedAt : replica.movesInDoubt.lastAt(number);
-    return Math.min(this.#inheritedAt, lastAt) + topic.effectSettleMs;
+    const inheritedAt = active ? activatedAt : this.#mergedAt;
+    const lastAt = this.#inherited.has(number) ? inheritedAt : replica.movesInDoubt.lastAt(number);
+    return Math.min(inheritedAt, lastAt) + topic.effectSettleMs;
   }
 
   #hasRoom(): boolean {

@@ -87,10 +87,7 @@ export class CellLimits {
     if (this.#changed.size === 0) return;
     const byPeer = new Map<Peer, Share[]>();
     for (const limit of this.#changed) {
-      for (const [peer, share] of limit.allocate(!this.#uncertain.has(limit))) {
-        if (!byPeer.has(peer)) byPeer.set(peer, []);
-        byPeer.get(peer)!.push(share);
-      }
+      for (const [peer, share] of limit.allocate(!this.#uncertain.has(limit))) byPeer.getOrInsert(peer, []).push(share);
       this.#deadlines.set(limit, Math.max(limit.allocateAt, ctx.now + ALLOCATE_EVERY_MS));
     }
     this.#changed.clear();

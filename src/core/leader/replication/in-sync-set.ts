@@ -73,6 +73,7 @@ export function sameSet(a: readonly Incarnation[], b: readonly Incarnation[]): b
 }
 
 /** Adds `joiner`, and removes any earlier incarnation of the same node. */
-export function withMember(set: readonly Incarnation[], joiner: Incarnation): Incarnation[] {
+export function withMember(set: Incarnation[], joiner: Incarnation): Incarnation[] {
+  if (set.includes(joiner)) return set;
   return [...set.filter((incarnation) => nodeIdOf(incarnation) !== nodeIdOf(joiner)), joiner];
 }

@@ -24,7 +24,7 @@ import type { InSyncState, WatermarksState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
 import type { StateChunkMessage } from "../../protocol/messages.ts";
 import { beginSync } from "./feed.ts";
-import { waitsForLateEffects, writeSet } from "./set-changes.ts";
+import { announceHeldOut, waitsForLateEffects, writeSet } from "./set-changes.ts";
 import { type LeaderState, type WonElection } from "../leader-state.ts";
 
 export type ActivationPhase = "merging" | "pushing" | "writing" | "reading" | "active" | "failed";
@@ -279,6 +279,7 @@ export class Activation {
       return peer === undefined || (peer.standing !== "synced" && this.#isSilent(peer));
     });
     if (this.#chosen.length === 0 || lost) {
+      announceHeldOut(leader, leader.peers.values());
       const eligible = [...leader.peers.values()].filter((peer) => !waitsForLateEffects(leader, peer));
       const staying = eligible.filter((peer) => !peer.draining && !this.#isSilent(peer));
       const reachable = staying.length >= minInSync ? staying : eligible;

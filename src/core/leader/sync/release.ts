@@ -20,7 +20,6 @@ import type { LeaderState } from "../leader-state.ts";
 import type { Pending, PendingVerdicts } from "../shared-state.ts";
 
 interface PeerBatch {
-  readonly connection: number;
   readonly verdicts: VerdictBatch[];
   readonly partitions: PartitionInfo[];
 }
@@ -41,25 +40,16 @@ function sendAll(leader: LeaderState, released: readonly Pending[]): void {
   for (const what of released) {
     if (what.kind === "watermark") leader.releasedWatermarks.set(what.row.partitionId, what.row);
     else if (leader.peers.get(what.peer)?.connection === what.connection) {
-      const batch = batchFor(batches, what.peer, what.connection);
+      const batch = batches.getOrInsertComputed(what.peer, () => ({ verdicts: [], partitions: [] }));
       if (what.kind === "partition") batch.partitions.push(what.info);
       else batch.verdicts.push(withdrawStaleGrants(leader, what));
     }
   }
   const { epoch } = leader;
-  for (const [peer, { connection, verdicts, partitions }] of batches) {
-    if (partitions.length > 0) leader.send(connection, peer, { kind: "partitions", epoch, partitions });
-    if (verdicts.length > 0) leader.send(connection, peer, { kind: "verdicts", epoch, batches: verdicts });
+  for (const [peer, { verdicts, partitions }] of batches) {
+    if (partitions.length > 0) leader.sendTo(peer, { kind: "partitions", epoch, partitions });
+    if (verdicts.length > 0) leader.sendTo(peer, { kind: "verdicts", epoch, batches: verdicts });
   }
-}
-
-function batchFor(batches: Map<Incarnation, PeerBatch>, peer: Incarnation, connection: number): PeerBatch {
-  let batch = batches.get(peer);
-  if (batch === undefined) {
-    batch = { connection, verdicts: [], partitions: [] };
-    batches.set(peer, batch);
-  }
-  return batch;
 }
 
 /**

@@ -10,25 +10,21 @@ import { listEvicted } from "../quarantine/evicted.ts";
 import { type LeaderState } from "../leader-state.ts";
 import { withMember, sameSet } from "../replication/in-sync-set.ts";
 
-export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<Incarnation, number>): void {
+export function changeInSync(leader: LeaderState): void {
   if (!leader.mayAct() || leader.inSync.pending !== null) return;
   const { minInSync } = leader.ctx.settings;
-  const stay = leader.inSync.members.filter((incarnation) => !mustLeave(leader, disconnectedAt, incarnation));
-  let next = withJoiners(leader, stay);
+  const stay = leader.inSync.members.filter((incarnation) => !mustLeave(leader, incarnation));
+  const ready = [...leader.peers.values()].filter((peer) => isReady(leader, peer));
+  announceHeldOut(leader, ready);
+  const joiners = ready.filter((peer) => !waitsForLateEffects(leader, peer)).map((peer) => peer.incarnation);
+  let next = joiners.reduce(withMember, stay);
   // If too few members would be left, no member is removed. Only a restarted node replaces its former incarnation.
-  if (next.length < minInSync) next = withJoiners(leader, [...leader.inSync.members]);
+  if (next.length < minInSync) next = joiners.reduce(withMember, [...leader.inSync.members]);
   // Also write if only the list `evicted` gets shorter. It names former members that may still run tasks, and the next
   // leader may have to wait until each of them has certainly stopped (R15d).
   const { members, evicted } = leader.inSync;
   if (sameSet(next, members) && (evicted.length === 0 || listEvicted(leader, next).length >= evicted.length)) return;
   writeSet(leader, next);
-}
-
-function withJoiners(leader: LeaderState, members: readonly Incarnation[]): readonly Incarnation[] {
-  let next = members;
-  for (const peer of leader.peers.values())
-    if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
-  return next;
 }
 
 export function writeSet(leader: LeaderState, next: readonly Incarnation[]): void {
@@ -44,29 +40,27 @@ export function writeSet(leader: LeaderState, next: readonly Incarnation[]): voi
  * `applied` is the last delta (batch of changes) that the node has acknowledged, and `released` the last that the whole
  * set has.
  */
-function joins(leader: LeaderState, peer: Peer): boolean {
-  return (
-    peer.standing === "synced" &&
-    !peer.runsNothing &&
-    peer.applied >= leader.replication.released &&
-    !isLate(leader, peer) &&
-    !waitsForLateEffects(leader, peer)
-  );
+function isReady(leader: LeaderState, peer: Peer): boolean {
+  const hasCaughtUp = peer.standing === "synced" && peer.applied >= leader.replication.released;
+  return hasCaughtUp && !peer.runsNothing && !isLate(leader, peer);
 }
 
 /** Whether the node must stay out of the set, because as the next leader it would believe a check too soon (R31). */
-export function waitsForLateEffects(leader: LeaderState, peer: Peer): boolean {
+export function waitsForLateEffects(leader: LeaderState, { incarnation, connection }: Peer): boolean {
   const { ctx, inSync, settling } = leader;
-  const { incarnation, connection } = peer;
-  const release = ctx.releases.get(incarnation);
-  if (connection === SELF || release === "current") return false;
-  if ((leader.active ? inSync.members : inSync.last).includes(incarnation) || !settling.isPending) return false;
-  // Without a release, the node's registration is about to arrive.
-  if (release === "older" && !peer.wasHeldOut) {
-    ctx.log("info", `${incarnation} runs an older release, so it joins when no late effect can arrive`);
+  if (connection === SELF || ctx.releases.get(incarnation) === "current") return false;
+  return !(leader.active ? inSync.members : inSync.last).includes(incarnation) && settling.isPending;
+}
+
+/** Logs once for each of these nodes that it must wait so. Without a release, its registration is about to arrive. */
+export function announceHeldOut(leader: LeaderState, peers: Iterable<Peer>): void {
+  const { ctx } = leader;
+  for (const peer of peers) {
+    const isOlder = ctx.releases.get(peer.incarnation) === "older";
+    if (!isOlder || peer.wasHeldOut || !waitsForLateEffects(leader, peer)) continue;
+    ctx.log("info", `${peer.incarnation} runs an older release, so it joins when no late effect can arrive`);
     peer.markHeldOut();
   }
-  return true;
 }
 
 /** `stallAllowanceMs` is extra time after a stall of the leader's own event loop, in which it read no messages. */
@@ -78,15 +72,11 @@ function isLate(leader: LeaderState, peer: Peer, stallAllowanceMs = 0): boolean 
   return now - peer.lastFrameAt >= inSyncEvictionMs + heartbeatMs;
 }
 
-function mustLeave(
-  leader: LeaderState,
-  disconnectedAt: ReadonlyMap<Incarnation, number>,
-  incarnation: Incarnation,
-): boolean {
+function mustLeave(leader: LeaderState, incarnation: Incarnation): boolean {
   const { now, stallAllowanceMs, settings } = leader.ctx;
   const peer = leader.peers.get(incarnation);
   if (peer === undefined)
-    return now - (disconnectedAt.get(incarnation) ?? leader.activatedAt) >= RECONNECT_MS + stallAllowanceMs;
+    return now - (leader.disconnectedAt.get(incarnation) ?? leader.activatedAt) >= RECONNECT_MS + stallAllowanceMs;
   if (peer.connection === SELF) return false;
   // `holdsNothing`: the node has given all its tasks back, and the whole set knows that.
   if (peer.draining && peer.holdsNothing) return leader.inSync.members.length > settings.minInSync;

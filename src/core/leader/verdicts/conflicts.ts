@@ -5,7 +5,7 @@
  * known.
  */
 import { isDecisionRow } from "../../protocol/decisions.ts";
-import { partitionOf, type RecordPosition } from "../../protocol/identity.ts";
+import { partitionOf, type RecordPosition, type PayloadHash } from "../../protocol/identity.ts";
 import type { FirstRun } from "../../protocol/rows.ts";
 import { endedElsewhere, JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
@@ -19,7 +19,6 @@ import {
   type TaskRow,
 } from "../dedup/task-rows.ts";
 
-type PayloadHash = Pick<TaskRow, "payloadHi" | "payloadLo">;
 type HashedRecord = RecordPosition & PayloadHash;
 
 export function toFirstRun({ partitionId, offset, payloadHi, payloadLo }: HashedRecord): FirstRun {

@@ -27,7 +27,7 @@ export function isPoisonInTable({ ctx, table }: MemberState, partitionId: Partit
 export function countAbortedRuns(state: MemberState, partition: PartitionState): void {
   const { partitionId, assignment, commits } = partition;
   // Other records may have these offsets in a stopped partition, or in one whose last commit is not from this cell.
-  if (partition.stopped !== "" || !(assignment.isOwnCellsCommit || assignment.anchored)) return;
+  if (partition.stopped !== "" || !assignment.hasCommitOfThisCell) return;
   // Each task that has run is reserved, by a former owner or by this one.
   const reservedEnd = Math.max(assignment.reservedEnd, partition.reservedOffsets.end);
   const end = Math.min(reservedEnd, partition.committable + state.ctx.settings.limits.slotsMax);

@@ -10,7 +10,7 @@
  */
 import { OTHER_CELLS, type PartitionInfo } from "../../protocol/messages.ts";
 import type { CoreSettings, TopicSettings } from "../../protocol/settings.ts";
-import { intersect, NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
+import { intersect, NO_RANGES, union, type Ranges, covers } from "../../collections/ranges.ts";
 import { bitAt, bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
 
 /** How many finished records a node reads again if both the commit and the grant table are lost. */
@@ -128,6 +128,11 @@ export class Assignment {
     return this.lastCommit !== null && bitAt(this.lastCommit.finals, offset - this.lastCommit.position);
   }
 
+  /** Whether it reserves the task, so that the task may have run on a former owner. */
+  wasReserved(offset: number): boolean {
+    return this.lastCommit !== null && covers(this.lastCommit.mayRun, offset);
+  }
+
   /** Whether the last commit reserves offsets that this node has not fetched yet. */
   get reservesUnread(): boolean {
     return (this.lastCommit?.mayRun.at(-1) ?? 0) > this.#partition.fetchPosition;
@@ -193,14 +198,14 @@ export class Assignment {
   doubtOwnership(): void {
     this.hasLeaderInfo = this.hasNewLogEnd = false;
     // No node has run a task of a stopped partition without a commit of this cell, so it does not matter who owns it.
-    this.confirmed = this.replaced || (this.#partition.stopped !== "" && !this.#hasCommitOfThisCell);
+    this.confirmed = this.replaced || (this.#partition.stopped !== "" && !this.hasCommitOfThisCell);
   }
 
   /**
    * Whether the node must make a commit now, because only its acknowledgement proves that it still owns the partition.
    */
   get needsProof(): boolean {
-    return !this.confirmed && !this.commitFatal && this.#hasCommitOfThisCell;
+    return !this.confirmed && !this.commitFatal && this.hasCommitOfThisCell;
   }
 
   /** Whether only a new join can prove that this node still owns the partition, or show where its log ends. */
@@ -209,7 +214,7 @@ export class Assignment {
   }
 
   /** Whether the group's last commit is one of this cell, made by this node or by a former owner. */
-  get #hasCommitOfThisCell(): boolean {
+  get hasCommitOfThisCell(): boolean {
     return this.anchored || this.isOwnCellsCommit;
   }
 

@@ -131,10 +131,6 @@ export class KeyQueues {
     return this.gatesAllKeys ? this.queued : 0;
   }
 
-  get isEmpty(): boolean {
-    return this.#queues.size === 0;
-  }
-
   /** How many keys have a `KeyQueue`. */
   get keyCount(): number {
     return this.#queues.size;

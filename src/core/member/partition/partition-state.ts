@@ -173,10 +173,6 @@ export class PartitionState extends Tracked {
     return (this.flags[offset & this.#mask]! & flags) !== 0;
   }
 
-  markVisited(now: number): void {
-    this.visitedAt = now;
-  }
-
   setFlags(offset: number, flags: number): void {
     this.flags[offset & this.#mask]! |= flags;
   }
@@ -462,8 +458,9 @@ export class PartitionState extends Tracked {
     this.requeued.forgetBelow(this.base);
   }
 
-  /** Notes since when the oldest unfinished task holds up commits. It is called at each visit of the partition. */
-  watchOldest(now: number): void {
+  /** Call this at each visit of the partition. Notes since when the oldest unfinished task holds up commits. */
+  markVisited(now: number): void {
+    this.visitedAt = now;
     assert(this.base <= this.committable && this.committed <= this.committable, "only final tasks are committed");
     assert(this.committable <= this.fetchPosition, "only fetched tasks are final");
     this.commits.watch(this.committable, this.committable < this.fetchPosition, now);

@@ -85,10 +85,6 @@ export class RoundRobin<Partition extends object> {
     this.#cost = cost;
   }
 
-  get isEmpty(): boolean {
-    return this.#lines.every(({ waiting }) => waiting.length === 0);
-  }
-
   /** Says whether the partition has tasks in this lane. To repeat it changes nothing. */
   setWaiting(partition: Partition, lane: Lane, isWaiting: boolean): void {
     if (!isWaiting && this.waitingIn(lane).length === 0) return;

@@ -28,7 +28,7 @@ import {
   type ClaimBatch,
   type DoubtPage,
 } from "../../protocol/messages.ts";
-import { offsetAt, OffsetList, type Offsets, packOffsets } from "../../protocol/offsets.ts";
+import { offsetAt, OffsetList, type Offsets, packAnyOrder } from "../../protocol/offsets.ts";
 import { estimateBytesMax, QUESTION_BYTES, type FrameBudget } from "../../protocol/message-size.ts";
 import type { Doubt } from "../partition/doubt.ts";
 import { LocalTaskState, Flag, type PositionedTask } from "../partition/task-life.ts";
@@ -199,7 +199,7 @@ export class PendingClaims {
   /** The page has one column for each fact. Most columns stay empty unless a task of the page needs them. */
   #askDoubts(partition: PartitionState, doubts: readonly Doubt[]): DoubtPage {
     const offsets = doubts.map(({ offset }) => offset);
-    const question = this.#ask(partition, packOffsets(offsets, 0, offsets.length), true);
+    const question = this.#ask(partition, packAnyOrder(offsets), true);
     for (const doubt of doubts) doubt.ask(question.number);
     const tasks = offsets.map((offset) => partition.taskAt(offset));
     const payloads = new Uint32Array(partition.payloads.length === 0 ? 0 : 2 * tasks.length);

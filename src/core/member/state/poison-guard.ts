@@ -22,7 +22,6 @@
  * to `adopted`. `starts.ts` asks `admits` when it has a slot, and `commits.ts` calls `sent` and `answered`.
  * A partition's `commits.unknownRuns` has the counts, with an entry for each suspicious task, also if its count is 0.
  */
-import { covers } from "../../collections/ranges.ts";
 import { isLater, positionKey } from "../../protocol/identity.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
 import { LocalTaskState, Flag } from "../partition/task-life.ts";
@@ -248,8 +247,7 @@ function isCatchingUp({ partitionId, fetchPosition, log, fetching }: PartitionSt
 /** Whether a crash can be why this record is in doubt, rather than an error that its own handler threw. */
 function mayHaveCrashed(partition: PartitionState, offset: number): boolean {
   const { assignment, requeued, waits } = partition;
-  // A former owner had reserved it.
-  if (assignment.lastCommit !== null && covers(assignment.lastCommit.mayRun, offset)) return true;
+  if (assignment.wasReserved(offset)) return true;
   // The record has come back from `<topic>.later`, and its headers say that its last attempt may have had an effect.
   const carriesDoubt = requeued.dueRecords.has(offset) && requeued.earlierDeadLetters.get(offset)?.isUnknown === true;
   const mayHaveThrown = waits.wasTried(offset) && (partition.has(offset, Flag.mayHaveRun) || carriesDoubt);

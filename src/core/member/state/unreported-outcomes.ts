@@ -32,7 +32,7 @@ import { NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { GrantPhase, type OutcomeBatch, type RetryAfter } from "../../protocol/messages.ts";
 import type { FrameBudget } from "../../protocol/message-size.ts";
-import { offsetAt, OffsetList, type Offsets, packOffsets, sliceOffsets } from "../../protocol/offsets.ts";
+import { offsetAt, OffsetList, type Offsets, sliceOffsets, packAnyOrder } from "../../protocol/offsets.ts";
 import { isDeadOrParked } from "../../protocol/outcomes.ts";
 import type { JournalRows } from "../../protocol/rows.ts";
 import { allowsLateSuccessReport, reportBytesMax } from "../../protocol/settings.ts";
@@ -231,7 +231,7 @@ export class UnreportedOutcomes {
 
   /** `offsets` must ascend. */
   #add(partitionId: PartitionId, reported: ReportedPhase, offsets: readonly number[], hashOf?: HashOf): void {
-    this.#addPacked(partitionId, reported, packOffsets(offsets, 0, offsets.length), hashOf);
+    this.#addPacked(partitionId, reported, packAnyOrder(offsets), hashOf);
   }
 
   /** A batch takes at most a quarter of a report, so that it always fits into one report. */

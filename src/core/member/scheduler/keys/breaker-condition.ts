@@ -22,7 +22,7 @@ import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { readAheadEnd } from "../next-tasks.ts";
 import type { TopicSlots } from "../../slots/slots.ts";
-import type { KeyGate } from "./key-gate.ts";
+import type { KeyGate, Place } from "./key-gate.ts";
 
 export type BreakerWait = "key-breaker" | "outage";
 
@@ -39,7 +39,7 @@ export class BreakerCondition {
   /** True only during `offerOutageProbe`. */
   #isProbeOnOffer = false;
   /** The last task that was admitted as the probe of an outage. */
-  #outageProbe: { readonly partition: PartitionState; readonly offset: number } | null = null;
+  #outageProbe: Place | null = null;
 
   constructor(state: SharedState, topic: TopicSlots) {
     this.#state = state;

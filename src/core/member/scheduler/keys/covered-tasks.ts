@@ -63,7 +63,8 @@ function findCoverInDoubt(
 /** Whether a task that starts may have had an attempt before, on any node. A snooze is no attempt. */
 export function mayBeRepeat(state: SharedState, partition: PartitionState, offset: number): boolean {
   const { doubts, waits } = partition;
-  if (waits.wasTried(offset) || doubts.has(offset) || wasReservedByFormerOwner(partition, offset)) return true;
+  // A run on a former owner may have failed without using an attempt.
+  if (waits.wasTried(offset) || doubts.has(offset) || partition.assignment.wasReserved(offset)) return true;
   const runs = waits.runs.get(offset);
   if (runs !== undefined) return Object.values(runs).some((count) => count > 0);
   if (!partition.hasId(offset)) return false;
@@ -87,11 +88,4 @@ export function mayHaveRunBefore(state: SharedState, partitionId: PartitionId, o
  */
 export function reserveUntilMoved(partition: PartitionState, offset: number): void {
   if (partition.fetching.coalesces) partition.setFlags(offset, Flag.mayHaveRun);
-}
-
-/** Its run there may have failed without using an attempt. `mayRun` is [begin, end, begin, end, …]. */
-function wasReservedByFormerOwner({ assignment }: PartitionState, offset: number): boolean {
-  const mayRun = assignment.lastCommit?.mayRun ?? [];
-  for (let i = 0; i < mayRun.length; i += 2) if (mayRun[i]! <= offset && offset < mayRun[i + 1]!) return true;
-  return false;
 }

@@ -26,11 +26,11 @@ export function hasReadReserved({ assignment, fetchPosition, log, stopped }: Par
  * The partitions whose former runs count together, because a key can have tasks in each: one partition of
  * `<topic>.later`, and those of the user's topic whose tasks return through it.
  */
-type Partners = () => readonly { readonly partition: PartitionState }[];
+type Partners = () => readonly FormerRuns[];
 
 export class FormerRuns {
   readonly #state: SharedState;
-  readonly #partition: PartitionState;
+  readonly partition: PartitionState;
   readonly #partners: Partners;
   readonly #readBy: number;
   /** The offsets of the tasks, by key. */
@@ -51,7 +51,7 @@ export class FormerRuns {
 
   constructor(state: SharedState, partition: PartitionState, partners: Partners) {
     this.#state = state;
-    this.#partition = partition;
+    this.partition = partition;
     this.#partners = partners;
     this.#readBy = state.ctx.now + READ_WAIT_MS;
   }
@@ -60,7 +60,7 @@ export class FormerRuns {
    * Whether all tasks that a former owner may have started are final. Until the first commit, the leader can add more.
    */
   get areOver(): boolean {
-    const { committable, fetchPosition, assignment } = this.#partition;
+    const { committable, fetchPosition, assignment } = this.partition;
     // `anchored`: this node's first commit is acknowledged. `committable`: the lowest unfinished offset.
     return this.#isRead && assignment.anchored && committable >= Math.min(fetchPosition, assignment.reservedEnd);
   }
@@ -75,7 +75,7 @@ export class FormerRuns {
     const wasRead = this.#isRead;
     const wasKnown = this.isKnown;
     this.#adopted = null;
-    this.#isRead = hasReadReserved(this.#partition);
+    this.#isRead = hasReadReserved(this.partition);
     this.isKnown ||= this.#isRead || now >= this.#readBy;
     let hasRoom = this.isKnown !== wasKnown;
     for (const [key, offsets] of this.#tasks) {
@@ -90,7 +90,7 @@ export class FormerRuns {
   }
 
   #collect(): void {
-    const partition = this.#partition;
+    const partition = this.partition;
     const end = Math.min(partition.fetchPosition, partition.assignment.reservedEnd);
     for (let offset = partition.committable; offset < end; offset++) {
       const key = this.#mayRun(offset) ? partition.keys!.keyAt(offset) : NO_KEY;
@@ -102,7 +102,7 @@ export class FormerRuns {
    * Whether the task may still run on a former owner. The leader gives it to this node only when that one has stopped.
    */
   #mayRun(offset: number): boolean {
-    const partition = this.#partition;
+    const partition = this.partition;
     const state = partition.stateOf(offset);
     // In these states (unclaimed, claimed, in doubt), the leader has not given the task to this node yet.
     if (state !== LocalTaskState.held && state !== LocalTaskState.asked && state !== LocalTaskState.doubtful)

@@ -19,13 +19,14 @@ interface GateTableOptions {
 
 export class GateTable {
   readonly #options: GateTableOptions;
-  readonly #byKey = new Map<number, KeyGate>();
-  readonly #woken = new Set<KeyGate>();
-  readonly #polled = new Set<KeyGate>();
+  readonly byKey = new Map<number, KeyGate>();
+  readonly woken = new Set<KeyGate>();
+  /** The gates that may open, or have to make room, without an event of their key. */
+  readonly polled = new Set<KeyGate>();
   /** The one that has been idle for the longest time comes first. */
   readonly #idle = new Set<KeyGate>();
   readonly #wake = (gate: KeyGate): void => {
-    this.#woken.add(gate);
+    this.woken.add(gate);
     this.#options.onWake();
   };
 
@@ -33,54 +34,41 @@ export class GateTable {
     this.#options = options;
   }
 
-  get byKey(): ReadonlyMap<number, KeyGate> {
-    return this.#byKey;
-  }
-
-  get woken(): ReadonlySet<KeyGate> {
-    return this.#woken;
-  }
-
-  /** The gates that may open, or have to make room, without an event of their key. */
-  get polled(): ReadonlySet<KeyGate> {
-    return this.#polled;
-  }
-
   get needsPoll(): boolean {
-    return this.#polled.size + this.#idle.size > 0;
+    return this.polled.size + this.#idle.size > 0;
   }
 
   /** Returns the key's gate, which it creates if necessary, and wakes it. */
   touch(key: number): KeyGate {
-    let gate = this.#byKey.get(key);
+    let gate = this.byKey.get(key);
     if (gate === undefined) {
       gate = new KeyGate(key, this.#options.newRate(), this.#wake);
-      this.#byKey.set(key, gate);
+      this.byKey.set(key, gate);
     }
     gate.touch();
     return gate;
   }
 
   wakeAll(): void {
-    for (const gate of this.#byKey.values()) if (!this.#idle.has(gate)) gate.touch();
+    for (const gate of this.byKey.values()) if (!this.#idle.has(gate)) gate.touch();
   }
 
   wakePolled(): void {
-    for (const gate of this.#polled) this.#woken.add(gate);
+    for (const gate of this.polled) this.woken.add(gate);
   }
 
   /** `serve` returns whether the gate must be polled from now on. */
   serveWoken(serve: (gate: KeyGate) => boolean, now: number): void {
-    for (const gate of this.#woken) {
+    for (const gate of this.woken) {
       const needsPoll = serve(gate);
       this.#idle.delete(gate);
-      if (needsPoll) this.#polled.add(gate);
-      else this.#polled.delete(gate);
+      if (needsPoll) this.polled.add(gate);
+      else this.polled.delete(gate);
       if (needsPoll || gate.partitions.length > 0 || gate.running > 0) continue;
       if (gate.rate.isFull(now)) this.forget(gate);
       else this.#idle.add(gate);
     }
-    this.#woken.clear();
+    this.woken.clear();
   }
 
   forgetIdle(now: number): void {
@@ -91,9 +79,9 @@ export class GateTable {
   }
 
   forget(gate: KeyGate): void {
-    this.#byKey.delete(gate.key);
-    this.#woken.delete(gate);
-    this.#polled.delete(gate);
+    this.byKey.delete(gate.key);
+    this.woken.delete(gate);
+    this.polled.delete(gate);
     this.#idle.delete(gate);
     this.#options.deadlines.delete(gate);
   }

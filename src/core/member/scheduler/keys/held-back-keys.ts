@@ -16,16 +16,12 @@ const LANE = "untried";
 
 export class HeldBackKeys {
   readonly #topic: TopicSlots;
-  readonly #keys = new Set<number>();
+  readonly keys = new Set<number>();
   readonly #gateTurns = new RoundRobin<KeyGate>(() => 1);
   readonly #partitionTurns = new RoundRobin<PartitionState>(() => 1);
 
   constructor(topic: TopicSlots) {
     this.#topic = topic;
-  }
-
-  get keys(): ReadonlySet<number> {
-    return this.#keys;
   }
 
   /** Holds back or lets go each of these gates, as the topic's health says. Returns the keys that it has added. */
@@ -38,8 +34,8 @@ export class HeldBackKeys {
       this.#gateTurns.setWaiting(gate, LANE, isHeldBack);
       if (isHeldBack) {
         added.add(gate.key);
-        this.#keys.add(gate.key);
-      } else this.#keys.delete(gate.key);
+        this.keys.add(gate.key);
+      } else this.keys.delete(gate.key);
     }
     return added;
   }

@@ -17,6 +17,12 @@ export function newKeyBucket({ perSecond = Infinity, burst = 1 }: Limit): TokenB
   return new TokenBucket(perSecond, burst + SAVED_MS * (perSecond / 1_000));
 }
 
+/** Where one of the key's tasks lies. */
+export interface Place {
+  readonly partition: PartitionState;
+  readonly offset: number;
+}
+
 export class KeyGate {
   /** The hash of the record key. */
   readonly key: number;

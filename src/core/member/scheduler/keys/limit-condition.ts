@@ -26,25 +26,17 @@ import type { Rounds } from "./rounds.ts";
  */
 export type LimitWait = "unread" | "former-owner" | "concurrency" | "rate" | "backlog" | "round";
 
-interface LimitedPartition {
-  readonly partition: PartitionState;
-  readonly former: FormerRuns;
-  /**
-   * The partitions in which the same keys can have tasks: one of `<topic>.later`, and all that return through it.
-   * Includes this one.
-   */
-  partners: readonly LimitedPartition[];
-}
-
 export class LimitCondition {
   readonly limit: Limit;
   readonly #state: SharedState;
   readonly #topic: TopicSettings;
   /** Null with an order. */
   readonly #rounds: Rounds | null;
-  #partitions = new Map<PartitionId, LimitedPartition>();
+  #formerRuns = new Map<PartitionId, FormerRuns>();
+  /** By co-partition: one partition of `<topic>.later`, and all that return through it. They can have the same keys. */
+  #partners = new Map<number, FormerRuns[]>();
   /** The partitions whose tasks may still run on a former owner. */
-  readonly #withFormerRuns = new Set<LimitedPartition>();
+  readonly #withFormerRuns = new Set<FormerRuns>();
   /** One entry for each handler and check. A check that became void can still run beside the next run of its task. */
   readonly #running = new PositionMap<KeyGate[]>();
 
@@ -75,35 +67,34 @@ export class LimitCondition {
 
   /** Call this with all partitions that the node owns of the topic, after each assignment. */
   assigned(partitions: readonly PartitionState[]): void {
-    const allLimited = partitions.map((partition): LimitedPartition => {
-      const known = this.#partitions.get(partition.partitionId);
+    const all = partitions.map((partition) => {
+      const known = this.#formerRuns.get(partition.partitionId);
       if (known?.partition === partition) return known;
-      const partners = (): readonly LimitedPartition[] => this.#partitions.get(partition.partitionId)?.partners ?? [];
-      const former = new FormerRuns(this.#state, partition, partners);
-      return { partition, former, partners: [] };
+      return new FormerRuns(this.#state, partition, () => this.#partnersOf(partition));
     });
-    this.#partitions = new Map(allLimited.map((limited) => [limited.partition.partitionId, limited]));
-    for (const partners of Map.groupBy(allLimited, ({ partition }) =>
-      this.#coPartitionNumber(partition.partitionId),
-    ).values())
-      for (const limited of partners) limited.partners = partners;
+    this.#formerRuns = new Map(all.map((former) => [former.partition.partitionId, former]));
+    this.#partners = Map.groupBy(all, ({ partition }) => this.#coPartitionNumber(partition.partitionId));
+  }
+
+  /** Includes the partition itself. */
+  #partnersOf({ partitionId }: PartitionState): readonly FormerRuns[] {
+    return this.#partners.get(this.#coPartitionNumber(partitionId))!;
   }
 
   /** Call this for each partition whose keys have changed, before `refresh`. */
   changed(partition: PartitionState): void {
-    if (this.#topic.order !== undefined) return;
-    const limited = this.#partitions.get(partition.partitionId)!;
-    if (this.limit.concurrency !== undefined) this.#withFormerRuns.add(limited);
+    if (this.#topic.order !== undefined || this.limit.concurrency === undefined) return;
+    this.#withFormerRuns.add(this.#formerRuns.get(partition.partitionId)!);
   }
 
   /** Returns whether a gate may have opened without a change of its key. */
   refresh(): boolean {
     let mayHaveOpened = false;
-    for (const limited of this.#withFormerRuns) {
-      const { partition, former } = limited;
+    for (const former of this.#withFormerRuns) {
+      const { partition } = former;
       const isOwned = this.#state.partitions.get(partition.partitionId) === partition;
       if (isOwned && former.poll()) mayHaveOpened = true;
-      if (!isOwned || former.areOver) this.#withFormerRuns.delete(limited);
+      if (!isOwned || former.areOver) this.#withFormerRuns.delete(former);
     }
     return mayHaveOpened;
   }
@@ -117,12 +108,11 @@ export class LimitCondition {
     const { now } = this.#state.ctx;
     const lacksToken = gate.rate.available(now) <= admitted;
     if (this.#topic.order !== undefined) return lacksToken ? "rate" : null;
-    const limited = this.#partitions.get(partition.partitionId)!;
     if (this.limit.concurrency !== undefined) {
       let former = 0;
-      for (const partner of limited.partners) {
-        if (!partner.former.isKnown) return "unread";
-        former += partner.former.countFor(gate.key);
+      for (const partner of this.#partnersOf(partition)) {
+        if (!partner.isKnown) return "unread";
+        former += partner.countFor(gate.key);
       }
       if (former + gate.running + admitted >= this.limit.concurrency)
         return former > 0 ? "former-owner" : "concurrency";

@@ -14,7 +14,7 @@ import { Flag, isFinal, LocalTaskState } from "../../partition/task-life.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { hasReadReserved, READ_WAIT_MS } from "./former-runs.ts";
-import type { KeyGate } from "./key-gate.ts";
+import type { KeyGate, Place } from "./key-gate.ts";
 
 /**
  * What a task waits for: an earlier task of its key ("predecessor"), the commit of one that ended without success
@@ -70,10 +70,7 @@ export class OrderCondition {
   }
 
   /** The task in another partition for which the key's first task in `partition` waits. */
-  findRival(
-    gate: KeyGate,
-    partition: PartitionState,
-  ): { readonly partition: PartitionState; readonly offset: number } | null {
+  findRival(gate: KeyGate, partition: PartitionState): Place | null {
     for (const other of gate.partitions) {
       const offset = areRivals(partition, other) ? this.#occupant(gate, other) : NO_OFFSET;
       if (offset !== NO_OFFSET) return { partition: other, offset };

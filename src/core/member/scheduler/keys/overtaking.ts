@@ -13,15 +13,10 @@
 import { NO_OFFSET } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
-import type { KeyGate } from "./key-gate.ts";
+import type { KeyGate, Place } from "./key-gate.ts";
 import type { LimitCondition } from "./limit-condition.ts";
 
 const OVERTAKING_MAX_MS = 60_000;
-
-interface Place {
-  readonly partition: PartitionState;
-  readonly offset: number;
-}
 
 /** Takes back the admission of such a retry. Returns the untried task that the caller must admit instead, or null. */
 export function yieldToUntried(state: SharedState, limits: LimitCondition, gate: KeyGate): Place | null {
