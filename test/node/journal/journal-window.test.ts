@@ -54,8 +54,10 @@ class Node {
       deadLetterTopicAt: () => "",
       onFatal: (error) => expect.unreachable(error.message),
       recordLoss: () => Promise.resolve(),
-      post: (event) =>
-        event.type === "journal-read" ? this.ids.read(event.entries, event.next, event.skipped) : this.#answer(event),
+      post: (event) => {
+        if (event.type === "journal-read") this.ids.read(event.entries, event.next, event.skipped);
+        else if (event.type === "rows-written" || event.type === "rows-found") this.#answer(event);
+      },
       log: (_, message) => expect(message).toBe(""),
     });
   }
