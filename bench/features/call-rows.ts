@@ -1,7 +1,10 @@
 /** The rows of what an application calls: the client on Bun and on Node.js, and the test kit. */
 import { join } from "node:path";
+import { createClient } from "../../src/sdk/client/index.ts";
+import { endsWithin } from "../../src/util/waiting.ts";
 import { now } from "../harness/meter.ts";
-import type { NewTask } from "./driver.ts";
+import { megabytesOf } from "../harness/vouch-process.ts";
+import { expectEqual, type NewTask } from "./driver.ts";
 import { ALL_PEERS, type Row, row } from "./row.ts";
 import { type Figure, msOf, quantiles, type Series, type Trial } from "./trial.ts";
 import type { VouchDriver } from "./vouch.ts";
@@ -10,6 +13,7 @@ import { topicOf } from "./work.ts";
 const TWO_HOURS_MS = 7_200_000;
 const NODEJS_LIMIT_MS = 50_000;
 const BUSY = { perSecond: 200, ms: 2_000 };
+const OPEN_WAITS = { count: 10_000, ms: 12_000, sampleEveryMs: 20 };
 
 export const CALL_ROWS: readonly Row[] = [
   row("send.1", "one send", ALL_PEERS, (trial) => sends(trial, { calls: 300 })),
@@ -34,6 +38,10 @@ export const CALL_ROWS: readonly Row[] = [
     return quantiles(await Promise.all(trial.tasks(20, (index) => ({ ms: 2_700 + 31 * index })).map(latenessOf)));
   }),
   row("wait.cost", "CPU of a busy cell with one open wait, in % of that without", [], costOfWait),
+  {
+    ...row("wait.memory", "peak growth of a node under 10,000 waits for delayed tasks, in MB", [], memoryOfWaits),
+    setting: { apart: "memory" },
+  },
   row("status.1", "the state of a task", ["bullmq"], (trial) => statuses(trial, { calls: 200 })),
   row("status.100", "the same, with 100 callers", ["bullmq"], (trial) =>
     statuses(trial, { calls: 3_000, callers: trial.scaled(100) }),
@@ -86,6 +94,21 @@ async function costOfWait(trial: Trial): Promise<Figure> {
   const withMs = await trial.cpuMsDuring(() => Promise.all([trial.driver.sendAndWait!(slow), stream()]));
   await trial.lastStart([slow]);
   return { value: (100 * withMs) / withoutMs };
+}
+
+/** All rounds wait for the same tasks at one node, and count from its size before the first. */
+async function memoryOfWaits(trial: Trial): Promise<Figure> {
+  const { url, topic, crew } = trial.driver as VouchDriver;
+  const tasks = await trial.keep("awaited", () => trial.delayed(trial.scaled(OPEN_WAITS.count)));
+  const before = await trial.keep("size", async () => megabytesOf(crew.pids[0]!));
+  const client = createClient({ node: url });
+  const timeoutMs = trial.scaled(OPEN_WAITS.ms);
+  const ends = Promise.allSettled(tasks.map(({ id }) => client.wait(topic, id, { timeoutMs })));
+  let peak = before;
+  while (!(await endsWithin(ends, OPEN_WAITS.sampleEveryMs))) peak = Math.max(peak, megabytesOf(crew.pids[0]!));
+  await client.close();
+  expectEqual("waits that have ended", (await ends).filter(({ status }) => status === "fulfilled").length, 0);
+  return { value: peak - before };
 }
 
 async function statuses(trial: Trial, series: Series): Promise<Figure> {

@@ -86,7 +86,7 @@ export class AdminServices implements AsyncDisposable {
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node, new RecentRuns(node, this.states)));
-    this.heldRequests = this.#stack.use(new HeldRequests(node));
+    this.heldRequests = this.#stack.use(new HeldRequests(node, this.results));
     this.keySearch = new KeySearch(this);
     this.counter = new TaskCounter({
       node,

@@ -25,7 +25,7 @@ export interface TaskName {
 }
 
 /** A longer id is replaced by its SHA-256 digest. */
-const TASK_ID_BYTES_MAX = 256;
+export const TASK_ID_BYTES_MAX = 256;
 export const DEFAULT_HEADER = "task-id";
 
 const BYTES_DIGEST = "sha256:";
@@ -65,7 +65,7 @@ export function candidateTaskIds(text: string): readonly string[] {
 }
 
 /** Those of `candidateTaskIds` that a cell with readable ids writes. A UUID can also mean the id of its 16 bytes. */
-export function readableTaskIds(text: string): readonly string[] {
+function readableTaskIds(text: string): readonly string[] {
   const id = boundedTaskId(text);
   if (DIGEST.test(text)) return [id, text];
   const uuid = UUID.exec(text)?.[1];

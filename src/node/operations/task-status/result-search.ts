@@ -7,7 +7,7 @@ import { deriveIdState, isEndWithoutSuccess, isUnfinished, withoutEnded } from "
 import { endText } from "../../../admin/text/task-end-text.ts";
 import { storedRecordText } from "../../../admin/text/task-text.ts";
 import { garbage } from "../../../util/garbage.ts";
-import { type IndexedTask, lookUpInIndex } from "./indexed-rows.ts";
+import { candidateTaskIds, TASK_ID_BYTES_MAX } from "../../../tasks/records/task-id.ts";
 import { StatusRounds } from "../actions/lookup/rounds.ts";
 import { certainlyWaits, type FoundState, type StateSources, type TaskStates } from "./task-states.ts";
 
@@ -22,15 +22,23 @@ export interface FoundResult {
 
 type Sources = StateSources & { readonly states: TaskStates };
 
-/** The times are by the node's clock. */
-interface WithoutRows {
+/**
+ * Clients ask about their open waits again every few seconds. This spares each repeat the hashing and the search, whose
+ * garbage would make a node with 10,000 waits 100 MB larger. The times are by the node's clock.
+ */
+export interface AwaitedTask {
   readonly id: string;
+  /** The two words of the hash of each form that the journal can have of the id. */
+  readonly hashes: readonly (readonly [hi: number, lo: number])[];
   readonly since: number;
-  /** Infinity during a look. */
+  /** When its entries are looked for next; Infinity during a look. */
   lookAt: number;
-  hasFailed?: boolean;
+  hasFailed: boolean;
+  /** The last answer, if that was no result. It holds until `until`, or until the id has another newest row. */
+  open: { readonly answer: FoundResult; readonly newestRow: number; readonly until: number } | null;
 }
 
+export const NO_ROW = Number.MIN_SAFE_INTEGER;
 const KEPT_MAX = 50_000;
 /** A task that only one of its records keeps open is searched again after this time. That record can go without a row. */
 const RESEARCH_MS = 1_000;
@@ -40,17 +48,14 @@ const LOOK_AFTER_MS = 5_000;
 const LOOK_AGAIN_MS_MAX = 60_000;
 /** The ids that become due during this pause share the next look. */
 const LOOK_PAUSE_MS = 200;
-/** A look at an id in the index leaves as much garbage as this many records. */
-const GARBAGE_PER_ID = 3;
+/** The search for an id leaves as much garbage as this many records. */
+const GARBAGE_PER_ID = 5;
 const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
-/** For a task whose rows alone say that it waits. Its next row gives it another key. */
-const UNTIL_NEXT_ROW = { ...NOT_ENDED, until: Infinity };
 
 export class ResultSearch {
   readonly #sources: Sources;
-  /** Both are by `IndexedTask.key`. */
-  readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(KEPT_MAX);
-  readonly #withoutRows = new RecentMap<string, WithoutRows>(KEPT_MAX);
+  /** By topic and id. */
+  readonly #tasks = new Map<string, RecentMap<string, AwaitedTask>>();
   readonly #entries = new StatusRounds(
     (topic, ids) => this.#sources.states.findInMemory(topic, ids, ids.length),
     LOOK_PAUSE_MS,
@@ -60,43 +65,57 @@ export class ResultSearch {
     this.#sources = sources;
   }
 
-  /**
-   * Returns an answer for each id, in their order. A caller that does not ask for known ends gets them as results.
-   *
-   * Clients ask about their open waits again every few seconds. So nothing is kept of an id that needs no search, and
-   * its garbage is collected young. Otherwise 10,000 waits would make the node 100 MB larger.
-   */
-  async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
+  tasksOf(topic: string, ids: readonly string[]): AwaitedTask[] {
+    const { names, now, parts } = this.#sources.node;
+    const [index, since] = [names.topics.indexOf(topic), now()];
+    const known = this.#tasks.getOrInsertComputed(topic, () => new RecentMap(KEPT_MAX));
+    const add = (id: string): AwaitedTask => {
+      const hashes = candidateTaskIds(id).map((form) => parts.hasher.taskIdPair(index, form));
+      const task = { id, hashes, since, lookAt: since + LOOK_AFTER_MS, hasFailed: false, open: null };
+      known.set(id, task, Math.ceil(id.length / TASK_ID_BYTES_MAX));
+      garbage.scanned(1);
+      return task;
+    };
+    return ids.map((id) => known.get(id) ?? add(id));
+  }
+
+  /** The journal offset of the task's newest row in this node's index, or `NO_ROW`. */
+  newestRowOf({ hashes }: AwaitedTask): number {
+    let newest = NO_ROW;
+    for (const pair of hashes)
+      for (const { offset } of this.#sources.node.core.ids.find(pair[0], pair[1])) newest = Math.max(newest, offset);
+    return newest;
+  }
+
+  /** Returns an answer for each task, in their order. A caller that does not ask for known ends gets them as results. */
+  async find(topic: string, tasks: readonly AwaitedTask[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node, states } = this.#sources;
     const now = node.now();
-    const due = new Map<string, IndexedTask>();
-    const toLookAt: WithoutRows[] = [];
-    const answers = ids.map((id): FoundResult => {
-      const task = lookUpInIndex(node, topic, id);
-      garbage.scanned(GARBAGE_PER_ID);
-      const kept = this.#unfinished.get(task.key);
-      const mayHaveEnded = task.offsets.length > 0 || this.#hasFailedLongAgo(task, now, toLookAt);
-      // A result is never taken from the cache, because its id may have been sent again.
-      if (mayHaveEnded && (!kept || now > kept.until || (kept.knownEnd !== null && !takesKnownEnds))) due.set(id, task);
-      return kept ?? NOT_ENDED;
+    const rows = tasks.map((task) => this.newestRowOf(task));
+    this.#lookForOldFailures(
+      topic,
+      tasks.filter(({ lookAt }, at) => rows[at] === NO_ROW && now >= lookAt),
+    );
+    const kept = tasks.map(({ open, hasFailed }, at) => {
+      if (rows[at] === NO_ROW && !hasFailed) return NOT_ENDED;
+      const holds = open !== null && open.newestRow === rows[at] && now <= open.until;
+      return holds && (takesKnownEnds || open.answer.knownEnd === null) ? open.answer : null;
     });
-    if (toLookAt.length > 0)
-      for (const some of split(toLookAt, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
-    const ends = await states.find(topic, [...due.keys()], { wants: "end" });
-    return ids.map((id, at) => {
-      const found = ends.get(id);
-      if (found === undefined) return answers[at]!;
-      const { key, offsets } = due.get(id)!;
+    const due = tasks.filter((_, at) => kept[at] === null).map(({ id }) => id);
+    const ends = await states.find(topic, due, { wants: "end" });
+    garbage.scanned(GARBAGE_PER_ID * due.length);
+    return tasks.map((task, at) => {
+      if (kept[at]) return kept[at];
+      const [found, newestRow] = [ends.get(task.id)!, rows[at]!];
       const knownEnd = toKnownEnd(found, topic);
       const plannedForMs = knownEnd?.outcome === "dead" ? findPlannedTime(found) : null;
       const answer = { result: toResult(found), knownEnd, plannedForMs };
-      // A planned time ends waits as a result does, so it is not cached either.
-      if (answer.result === null && plannedForMs === null && found.gap === null) {
-        const needsRow = offsets.length > 0 && found.records.length === 0 && certainlyWaits(found);
-        this.#unfinished.set(key, needsRow ? UNTIL_NEXT_ROW : { ...answer, until: node.now() + RESEARCH_MS });
-      }
-      if (takesKnownEnds || answer.knownEnd === null) return answer;
-      return answer.knownEnd.outcome === "cancelled" ? NOT_ENDED : { result: answer.knownEnd, knownEnd: null };
+      // A result is never kept, because its id may be sent again. A planned time ends waits as a result does.
+      const isOpen = answer.result === null && plannedForMs === null && found.gap === null;
+      const needsRow = newestRow !== NO_ROW && found.records.length === 0 && certainlyWaits(found);
+      task.open = isOpen ? { answer, newestRow, until: needsRow ? Infinity : node.now() + RESEARCH_MS } : null;
+      if (takesKnownEnds || knownEnd === null) return answer;
+      return knownEnd.outcome === "cancelled" ? NOT_ENDED : { result: knownEnd, knownEnd: null };
     });
   }
 
@@ -104,28 +123,27 @@ export class ResultSearch {
    * A task can be dead or parked for longer than the journal keeps its rows. But nearly every id without a row is about
    * to run, and must stay cheap. So its entry is looked for late, seldom and in the background, for the next call.
    */
-  #hasFailedLongAgo({ id, key }: IndexedTask, now: number, toLookAt: WithoutRows[]): boolean {
-    const known = this.#withoutRows.get(key);
-    if (known === undefined) this.#withoutRows.set(key, { id, since: now, lookAt: now + LOOK_AFTER_MS });
-    else if (now >= known.lookAt) toLookAt.push(Object.assign(known, { lookAt: Infinity }));
-    return known?.hasFailed === true;
+  #lookForOldFailures(topic: string, tasks: readonly AwaitedTask[]): void {
+    for (const task of tasks) task.lookAt = Infinity;
+    if (tasks.length > 0) for (const some of split(tasks, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
   }
 
   /** Never rejects. */
-  async #look(topic: string, due: readonly WithoutRows[]): Promise<void> {
-    const bytes = due.reduce((sum, known) => sum + bytesOf(known), 0);
-    const ids = due.map(({ id }) => id);
+  async #look(topic: string, tasks: readonly AwaitedTask[]): Promise<void> {
+    const bytes = tasks.reduce((sum, task) => sum + bytesOf(task), 0);
+    const ids = tasks.map(({ id }) => id);
     const found = await this.#entries.ask(topic, ids, bytes).catch(() => null);
+    garbage.scanned(GARBAGE_PER_ID * ids.length);
     const now = this.#sources.node.now();
-    for (const known of due) {
-      const entries = found?.get(known.id)?.filter(({ position }) => position === "") ?? [];
-      known.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
-      known.lookAt = now + Math.min(LOOK_AGAIN_MS_MAX, now - known.since);
+    for (const task of tasks) {
+      const entries = found?.get(task.id)?.filter(({ position }) => position === "") ?? [];
+      task.hasFailed = entries.some(({ state }) => isEndWithoutSuccess(state));
+      task.lookAt = now + Math.min(LOOK_AGAIN_MS_MAX, now - task.since);
     }
   }
 }
 
-function bytesOf({ id }: WithoutRows): number {
+function bytesOf({ id }: AwaitedTask): number {
   return Buffer.byteLength(JSON.stringify(id));
 }
 

@@ -12,17 +12,15 @@
  * one is lost, or B runs the last release, the row comes at the usual pace.
  */
 import type { JournalEntry } from "../../../core/protocol/rows.ts";
-import { candidateTaskIds, readableTaskIds } from "../../../tasks/records/task-id.ts";
-import { garbage } from "../../../util/garbage.ts";
 import { WakeUp, yieldToEventLoop } from "../../../util/waiting.ts";
 import { NotServing } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
+import { type AwaitedTask, NO_ROW, type ResultSearch } from "../task-status/result-search.ts";
 
-type HoldingNode = NodeWith<"core" | "names" | "now" | "options", "hasher" | "journal" | "peers">;
+type HoldingNode = NodeWith<"core" | "now" | "options", "journal" | "peers">;
 
 export interface WaitQuestion {
-  readonly topic: string;
-  readonly ids: readonly string[];
+  readonly tasks: readonly AwaitedTask[];
   /** The size of the request's body. */
   readonly bytes: number;
 }
@@ -33,10 +31,8 @@ export interface Look {
   readonly haveRows: boolean;
 }
 
-/** For each form in which a new row can have an id: the two words of its hash, and the index of the id. */
+/** For each form in which a row can have an id: the low word of its hash, and the index of the id. */
 interface Forms {
-  readonly highs: Uint32Array;
-  /** The low words, by which all nodes know the awaited ids. */
   readonly hashes: Uint32Array;
   readonly indexes: Uint32Array;
 }
@@ -56,10 +52,12 @@ const FULL =
 const LOOK_AGAIN_MS = 1_000;
 /** Such ends are rare. With thousands of ids, a look at them all can wait for the next request. */
 const LOOK_AGAIN_MS_PER_ID = 2;
+const LOOK_IDS_MAX = 200;
 const FILTER_SLOTS = 2 ** 20;
 
 export class HeldRequests implements Disposable {
   readonly #node: HoldingNode;
+  readonly #results: ResultSearch;
   readonly #all = new Set<Held>();
   /**
    * A counting filter of their hashes, which spares most rows a search through the requests. A `Map` would be rebuilt
@@ -72,8 +70,9 @@ export class HeldRequests implements Disposable {
   #readTo = 0;
   #isClosed = false;
 
-  constructor(node: HoldingNode) {
+  constructor(node: HoldingNode, results: ResultSearch) {
     this.#node = node;
+    this.#results = results;
     const { journal, peers } = node.parts;
     journal.onRecord = (entry) => this.#takeRecord(entry);
     peers.onAwaitedWritten = (hashes) => {
@@ -82,33 +81,22 @@ export class HeldRequests implements Disposable {
   }
 
   /** Logs a warning if there is none. */
-  hasRoom({ ids, bytes }: WaitQuestion): boolean {
-    const fits = this.#idCount + ids.length <= HELD_MAX.ids && this.#bytes + bytes <= HELD_MAX.bytes;
+  hasRoom({ tasks, bytes }: WaitQuestion): boolean {
+    const fits = this.#idCount + tasks.length <= HELD_MAX.ids && this.#bytes + bytes <= HELD_MAX.bytes;
     if (fits && this.#all.size < HELD_MAX.requests) return true;
     this.#node.options.log("warn", FULL, {});
     return false;
   }
 
   /** Asks all nodes to write the rows of these ids at once. */
-  announce({ topic, ids }: WaitQuestion): Forms {
-    const { names, options, parts } = this.#node;
-    const topicIndex = names.topics.indexOf(topic);
-    const formsOf = options.journalIds === "hashed" ? candidateTaskIds : readableTaskIds;
-    const [highs, lows, indexes]: [number[], number[], number[]] = [[], [], []];
-    for (const [index, id] of ids.entries()) {
-      for (const form of formsOf(id)) {
-        const [hi, lo] = parts.hasher.taskIdPair(topicIndex, form);
-        highs.push(hi);
-        lows.push(lo);
-        indexes.push(index);
-      }
-      garbage.scanned(1);
-    }
-    const hashes = Uint32Array.from(lows);
+  announce({ tasks }: WaitQuestion): Forms {
+    const { parts } = this.#node;
+    const hashes = new Uint32Array(tasks.flatMap((task) => task.hashes.map((pair) => pair[1])));
+    const indexes = new Uint32Array(tasks.flatMap((task, index) => task.hashes.map(() => index)));
     parts.peers.announce({ type: "awaited", hashes });
     // Nobody announces a row that is acknowledged before its writer hears of the wait.
     parts.journal.pace.skipPauses();
-    return { highs: Uint32Array.from(highs), hashes, indexes: Uint32Array.from(indexes) };
+    return { hashes, indexes };
   }
 
   /**
@@ -152,16 +140,20 @@ export class HeldRequests implements Disposable {
     for (const { wakeUp } of this.#all) wakeUp.wake();
   }
 
-  /** The ids with rows share one look, and so its reads from Kafka. */
-  *#splitIntoLooks({ ids, highs, hashes, indexes }: Held): Generator<Look, void> {
-    const withRows = new Set(indexes.filter((_, at) => this.#node.core.ids.find(highs[at]!, hashes[at]!).length > 0));
-    if (withRows.size > 0) yield { indexes: [...withRows], haveRows: true };
-    const others = [...ids.keys()].filter((index) => !withRows.has(index));
-    if (others.length > 0) yield { indexes: others, haveRows: false };
+  /**
+   * What a look needs stays in memory until its end, so each has few ids. Those whose rows lie together in the journal
+   * share a look, and so its reads from Kafka.
+   */
+  *#splitIntoLooks({ tasks }: Held): Generator<Look, void> {
+    const rows = tasks.map((task) => this.#results.newestRowOf(task));
+    const sorted = [...tasks.keys()].sort((a, b) => rows[b]! - rows[a]!);
+    for (const [haveRows, all] of Map.groupBy(sorted, (index) => rows[index] !== NO_ROW))
+      for (let from = 0; from < all.length; from += LOOK_IDS_MAX)
+        yield { indexes: all.slice(from, from + LOOK_IDS_MAX), haveRows };
   }
 
-  #count({ ids, bytes, hashes }: Held, change: 1 | -1): void {
-    this.#idCount += change * ids.length;
+  #count({ tasks, bytes, hashes }: Held, change: 1 | -1): void {
+    this.#idCount += change * tasks.length;
     this.#bytes += change * bytes;
     for (const hashLo of hashes) this.#filter[hashLo % FILTER_SLOTS]! += change;
   }

@@ -7,7 +7,7 @@ import { json, numberParameter, requireTopic, type Route } from "../http/route.t
 import type { NodeWith } from "../node-handle.ts";
 import { addError, type LastErrors } from "../task-status/last-errors.ts";
 import type { ResultSearch } from "../task-status/result-search.ts";
-import type { HeldRequests, Look } from "./held-requests.ts";
+import type { HeldRequests, Look, WaitQuestion } from "./held-requests.ts";
 
 interface RouteContext {
   readonly node: NodeWith<"names" | "cellClock", "journal">;
@@ -16,8 +16,9 @@ interface RouteContext {
   readonly heldRequests: HeldRequests;
 }
 
-interface Question extends ReturnType<typeof readResultsRequest> {
-  readonly bytes: number;
+interface Question extends WaitQuestion {
+  readonly topic: string;
+  readonly withError: boolean;
   readonly takesKnownEnds: boolean;
 }
 
@@ -31,11 +32,13 @@ export const taskResultsRoute: Route<RouteContext> = {
   unlimited: true,
   async respond(call, context) {
     const { request, query, signal } = call;
-    const { node, heldRequests } = context;
+    const { node, heldRequests, results } = context;
     const body = await readBody(request, BODY_BYTES_MAX);
-    const question = { ...readResultsRequest(body), bytes: body.length, takesKnownEnds: query.has("knownEnds") };
+    const { topic, ids, withError } = readResultsRequest(body);
     const holdMs = numberParameter(query, "holdMs", [0, HOLD_MS_MAX]) ?? 0;
-    requireTopic(question.topic, node.names.topics);
+    requireTopic(topic, node.names.topics);
+    const tasks = results.tasksOf(topic, ids);
+    const question = { topic, tasks, withError, bytes: body.length, takesKnownEnds: query.has("knownEnds") };
     if (heldRequests.hasRoom(question)) {
       if (holdMs > 0)
         return call.stream(
@@ -61,13 +64,13 @@ async function* toLines(
   const ended = new Set<number>();
   for await (const { indexes, haveRows } of looks) {
     const open = indexes.filter((index) => !ended.has(index));
-    const found = await lookUp({ ...question, ids: open.map((index) => question.ids[index]!) }, context);
+    const found = await lookUp({ ...question, tasks: open.map((index) => question.tasks[index]!) }, context);
     for (const [at, index] of open.entries()) if (found.results[at]) ended.add(index);
     const news = [...open.keys()].filter((at) => haveRows || found.results[at]);
     const pick = <T>(column: readonly T[]): T[] => news.map((at) => column[at]!);
     const known = found.knownEnds && { knownEnds: pick(found.knownEnds), dueInMs: pick(found.dueInMs!) };
     if (news.length > 0) yield toLine({ indexes: pick(open), results: pick(found.results), ...known });
-    if (ended.size > 0 && ended.size === question.ids.length) return;
+    if (ended.size > 0 && ended.size === question.tasks.length) return;
   }
   yield toLine({ indexes: [], results: [] });
 }
@@ -77,11 +80,12 @@ function toLine(answer: ResultsAnswer): string {
 }
 
 async function lookUp(
-  { topic, ids, withError, takesKnownEnds }: Question,
+  { topic, tasks, withError, takesKnownEnds }: Question,
   { node, results, lastErrors }: RouteContext,
 ): Promise<ResultsAnswer> {
-  const found = await results.find(topic, ids, takesKnownEnds);
+  const found = await results.find(topic, tasks, takesKnownEnds);
   const outcomes = found.map(({ result, knownEnd }) => (result ?? knownEnd)?.outcome);
+  const ids = tasks.map(({ id }) => id);
   const errors = withError ? await lastErrors.find(topic, ids, outcomes) : [];
   const knownEnds = found.map(({ knownEnd }, at) => addError(knownEnd, errors[at]));
   // A duration, because the client's clock can differ.
