@@ -16,6 +16,7 @@ export async function findEndedEntries(
   const unsure = entries.filter((entry) => entry.kind === "later" && view.locateRows(idOf(entry)).length > 1);
   if (unsure.length === 0) return new Set();
   const records = unsure.map((unresolved) => ({
+    id: idOf(unresolved),
     unresolved,
     task: DueRecord.of(unresolved.record, view.topic, view.cell.group),
     due: null,

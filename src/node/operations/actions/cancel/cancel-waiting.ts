@@ -12,7 +12,6 @@
 import type { CancelMarker } from "../../../../backends/coordinator/pauses-record.ts";
 import { JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import type { PositionInTopic } from "../../../../core/protocol/events.ts";
-import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import type { ActionOutcome } from "../../../../admin/api/actions.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
@@ -229,7 +228,7 @@ export class CancelWaiting {
     this.#lastResultAtMs = performance.now();
     this.#context.tally.count(
       // With "" as its id, the task is counted but not listed.
-      outcome === "cancelled" ? "" : `${formatPartition(this.#request.topic, first[0])}:${first[1]}`,
+      outcome === "cancelled" ? "" : this.#context.view.positionText(first),
       outcome,
       outcome === "too-late" ? TOO_LATE : undefined,
     );

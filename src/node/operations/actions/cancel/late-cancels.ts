@@ -10,7 +10,6 @@
  */
 import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../../../core/protocol/events.ts";
-import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import { lateCancelRecord } from "../../../../tasks/records/decision.ts";
 import type { SelectedTask } from "../progress/decision-run.ts";
@@ -27,11 +26,14 @@ export interface LateCancel {
 
 export function toLateCancelDecision(
   { view, request, whyOf }: CancelOrRescheduleOptions,
-  { id, storedId, position: [partition, offset], closesDead = false }: LateCancel,
+  { id, storedId, position, closesDead = false }: LateCancel,
 ): SelectedTask {
   const { topic, cell, node } = view;
-  const origin = `${formatPartition(topic, partition)}:${offset}`;
-  const target = { taskId: storedId, origin, checkedTo: Math.max(0, node.parts.journal.end) };
+  const target = {
+    taskId: storedId,
+    origin: view.positionText(position),
+    checkedTo: Math.max(0, node.parts.journal.end),
+  };
   const sender = { ...cell, topic, ...operatorOf({ by: request.by, why: whyOf(id) }), closesDead };
   return { id, entry: -1, decide: (due) => lateCancelRecord(target, { ...sender, partition: due }) };
 }

@@ -16,8 +16,7 @@ export class PositionSet {
   /** Returns whether the position is new. */
   add(position: PositionInTopic): boolean {
     if (this.has(position)) return false;
-    if (!this.#pages.has(pageOf(position))) this.#pages.set(pageOf(position), new Uint8Array(PAGE));
-    this.#pages.get(pageOf(position))![position[1] % PAGE] = 1;
+    this.#pages.getOrInsertComputed(pageOf(position), () => new Uint8Array(PAGE))[position[1] % PAGE] = 1;
     this.size++;
     return true;
   }

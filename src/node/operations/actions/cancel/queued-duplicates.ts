@@ -1,5 +1,4 @@
 /** Finds the marked records for whose rows a cancel need not wait: see `node/inspect/unstarted-in-queue.ts`. */
-import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { DedupClass, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import type { FoundRecord } from "../lookup/backlog-index.ts";
 import { mayHaveRun } from "../lookup/too-late.ts";
@@ -14,14 +13,13 @@ export async function findQueuedDuplicates(
   records: readonly FoundRecord[],
   requestedIds: ReadonlyMap<string, string>,
 ): Promise<Set<FoundRecord>> {
-  const { topic } = view;
   const rowsById = await view.readRows(new Set(records.map(({ id }) => id)), DedupClass.unknown);
   const ids = [...rowsById]
     .filter(([, rows]) => mayHaveRun(rows) || rows.some(({ outcome }) => outcome === JournalOutcome.cancelled))
     .map(([id]) => requestedIds.get(id)!);
-  const live = [...(await states.findInMemory(topic, ids)).values()].flat();
+  const live = [...(await states.findInMemory(view.topic, ids)).values()].flat();
   const unstarted = new Set(live.flatMap(({ position, isUnstartedInQueue }) => (isUnstartedInQueue ? position : [])));
   return new Set(
-    records.filter(({ partition, record }) => unstarted.has(`${formatPartition(topic, partition)}:${record.offset}`)),
+    records.filter(({ partition, record }) => unstarted.has(view.positionText([partition, record.offset]))),
   );
 }

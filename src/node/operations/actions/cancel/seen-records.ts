@@ -8,7 +8,6 @@
  * marker, however late it arrives.
  */
 import type { OnlySeen } from "../../../../admin/api/actions.ts";
-import { positionText } from "../../../../admin/api/task-end.ts";
 import { isSamePosition } from "../../../../core/leader/dedup/task-rows.ts";
 import { carriesTask } from "../../../../core/protocol/decisions.ts";
 import type { FoundRecord } from "../lookup/backlog-index.ts";
@@ -36,7 +35,7 @@ export class SeenRecords {
 
   ofBacklog(found: readonly FoundRecord[]): FoundRecord[] {
     return found.filter((each) => {
-      const origin = this.#positionText(each.partition, each.record.offset);
+      const origin = this.#view.positionText([each.partition, each.record.offset]);
       if (!this.#ids.has(each.id) || this.#origins.has(origin)) return true;
       this.#inBacklog.set(origin, each);
       return false;
@@ -48,10 +47,10 @@ export class SeenRecords {
       const { task, due } = each;
       // The entry of a failure and an earlier cancel only tell what has become of the id.
       const hasTask = task !== null && (task.decision === null || carriesTask(task.decision.action));
-      if (!hasTask || !this.#ids.has(this.#storedIdOf(each))) return true;
-      const origin = this.#positionText(task.origin.partition, task.origin.offset);
+      if (!hasTask || !this.#ids.has(each.id)) return true;
+      const origin = this.#view.positionText([task.origin.partition, task.origin.offset]);
       // A record that was named by its present position is known by its origin from now on, because it can move.
-      if (due !== null && this.#origins.has(this.#positionText(...due))) this.#origins.add(origin);
+      if (due !== null && this.#origins.has(this.#view.positionText(due))) this.#origins.add(origin);
       if (this.#origins.has(origin)) return true;
       this.#inLater.set(origin, each);
       return false;
@@ -67,22 +66,14 @@ export class SeenRecords {
     const rows = await this.#view.readRows(new Set(this.#ids.keys()));
     // A record that has moved or ended has a row before it is committed.
     const hasRow = ({ id, partition, record: { offset } }: FoundRecord): boolean =>
-      rows.get(id)!.some((row) => isSamePosition(row, { partitionId: this.#view.partitionIdOf(partition), offset }));
+      rows.get(id)!.some((row) => isSamePosition(row, this.#view.recordAt([partition, offset])));
     const ids = [
       ...inBacklog.flatMap((each) => (hasRow(each) ? [] : each.id)),
-      ...(await withoutCancelled(this.#view, inLater, rows)).map((each) => this.#storedIdOf(each)),
+      ...(await withoutCancelled(this.#view, inLater, rows)).map(({ id }) => id),
     ];
     for (const id of new Set(ids)) {
       tally.total++;
       tally.count(this.#ids.get(id)!, "refused", NOT_SEEN, { mayStillRun: true, countedAs: "not selected" });
     }
-  }
-
-  #storedIdOf({ unresolved }: LaterRecord): string {
-    return this.#view.lazyIndex.index.storedId(unresolved.taskId);
-  }
-
-  #positionText(partition: number, offset: number): string {
-    return positionText({ topic: this.#view.topic, partition, offset });
   }
 }

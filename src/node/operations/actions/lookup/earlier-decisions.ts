@@ -11,18 +11,14 @@ import type { LaterRecord } from "./unfinished-records.ts";
 /** How many journal records before an id's newest cancel are searched for its other cancels. */
 const NEAR_RECORDS = 500;
 
-export function isCancelled(
-  view: LocalTopicView,
-  rows: readonly TaskRow[],
-  [partition, offset]: PositionInTopic,
-): boolean {
-  return summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled;
+export function isCancelled(view: LocalTopicView, rows: readonly TaskRow[], position: PositionInTopic): boolean {
+  return summarizeCancels(rows, view.recordAt(position)).isCancelled;
 }
 
 /** Whether another decision came before this reschedule. Its record has no effect, but stays until the next commit. */
 export function isLostReschedule(view: LocalTopicView, { task, due }: LaterRecord, rows: readonly TaskRow[]): boolean {
   if (task?.decision?.action !== "reschedule" || due === null) return false;
-  const own = { partitionId: view.partitionIdOf(due[0]), offset: due[1] };
+  const own = view.recordAt(due);
   const hasWon = rows.some((row) => row.outcome === JournalOutcome.rescheduled && isSamePosition(row, own));
   return !hasWon && isCancelled(view, rows, task.decision.answers);
 }
@@ -45,14 +41,8 @@ export function waitsAlone(view: LocalTopicView, ofId: readonly LaterRecord[], r
  * it. A rerun's record stays until the next commit, so only its row shows in time that it has ended or moved.
  */
 export async function findWaitingReruns(view: LocalTopicView, found: readonly LaterRecord[]): Promise<Set<string>> {
-  const reruns = found.flatMap(({ unresolved, task, due }) =>
-    due !== null && task?.decision && isRerun(task.decision.action)
-      ? {
-          id: view.lazyIndex.index.storedId(unresolved.taskId),
-          partitionId: view.partitionIdOf(due[0]),
-          offset: due[1],
-        }
-      : [],
+  const reruns = found.flatMap(({ id, task, due }) =>
+    due !== null && task?.decision && isRerun(task.decision.action) ? { id, ...view.recordAt(due) } : [],
   );
   const rowsById = await view.readRows(new Set(reruns.map(({ id }) => id)));
   const waiting = reruns.filter((rerun) => {
@@ -71,18 +61,17 @@ export async function withoutCancelled(
   found: readonly LaterRecord[],
   rowsById: ReadonlyMap<string, readonly TaskRow[]>,
 ): Promise<LaterRecord[]> {
-  const idOf = ({ unresolved }: LaterRecord): string => view.lazyIndex.index.storedId(unresolved.taskId);
   const unsure = new Map<LaterRecord, string>();
   const near = { from: Infinity, to: 0 };
   const left = found.filter((record) => {
     if (record.task === null) return true;
-    const [partition, offset] = record.task.originalPosition(view.topic);
+    const original = record.task.originalPosition(view.topic);
     const checkedTo = record.unresolved.checkedTo ?? 0;
-    const rows = rowsById.get(idOf(record))!.filter(({ journalOffset }) => journalOffset >= checkedTo);
-    if (summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled) return false;
+    const rows = rowsById.get(record.id)!.filter(({ journalOffset }) => journalOffset >= checkedTo);
+    if (isCancelled(view, rows, original)) return false;
     const newest = rows.findLast(({ outcome }) => isCancelResult(outcome));
     if (newest === undefined) return true;
-    unsure.set(record, `${partition},${offset}`);
+    unsure.set(record, original.join());
     near.from = Math.min(near.from, checkedTo);
     near.to = Math.max(near.to, newest.journalOffset);
     return true;
@@ -91,17 +80,10 @@ export async function withoutCancelled(
 
   const topic = topicIndexOf(view.partitionIdOf(0));
   const cancelled = new Set<string | undefined>();
-  for await (const { rows } of view.node.parts.journal.scan.between(
-    Math.max(near.from, near.to - NEAR_RECORDS),
-    near.to,
-  ))
+  const records = view.node.parts.journal.scan.between(Math.max(near.from, near.to - NEAR_RECORDS), near.to);
+  for await (const { rows } of records)
     for (const { partitionId, decision, ends } of rows)
-      if (
-        decision !== undefined &&
-        !decision.isMark &&
-        topicIndexOf(partitionId) === topic &&
-        ends.some(isCancelResult)
-      )
+      if (decision && !decision.isMark && topicIndexOf(partitionId) === topic && ends.some(isCancelResult))
         cancelled.add(decision.answers.join());
   return left.filter((record) => !cancelled.has(unsure.get(record)));
 }

@@ -4,7 +4,6 @@
  */
 import { carriesTask } from "../../../../core/protocol/decisions.ts";
 import { type Operator, operatorOf } from "../../../../core/protocol/operator.ts";
-import { formatPartition } from "../../../../core/protocol/identity.ts";
 import { DedupClass } from "../../../../core/protocol/outcomes.ts";
 import type { PolledStatus } from "../../../../admin/api/polled-status.ts";
 import { type NamedPosition, positionText } from "../../../../admin/api/task-end.ts";
@@ -112,23 +111,22 @@ async function searchLater(
   signal: AbortSignal,
 ): Promise<StoredRecord[]> {
   if (ids.length === 0) return [];
-  const { index } = view.lazyIndex;
-  const asked = index.byStoredId(ids);
+  const asked = view.lazyIndex.index.byStoredId(ids);
   const all = await Array.fromAsync(records.inLaterTopic(new Set(asked.keys()), commits, signal));
   const found = all.filter(({ unresolved }) => unresolved.reason !== "conflict");
-  const waiting = found.flatMap(({ unresolved, task }) => (task === null ? [] : index.storedId(unresolved.taskId)));
+  const waiting = found.flatMap(({ id, task }) => (task === null ? [] : id));
   const rows = await view.readRows(new Set(waiting), DedupClass.unknown);
-  return (await withoutCancelled(view, found, rows)).map(({ unresolved, task, due }) => {
+  return (await withoutCancelled(view, found, rows)).map(({ id, unresolved, task, due }) => {
     const original = task?.originalPosition(view.topic);
     const mayStart = task !== null && (task.decision === null || carriesTask(task.decision.action));
     const marker = mayStart ? view.node.parts.pauses.markersOf(view.topic).findNeededMarker(task, 0) : undefined;
     const stored = {
-      id: asked.get(index.storedId(unresolved.taskId))!,
+      id: asked.get(id)!,
       state: stateOfEntry(unresolved),
       ...(mayStart && { stop: marker?.isConfirmed ? operatorOf(marker) : null }),
       ...(original && { original: { topic: view.topic, partition: original[0], offset: original[1] } }),
     };
-    if (due !== null) return { ...stored, position: `${formatPartition(view.topic, due[0])}:${due[1]}` };
+    if (due !== null) return { ...stored, position: view.positionText(due) };
     const entry = { ...stored, position: unresolved.origin, isEntry: true };
     if (entry.state === "delayed" && task?.attempts === 0 && task.runs === null)
       return { ...entry, plannedForMs: task.dueAtMs };

@@ -5,9 +5,16 @@
 import { DedupClass, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import type { IndexedRow } from "../../../../core/journal/id-index.ts";
 import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
-import { type PartitionId, toPartitionId, topicIndexOf } from "../../../../core/protocol/identity.ts";
+import type { PositionInTopic } from "../../../../core/protocol/events.ts";
+import {
+  type PartitionId,
+  type RecordPosition,
+  toPartitionId,
+  topicIndexOf,
+} from "../../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../../core/protocol/offsets.ts";
 import { settlesAfterHold } from "../../../../core/protocol/settings.ts";
+import { positionText } from "../../../../admin/api/task-end.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
 import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../../../tasks/records/redrive.ts";
 import { idFromPosition, taskIdReader } from "../../../../tasks/records/task-id.ts";
@@ -96,6 +103,15 @@ export class LocalTopicView {
 
   partitionIdOf(partition: number): PartitionId {
     return toPartitionId(this.node.names.topics.indexOf(this.topic), partition);
+  }
+
+  /** The position as the core and the rows have it. */
+  recordAt([partition, offset]: PositionInTopic): RecordPosition {
+    return { partitionId: this.partitionIdOf(partition), offset };
+  }
+
+  positionText([partition, offset]: PositionInTopic): string {
+    return positionText({ topic: this.topic, partition, offset });
   }
 
   /** This node's replica of the leader's grant table for the partition. */

@@ -49,6 +49,8 @@ export function isUntouched(status: RecordStatus | null): boolean {
 
 /** A record that was found in `<topic>.later`. */
 export interface LaterRecord {
+  /** The task id in the form in which the journal stores it. */
+  readonly id: string;
   readonly unresolved: UnresolvedEntry;
   /** Null for the entry of a dead or parked task. */
   readonly task: DueRecord | null;
@@ -162,8 +164,11 @@ export class UnfinishedRecords {
     const { lazyIndex, topic, cell } = this.#view;
     const { entries, version, ends } = await this.inWaitingPartition(ids, signal, { after: pendingCommits, keys });
     const commits = await pendingCommits;
-    for await (const unresolved of entries)
-      yield { unresolved, task: DueRecord.of(unresolved.record, topic, cell.group), due: null };
+    const toRecord = (unresolved: UnresolvedEntry, due: PositionInTopic | null): LaterRecord => {
+      const task = DueRecord.of(unresolved.record, topic, cell.group, due?.[0]);
+      return { id: lazyIndex.index.storedId(unresolved.taskId), unresolved, task, due };
+    };
+    for await (const unresolved of entries) yield toRecord(unresolved, null);
     const ranges = (ends ?? (await this.#fetchEnds(lazyIndex.later.name)))
       .filter(({ partition }) => partition !== WAITING_PARTITION)
       .map((each) => ({ ...each, committed: commits.all.get(LATER_FROM + each.partition)?.committed ?? null }));
@@ -175,8 +180,7 @@ export class UnfinishedRecords {
       for (const { partition, record } of part) {
         const unresolved = parseEntry(record, cell);
         const due = [LATER_FROM + partition, record.offset] as const;
-        if (unresolved !== null && this.statusOf(due, commits) !== "final")
-          yield { unresolved, task: DueRecord.of(record, topic, cell.group, due[0]), due };
+        if (unresolved !== null && this.statusOf(due, commits) !== "final") yield toRecord(unresolved, due);
       }
   }
 
@@ -244,16 +248,10 @@ export class UnfinishedRecords {
    * index of partition 0 starts over, because `<topic>.later` may have been replaced.
    */
   #dueIndex(version: string): BacklogIndex {
-    if (this.#due?.version !== version)
-      this.#due = {
-        version,
-        backlog: new BacklogIndex(this.#view.lazyIndex.later, (record) => this.#idOfLaterRecord(record)),
-      };
+    const { index, later } = this.#view.lazyIndex;
+    const idOf = (record: TaskRecord): string => index.storedId(peekHeaderText(record, DeadLetterHeader.taskId));
+    if (this.#due?.version !== version) this.#due = { version, backlog: new BacklogIndex(later, idOf) };
     return this.#due.backlog;
-  }
-
-  #idOfLaterRecord(record: TaskRecord): string {
-    return this.#view.lazyIndex.index.storedId(peekHeaderText(record, DeadLetterHeader.taskId));
   }
 
   /**
@@ -281,14 +279,10 @@ export class UnfinishedRecords {
   async findUnfinished(ids: readonly string[], signal: AbortSignal): Promise<string | null> {
     const { index } = this.#view.lazyIndex;
     const byStoredId = new Map(ids.map((id) => [index.storedId(id), id]));
-    for await (const { unresolved, task, due } of this.inLaterTopic(
-      new Set(byStoredId.keys()),
-      await this.commits(),
-      signal,
-    )) {
+    for await (const { id, task, due } of this.inLaterTopic(new Set(byStoredId.keys()), await this.commits(), signal)) {
       // -1: the grant table has no entry for the record.
       const phase = due === null ? -1 : (this.#view.tableOf(due[0])?.phaseOf(due[1]) ?? -1);
-      if (task !== null && !isDonePhase(phase)) return byStoredId.get(index.storedId(unresolved.taskId))!;
+      if (task !== null && !isDonePhase(phase)) return byStoredId.get(id)!;
     }
     return null;
   }
