@@ -1,6 +1,5 @@
 /** Writes the levels of the overview's table of alarms into the alerting rules, and into the page that lists those. */
-import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
-import { ALARMS } from "../../../src/admin/cell-health/alarm-table.ts";
+import { ALARM_NAMES, ALARMS } from "../../../src/admin/api/alarms.ts";
 
 const WARNINGS = ALARM_NAMES.filter((alarm) => ALARMS[alarm].level !== "error");
 

@@ -1,10 +1,9 @@
 /** Writes docs/reference/alarms.md from the table of alarms. */
-import { ALARM_NAMES, type AlarmName } from "../../../src/admin/api/alarm-names.ts";
-import { ALARMS } from "../../../src/admin/cell-health/alarm-table.ts";
+import { ALARM_NAMES, type AlarmName, ALARMS } from "../../../src/admin/api/alarms.ts";
 
 const HEAD = `# Alarms
 
-<!-- "npm run generate" writes this page from src/admin/cell-health/alarm-table.ts. -->
+<!-- "npm run generate" writes this page from src/admin/api/alarms.ts. -->
 
 A node raises an alarm when something needs an operator. The alarm shows in the metric \`vouch_alarm{alarm=…}\`, in a log
 line with the field \`alarm\`, in \`vouch status\`, and in the field \`raised\` of \`/status\`. It ends when its cause is gone.`;

@@ -1,9 +1,8 @@
 /** Turns the alarms of all nodes into problems of the overview: one for each alarm name, with a headline and advice. */
 import { isLater, topicIndexOf } from "../../core/protocol/identity.ts";
-import type { AlarmName } from "../api/alarm-names.ts";
+import { type AlarmName, ALARMS, type AlarmSummary } from "../api/alarms.ts";
 import type { NodeStatus } from "../api/node-status.ts";
 import { listText } from "../text/words.ts";
-import { ALARMS, type AlarmSummary } from "./alarm-table.ts";
 import { type CellFacts, historyOf } from "./cell-facts.ts";
 import type { ProblemWithCost } from "./problem.ts";
 import { recentSamples } from "./samples.ts";

@@ -1,5 +1,5 @@
 /** Decides from a node's status whether `GET /readyz` reports the node as ready, and gives the reasons if it is not. */
-import type { AlarmName } from "../api/alarm-names.ts";
+import type { AlarmName } from "../api/alarms.ts";
 import { type NodeStatus, stoppedPartitions } from "../api/node-status.ts";
 import { topicWaitTexts } from "../text/node-notes.ts";
 import { STARTING } from "../../util/released-texts.ts";

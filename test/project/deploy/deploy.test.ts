@@ -1,7 +1,7 @@
 /** What can be said about the files in deploy/ without Prometheus. prometheus.long.test.ts runs their queries. */
 import { expect, test } from "bun:test";
 import packageJson from "../../../package.json" with { type: "json" };
-import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
+import { ALARM_NAMES } from "../../../src/admin/api/alarms.ts";
 import { anchors } from "../docs/markdown.ts";
 import { fullScrape } from "../../../scripts/generate/reference/metrics-page.ts";
 import { FakeNode, overview } from "../../admin/cell-health/cell-fixture.ts";

@@ -6,7 +6,7 @@ import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../../
 import { loadCommands } from "../../../src/cli/commands.ts";
 import { loadOptions } from "../../../src/config/load.ts";
 import { environmentNames, flagName, prefixed } from "../../../src/config/option.ts";
-import { ALARM_NAMES } from "../../../src/admin/api/alarm-names.ts";
+import { ALARM_NAMES } from "../../../src/admin/api/alarms.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../../..");

@@ -2,7 +2,7 @@
  * Collects the alarms that are raised now, for `status`, `/readyz` and the metric `vouch_alarm`, and logs when each
  * begins and ends. The other files of this folder are its sources. An alarm only informs: it changes nothing.
  */
-import type { AlarmName, RaisedAlarm } from "../../../admin/api/alarm-names.ts";
+import type { AlarmName, RaisedAlarm } from "../../../admin/api/alarms.ts";
 import type { LogFields, RuntimeLog } from "../../../util/log.ts";
 
 /** A cause of an alarm. Its source returns it for as long as it holds. */

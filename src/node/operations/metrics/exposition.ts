@@ -4,12 +4,12 @@ import type { MetricRow } from "./metric-rows.ts";
 
 export const CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** Rows with the same name and labels are added up. */
+/** Rows with the same name and labels are added up. A name that ends in `_total` is a counter, and any other a gauge. */
 export function rowsText(rows: readonly MetricRow[]): string[] {
   return [...Map.groupBy(rows, ({ name }) => name)].map(([name, family]) => {
     const series = Map.groupBy(family, ({ labels }) => labelsText(labels));
     const lines = [...series].map(([labels, equal]) => `${name}${labels} ${sumText(equal)}`);
-    return familyText(family[0]!, lines);
+    return familyText(name, family[0]!.help, name.endsWith("_total") ? "counter" : "gauge", lines);
   });
 }
 
@@ -33,10 +33,10 @@ export function histogramText(
       `${name}_count${labelsText(own)} ${cumulated}`,
     ];
   });
-  return familyText({ name, help, kind: "histogram" }, lines);
+  return familyText(name, help, "histogram", lines);
 }
 
-function familyText({ name, help, kind }: Record<"name" | "help" | "kind", string>, lines: readonly string[]): string {
+function familyText(name: string, help: string, kind: string, lines: readonly string[]): string {
   return [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`, ...lines, ""].join("\n");
 }
 

@@ -4,7 +4,6 @@ import type { CoreCounters, DoubtsSettled } from "../../../core/counters.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
 
 export interface MetricRow {
-  readonly kind: "counter" | "gauge";
   readonly name: string;
   readonly help: string;
   readonly value: number;
@@ -13,13 +12,11 @@ export interface MetricRow {
 
 type Labels = MetricRow["labels"];
 
-/** A boolean value becomes 1 or 0. */
-export function gauge(name: string, help: string, value: number | boolean, labels: Labels = {}): MetricRow {
-  return { kind: "gauge", name, help, value: Number(value), labels };
-}
+export type Series = Readonly<Record<string, readonly [value: number | boolean, help: string]>>;
 
-export function counter(name: string, help: string, value: number, labels: Labels = {}): MetricRow {
-  return { kind: "counter", name, help, value, labels };
+/** Takes series by name, which all get the same labels. A boolean value becomes 1 or 0. */
+export function toRows(series: Series, labels: Labels = {}): MetricRow[] {
+  return Object.entries(series).map(([name, [value, help]]) => ({ name, help, value: Number(value), labels }));
 }
 
 type CounterName = Exclude<keyof CoreCounters, "limitHits">;
@@ -102,107 +99,76 @@ function keysOf<K extends string>(record: Readonly<Record<K, unknown>>): readonl
 }
 
 export function metricRows(node: NodeStatus): MetricRow[] {
-  const { core } = node;
-  const rows: MetricRow[] = [
-    gauge("vouch_node_info", "Always 1; the labels name this node", 1, {
-      node: node.nodeId,
-      cell: node.cell,
-      version: node.version,
-    }),
-    gauge("vouch_epoch", "Epoch that this node accepted", core.epoch),
-    gauge("vouch_member", "1 while this node is in the in-sync set", core.member),
-    gauge(
-      "vouch_lease_remaining_seconds",
-      "How long this node may still start handlers",
-      core.leaseRemainingMs / 1_000,
-    ),
-    gauge(
-      "vouch_recent_crashes",
-      "Crashes of all nodes of the cell in the last 10 minutes; the same on each node",
+  const { core, nodeId, cell, version, records, outbox } = node;
+  const rows = toRows({
+    vouch_epoch: [core.epoch, "Epoch that this node accepted"],
+    vouch_member: [core.member, "1 while this node is in the in-sync set"],
+    vouch_lease_remaining_seconds: [core.leaseRemainingMs / 1_000, "How long this node may still start handlers"],
+    vouch_recent_crashes: [
       node.crashes.length,
-    ),
-    gauge("vouch_running", "Handlers that run", core.running),
-    gauge("vouch_in_flight", "Tasks delivered and not final", core.inFlight),
-    gauge("vouch_oldest_unfinished_seconds", "Age of the oldest unfinished task", core.oldestUnfinishedMs / 1_000),
-    gauge(
-      "vouch_oldest_question_seconds",
-      "Age of the oldest question to the leader without a verdict",
+      "Crashes of all nodes of the cell in the last 10 minutes; the same on each node",
+    ],
+    vouch_running: [core.running, "Handlers that run"],
+    vouch_in_flight: [core.inFlight, "Tasks delivered and not final"],
+    vouch_oldest_unfinished_seconds: [core.oldestUnfinishedMs / 1_000, "Age of the oldest unfinished task"],
+    vouch_oldest_question_seconds: [
       core.oldestAskMs / 1_000,
-    ),
-    gauge("vouch_record_bytes", "Memory of the records that wait on this node", node.records.bytes),
-    gauge(
-      "vouch_partitions_held_back",
-      "Partitions that fetch no more until some of that memory is free",
-      node.records.heldBack,
-    ),
-    gauge(
-      "vouch_partitions_unreadable",
-      "Partitions that cannot be read at the moment: no leader, a missing ACL, an open transaction",
+      "Age of the oldest question to the leader without a verdict",
+    ],
+    vouch_record_bytes: [records.bytes, "Memory of the records that wait on this node"],
+    vouch_partitions_held_back: [records.heldBack, "Partitions that fetch no more until some of that memory is free"],
+    vouch_partitions_unreadable: [
       node.unreadable.length,
-    ),
-    gauge("vouch_doubtful", "Tasks in doubt", core.doubtful),
-    gauge("vouch_checks_waiting", "Tasks in doubt whose check waits for a free handler slot", core.checksWaiting),
-    gauge("vouch_oldest_doubt_seconds", "Age of the oldest doubt", core.oldestDoubtMs / 1_000),
-    gauge("vouch_filter_fill", "Share of bits set in the open filter generation", core.filterFill),
-    gauge(
-      "vouch_filter_false_positive_rate",
-      "Expected share of new tasks that look seen",
-      core.filterFalsePositiveRate,
-    ),
-  ];
+      "Partitions that cannot be read at the moment: no leader, a missing ACL, an open transaction",
+    ],
+    vouch_doubtful: [core.doubtful, "Tasks in doubt"],
+    vouch_checks_waiting: [core.checksWaiting, "Tasks in doubt whose check waits for a free handler slot"],
+    vouch_oldest_doubt_seconds: [core.oldestDoubtMs / 1_000, "Age of the oldest doubt"],
+    vouch_filter_fill: [core.filterFill, "Share of bits set in the open filter generation"],
+    vouch_filter_false_positive_rate: [core.filterFalsePositiveRate, "Expected share of new tasks that look seen"],
+  });
+  const add = (series: Series, labels?: Labels): void => void rows.push(...toRows(series, labels));
+  add({ vouch_node_info: [1, "Always 1; the labels name this node"] }, { node: nodeId, cell, version });
   for (const [topic, count] of Object.entries(node.waitingTasks))
-    rows.push(gauge("vouch_tasks_waiting", "Tasks that wait in <topic>.later until they are due", count, { topic }));
+    add({ vouch_tasks_waiting: [count, "Tasks that wait in <topic>.later until they are due"] }, { topic });
   for (const [topic, counts] of Object.entries(node.openLetters))
     for (const [kind, count] of Object.entries(counts))
-      rows.push(gauge("vouch_letters_open", "Dead and parked tasks that have not run since", count, { topic, kind }));
+      add({ vouch_letters_open: [count, "Dead and parked tasks that have not run since"] }, { topic, kind });
   for (const { topic, ageMs } of node.dedupWindows)
-    rows.push(gauge("vouch_dedup_window_seconds", "How far back a topic remembers task ids", ageMs / 1_000, { topic }));
+    add({ vouch_dedup_window_seconds: [ageMs / 1_000, "How far back a topic remembers task ids"] }, { topic });
   for (const topic of node.topics) {
     const isPaused = Object.hasOwn(node.pauses, topic);
-    rows.push(gauge("vouch_topic_paused", "1 while an operator has paused the topic", isPaused, { topic }));
+    add({ vouch_topic_paused: [isPaused, "1 while an operator has paused the topic"] }, { topic });
   }
-  for (const role of keysOf(ROLES))
-    rows.push(gauge("vouch_role", "1 for the present role", core.role === role, { role }));
+  for (const role of keysOf(ROLES)) add({ vouch_role: [core.role === role, "1 for the present role"] }, { role });
   for (const key of keysOf(COUNTERS)) {
     const [name, help, labels] = COUNTERS[key];
-    rows.push(counter(name, help, core.counters[key], labels));
+    add({ [name]: [core.counters[key], help] }, labels);
   }
   for (const key of keysOf(SETTLED)) {
-    rows.push(
-      counter("vouch_doubts_settled_total", "Tasks in doubt, by how they were settled", core.doubtsSettled[key], {
-        how: SETTLED[key],
-      }),
-    );
+    const count = core.doubtsSettled[key];
+    add({ vouch_doubts_settled_total: [count, "Tasks in doubt, by how they were settled"] }, { how: SETTLED[key] });
   }
-  for (const [reason, count] of Object.entries(core.tasksDropped)) {
-    rows.push(counter("vouch_tasks_dropped_total", "Tasks that were dropped, by reason", count, { reason }));
-  }
+  for (const [reason, count] of Object.entries(core.tasksDropped))
+    add({ vouch_tasks_dropped_total: [count, "Tasks that were dropped, by reason"] }, { reason });
   const unhit = Object.fromEntries(LIMITS.map((limit) => [limit, 0]));
-  for (const [limit, hits] of Object.entries({ ...unhit, ...core.counters.limitHits })) {
-    rows.push(counter("vouch_limit_hits_total", "How often a limit was reached", hits, { limit }));
-  }
-  for (const [event, count] of Object.entries(node.edges)) {
-    rows.push(
-      counter("vouch_edge_events_total", "Events of peer connections, discarded fetches and handler timeouts", count, {
-        event,
-      }),
-    );
-  }
-  if (node.outbox !== undefined) {
-    const { waiting, refused, oldestMs } = node.outbox;
-    rows.push(
-      gauge("vouch_outbox_waiting", "Rows of the outbox that are neither sent nor refused", waiting),
-      gauge("vouch_outbox_refused", "Rows of the outbox that are refused, and stay with their error", refused),
-      gauge("vouch_outbox_oldest_seconds", "Age of the oldest waiting row of the outbox", oldestMs / 1_000),
-    );
-  }
+  for (const [limit, hits] of Object.entries({ ...unhit, ...core.counters.limitHits }))
+    add({ vouch_limit_hits_total: [hits, "How often a limit was reached"] }, { limit });
+  const edgesHelp = "Events of peer connections, discarded fetches and handler timeouts";
+  for (const [event, count] of Object.entries(node.edges))
+    add({ vouch_edge_events_total: [count, edgesHelp] }, { event });
+  if (outbox !== undefined)
+    add({
+      vouch_outbox_waiting: [outbox.waiting, "Rows of the outbox that are neither sent nor refused"],
+      vouch_outbox_refused: [outbox.refused, "Rows of the outbox that are refused, and stay with their error"],
+      vouch_outbox_oldest_seconds: [outbox.oldestMs / 1_000, "Age of the oldest waiting row of the outbox"],
+    });
   const leader = core.leaderStatus;
-  if (leader !== null) {
-    rows.push(
-      gauge("vouch_in_sync_size", "Nodes in the in-sync set; reported by the leader only", leader.inSync.length),
-      gauge("vouch_table_entries", "Entries of the grant table", leader.tableEntries),
-      gauge("vouch_ledger_size", "Executed tasks above the watermark", leader.ledger),
-    );
-  }
+  if (leader !== null)
+    add({
+      vouch_in_sync_size: [leader.inSync.length, "Nodes in the in-sync set; reported by the leader only"],
+      vouch_table_entries: [leader.tableEntries, "Entries of the grant table"],
+      vouch_ledger_size: [leader.ledger, "Executed tasks above the watermark"],
+    });
   return rows;
 }

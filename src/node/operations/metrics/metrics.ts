@@ -1,11 +1,11 @@
 /** Serves `GET /metrics` for one node. Each scrape reads the node's status, so metrics cost nothing between scrapes. */
 import { VERDICT_BOUNDS_MS } from "../../../core/histogram.ts";
-import { ALARM_NAMES } from "../../../admin/api/alarm-names.ts";
+import { ALARM_NAMES } from "../../../admin/api/alarms.ts";
 import type { Alarms } from "../alarms/alarms.ts";
 import type { Health } from "../alarms/health.ts";
 import { histogramText, rowsText } from "./exposition.ts";
 import { retryingRows, unresolvedTaskRows, topicHistograms, topicRows, wholeReadRows } from "./topic-metrics.ts";
-import { counter, gauge, metricRows, type MetricRow } from "./metric-rows.ts";
+import { metricRows, type MetricRow, type Series, toRows } from "./metric-rows.ts";
 import { type NodeStatus, partitionName } from "../../../admin/api/node-status.ts";
 
 /** The sources of the metrics that exist before the node has started. */
@@ -42,36 +42,29 @@ export class NodeMetrics {
     const memory = process.memoryUsage();
     const { alarms, health, takeLagMaxMs } = this.#vitals;
     const raised = new Set(alarms.raised.map(({ alarm }) => alarm));
-    const cell = this.#vitals.cell();
+    const { name: cell, groupId, uuid } = this.#vitals.cell();
+    const cellHelp = "Always 1; tells cells of one name apart. A starting node has no UUID yet";
+    const alarmHelp = "1 while this alarm is raised; the log and /status say what to do";
     return [
-      gauge("vouch_cell_info", "Always 1; tells cells of one name apart. A starting node has no UUID yet", 1, {
-        cell: cell.name,
-        group_id: cell.groupId,
-        cell_uuid: cell.uuid,
+      ...toRows({ vouch_cell_info: [1, cellHelp] }, { cell, group_id: groupId, cell_uuid: uuid }),
+      ...toRows({
+        process_cpu_seconds_total: [(cpu.user + cpu.system) / 1e6, "CPU time of this process, user and system"],
+        process_resident_memory_bytes: [memory.rss, "Resident memory of this process"],
+        vouch_heap_bytes: [memory.heapUsed, "Bytes in use on the JavaScript heap"],
+        vouch_event_loop_delay_max_seconds: [
+          takeLagMaxMs() / 1_000,
+          "Longest standstill of the event loop since the last scrape",
+        ],
+        vouch_event_loop_stalls_total: [
+          health.stalls,
+          "Standstills of the event loop beyond loopLagAlarmMs: a handler or a check that computes without awaiting",
+        ],
+        vouch_verdict_p99_seconds: [
+          health.verdictP99Ms / 1_000,
+          "99 of 100 verdicts of the last minute came within this time, rounded up to a bucket; 0 without any",
+        ],
       }),
-      counter("process_cpu_seconds_total", "CPU time of this process, user and system", (cpu.user + cpu.system) / 1e6),
-      gauge("process_resident_memory_bytes", "Resident memory of this process", memory.rss),
-      gauge("vouch_heap_bytes", "Bytes in use on the JavaScript heap", memory.heapUsed),
-      gauge(
-        "vouch_event_loop_delay_max_seconds",
-        "Longest standstill of the event loop since the last scrape",
-        takeLagMaxMs() / 1_000,
-      ),
-      counter(
-        "vouch_event_loop_stalls_total",
-        "Standstills of the event loop beyond loopLagAlarmMs: a handler or a check that computes without awaiting",
-        health.stalls,
-      ),
-      gauge(
-        "vouch_verdict_p99_seconds",
-        "99 of 100 verdicts of the last minute came within this time, rounded up to a bucket; 0 without any",
-        health.verdictP99Ms / 1_000,
-      ),
-      ...ALARM_NAMES.map((alarm) =>
-        gauge("vouch_alarm", "1 while this alarm is raised; the log and /status say what to do", raised.has(alarm), {
-          alarm,
-        }),
-      ),
+      ...ALARM_NAMES.flatMap((alarm) => toRows({ vouch_alarm: [raised.has(alarm), alarmHelp] }, { alarm })),
     ];
   }
 }
@@ -85,20 +78,15 @@ function verdictHistogram({ core }: NodeStatus): string {
   );
 }
 
-function partitionRows(node: NodeStatus): MetricRow[] {
-  return node.core.partitions.flatMap((partition) => {
-    const [topic = "", number = ""] = partitionName(node.topics, partition.pid).split("/");
-    const labels = { topic, partition: number };
-    return [
-      gauge(
-        "vouch_commit_lag",
-        "Offsets between the log's end and the committed one",
-        Math.max(0, partition.logEnd - partition.position),
-        labels,
-      ),
-      gauge("vouch_watermark", "Every offset below it is committed by the cell", partition.watermark, labels),
-      gauge("vouch_partition_paused", "1 while the partition is paused by a limit", partition.paused, labels),
-      gauge("vouch_partition_stopped", "1 when an alarm stopped the partition", partition.stopped !== "", labels),
-    ];
+function partitionRows({ core, topics }: NodeStatus): MetricRow[] {
+  return core.partitions.flatMap(({ pid, logEnd, position, watermark, paused, stopped }) => {
+    const [topic = "", partition = ""] = partitionName(topics, pid).split("/");
+    const series: Series = {
+      vouch_commit_lag: [Math.max(0, logEnd - position), "Offsets between the log's end and the committed one"],
+      vouch_watermark: [watermark, "Every offset below it is committed by the cell"],
+      vouch_partition_paused: [paused, "1 while the partition is paused by a limit"],
+      vouch_partition_stopped: [stopped !== "", "1 when an alarm stopped the partition"],
+    };
+    return toRows(series, { topic, partition });
   });
 }

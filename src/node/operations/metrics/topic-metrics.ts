@@ -3,81 +3,52 @@ import { RUN_BOUNDS_MS, WAIT_BOUNDS_MS } from "../../../core/histogram.ts";
 import { isLater, partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
 import { histogramText } from "./exposition.ts";
-import { counter, gauge, type MetricRow } from "./metric-rows.ts";
+import { type MetricRow, type Series, toRows } from "./metric-rows.ts";
 
 const OUTCOMES = ["executed", "dropped", "dead", "parked"] as const;
 
 export function topicRows(node: NodeStatus): MetricRow[] {
   return node.topicStatus.flatMap((status) => {
-    const { topic } = status;
-    const labels = { topic };
-    return [
-      ...OUTCOMES.map((outcome) =>
-        counter("vouch_topic_tasks_total", "Tasks by topic and outcome", status[outcome], { topic, outcome }),
-      ),
-      counter(
-        "vouch_topic_redelivered_total",
-        "Finished records that Kafka delivered again. They count as dropped: subtract them from a throughput",
+    const { topic, schedules = [], oldest, standstill } = status;
+    const series: Series = {
+      vouch_topic_redelivered_total: [
         status.redelivered,
-        labels,
-      ),
-      counter("vouch_topic_attempts_total", "Attempts that started", status.started, labels),
-      counter(
-        "vouch_topic_attempts_failed_total",
-        "Attempts of the topic that failed or ended unknown",
-        status.failedAttempts,
-        labels,
-      ),
-      ...(status.schedules ?? []).map(({ name: schedule, skippedTotal = 0 }) =>
-        counter(
-          "vouch_ticks_skipped_total",
-          "Ticks that this node has skipped, because an earlier one was unfinished",
-          skippedTotal,
-          { topic, schedule },
-        ),
-      ),
-      gauge("vouch_topic_running", "Handlers of the topic that run", status.running, labels),
-      gauge(
-        "vouch_topic_slots",
-        "How many handlers of the topic may run on this node after slow start",
-        status.slots,
-        labels,
-      ),
-      gauge(
-        "vouch_topic_current_slots",
-        "How many handlers of the topic may run at present: fewer after a start, a crash or a blocked event loop",
+        "Finished records that Kafka delivered again. They count as dropped: subtract them from a throughput",
+      ],
+      vouch_topic_attempts_total: [status.started, "Attempts that started"],
+      vouch_topic_attempts_failed_total: [status.failedAttempts, "Attempts of the topic that failed or ended unknown"],
+      vouch_topic_running: [status.running, "Handlers of the topic that run"],
+      vouch_topic_slots: [status.slots, "How many handlers of the topic may run on this node after slow start"],
+      vouch_topic_current_slots: [
         status.currentSlots,
-        labels,
-      ),
-      gauge(
-        "vouch_topic_backlog",
-        "Unfinished tasks in this node's partitions, fetched or not; delayed tasks count once they are due",
+        "How many handlers of the topic may run at present: fewer after a start, a crash or a blocked event loop",
+      ],
+      vouch_topic_backlog: [
         status.backlog,
-        labels,
-      ),
-      gauge(
-        "vouch_topic_runnable",
-        "The part of the backlog that more nodes would finish sooner: the number to autoscale on",
+        "Unfinished tasks in this node's partitions, fetched or not; delayed tasks count once they are due",
+      ],
+      vouch_topic_runnable: [
         status.runnable,
-        labels,
-      ),
-      gauge(
-        "vouch_topic_partitions",
-        "Partitions of the topic, as far as this node knows",
-        partitionsOf(node, topic),
-        labels,
-      ),
-      gauge(
-        "vouch_topic_oldest_unfinished_seconds",
+        "The part of the backlog that more nodes would finish sooner: the number to autoscale on",
+      ],
+      vouch_topic_partitions: [partitionsOf(node, topic), "Partitions of the topic, as far as this node knows"],
+      vouch_topic_oldest_unfinished_seconds: [
+        (oldest?.ageMs ?? 0) / 1_000,
         "Age of the oldest unfinished task that this node has fetched, from its record's time or its due time",
-        (status.oldest?.ageMs ?? 0) / 1_000,
-        labels,
-      ),
-      gauge(
-        "vouch_topic_standstill_seconds",
+      ],
+      vouch_topic_standstill_seconds: [
+        (standstill?.forMs ?? 0) / 1_000,
         "How long a due task has waited while none of the topic ran or ended on this node; 0 for a wait that you asked for",
-        (status.standstill?.forMs ?? 0) / 1_000,
-        labels,
+      ],
+    };
+    const skippedHelp = "Ticks that this node has skipped, because an earlier one was unfinished";
+    return [
+      ...OUTCOMES.flatMap((outcome) =>
+        toRows({ vouch_topic_tasks_total: [status[outcome], "Tasks by topic and outcome"] }, { topic, outcome }),
+      ),
+      ...toRows(series, { topic }),
+      ...schedules.flatMap(({ name: schedule, skippedTotal = 0 }) =>
+        toRows({ vouch_ticks_skipped_total: [skippedTotal, skippedHelp] }, { topic, schedule }),
       ),
     ];
   });
@@ -90,44 +61,33 @@ export function retryingRows({ topicStatus, retrying }: NodeStatus): MetricRow[]
     if (shares.some(({ count }) => count === null)) return [];
     const count = shares.reduce((sum, share) => sum + share.count!, 0);
     const seconds = Math.max(0, ...shares.map(({ oldestMs }) => oldestMs)) / 1_000;
-    return [
-      gauge("vouch_topic_retrying", "Unfinished tasks that have had a failed attempt, and go on by themselves", count, {
-        topic,
-      }),
-      gauge(
-        "vouch_topic_retrying_oldest_seconds",
-        "How long ago the oldest retrying task first failed; 0 if there is none",
+    const series: Series = {
+      vouch_topic_retrying: [count, "Unfinished tasks that have had a failed attempt, and go on by themselves"],
+      vouch_topic_retrying_oldest_seconds: [
         seconds,
-        { topic },
-      ),
-    ];
+        "How long ago the oldest retrying task first failed; 0 if there is none",
+      ],
+    };
+    return toRows(series, { topic });
   });
 }
 
 /** Only the node that owns partition 0 of `<topic>.later` reports these series. */
 export function unresolvedTaskRows({ delayedTasks, oldestOpenMs }: NodeStatus): MetricRow[] {
+  const delayedHelp = "Tasks of the topic that wait in <topic>.later";
+  const oldestHelp = "How long ago the oldest unresolved task died or was parked; 0 if there is none";
   return Object.entries(oldestOpenMs).flatMap(([topic, ages]) => [
-    gauge("vouch_topic_delayed", "Tasks of the topic that wait in <topic>.later", delayedTasks[topic] ?? 0, { topic }),
-    ...(["dead", "parked"] as const).map((kind) =>
-      gauge(
-        "vouch_letters_oldest_seconds",
-        "How long ago the oldest unresolved task died or was parked; 0 if there is none",
-        ages[kind] / 1_000,
-        { topic, kind },
-      ),
+    ...toRows({ vouch_topic_delayed: [delayedTasks[topic] ?? 0, delayedHelp] }, { topic }),
+    ...(["dead", "parked"] as const).flatMap((kind) =>
+      toRows({ vouch_letters_oldest_seconds: [ages[kind] / 1_000, oldestHelp] }, { topic, kind }),
     ),
   ]);
 }
 
 export function wholeReadRows(byTopic: ReadonlyMap<string, number>): MetricRow[] {
-  return [...byTopic].map(([topic, count]) =>
-    counter(
-      "vouch_later_whole_reads_total",
-      "How often this node took over the waiting tasks without a snapshot, and read them all. Small topics have none",
-      count,
-      { topic },
-    ),
-  );
+  const help =
+    "How often this node took over the waiting tasks without a snapshot, and read them all. Small topics have none";
+  return [...byTopic].flatMap(([topic, count]) => toRows({ vouch_later_whole_reads_total: [count, help] }, { topic }));
 }
 
 export function topicHistograms({ topicStatus }: NodeStatus): string[] {

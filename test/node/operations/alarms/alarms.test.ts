@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { AlarmCode } from "../../../../src/core/protocol/effects.ts";
 import { toPartitionId } from "../../../../src/core/protocol/identity.ts";
-import { ALARM_NAMES, type RaisedAlarm } from "../../../../src/admin/api/alarm-names.ts";
+import { ALARM_NAMES, type RaisedAlarm } from "../../../../src/admin/api/alarms.ts";
 import { cellText } from "../../../../src/admin/text/status-text.ts";
 import type { CoreStatus } from "../../../../src/admin/api/core-status.ts";
 import { Alarms, type Condition, toConditions } from "../../../../src/node/operations/alarms/alarms.ts";

@@ -5,7 +5,7 @@ import { NodeMetrics } from "../../../../src/node/operations/metrics/metrics.ts"
 import type { NodeStatus } from "../../../../src/admin/api/node-status.ts";
 import { readiness } from "../../../../src/admin/cell-health/readiness.ts";
 import { toPartitionId } from "../../../../src/core/protocol/identity.ts";
-import type { AlarmName } from "../../../../src/admin/api/alarm-names.ts";
+import type { AlarmName } from "../../../../src/admin/api/alarms.ts";
 import { coreStatus, nodeStatus, vitals } from "../../../admin/api/node-fixture.ts";
 
 const opened: AsyncDisposable[] = [];

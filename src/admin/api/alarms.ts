@@ -1,10 +1,17 @@
 /**
- * What each alarm means, and what to do about it. The overview shows the headline and the advice. `npm run generate`
+ * All alarms that a node can raise, what each means, and what to do about it. `src/node/operations/alarms` raises them,
+ * and each is a series of the metric `vouch_alarm`. The overview shows the headline and the advice. `npm run generate`
  * writes docs/reference/alarms.md from this table, and the levels into deploy/alerts.yaml.
  */
-import type { AlarmName } from "../api/alarm-names.ts";
-import type { Problem } from "../api/overview.ts";
+import type { Problem } from "./overview.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+
+export interface RaisedAlarm {
+  readonly alarm: AlarmName;
+  /** The topic, partition or node that the alarm is about; "" for an alarm that has no subjects. */
+  readonly subject: string;
+  readonly message: string;
+}
 
 export interface AlarmSummary {
   readonly level: Problem["level"];
@@ -23,8 +30,13 @@ interface AlarmDescription extends AlarmSummary {
   readonly moreAdvice?: string;
 }
 
+/** Gives all entries one type, and keeps their names as a type of its own. */
+function byName<Name extends string>(table: Record<Name, AlarmDescription>): Readonly<Record<Name, AlarmDescription>> {
+  return table;
+}
+
 /** The most serious alarm is first. */
-export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
+export const ALARMS = byName({
   "ids-deleted": {
     level: "error",
     headline: "Tasks can run twice: the journal has lost task ids",
@@ -376,4 +388,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "record](../operate/data-loss.md#the-groups-offsets-are-lost). The alarm ends after 10 minutes.",
     messages: ["`…: the group's committed offset is gone; …`"],
   },
-};
+});
+
+export type AlarmName = keyof typeof ALARMS;
+export const ALARM_NAMES: readonly AlarmName[] = (Object.keys(ALARMS) as AlarmName[]).sort();
