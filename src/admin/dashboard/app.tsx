@@ -59,13 +59,11 @@ export function App(): VNode {
 
   const isLive = errorText === "";
   const cell: Cell = {
+    ...access,
     overview,
     nowMs: Date.parse(overview.at),
     isLive,
-    mayAct: access.mayAct,
-    isReader: access.isReader === true,
     seesPayloads: maySeePayloads(access),
-    needsToken: access.needsToken,
     actionsEnded: endedActions.length,
     endedActions,
     propose,

@@ -1,20 +1,18 @@
 /** The context that `App` provides to all views: the latest overview of the cell, and what the user may do. */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
+import type { Access } from "../api/access.ts";
 import type { Overview } from "../api/overview.ts";
 import type { Proposal } from "./proposal.ts";
 
-export interface Cell {
+/** A reader is offered no actions. */
+export interface Cell extends Access {
   readonly overview: Overview;
   /** The time by the node's clock, so that ages are correct even if the browser's clock is wrong. */
   readonly nowMs: number;
   /** False while the node does not respond. `overview` is then the last one received. */
   readonly isLive: boolean;
-  readonly mayAct: boolean;
-  /** True with the read token. The page then offers no actions. */
-  readonly isReader: boolean;
   readonly seesPayloads: boolean;
-  readonly needsToken: boolean;
   /** How many actions of this page have ended. Views fetch their data again when it changes. */
   readonly actionsEnded: number;
   /** Those actions, the oldest first. */

@@ -3,12 +3,8 @@ import type { TimeRange } from "../api/overview.ts";
 import { durationText } from "../text/words.ts";
 import { parseIsoTime, parseZonedTime } from "../../util/iso-time.ts";
 
-const NUMBERS = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
+const TIME_UNITS = { h: 3_600_000, min: 60_000, s: 1_000 };
 const INDENT_MAX = 16;
-
-export function count(value: number): string {
-  return NUMBERS.format(value);
-}
 
 export function duration(ms: number): string {
   return ms < 9_950 ? `${Number((Math.max(0, ms) / 1_000).toFixed(1))} s` : durationText(ms);
@@ -16,14 +12,10 @@ export function duration(ms: number): string {
 
 /** "under 10 ms", "25 – 50 ms", "500 ms – 1 s", "over 24 h". */
 export function timeRange({ fromMs, toMs }: TimeRange): string {
-  const inUnit = (ms: number): readonly [number, string] =>
-    ms < 1_000
-      ? [ms, "ms"]
-      : ms < 60_000
-        ? [ms / 1_000, "s"]
-        : ms < 3_600_000
-          ? [ms / 60_000, "min"]
-          : [ms / 3_600_000, "h"];
+  const inUnit = (ms: number): readonly [number, string] => {
+    const [unit, unitMs] = Object.entries(TIME_UNITS).find(([, each]) => ms >= each) ?? ["ms", 1];
+    return [ms / unitMs, unit];
+  };
   const [from, fromUnit] = inUnit(fromMs);
   if (toMs === null) return `over ${from} ${fromUnit}`;
   const [to, unit] = inUnit(toMs);

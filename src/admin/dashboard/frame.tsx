@@ -4,7 +4,8 @@
  */
 import type { VNode } from "preact";
 import type { Overview } from "../api/overview.ts";
-import { count, typedId, zoneName, wholeSecond } from "./format.ts";
+import { numberText } from "../text/words.ts";
+import { typedId, zoneName, wholeSecond } from "./format.ts";
 import { readField, submitTo, VERBATIM } from "./forms.ts";
 import { storedToken } from "./node/stored.ts";
 import { Notice } from "./parts/layout.tsx";
@@ -31,7 +32,7 @@ export function TopBar({ overview, route }: { readonly overview: Overview | null
               Tasks
             </a>
             <a href={linkTo("failed")} aria-current={current("failed", "group")}>
-              Failures {failures > 0 && <span class="badge plain">{count(failures)}</span>}
+              Failures {failures > 0 && <span class="badge plain">{numberText(failures)}</span>}
             </a>
             {overview.isDev === true && (
               <a href={linkTo("send")} aria-current={current("send")}>
@@ -85,7 +86,7 @@ export function NodeLost({ overview: { nodeId, nodes, at }, errorText, route }: 
         : <Text of={errorText} />. What you see is from <Clock at={wholeSecond(at)} />. The page keeps trying.
       </p>
       {others.length > 0 && (
-        <p class="others">
+        <p class="wrap others">
           Other nodes:
           {others.map((node) => (
             <a key={node.url} href={`${node.url}/${route.hash}`}>

@@ -2,7 +2,7 @@
  * The dashboard's routing. Each view has a URL such as `#/task?id=order-17`. Task ids and topic names go only into the
  * query, where any text can be encoded.
  */
-import { useEffect, useState } from "preact/hooks";
+import { useBrowserValue } from "./hooks.ts";
 
 export type ViewName = "" | "topic" | "list" | "key" | "failed" | "group" | "task" | "send";
 export type Query = Readonly<Record<string, string | number | undefined>>;
@@ -28,13 +28,7 @@ export function linkTo(view: ViewName, query: Query = {}): string {
 }
 
 export function useRoute(): Route {
-  const [hash, setHash] = useState(location.hash);
-  useEffect(() => {
-    const follow = (): void => setHash(location.hash);
-    follow();
-    addEventListener("hashchange", follow);
-    return () => removeEventListener("hashchange", follow);
-  }, []);
+  const hash = useBrowserValue(window, "hashchange", () => location.hash);
   const [, view = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   return { view, query: new URLSearchParams(query), hash };
 }

@@ -4,7 +4,7 @@
 import type { VNode } from "preact";
 import type { TopicOverview } from "../../api/overview.ts";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
+import { numberText } from "../../text/words.ts";
 import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
 import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
 
@@ -37,7 +37,7 @@ export function needsAnswer({ rerunNeeds }: DeadLetterSelection): boolean {
 
 export function failureLabel(action: "rerun" | "close", selection: DeadLetterSelection): string {
   const tasks = selection.count;
-  const number = count(tasks);
+  const number = numberText(tasks);
   if (!needsAnswer(selection)) return action === "rerun" ? `Run ${number} again` : `Close ${number}`;
   const they = tasks === 1 ? "It" : "They";
   return action === "rerun" ? `${they} did not: run ${number}` : `${they} happened: close ${number}`;

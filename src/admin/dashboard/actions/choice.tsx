@@ -1,20 +1,10 @@
-/** A choice that a dialog requires before it acts. */
-import type { ComponentChildren, VNode } from "preact";
+/** A radio button or a checkbox with its label. By default, its form requires an answer. */
+import type { InputHTMLAttributes, VNode } from "preact";
 
-interface Props {
-  readonly type: "checkbox" | "radio";
-  readonly name: string;
-  readonly value: string;
-  /** Only for an answer that the operator has already given. */
-  readonly isChosen?: boolean;
-  readonly children: ComponentChildren;
-}
-
-export function Choice({ type, name, value, isChosen = false, children }: Props): VNode {
-  const field = { name, value, required: true, defaultChecked: isChosen };
+export function Choice({ children, ...input }: InputHTMLAttributes<HTMLInputElement>): VNode {
   return (
     <label class="choice">
-      {type === "radio" ? <input type="radio" {...field} /> : <input type="checkbox" {...field} />}
+      <input required {...input} />
       <span>{children}</span>
     </label>
   );

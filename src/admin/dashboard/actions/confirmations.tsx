@@ -5,9 +5,8 @@ import { type Action, LIMIT_MAX } from "../../api/actions.ts";
 import type { NamedTask } from "../../api/named-tasks.ts";
 import type { OperatorLimit } from "../../api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
-import { counted } from "../../text/words.ts";
+import { counted, numberText } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
 import { readField } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago, Id, Text } from "../parts/text.tsx";
@@ -68,7 +67,7 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
 function Subject({ of: { tasks, error } }: { readonly of: DeadLetterSelection }): VNode | null {
   if (tasks !== undefined) return <Subjects of={tasks} />;
   return error === "" ? null : (
-    <p class="subject">
+    <p class="inset subject">
       <Text of={error} />
     </p>
   );
@@ -116,7 +115,7 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
     title: `Run ${counted(total, `${kind} task`)} again`,
     body,
     count: total + refused,
-    button: isOne ? "Run it again" : `Run ${count(total)} again`,
+    button: isOne ? "Run it again" : `Run ${numberText(total)} again`,
     action: (form) => {
       const rate = readField(form, "rate");
       return { action: "rerun", ...selection, didNotHappen, ...(rate !== "" && { rate: Number(rate) }) };
@@ -127,7 +126,7 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
 function replay(topic: string, id: string): Confirmation {
   const body = (
     <>
-      <p class="subject">
+      <p class="inset subject">
         <Id of={id} />
       </p>
       <p>The task has succeeded. Pressing twice, here or elsewhere, replays it once.</p>
@@ -153,7 +152,7 @@ function close(deadLetters: DeadLetterSelection): Confirmation {
       </p>
       <fieldset>
         <legend>What shall the journal say?</legend>
-        <Choice type="radio" name="happened" value="yes" isChosen={deadLetters.happened === true}>
+        <Choice type="radio" name="happened" value="yes" defaultChecked={deadLetters.happened === true}>
           <b>It happened.</b> The effect is there, and the task counts as executed.
         </Choice>
         <Choice type="radio" name="happened" value="no">
@@ -166,7 +165,7 @@ function close(deadLetters: DeadLetterSelection): Confirmation {
     title: `Close ${counted(deadLetters.count, `${deadLetters.kind} task`)}`,
     body,
     count: deadLetters.count,
-    button: isOne ? "Close it" : `Close ${count(deadLetters.count)}`,
+    button: isOne ? "Close it" : `Close ${numberText(deadLetters.count)}`,
     action: (form) => ({ action: "close", ...deadLetters.selection, happened: readField(form, "happened") === "yes" }),
   };
 }
@@ -244,7 +243,7 @@ function ResumeFields({ topic }: { readonly topic: string }): VNode {
     <>
       <input type="hidden" name="pausedAt" value={pausedAt} />
       {pause && (
-        <p class="subject">
+        <p class="inset subject">
           <span>
             Paused by <Text of={pause.by} /> <Ago at={pause.at} />: <Text of={pause.why} />
           </span>

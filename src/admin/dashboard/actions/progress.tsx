@@ -2,8 +2,7 @@
 import type { VNode } from "preact";
 import type { ActionOutcome, ActionProgress } from "../../api/actions.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
-import { counted } from "../../text/words.ts";
-import { count } from "../format.ts";
+import { counted, numberText } from "../../text/words.ts";
 import { Badge, Notice, type Tone } from "../parts/layout.tsx";
 import { Ago, Clock, Id, TaskLink, Text } from "../parts/text.tsx";
 
@@ -68,7 +67,7 @@ export function Progress({ of, shown = 0 }: ProgressProps): VNode {
   );
   const endTone = outcomes.some(([outcome]) => isAmiss(outcome)) ? "warning" : "good";
   const summary = of.text.replace(/^([^;]*?\d) rescheduled/, `$1 ${OUTCOMES.rescheduled[0]}`);
-  const badges = outcomes.map(([outcome, tasks]) => `${count(tasks)} ${OUTCOMES[outcome][0]}`);
+  const badges = outcomes.map(([outcome, tasks]) => `${numberText(tasks)} ${OUTCOMES[outcome][0]}`);
   const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
   return (
     <>

@@ -5,20 +5,23 @@
  * is still retrying, the period is paid twice. The dialog offers a regular time only if the schedule's record says that
  * it was due and not sent. A run that was sent is rerun from its own page, which shows whether somebody has cancelled it.
  */
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Action } from "../../api/actions.ts";
 import { hasFailed, type ScheduleRun, timeOfRun } from "../../api/schedules.ts";
 import { useCell } from "../cell.ts";
-import { typedTime } from "../format.ts";
+import { typedTime, zoneName } from "../format.ts";
 import { readField, VERBATIM } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
 import { RunBadges } from "../parts/run-badges.tsx";
 import { Clock, Id } from "../parts/text.tsx";
 import type { Proposal } from "../proposal.ts";
 import { linkTo } from "../route.ts";
+import { Choice } from "./choice.tsx";
 
 type TriggerProposal = Extract<Proposal, { action: "trigger" }>;
+
+const TICK = { type: "radio", name: "tick" } as const;
 
 export function TriggerFields({ of: { topic, schedule, time } }: { readonly of: TriggerProposal }): VNode {
   const { schedules } = useCell().overview.topics.find((each) => each.topic === topic) ?? {};
@@ -28,7 +31,7 @@ export function TriggerFields({ of: { topic, schedule, time } }: { readonly of: 
   const [isTyped, setTyped] = useState(false);
   return (
     <>
-      <p class="subject">
+      <p class="inset subject">
         <Id of={schedule} />
       </p>
       {runs.length > 0 && <RunBadges of={runs} topic={topic} />}
@@ -36,41 +39,26 @@ export function TriggerFields({ of: { topic, schedule, time } }: { readonly of: 
       <fieldset onInput={({ target }) => setTyped((target as HTMLInputElement).value === "typed")}>
         <legend>Which run do you mean?</legend>
         {unsent.map((run) => (
-          <RunChoice key={run.id} value={timeOfRun(run)} isChosen={timeOfRun(run) === time}>
+          <Choice key={run.id} {...TICK} value={timeOfRun(run)} defaultChecked={timeOfRun(run) === time}>
             <b>
               The {run.state} run of <Clock at={run.at} />.
             </b>
-          </RunChoice>
+          </Choice>
         ))}
-        <RunChoice key="typed" value="typed">
+        <Choice key="typed" {...TICK} value="typed">
           <b>The regular run of another past time.</b>
-        </RunChoice>
-        <RunChoice key="extra" value="extra">
+        </Choice>
+        <Choice key="extra" {...TICK} value="extra">
           <b>An extra run, for the present time.</b> It replaces no regular run, so it can do the same work twice.
-        </RunChoice>
+        </Choice>
       </fieldset>
       {isTyped && (
         <label class="field">
-          Its time, in {new Intl.DateTimeFormat().resolvedOptions().timeZone} unless it ends in Z or an offset
+          Its time, in {zoneName()} unless it ends in Z or an offset
           <input type="text" name="at" required placeholder="2027-01-31 03:00" maxLength={100} {...VERBATIM} />
         </label>
       )}
     </>
-  );
-}
-
-interface ChoiceProps {
-  readonly value: string;
-  readonly isChosen?: boolean;
-  readonly children: ComponentChildren;
-}
-
-function RunChoice({ value, isChosen = false, children }: ChoiceProps): VNode {
-  return (
-    <label class="choice">
-      <input type="radio" name="tick" value={value} required defaultChecked={isChosen} />
-      <span>{children}</span>
-    </label>
   );
 }
 

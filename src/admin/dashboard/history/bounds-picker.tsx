@@ -46,7 +46,7 @@ export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props):
   );
   const later = stops.filter(({ atMs }) => atMs > period.sinceMs);
   return (
-    <p class="bounds-picker">
+    <p class="row bounds-picker">
       {end("From", "sinceMs", boundsOf(starts, "start"))}
       {end("Until", "untilMs", [...boundsOf(later, "stop"), [PRESENT, "the present"]])}
       <span class="muted">

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { STEP_MS, type Throughput } from "../../api/throughput.ts";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
+import { numberText } from "../../text/words.ts";
 import { usePolling } from "../node/polling.ts";
 import { RequestStatus } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
@@ -35,8 +35,8 @@ function hoursToShow({ ended, failed }: Throughput): number {
 }
 
 function figure(value: number, isTooLow: boolean): string {
-  if (!isTooLow) return count(value);
-  return value === 0 ? "?" : `≥ ${count(value)}`;
+  if (!isTooLow) return numberText(value);
+  return value === 0 ? "?" : `≥ ${numberText(value)}`;
 }
 
 function Chart({ day, topic }: { readonly day: Throughput; readonly topic: string }): VNode {
@@ -69,8 +69,8 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
 
   return (
     <div class="card history">
-      <div class="history-head">
-        <p class="legend">
+      <div class="row history-head">
+        <p class="row legend">
           <span class="ended">
             <b>{endedText}</b> {ended === 1 ? "task" : "tasks"} ended
           </span>

@@ -75,7 +75,7 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
       {sinceMs > period.sinceMs && <p class="muted">The journal, and so the command, begins only at {begins}.</p>}
       {terms.hasCheck && <p>{HAS_CHECK} Each task runs again only if the check finds no effect.</p>}
       {!terms.hasCheck && (
-        <fieldset>
+        <fieldset class="wrap">
           <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
           <p class="muted">
             While a good node ran beside a bad one, its tasks had their effect. Replay that time by task ids.
@@ -90,7 +90,7 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
       )}
       {(terms.hasCheck || flag !== "") && (
         <div class="command">
-          <code>{command}</code>
+          <code class="inset">{command}</code>
           <CopyButton text={command} label="Copy" />
         </div>
       )}

@@ -1,8 +1,7 @@
 /** The line above a list: how many tasks are selected, and the actions on them. */
 import type { VNode } from "preact";
-import { counted } from "../../text/words.ts";
+import { counted, numberText } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons, failureLabel, needsAnswer } from "../actions/buttons.tsx";
-import { count } from "../format.ts";
 import { Text } from "../parts/text.tsx";
 import { type DeadLetterSelection, selectTasks } from "../proposal.ts";
 import { type Row, toNamedTask } from "./row.ts";
@@ -19,9 +18,9 @@ export function SelectionBar({ of }: { readonly of: RowSelection }): VNode {
   const hasKinds = parts.some(([row]) => kindOf(row!) !== kindOf(parts[0]![0]!));
   const nameOf = (row: Row): string => [hasTopics && row.topic, hasKinds && kindOf(row)].filter(Boolean).join(", ");
   return (
-    <div class="selection-bar is-active">
+    <div class="row selection-bar is-active">
       <p role="status">
-        <b>{count(isWholeGroup ? group!.count : selected.size)} selected.</b>{" "}
+        <b>{numberText(isWholeGroup ? group!.count : selected.size)} selected.</b>{" "}
         {!of.isOnRequest && <span class="muted">The list is not updated meanwhile.</span>}
       </p>
       <button type="button" class="link" onClick={of.clear}>
@@ -29,7 +28,7 @@ export function SelectionBar({ of }: { readonly of: RowSelection }): VNode {
       </button>
       {isAll && !isWholeGroup && group !== undefined && group.count > selected.size && (
         <button type="button" class="link" onClick={of.selectWholeGroup}>
-          Select all {count(group.count)}
+          Select all {numberText(group.count)}
         </button>
       )}
       <div class="buttons">
@@ -61,7 +60,7 @@ function kindOf({ failure }: Row): string {
 function NothingSelected({ rows, group }: RowSelection): VNode {
   const isInDoubt = rows.some(({ failure }) => failure?.rerunNeeds === "did-not-happen");
   return (
-    <div class="selection-bar">
+    <div class="row selection-bar">
       <p role="status" class="muted">
         {isInDoubt ? IN_DOUBT : "Select tasks to act on them. With Shift, a click selects a range."}
       </p>
@@ -80,28 +79,14 @@ interface TopicRows {
   readonly rows: readonly Row[];
 }
 
+/** The two buttons look alike, so that neither answer is the default. */
 function FailureActions({ topic, rows }: TopicRows): VNode {
   const possible = rows.filter(({ failure }) => failure!.rerunNeeds !== "new-id" && !failure!.deadLetterGone);
   // A rerun by id overrules a cancel. That must not happen in passing, to one task among many.
   const toRerun = rows.length === 1 ? possible : possible.filter(({ failure }) => failure!.cancelled === undefined);
-  const all = selectFailures({ topic, rows });
+  const close = selectFailures({ topic, rows });
   const skipped = rows.length - toRerun.length;
-  return (
-    <Answers
-      close={all}
-      rerun={toRerun.length === 0 ? null : { ...selectFailures({ topic, rows: toRerun }), skipped }}
-    />
-  );
-}
-
-/** The two buttons look alike, so that neither answer is the default. */
-function Answers({
-  close,
-  rerun,
-}: {
-  readonly close: DeadLetterSelection;
-  readonly rerun: DeadLetterSelection | null;
-}): VNode {
+  const rerun = toRerun.length > 0 && { ...selectFailures({ topic, rows: toRerun }), skipped };
   return (
     <>
       <ActionButton

@@ -7,7 +7,7 @@ import { useLayoutEffect } from "preact/hooks";
 import { tasksDelayed, type TopicOverview } from "../../api/overview.ts";
 import { LIST_LIMIT_MAX, LIST_NAMES, type ListName } from "../../api/task-list.ts";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
+import { numberText } from "../../text/words.ts";
 import { usePolling } from "../node/polling.ts";
 import { linkTo } from "../route.ts";
 import { type Found, searchList, tabFilter, useCountsRetries } from "./list-search.ts";
@@ -67,17 +67,17 @@ export function Tabs({ topic, prefix, current, rowCount }: Props): VNode {
   };
   const lists = useLists(topic, LIST_NAMES.filter(isCounted));
   const countText = (state: Tab): string => {
-    if (state === current && rowCount !== undefined) return count(rowCount);
+    if (state === current && rowCount !== undefined) return numberText(rowCount);
     const list = lists.get(state);
     if (list === undefined) {
       const isAwaited = state === "waiting" && hasBacklog;
-      return isAwaited || Number.isNaN(estimate(state)) ? "?" : count(estimate(state));
+      return isAwaited || Number.isNaN(estimate(state)) ? "?" : numberText(estimate(state));
     }
     const { tasks, next, troubles } = list;
     if (next === null || state === "in-doubt")
-      return count(tasks.length) + (next !== null || troubles.length > 0 ? "+" : "");
+      return numberText(tasks.length) + (next !== null || troubles.length > 0 ? "+" : "");
     const inDoubt = state === "waiting" ? lists.get("in-doubt")?.tasks.filter(({ isRetrying }) => !isRetrying) : [];
-    return count(Math.max(tasks.length, estimate(state) - (inDoubt?.length ?? 0)));
+    return numberText(Math.max(tasks.length, estimate(state) - (inDoubt?.length ?? 0)));
   };
   const tab = (state: Tab | ""): VNode => {
     // A search by prefix has its own totals.
@@ -94,7 +94,7 @@ export function Tabs({ topic, prefix, current, rowCount }: Props): VNode {
     );
   };
   return (
-    <nav class="tabs" aria-label="States">
+    <nav class="wrap tabs" aria-label="States">
       {tab("")}
       {TABS.map(tab)}
     </nav>

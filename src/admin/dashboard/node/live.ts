@@ -7,7 +7,7 @@ import { type Access, ONLY_LOCAL } from "../../api/access.ts";
 import type { Overview } from "../../api/overview.ts";
 import { parseAnswer } from "./parse-answer.ts";
 import { Refused, request, requestJson, describeRequestError } from "./request.ts";
-import { sleep, useWhileVisible } from "./while-visible.ts";
+import { sleep, useWhileVisible } from "../hooks.ts";
 import { readLines } from "../../../util/read-lines.ts";
 
 /** A stream that is silent for this long counts as lost: a frozen process or a cut cable leaves the connection open. */

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { useCell } from "../cell.ts";
 import { requestJson, describeRequestError } from "./request.ts";
-import { sleep, useWhileVisible } from "./while-visible.ts";
+import { sleep, useWhileVisible } from "../hooks.ts";
 
 const RETRY_MS = 3_000;
 

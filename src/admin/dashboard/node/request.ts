@@ -33,8 +33,8 @@ export async function request(path: string, signal: AbortSignal, body?: object):
   throw new Refused(response.status, text);
 }
 
-export async function requestJson<Answer>(path: string, signal: AbortSignal): Promise<Answer> {
-  return parseAnswer<Answer>(await (await request(path, signal)).text());
+export async function requestJson<Answer>(path: string, signal: AbortSignal, body?: object): Promise<Answer> {
+  return parseAnswer<Answer>(await (await request(path, signal, body)).text());
 }
 
 export function describeRequestError(error: unknown): string {

@@ -26,7 +26,7 @@ export function Activity({ of, namesTopic }: { readonly of: TaskActivity; readon
             <h3>
               Log <small>{lastLinesText(of)}</small>
             </h3>
-            <ol class="task-log">
+            <ol class="inset task-log">
               {log.map(({ at, level, text }, index) => (
                 <li key={earlierLines + index} data-level={level}>
                   <Clock at={at} /> <span>{level}</span> <Text of={text} />

@@ -24,7 +24,7 @@ export function Sparkline({ curve }: { readonly curve: Curve }): VNode {
   const top = Math.max(1, ...curve.ended, ...curve.failed);
   const ended = scalePoints(curve.ended, top).join(" ");
   return (
-    <svg class="curve sparkline" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+    <svg class="sparkline" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
       <polygon class="area" points={`0,100 ${ended} 100,100`} />
       <polyline class="ended" points={ended} />
       <path class="failed" d={failedPath(curve.failed, top)} />

@@ -4,7 +4,7 @@ import type { FailedReport, FailureGroup, OpenTask } from "../../api/failures.ts
 import type { DeadLetterSelection } from "../proposal.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { withQuery } from "../route.ts";
-import { RequestStatus, Badge, Notice, Notices } from "./layout.tsx";
+import { RequestStatus, Notice, Notices } from "./layout.tsx";
 import { wasInterrupted } from "../../text/failure-words.ts";
 import { reasonWord } from "../../text/words.ts";
 
@@ -22,10 +22,6 @@ export function reasonText(failure: Pick<OpenTask, "reason" | "error" | "deadLet
   if (wasInterrupted(failure)) return "Interrupted, as by a crash: it may have run, and no check could say";
   const reason = reasonWord(failure);
   return Object.hasOwn(REASONS, reason) ? REASONS[reason]! : reason;
-}
-
-export function Kind({ of }: { readonly of: OpenTask["kind"] }): VNode {
-  return <Badge tone={of === "dead" ? "error" : of === "parked" ? "warning" : "busy"}>{of}</Badge>;
 }
 
 export function useFailedReport(topic: string): Polled<FailedReport> {

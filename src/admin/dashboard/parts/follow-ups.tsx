@@ -1,44 +1,37 @@
 /** The sections of a story that show what became of each follow-up and each call of `onFailed`, and of their follow-ups. */
 import type { VNode } from "preact";
 import type { FollowUpState, TaskStory } from "../../api/task-story.ts";
-import { callWord } from "../../text/story-events.ts";
+import { callWord, statusWord } from "../../text/story-events.ts";
 import { linkTo } from "../route.ts";
-import { Badge, Section } from "./layout.tsx";
-import { StatusBadge, toneOf } from "./status.tsx";
+import { Section } from "./layout.tsx";
+import { StatusBadge } from "./status.tsx";
 import { Related, Text } from "./text.tsx";
 
 /** Deeper follow-ups are not indented further, so that a long chain fits a phone. */
 const DEPTH_MAX = 4;
 
-export function FollowUps({ of }: { readonly of: TaskStory }): VNode | null {
-  const { followUpStates = [], hasMoreFollowUps } = of;
-  if (followUpStates.length === 0) return null;
+export function FollowUps({ of }: { readonly of: TaskStory }): VNode {
+  const { followUpStates = [], hasMoreFollowUps, onFailed = [] } = of;
   const own = followUpStates.filter(({ depth }) => depth === 1).length;
+  const section = (title: string, tasks: readonly FollowUpState[]): VNode | false =>
+    tasks.length > 0 && (
+      <Section title={title}>
+        <ul class="card follow-ups">
+          {tasks.map((task) => (
+            <FollowUp key={`${task.topic} ${task.id}`} of={task} isCall={tasks === onFailed && task.depth === 1} />
+          ))}
+        </ul>
+      </Section>
+    );
   return (
-    <Section title={hasMoreFollowUps === true ? `The first ${own} follow-ups` : "Follow-ups"}>
-      <ul class="card follow-ups">
-        {followUpStates.map((task) => (
-          <FollowUp key={`${task.topic} ${task.id}`} of={task} />
-        ))}
-      </ul>
-    </Section>
+    <>
+      {section(hasMoreFollowUps === true ? `The first ${own} follow-ups` : "Follow-ups", followUpStates)}
+      {section("After the failure", onFailed)}
+    </>
   );
 }
 
-export function FailureCalls({ of: { onFailed } }: { readonly of: TaskStory }): VNode | null {
-  if (onFailed === undefined) return null;
-  return (
-    <Section title="After the failure">
-      <ul class="card follow-ups">
-        {onFailed.map((task) => (
-          <FollowUp key={`${task.topic} ${task.id}`} of={task} isCall={task.depth === 1} />
-        ))}
-      </ul>
-    </Section>
-  );
-}
-
-function FollowUp({ of, isCall = false }: { readonly of: FollowUpState; readonly isCall?: boolean }): VNode {
+function FollowUp({ of, isCall }: { readonly of: FollowUpState; readonly isCall: boolean }): VNode {
   return (
     <li class={`depth-${Math.min(of.depth, DEPTH_MAX)}`}>
       <div>
@@ -48,7 +41,7 @@ function FollowUp({ of, isCall = false }: { readonly of: FollowUpState; readonly
           <Text of={`${of.text}${of.hasMoreFollowUps ? "; it has sent more follow-ups" : ""}`} />
         </p>
       </div>
-      {isCall ? <Badge tone={toneOf(callWord(of))}>{callWord(of)}</Badge> : <StatusBadge of={of} />}
+      <StatusBadge word={isCall ? callWord(of) : statusWord(of)} />
     </li>
   );
 }

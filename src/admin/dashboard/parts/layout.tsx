@@ -49,7 +49,7 @@ interface HeadProps extends Parent {
 
 export function Head({ above, actions, children }: HeadProps): VNode {
   return (
-    <div class="head">
+    <div class="row head">
       <div>
         {above && <p class="above">{above}</p>}
         <h1>{children}</h1>
@@ -67,7 +67,7 @@ interface SectionProps extends Parent {
 export function Section({ title, aside, children }: SectionProps): VNode {
   return (
     <section>
-      <div class="section-head">
+      <div class="row section-head">
         <h2>{title}</h2>
         {aside}
       </div>

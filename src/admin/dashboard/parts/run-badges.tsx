@@ -5,25 +5,17 @@ import { useCell } from "../cell.ts";
 import { linkTo } from "../route.ts";
 import { labelRuns } from "../run-labels.ts";
 import type { Tone } from "./layout.tsx";
+import { toneOf } from "./status.tsx";
 
-const TONES: Readonly<Partial<Record<ScheduleRun["state"], Tone>>> = {
-  executed: "good",
-  waiting: "busy",
-  delayed: "busy",
-  running: "busy",
-  retrying: "warning",
-  parked: "warning",
-  dropped: "warning",
-  dead: "error",
-  missed: "error",
-};
+/** Where a run differs from any other task. */
+const TONES: Readonly<Partial<Record<ScheduleRun["state"], Tone>>> = { retrying: "warning", missed: "error" };
 
 export function RunBadges({ of, topic }: { readonly of: readonly ScheduleRun[]; readonly topic: string }): VNode {
   const labels = labelRuns(of, useCell().nowMs);
   return (
-    <ol class="runs" aria-label="Last runs">
+    <ol class="row runs" aria-label="Last runs">
       {of.map(({ id, state }, index) => {
-        const badge = { class: `badge ${TONES[state] ?? "plain"}`, title: `${id}: ${state}` };
+        const badge = { class: `badge ${TONES[state] ?? toneOf(state)}`, title: `${id}: ${state}` };
         const text = `${labels[index]} ${state === "executed" ? "✓" : state === "unknown" ? "?" : state}`;
         const wasSent = state !== "missed" && state !== "skipped";
         return (

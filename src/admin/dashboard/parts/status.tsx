@@ -1,7 +1,5 @@
-/** The badge for what became of a task, in the tasks of a key and in the follow-ups of a story. */
+/** The tone and the badge for what became of a task. */
 import type { VNode } from "preact";
-import type { TaskStatus } from "../../api/task-story.ts";
-import { statusWord } from "../../text/story-events.ts";
 import { Badge, type Tone } from "./layout.tsx";
 
 const TONES: Readonly<Record<string, Tone>> = {
@@ -23,7 +21,6 @@ export function toneOf(word: string): Tone {
   return TONES[word] ?? "plain";
 }
 
-export function StatusBadge({ of }: { readonly of: TaskStatus }): VNode {
-  const word = statusWord(of);
+export function StatusBadge({ word }: { readonly word: string }): VNode {
   return <Badge tone={toneOf(word)}>{word === "in-doubt" ? "in doubt" : word}</Badge>;
 }

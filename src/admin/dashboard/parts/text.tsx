@@ -63,7 +63,7 @@ export function ListedLink({ text, href, keepsTail }: ListedLinkProps): VNode {
 
 export function Related({ of: { topic, id } }: { readonly of: RelatedTask }): VNode {
   return (
-    <span class="related">
+    <span class="wrap related">
       <TaskLink id={id} topic={topic} />
       <span class="muted">
         in <Text of={topic} />

@@ -1,9 +1,9 @@
 /** The figures and notices about a topic that both the overview's table and the topic's own view show. */
 import type { VNode } from "preact";
 import { dueTasks, tasksDelayed, tasksLeft, type TopicOverview } from "../../api/overview.ts";
-import { counted, limitText } from "../../text/words.ts";
+import { counted, limitText, numberText } from "../../text/words.ts";
 import { useHasCalls } from "../cell.ts";
-import { count, duration, percent } from "../format.ts";
+import { duration, percent } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Badge, Sign } from "./layout.tsx";
 import { Ago, TaskLink, Text } from "./text.tsx";
@@ -43,11 +43,11 @@ export function None(): VNode {
 /** The number of tasks that are left. They may be running, waiting, retrying or in doubt, so the link lists all states. */
 function Left({ of }: Props): VNode {
   const left = tasksLeft(of);
-  return left === undefined ? <Unknown /> : <a href={linkTo("list", { topic: of.topic })}>{count(left)}</a>;
+  return left === undefined ? <Unknown /> : <a href={linkTo("list", { topic: of.topic })}>{numberText(left)}</a>;
 }
 
 export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
-  return <a href={linkTo("list", { topic, state: "finished" })}>{count(perMinute)}</a>;
+  return <a href={linkTo("list", { topic, state: "finished" })}>{numberText(perMinute)}</a>;
 }
 
 function DoneIn({ of }: Props): VNode {
@@ -71,7 +71,7 @@ function Failing({ of: { failingShare, retrying, topic } }: Props): VNode {
 function Running({ of: { running, slots, topic } }: Props): VNode {
   return (
     <a href={linkTo("list", { topic, state: "running" })}>
-      {count(running)} <span class="muted">of {count(slots)}</span>
+      {numberText(running)} <span class="muted">of {numberText(slots)}</span>
     </a>
   );
 }
@@ -89,7 +89,7 @@ function Retrying({ of: { retrying, topic } }: Props): VNode {
   if (retrying === 0) return <None />;
   return (
     <a href={linkTo("list", { topic, state: "retrying" })}>
-      <span class="warning strong">{count(retrying)}</span>
+      <span class="warning strong">{numberText(retrying)}</span>
     </a>
   );
 }
@@ -97,11 +97,8 @@ function Retrying({ of: { retrying, topic } }: Props): VNode {
 function Delayed({ of }: Props): VNode {
   const delayed = tasksDelayed(of);
   if (delayed === undefined) return <Unknown />;
-  return delayed === 0 ? (
-    <None />
-  ) : (
-    <a href={linkTo("list", { topic: of.topic, state: "delayed" })}>{count(delayed)}</a>
-  );
+  if (delayed === 0) return <None />;
+  return <a href={linkTo("list", { topic: of.topic, state: "delayed" })}>{numberText(delayed)}</a>;
 }
 
 function Oldest({ of: { oldest, topic, retrying, retryingOldestMs = 0, open } }: Props): VNode {
@@ -136,7 +133,7 @@ export function deadLetterLinks(topics: readonly TopicOverview[]): VNode[] {
           <Sign tone={kind === "dead" ? "error" : "warning"} />
           <span>
             <b>
-              {count(open[kind].count)} {kind}
+              {numberText(open[kind].count)} {kind}
             </b>{" "}
             {failuresOf && `${open[kind].count === 1 ? "call" : "calls"} of onFailed `}in <Text of={topic} />{" "}
             <small>oldest {duration(open[kind].oldestMs)}</small>

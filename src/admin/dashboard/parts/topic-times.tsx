@@ -33,7 +33,7 @@ function Card({ name, meaning, noun, of }: CardProps): VNode {
       {of === null ? (
         <p class="muted">No {noun} in this time.</p>
       ) : (
-        <dl class="facts">
+        <dl class="wrap facts">
           <Fact name="Median">{timeRange(of.median)}</Fact>
           <Fact name="99th percentile">{timeRange(of.p99)}</Fact>
         </dl>

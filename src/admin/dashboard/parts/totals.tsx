@@ -48,7 +48,7 @@ function Counted({ count, prefix }: { readonly count: TaskCount; readonly prefix
       ) : (
         <div class="card totals">
           {lines.map(({ topic, total, states }, index) => (
-            <p key={index}>
+            <p key={index} class="wrap">
               <strong>
                 <Text of={`${topic}: ${total}`} />
               </strong>

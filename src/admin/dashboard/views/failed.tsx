@@ -1,13 +1,13 @@
 /** The view "Failures": the unresolved dead and parked tasks, grouped by topic and by error. */
 import type { VNode } from "preact";
 import type { FailedReport, FailureGroup } from "../../api/failures.ts";
-import { counted } from "../../text/words.ts";
+import { counted, numberText } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons } from "../actions/buttons.tsx";
 import type { Proposal } from "../proposal.ts";
-import { count } from "../format.ts";
 import { useKeptState } from "../kept-state.ts";
-import { Kind, selectGroup, reasonText, ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
+import { selectGroup, reasonText, ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
 import { Empty, Head, Section, useTitle } from "../parts/layout.tsx";
+import { StatusBadge } from "../parts/status.tsx";
 import { Ago, Text, TopicLink } from "../parts/text.tsx";
 import { CallsBadge } from "../parts/topic-facts.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
@@ -77,14 +77,16 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
       }
       aside={
         ready.length > 1 &&
-        all.count > cancelled && <ActionButton proposal={all} label={`Run all ${count(all.count - cancelled)} again`} />
+        all.count > cancelled && (
+          <ActionButton proposal={all} label={`Run all ${numberText(all.count - cancelled)} again`} />
+        )
       }
     >
       <ul class="card groups">
         {groups.slice(0, shown).map((group) => (
           <li key={group.key}>
             <p class="group-count">
-              <b>{count(group.count)}</b> <Kind of={group.kind} />
+              <b>{numberText(group.count)}</b> <StatusBadge word={group.kind} />
             </p>
             <div>
               <a class="group-error" href={linkTo("group", { topic, key: group.key })}>
@@ -93,7 +95,7 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
               <p class="muted">
                 {group.error !== "" && <Text of={`${reasonText(group)} · `} />}
                 newest <Ago at={group.newestAt} /> · oldest <Ago at={group.oldestAt} />
-                {group.cancelledCount !== undefined && ` · ${count(group.cancelledCount)} marked as cancelled`}
+                {group.cancelledCount !== undefined && ` · ${numberText(group.cancelledCount)} marked as cancelled`}
               </p>
             </div>
             <div class="buttons">

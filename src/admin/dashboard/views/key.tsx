@@ -10,17 +10,15 @@ import { sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
-import { readField, submitTo, VERBATIM } from "../forms.ts";
+import { sleep, useAbortable } from "../hooks.ts";
 import { useKeptState } from "../kept-state.ts";
 import { type Row, withFailure } from "../lists/row.ts";
 import { TaskTable } from "../lists/task-table.tsx";
-import { describeRequestError, Refused, request } from "../node/request.ts";
-import { parseAnswer } from "../node/parse-answer.ts";
-import { sleep } from "../node/while-visible.ts";
+import { describeRequestError, Refused, requestJson } from "../node/request.ts";
 import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
 import { toneOf } from "../parts/status.tsx";
 import { Text } from "../parts/text.tsx";
-import { TopicSelect } from "../parts/topic-select.tsx";
+import { SearchForm } from "../parts/search-form.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
 /** One press of a button searches until it has found this many more tasks, or for this long. */
@@ -34,18 +32,17 @@ export function KeyView({ query }: ViewProps): VNode {
   const key = query.get("key") ?? "";
   const topic = query.get("topic") ?? "";
   useTitle("Tasks of a key");
-  const narrow = (form: FormData): void => {
-    location.hash = linkTo("key", { key: readField(form, "key"), topic: readField(form, "topic") });
-  };
   return (
     <>
-      <div class="list-bar">
+      <div class="row list-bar">
         <Head above={<a href={linkTo("list", { topic })}>Tasks</a>}>Tasks of a key</Head>
-        <form onSubmit={submitTo(narrow)}>
-          <TopicSelect value={topic} />
-          <input name="key" aria-label="Key" placeholder="The whole key" defaultValue={key} {...VERBATIM} />
-          <button type="submit">Search</button>
-        </form>
+        <SearchForm
+          topic={topic}
+          aria-label="Key"
+          placeholder="The whole key"
+          defaultValue={key}
+          linkOf={(topic, key) => linkTo("key", { key, topic })}
+        />
       </div>
       {key === "" ? <Empty>Type a key, such as a customer's address.</Empty> : <KeyTasks typed={key} topic={topic} />}
     </>
@@ -83,31 +80,28 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
   useEffect(() => {
     if (kept?.actionsEnded !== actionsEnded) searchAgain();
   }, [actionsEnded]);
-  useEffect(() => {
-    if (round === null) return undefined;
-    const stop = new AbortController();
-    const search = async ({ after, tasksMin }: Round): Promise<void> => {
-      const endsAt = performance.now() + ROUND_MS;
-      const wanted = Math.max(tasksMin, (after?.tasks.length ?? 0) + TASKS_PER_ROUND);
-      for (let all = after; ;) {
-        const limit = Math.min(wanted - (all?.tasks.length ?? 0), LIST_LIMIT_MAX);
-        const body = { key: typed, topic, from: all?.next ?? "", limit, previews: true };
-        all = mergePages(all, await requestPage(body, stop.signal));
-        if (all.next !== null && all.tasks.length < tasksMin) continue;
-        keep({ found: all, actionsEnded });
-        if (all.next === null || all.tasks.length >= wanted || performance.now() >= endsAt) return;
-      }
-    };
+  const search = async ({ after, tasksMin }: Round, signal: AbortSignal): Promise<void> => {
+    const endsAt = performance.now() + ROUND_MS;
+    const wanted = Math.max(tasksMin, (after?.tasks.length ?? 0) + TASKS_PER_ROUND);
+    for (let all = after; ;) {
+      const limit = Math.min(wanted - (all?.tasks.length ?? 0), LIST_LIMIT_MAX);
+      const body = { key: typed, topic, from: all?.next ?? "", limit, previews: true };
+      all = mergePages(all, await requestPage(body, signal));
+      if (all.next !== null && all.tasks.length < tasksMin) continue;
+      keep({ found: all, actionsEnded });
+      if (all.next === null || all.tasks.length >= wanted || performance.now() >= endsAt) return;
+    }
+  };
+  const runRound = async (signal: AbortSignal): Promise<void> => {
+    if (round === null) return;
     setIsSearching(true);
     setErrorText("");
-    void search(round)
-      .catch(
-        (error: unknown) =>
-          stop.signal.aborted || setErrorText(`The search has stopped: ${describeRequestError(error)}`),
-      )
-      .then(() => stop.signal.aborted || setIsSearching(false));
-    return () => stop.abort();
-  }, [round]);
+    await search(round, signal).catch((error: unknown) => {
+      if (!signal.aborted) setErrorText(`The search has stopped: ${describeRequestError(error)}`);
+    });
+    if (!signal.aborted) setIsSearching(false);
+  };
+  useAbortable(runRound, [round]);
   const button = (label: string, start: () => void): VNode => (
     <button type="button" onClick={() => isSearching || start()} aria-disabled={isSearching}>
       {label}
@@ -155,7 +149,7 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
 async function requestPage(body: object, signal: AbortSignal): Promise<SearchPage> {
   for (let retries = 0; ; retries++) {
     try {
-      return parseAnswer<SearchPage>(await (await request("tasks/search", signal, body)).text());
+      return await requestJson<SearchPage>("tasks/search", signal, body);
     } catch (error) {
       if (!(error instanceof Refused && error.status === 429) || retries === BUSY_RETRIES) throw error;
       await sleep(BUSY_PAUSE_MS);

@@ -4,14 +4,13 @@ import { useState } from "preact/hooks";
 import { LIST_NAMES } from "../../api/task-list.ts";
 import { useCell } from "../cell.ts";
 import { typedId } from "../format.ts";
-import { readField, submitTo, VERBATIM } from "../forms.ts";
 import { FailedList } from "../lists/failed-list.tsx";
 import { StateList } from "../lists/state-list.tsx";
 import { TAB_NAMES, Tabs, TABS } from "../lists/tabs.tsx";
 import { ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
 import { Head, useTitle } from "../parts/layout.tsx";
 import { TopicLink } from "../parts/text.tsx";
-import { TopicSelect } from "../parts/topic-select.tsx";
+import { SearchForm } from "../parts/search-form.tsx";
 import { Totals } from "../parts/totals.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
@@ -24,29 +23,18 @@ export function ListView({ query }: ViewProps): VNode {
   const states = LIST_NAMES.filter((each) => asked.includes(each));
   const [rowCount, setRowCount] = useState<number>();
   useTitle(`${tab === undefined ? "Tasks" : TAB_NAMES[tab]}${topic && ` in ${topic}`}`);
-  const narrow = (form: FormData): void => {
-    location.hash = linkTo("list", {
-      topic: readField(form, "topic"),
-      state: asked.join(),
-      prefix: typedId(readField(form, "prefix")),
-    });
-  };
   return (
     <section>
-      <div class="list-bar">
+      <div class="row list-bar">
         <Head>Tasks{topic !== "" && <> of {<TopicLink topic={topic} />}</>}</Head>
         {useCell().seesPayloads && <a href={linkTo("key", { topic })}>Search by key</a>}
-        <form onSubmit={submitTo(narrow)}>
-          <TopicSelect value={topic} />
-          <input
-            name="prefix"
-            aria-label="Id begins with"
-            placeholder="Id begins with"
-            defaultValue={prefix}
-            {...VERBATIM}
-          />
-          <button type="submit">Search</button>
-        </form>
+        <SearchForm
+          topic={topic}
+          aria-label="Id begins with"
+          placeholder="Id begins with"
+          defaultValue={prefix}
+          linkOf={(topic, typed) => linkTo("list", { topic, state: asked.join(), prefix: typedId(typed) })}
+        />
       </div>
       <Tabs topic={topic} prefix={prefix} current={asked.join()} rowCount={rowCount} />
       {prefix !== "" && from === "" && <Totals topic={topic} prefix={prefix} />}

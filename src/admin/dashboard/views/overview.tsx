@@ -1,10 +1,10 @@
 /** The dashboard's start view: the cell's health, unresolved failures, the topics, why tasks wait, and the nodes. */
 import type { VNode } from "preact";
 import { hasOnlyFinishedCalls, type NodeOverview, type TopicOverview } from "../../api/overview.ts";
-import { counted } from "../../text/words.ts";
+import { counted, numberText } from "../../text/words.ts";
 import { PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
-import { count, duration, percent, wholeSecond } from "../format.ts";
+import { duration, percent, wholeSecond } from "../format.ts";
 import { History } from "../history/history.tsx";
 import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
@@ -125,7 +125,7 @@ function Speed({ of }: { readonly of: TopicOverview }): VNode {
 function Node({ of }: { readonly of: NodeOverview }): VNode {
   const { nodeId, role, version, busyShare, running, stall, notes } = of;
   return (
-    <li class="card node">
+    <li class="stack card node">
       <p class="node-head">
         <b>
           <Text of={nodeId} />
@@ -143,7 +143,7 @@ function Node({ of }: { readonly of: NodeOverview }): VNode {
       {role !== "" && (
         <p class="muted">
           {busyShare !== null && `${percent(busyShare)} busy, `}
-          <a href={linkTo("list", { state: "running" })}>{count(running)} running</a>
+          <a href={linkTo("list", { state: "running" })}>{numberText(running)} running</a>
         </p>
       )}
       {stall !== null && (

@@ -39,7 +39,7 @@ export function ScheduledRuns({ topics }: { readonly topics: readonly TopicOverv
     <Section title="Last scheduled runs" aside={aside}>
       <ul class="card scheduled">
         {shown.map(({ topic, schedule }) => (
-          <li key={`${topic}/${schedule.name}`}>
+          <li key={`${topic}/${schedule.name}`} class="row">
             <span>
               <b>
                 <Text of={schedule.name} />
@@ -60,7 +60,7 @@ export function LastRuns({ of, topic }: { readonly of: ScheduleStatus; readonly 
   if (!hasRun(of)) return null;
   if (runs.length === 0) {
     return (
-      <div class="last-runs">
+      <div class="row last-runs">
         <TaskLink id={last!} topic={topic} /> ?
       </div>
     );
@@ -76,7 +76,7 @@ export function LastRuns({ of, topic }: { readonly of: ScheduleStatus; readonly 
     );
   };
   return (
-    <div class="last-runs">
+    <div class="row last-runs">
       <RunBadges of={runs} topic={topic} />
       {runs.map(buttonFor)}
       {missed !== undefined && missed.count > 1 && (

@@ -8,7 +8,7 @@ import { Refused, request, describeRequestError } from "../node/request.ts";
 import { Empty, Head, Notice, Notices, useTitle } from "../parts/layout.tsx";
 import { Id } from "../parts/text.tsx";
 import { linkTo } from "../route.ts";
-import { Story } from "./task.tsx";
+import { Story, useStory } from "./task.tsx";
 
 /** How often the sent task's state is fetched. This is cheap: `vouch dev` has one node and one user. */
 const AGAIN_MS = 500;
@@ -111,15 +111,21 @@ export function SendView(): VNode {
           </button>
         </div>
       </form>
-      {sent !== null && (
-        <Notice key={`stored ${sent.number}`} tone="good">
-          Stored as{" "}
-          <a href={linkTo("task", { id: sent.id, topic: sent.topic })}>
-            <Id of={sent.id} />
-          </a>
-        </Notice>
-      )}
-      {sent !== null && <Story key={sent.number} id={sent.id} topic={sent.topic} againMs={() => AGAIN_MS} />}
+      {sent !== null && <SentTask key={sent.number} {...sent} />}
+    </>
+  );
+}
+
+function SentTask({ id, topic }: Sent): VNode {
+  return (
+    <>
+      <Notice tone="good">
+        Stored as{" "}
+        <a href={linkTo("task", { id, topic })}>
+          <Id of={id} />
+        </a>
+      </Notice>
+      <Story asked={useStory(id, topic, () => AGAIN_MS)} id={id} />
     </>
   );
 }

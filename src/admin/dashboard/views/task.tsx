@@ -9,7 +9,7 @@ import { idText } from "../../../util/escape.ts";
 import { useCell } from "../cell.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { Activity } from "../parts/activity.tsx";
-import { FailureCalls, FollowUps } from "../parts/follow-ups.tsx";
+import { FollowUps } from "../parts/follow-ups.tsx";
 import { Empty, Head, Notice, Notices, RequestStatus, Section, useTitle } from "../parts/layout.tsx";
 import { Id, Text, TopicLink } from "../parts/text.tsx";
 import { linkTo, type ViewProps, withQuery } from "../route.ts";
@@ -38,7 +38,7 @@ function askAgainMs({ state, complete, open, followUpStates = [], onFailed = [] 
 export function TaskView({ query }: ViewProps): VNode {
   const id = query.get("id") ?? "";
   const topic = query.get("topic") ?? "";
-  const asked = useStory({ id, topic, againMs: askAgainMs });
+  const asked = useStory(id, topic, askAgainMs);
   const story = asked.response;
   const { seesPayloads } = useCell();
   const failedTask = story?.sent?.[0]?.failedTask ?? story?.open[0]?.failedTask;
@@ -54,8 +54,7 @@ export function TaskView({ query }: ViewProps): VNode {
           <KeyTasks typed={idText(id)} topic="" />
         </Section>
         <Section title="No task with this id">
-          <RequestStatus asked={asked} />
-          <StoryContent story={story} id={id} />
+          <Story asked={asked} id={id} />
         </Section>
       </>
     );
@@ -78,34 +77,18 @@ export function TaskView({ query }: ViewProps): VNode {
           <Id of={id} />
         )}
       </Head>
-      <RequestStatus asked={asked} />
-      {story !== null && <StoryContent story={story} id={id} />}
+      <Story asked={asked} id={id} />
     </>
   );
 }
 
-interface StoryProps {
-  readonly id: string;
-  readonly topic: string;
-  readonly againMs: (story: TaskStory) => number;
-}
-
-function useStory({ id, topic, againMs }: StoryProps): Polled<TaskStory> {
+export function useStory(id: string, topic: string, againMs: (story: TaskStory) => number): Polled<TaskStory> {
   return usePolling<TaskStory>(withQuery("task/story", { id: idForUrl(id), topic }), againMs);
 }
 
-export function Story({ id, topic, againMs }: StoryProps): VNode {
-  const asked = useStory({ id, topic, againMs });
+export function Story({ asked, id }: { readonly asked: Polled<TaskStory>; readonly id: string }): VNode {
   const story = asked.response;
-  return (
-    <>
-      <RequestStatus asked={asked} />
-      {story !== null && <StoryContent story={story} id={id} />}
-    </>
-  );
-}
-
-function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: string }): VNode {
+  if (story === null) return <RequestStatus asked={asked} />;
   const { open, troubles = [] } = story;
   const events = buildStoryEvents(story);
   const missing = missingRunsText(story);
@@ -114,6 +97,7 @@ function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: s
   const sentTo = (name: string): SentRecord | undefined => sent.find(({ topic }) => topic === name);
   return (
     <>
+      <RequestStatus asked={asked} />
       {topics.map((topic) => (
         <Summary key={topic} story={story} task={{ topic, id }} sent={sentTo(topic)} />
       ))}
@@ -141,7 +125,6 @@ function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: s
       ))}
       {events.length > 0 ? <Timeline events={events} missing={missing} /> : <Unknown story={story} id={id} />}
       <FollowUps of={story} />
-      <FailureCalls of={story} />
       {open.map((task) => (
         <UnresolvedCard
           key={`${task.kind} ${task.origin}`}

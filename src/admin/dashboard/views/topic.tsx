@@ -118,7 +118,7 @@ function Schedule({ of, topic }: { readonly of: ScheduleStatus; readonly topic: 
         </span>
         <LastRuns of={of} topic={topic} />
         {blocked !== undefined && (
-          <div class="last-tick">
+          <div class="wrap last-tick">
             It has skipped {counted(blocked.skipped, "tick")}, because <TaskLink id={blocked.by} topic={topic} /> is
             unfinished.
           </div>

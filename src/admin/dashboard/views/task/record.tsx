@@ -24,7 +24,7 @@ export function TaskRecord({ of }: { readonly of: OpenTask["record"] }): VNode {
   return (
     <>
       <div class="payload">
-        <div class="section-head">
+        <div class="row section-head">
           <h2>
             Payload{" "}
             {value !== null && (

@@ -41,7 +41,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
     running || (isUnfinished && open?.kind !== "delayed") ? listUnfinished(story, topic, storedId) : [];
   const headline = findHeadline(story, topic);
   return (
-    <div class="card padded summary">
+    <div class="row card padded summary">
       <p class="task-headline">
         <Sign tone={headline?.tone ?? "plain"} />
         <span>
@@ -50,7 +50,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
           <Text of={inLocalTime(headline?.rest ?? story.text)} />
         </span>
       </p>
-      <dl class="facts">
+      <dl class="wrap facts">
         {open?.cancelled && (
           <Fact name="Cancelled by">
             <Text of={operatorText(open.cancelled.by, open.cancelled.why)} />

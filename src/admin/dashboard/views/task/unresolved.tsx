@@ -4,9 +4,10 @@ import type { OpenTask } from "../../../api/failures.ts";
 import { isRetrying } from "../../../text/task-headline.ts";
 import { DEAD_LETTER_GONE } from "../../../../util/released-texts.ts";
 import { DeadLetterButtons, WaitingButtons } from "../../actions/buttons.tsx";
-import { count } from "../../format.ts";
-import { Kind, reasonText } from "../../parts/failure-facts.tsx";
+import { numberText } from "../../../text/words.ts";
+import { reasonText } from "../../parts/failure-facts.tsx";
 import { Badge, Fact } from "../../parts/layout.tsx";
+import { StatusBadge } from "../../parts/status.tsx";
 import { Ago, Clock, Id, Lines, Text } from "../../parts/text.tsx";
 import { selectTasks } from "../../proposal.ts";
 import { linkTo } from "../../route.ts";
@@ -24,10 +25,7 @@ export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode 
       {kind === "delayed" ? (
         <WaitingButtons topic={topic} tasks={[named]} isDelayed={!waitsForKey} />
       ) : (
-        <DeadLetterButtons
-          of={{ topic, selection, tasks, count: 1, cancelled, kind, error, rerunNeeds }}
-          isMain={kind === "dead" && rerunNeeds === "nothing"}
-        />
+        <DeadLetterButtons of={{ topic, selection, tasks, count: 1, cancelled, kind, error, rerunNeeds }} isMain />
       )}
     </div>
   );
@@ -45,9 +43,13 @@ export function UnresolvedCard({ task, isMain }: CardProps): VNode {
   const dueAt = waitsForKey ? null : task.dueAt;
   return (
     <section class="card stack padded">
-      <div class="section-head">
+      <div class="row section-head">
         <h2>
-          {kind === "delayed" && isRetrying(task) ? <Badge tone="warning">retrying</Badge> : <Kind of={kind} />}{" "}
+          {kind === "delayed" && isRetrying(task) ? (
+            <Badge tone="warning">retrying</Badge>
+          ) : (
+            <StatusBadge word={kind} />
+          )}{" "}
           {dueAt === null ? (
             <Text of={waitsForKey ? "Due when its key has room" : reasonText(task)} />
           ) : (
@@ -56,14 +58,14 @@ export function UnresolvedCard({ task, isMain }: CardProps): VNode {
         </h2>
         {!isMain && <UnresolvedButtons task={task} />}
       </div>
-      <dl class="facts">
+      <dl class="wrap facts">
         <Fact name="Record">
           <Id of={task.origin} />
         </Fact>
         {/* A run can fail and use no attempt, as after an abort. Then "0" would contradict the time line. */}
         {task.attempts > 0 && (
           <Fact name="Failed attempts">
-            {count(task.attempts)}
+            {numberText(task.attempts)}
             {task.attemptsMax !== undefined && ` of ${task.attemptsMax}`}
           </Fact>
         )}
