@@ -1,6 +1,7 @@
 /** The request and the response of `GET /history`, which searches the journal. A long result has several pages. */
 import { parseIsoTime } from "../../util/iso-time.ts";
 import { type DisplayOutcome, DISPLAY_OUTCOMES, type TaskEnd } from "./task-end.ts";
+import type { Pause } from "./topic-status.ts";
 
 export interface HistoryQuery {
   readonly topic: string; // "" for all topics
@@ -21,12 +22,9 @@ export interface HistoryCursor {
 export const FIRST_PAGE: HistoryCursor = { from: 0, skip: 0 };
 
 /** An operator has paused or resumed a topic. */
-export interface PauseEntry {
+export interface PauseEntry extends Pause {
   readonly topic: string;
   readonly action: "pause" | "resume";
-  readonly by: string;
-  readonly why: string;
-  readonly at: string; // ISO 8601
   /** The sequence number of this change among all pauses and resumes of the cell. */
   readonly number: number;
 }

@@ -44,6 +44,10 @@ export function problemCodeOf({ code, level, text, advice }: Problem): Problem["
   return advice.includes("vouch failed") ? "parked" : undefined;
 }
 
+export function retryingTopicOf({ retryingIn, text }: Problem): string | undefined {
+  return retryingIn ?? / in (\S+) is retrying$/.exec(text)?.[1];
+}
+
 /** For a request with an `error`. */
 export function failureOf({ failure, error }: { failure?: RequestFailure; error: string }): RequestFailure {
   if (failure !== undefined) return failure;

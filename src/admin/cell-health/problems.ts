@@ -84,11 +84,7 @@ export function findProblems(
   const quota = all.find(({ alarm }) => alarm === "quota");
   const headlines = [...new Set([crashes, costliest, slowMember, quota])].flatMap((each) => each?.text ?? []);
   return {
-    problems: all.map(({ level, text, advice, detail, code, failing }) => ({
-      ...problem(level, text, advice, detail),
-      ...(code && { code }),
-      ...(failing && { failing }),
-    })),
+    problems: all.map(({ tasks: _cost, isAboutEndedTasks: _rank, alarm: _name, ...shown }) => shown),
     headline: headlines.length === 0 ? undefined : headlines.join(". "),
   };
 }

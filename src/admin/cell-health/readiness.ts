@@ -52,7 +52,7 @@ export function readinessNotes(node: NodeStatus | null): readonly string[] {
   if (node === null) return [];
   const standby = node.standby ? ["this node stands by, and takes over when the leader stops"] : [];
   const reading = node.uptimeMs >= JOURNAL_WAIT_MS ? [journalReadText(node)].filter((text) => text !== "") : [];
-  return [...standby, ...reading, ...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
+  return [...standby, ...reading, ...messagesOf(node, "no-handler"), ...topicWaitTexts([node])];
 }
 
 function messagesOf({ raised }: NodeStatus, name: AlarmName): readonly string[] {

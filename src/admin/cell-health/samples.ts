@@ -88,19 +88,7 @@ export function takeReading(
   return { atMs: Math.round(uptimeMs), cpuMs, hasSlowMember, topics: new Map(readings) };
 }
 
-const NOTHING_YET: TopicReading = {
-  ended: 0,
-  executed: 0,
-  dead: 0,
-  parked: 0,
-  failed: 0,
-  backlog: 0,
-  share: "",
-  waits: [],
-  runs: [],
-};
-
-function gained(counts: readonly number[], before: readonly number[]): BucketCounts {
+function gained(counts: readonly number[], before: readonly number[] = []): BucketCounts {
   return counts
     .map((count, bucket) => [bucket, count - (before[bucket] ?? 0)] as const)
     .filter(([, count]) => count > 0);
@@ -137,17 +125,17 @@ export class SampleRing {
   #sampleUpTo({ atMs, cpuMs, hasSlowMember, topics }: Reading): Sample {
     const last = this.#last;
     const changes = [...topics].map(([topic, now]): Required<TopicSample> => {
-      const before = last.topics.get(topic) ?? NOTHING_YET;
+      const before = last.topics.get(topic);
       return {
         topic,
-        ended: now.ended - before.ended,
-        executed: now.executed - before.executed,
-        dead: now.dead - before.dead,
-        parked: now.parked - before.parked,
-        failed: now.failed - before.failed,
-        fall: now.share === before.share ? before.backlog - now.backlog : 0,
-        waits: gained(now.waits, before.waits),
-        runs: gained(now.runs, before.runs),
+        ended: now.ended - (before?.ended ?? 0),
+        executed: now.executed - (before?.executed ?? 0),
+        dead: now.dead - (before?.dead ?? 0),
+        parked: now.parked - (before?.parked ?? 0),
+        failed: now.failed - (before?.failed ?? 0),
+        fall: now.share === before?.share ? before.backlog - now.backlog : 0,
+        waits: gained(now.waits, before?.waits),
+        runs: gained(now.runs, before?.runs),
       };
     });
     return {

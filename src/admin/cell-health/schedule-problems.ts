@@ -34,7 +34,8 @@ function failedRuns(topic: string, { name, runs = [] }: ScheduleStatus): Problem
         ? "It goes on by itself, and an extra run could do its work twice."
         : "Rerun or close it: an extra run would be for the present time.";
     const text = `${isExtra ? "An extra" : "The last"} run of the schedule ${name} in ${topic} is ${state}`;
-    return problem("warning", text, `${what} To see why: vouch task ${id} --topic ${topic}`);
+    const advice = `${what} To see why: vouch task ${id} --topic ${topic}`;
+    return { ...problem("warning", text, advice), ...(state === "retrying" && { retryingIn: topic }) };
   });
 }
 

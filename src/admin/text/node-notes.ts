@@ -17,13 +17,8 @@ export function limitTexts({ operatorLimits }: NodeStatus): readonly string[] {
   );
 }
 
-/** The scheduler's reason for each topic whose tasks wait on this node. */
-export function topicWaitTexts(status: NodeStatus): readonly string[] {
-  return cellWaitTexts([status]);
-}
-
-/** The same for several nodes: one sentence for each topic and reason. */
-export function cellWaitTexts(nodes: readonly NodeStatus[]): readonly string[] {
+/** The schedulers' reasons why tasks wait on these nodes: one sentence for each topic and reason. */
+export function topicWaitTexts(nodes: readonly NodeStatus[]): readonly string[] {
   const waits = nodes.flatMap(({ topics, core: { topicWaits } }) =>
     topicWaits.filter(({ waiting }) => waiting > 0).map((wait) => ({ ...wait, topic: topics[wait.topic] ?? "?" })),
   );

@@ -22,7 +22,7 @@ import {
   stoppedPartitions,
   waitsForCoordinator,
 } from "../api/node-status.ts";
-import { cellWaitTexts, dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts } from "./node-notes.ts";
+import { dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts } from "./node-notes.ts";
 import type { Problem } from "../api/overview.ts";
 import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
@@ -75,7 +75,7 @@ export function notesText({ members }: CellView, problems: readonly Problem[]): 
   const answered = members.flatMap(({ status }) => status ?? []);
   const notes = [
     ...furtherAlarmNotes(answered, problems),
-    ...cellWaitTexts(answered),
+    ...topicWaitTexts(answered),
     ...unhandledNotes(answered),
     ...dropNotes(answered),
     ...newestSchedules(answered.flatMap(schedulesOfNode)).map(scheduleText),
@@ -151,7 +151,7 @@ function leaderNotes(
 
 function memberNotes({ nodeId, url, status, error }: MemberStatus): string[] {
   if (status === null) return [`${nodeId || url}: no answer: ${error}`];
-  const notes = topicWaitTexts(status).map((note) => `${nodeId}: ${note}`);
+  const notes = topicWaitTexts([status]).map((note) => `${nodeId}: ${note}`);
   if (nodeId !== status.nodeId)
     notes.push(
       `${nodeId}: at its address answers ${status.nodeId}: is its --http-listen on loopback, or was its port given away?`,

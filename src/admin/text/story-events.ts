@@ -132,10 +132,9 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 
 /** The one word for a status, such as "waiting" or "dead". */
 export function statusWord(status: TaskStatus): string {
-  const { state, outcome, text, isRetrying } = status;
+  const { state, outcome, isRetrying } = status;
   if (isRetrying && state !== "running") return "retrying";
   if (state === "in-doubt" && isDuplicateStatus(status)) return "waiting";
-  if (state === "delayed" && plainOutcome(text).startsWith("retrying")) return "retrying";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }
 

@@ -12,7 +12,8 @@ import type { TaskStory } from "../api/task-story.ts";
 import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
-import { ageText, counted, reasonWord, timeText, plainOutcome } from "./words.ts";
+import { movedToRetry } from "./task-end-text.ts";
+import { ageText, counted, reasonWord, timeText } from "./words.ts";
 import { isWaitingDuplicate } from "../api/live-report.ts";
 
 export interface Headline {
@@ -173,10 +174,9 @@ function ofEnded(story: ToldTask, record: TaskRecordReport): Headline | null {
 }
 
 /** For a task whose record in `<topic>.later` was not read. Its row says why it went there. */
-function ofMove({ end, text }: TaskRecordReport): Headline {
+function ofMove({ end }: TaskRecordReport): Headline {
   if (end?.end === "hanging") return HANGING;
-  if (end === null || !plainOutcome(text).includes("retrying, "))
-    return { word: "delayed", rest: `: ${BY_ITSELF}.`, tone: "busy" };
+  if (end === null || !movedToRetry(end)) return { word: "delayed", rest: `: ${BY_ITSELF}.`, tone: "busy" };
   return { word: "retrying", rest: `${afterAttempts(end.attempts)}: ${BY_ITSELF}.`, tone: "warning" };
 }
 

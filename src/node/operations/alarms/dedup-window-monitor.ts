@@ -9,7 +9,7 @@ import type { DedupWindow } from "../../../admin/api/node-status.ts";
 import { ageText, counted } from "../../../admin/text/words.ts";
 import type { RuntimeLog } from "../../../util/log.ts";
 import { type Condition, toConditions } from "./alarms.ts";
-import type { TaskAdmin, TopicDurability } from "../../../backends/task-log/task-log.ts";
+import type { TaskAdmin } from "../../../backends/task-log/task-log.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 import type { Age } from "../../journal/journal-ages.ts";
 import type { Remembered } from "../../../core/journal/id-memory.ts";
@@ -114,7 +114,8 @@ export class DedupWindowMonitor {
     const wanted = computeJournalBytes(remember);
     this.#settingsAt = Infinity;
     try {
-      const { retentionBytes, retentionMs } = await this.#describe(name);
+      await using admin = closing(this.#options.admin());
+      const { retentionBytes, retentionMs } = (await admin.describeDurability([name])).get(name)!;
       const bytes = Math.min(wanted, limitOf(retentionBytes));
       const ms = limitOf(retentionMs);
       this.#retention = { bytes, ms };
@@ -133,11 +134,6 @@ export class DedupWindowMonitor {
       // The last settings are used until the next read. If the brokers are unreachable, the alarm `journal` reports it.
     }
     this.#settingsAt = now + SETTINGS_EVERY_MS;
-  }
-
-  async #describe(topic: string): Promise<TopicDurability> {
-    await using admin = closing(this.#options.admin());
-    return (await admin.describeDurability([topic])).get(topic)!;
   }
 }
 

@@ -122,22 +122,18 @@ export class RetentionMonitor {
     const { taskLog, groupId } = this.#options;
     const offsets = await admin.groupOffsets(groupId, watched.topic);
     const startOffsets = await this.#findStartOffsets(watched, offsets);
-    const direct = taskLog.journal(watched.topic, TASKS_POOL);
+    await using direct = closing(taskLog.journal(watched.topic, TASKS_POOL));
     let ageMs = 0;
-    try {
-      for (const { partition, committed, logStart, logEnd } of offsets) {
-        let position = Math.max(logStart, committed ?? startOffsets[partition] ?? 0);
-        for (let reads = 0; position < logEnd && reads < EMPTY_READS_MAX; reads++) {
-          const { records, next } = await direct.read(position, 0, READ_BYTES, partition, 1);
-          const [oldest] = records;
-          // A record without a time has -1.
-          if (oldest !== undefined && oldest.timestampMs >= 0) ageMs = Math.max(ageMs, Date.now() - oldest.timestampMs);
-          if (oldest !== undefined || next <= position) break;
-          position = next;
-        }
+    for (const { partition, committed, logStart, logEnd } of offsets) {
+      let position = Math.max(logStart, committed ?? startOffsets[partition] ?? 0);
+      for (let reads = 0; position < logEnd && reads < EMPTY_READS_MAX; reads++) {
+        const { records, next } = await direct.read(position, 0, READ_BYTES, partition, 1);
+        const [oldest] = records;
+        // A record without a time has -1.
+        if (oldest !== undefined && oldest.timestampMs >= 0) ageMs = Math.max(ageMs, Date.now() - oldest.timestampMs);
+        if (oldest !== undefined || next <= position) break;
+        position = next;
       }
-    } finally {
-      await direct.close();
     }
     return ageMs;
   }

@@ -1,6 +1,6 @@
 /** Maps a node's status to its node-wide Prometheus series. Their names and labels are public. */
 import type { Role } from "../../../core/protocol/effects.ts";
-import type { CoreCounters, DoubtsSettled } from "../../../core/counters.ts";
+import type { CoreCounters } from "../../../core/counters.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
 
 export interface MetricRow {
@@ -58,17 +58,6 @@ const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: strin
   ],
   unexpectedSeen: ["vouch_unexpected_seen_total", "Tasks new to the leader and known to a member's filter"],
   refusedMessages: ["vouch_refused_messages_total", "Messages refused: an old epoch or another incarnation"],
-};
-
-const SETTLED: Readonly<Record<keyof DoubtsSettled, string>> = {
-  attestedExecuted: "attested-executed",
-  waitedForHolder: "waited-for-holder",
-  checkedExecuted: "checked-executed",
-  checkedNotExecuted: "checked-not-executed",
-  falsePositive: "false-positive",
-  committed: "committed",
-  regranted: "regranted",
-  byPolicy: "by-policy",
 };
 
 /** These limits have a series even before they are reached, so that alerting rules can use it. */
@@ -145,9 +134,9 @@ export function metricRows(node: NodeStatus): MetricRow[] {
     const [name, help, labels] = COUNTERS[key];
     add({ [name]: [core.counters[key], help] }, labels);
   }
-  for (const key of keysOf(SETTLED)) {
-    const count = core.doubtsSettled[key];
-    add({ vouch_doubts_settled_total: [count, "Tasks in doubt, by how they were settled"] }, { how: SETTLED[key] });
+  for (const [key, count] of Object.entries(core.doubtsSettled)) {
+    const how = key.replace(/[A-Z]/g, "-$&").toLowerCase();
+    add({ vouch_doubts_settled_total: [count, "Tasks in doubt, by how they were settled"] }, { how });
   }
   for (const [reason, count] of Object.entries(core.tasksDropped))
     add({ vouch_tasks_dropped_total: [count, "Tasks that were dropped, by reason"] }, { reason });
