@@ -1,6 +1,6 @@
 /** A task log and a way to ZooKeeper for a command that dies after one of its writes. */
 import type { Connection } from "../../src/backends/coordinator/zookeeper/connection-port.ts";
-import { realMachine } from "../../src/backends/coordinator/zookeeper/machine.ts";
+import { realMachine } from "../../src/backends/coordinator/zookeeper/connection.ts";
 import type { Operation } from "../../src/backends/coordinator/zookeeper/requests.ts";
 import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { VouchError } from "../../src/util/errors.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { parseConnectString } from "../../src/backends/coordinator/zookeeper/connect-string.ts";
 import { ZooKeeperConnection } from "../../src/backends/coordinator/zookeeper/connection.ts";
-import type { SessionTicket } from "../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../src/backends/coordinator/coordinator.ts";
 
 const TICKET_BYTES = 4 + 4 + 4 + 8 + 4 + 16; // length, protocol, time-out, session, password length, password
 const END_SESSION_MS = 5_000;

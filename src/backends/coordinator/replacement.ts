@@ -27,6 +27,6 @@ export function mayReplace({ replaceable }: LeaderRecord, ownLeaseMs: number): b
 }
 
 /** For how long after its death the leases can run that a predecessor has granted. */
-export function predecessorLeasesMs({ leaseMs }: Predecessor): number {
-  return leaseMs * DRIFT_FACTOR;
+export function predecessorLeasesMs(predecessor: Predecessor | null): number {
+  return (predecessor?.leaseMs ?? 0) * DRIFT_FACTOR;
 }

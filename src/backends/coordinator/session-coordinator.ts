@@ -33,6 +33,7 @@ import {
   TOPIC_PREFIX,
 } from "./record-store.ts";
 import { decodeTopic, encodeInSync, encodeRecord } from "./records.ts";
+import { SessionEventEmitter } from "./session-event-emitter.ts";
 
 /**
  * Access to a cell's records within one session. Methods throw VouchError "unavailable" if a request gets no response.
@@ -66,8 +67,7 @@ export interface Leadership {
 
 /** Keeps a session alive, and starts a new one when the session is lost. */
 export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> {
-  started(): Promise<void>;
-  clusterUuid(): string | null;
+  readonly clusterUuid: string | null;
   /** null once the session is lost, but not while the session is suspended. */
   sessionId(): string | null;
   /** null while requests cannot be sent. */
@@ -88,7 +88,7 @@ export type VisitedStore = RecordStore & Pick<Coordinator, "observe">;
 export interface CellAccess extends Pick<Coordinator, "missingTopic"> {
   /** How long a silent node keeps its registration and its leadership. */
   readonly sessionMs: number;
-  join(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): CellSession;
+  join(self: MemberInfo, events: SessionEventEmitter, succession?: Succession): CellSession;
   observe(): Promise<CellView>;
   visit<T>(use: (store: VisitedStore) => Promise<T>): Promise<T | null>;
 }
@@ -120,12 +120,13 @@ export class SessionCoordinator implements Coordinator {
   async start(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): Promise<void> {
     if (this.#session !== null || this.#closed) throw new VouchError("closed", "a coordinator starts once");
     this.#self = self;
-    this.#session = this.#access.join(self, onEvent, succession);
-    await this.#session.started();
+    const events = new SessionEventEmitter(self.nodeId, this.#access.sessionMs, onEvent);
+    this.#session = this.#access.join(self, events, succession);
+    await events.started.promise;
   }
 
   clusterUuid(): string {
-    const uuid = this.#session?.clusterUuid() ?? null;
+    const uuid = this.#session?.clusterUuid ?? null;
     if (uuid === null) throw new VouchError("unavailable", "the coordinator has not started yet");
     return uuid;
   }

@@ -30,7 +30,7 @@ export function openEmbeddedCoordinator(options: EmbeddedCoordinatorOptions): Co
   const file = join(directory, `coordinator-${cell}.sqlite`);
   return new SessionCoordinator({
     sessionMs,
-    join: (self, onEvent) => new EmbeddedSession({ file, sessionMs, survivesPauses }, self, onEvent),
+    join: (self, events) => new EmbeddedSession({ file, sessionMs, survivesPauses }, self, events),
     observe: async () => (await visit(file, sessionMs, (found) => found.observe())) ?? { members: [], leader: null },
     visit: (use) => visit(file, sessionMs, use),
   });

@@ -7,11 +7,11 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { VouchError, describeError } from "../../../util/errors.ts";
 import { BootClock } from "../../../util/boot-clock.ts";
-import type { CoordinatorEvent, MemberInfo } from "../coordinator.ts";
+import type { MemberInfo } from "../coordinator.ts";
 import { WATERMARKS } from "../record-store.ts";
 import { encodeRecord } from "../records.ts";
 import type { Cell, CellSession } from "../session-coordinator.ts";
-import { SessionEventEmitter } from "../session-event-emitter.ts";
+import type { SessionEventEmitter } from "../session-event-emitter.ts";
 import { WakeUp } from "../../../util/waiting.ts";
 import { SharedDatabase } from "../../../util/sqlite.ts";
 import { CellTables, LAYOUT, newSessionId } from "./tables.ts";
@@ -29,6 +29,7 @@ interface Session {
 }
 
 export class EmbeddedSession implements CellSession {
+  clusterUuid: string | null = null;
   readonly #file: string;
   readonly #sessionMs: number;
   /** See `EmbeddedCoordinatorOptions`. A pause can precede any transaction, so each one revives the session first. */
@@ -40,7 +41,6 @@ export class EmbeddedSession implements CellSession {
   readonly #events: SessionEventEmitter;
   readonly #loop: Promise<void>;
   #database: SharedDatabase | null = null;
-  #clusterUuid: string | null = null;
   #session: Session | null = null;
   /** A session that was given up, and whose row the next `#startSession` or `close` deletes. */
   #endedSession: string | null = null;
@@ -56,7 +56,7 @@ export class EmbeddedSession implements CellSession {
   constructor(
     options: { readonly file: string; readonly sessionMs: number; readonly survivesPauses: boolean },
     self: MemberInfo,
-    onEvent: (event: CoordinatorEvent) => void,
+    events: SessionEventEmitter,
   ) {
     this.#file = options.file;
     this.#sessionMs = options.sessionMs;
@@ -64,16 +64,8 @@ export class EmbeddedSession implements CellSession {
     this.#self = self;
     this.#pollMaxMs = Math.max(POLL_MIN_MS, Math.min(POLL_MAX_MS, options.sessionMs / 20));
     this.#requestMs = options.sessionMs / 6;
-    this.#events = new SessionEventEmitter(self.nodeId, options.sessionMs, onEvent);
+    this.#events = events;
     this.#loop = this.#run();
-  }
-
-  started(): Promise<void> {
-    return this.#events.started.promise;
-  }
-
-  clusterUuid(): string | null {
-    return this.#clusterUuid;
   }
 
   remainingMs(): number {
@@ -241,7 +233,7 @@ export class EmbeddedSession implements CellSession {
     const id = newSessionId(this.#sessionMs);
     const previous = this.#endedSession;
     const sentAtMs = await this.#write(shared, (tables) => {
-      this.#clusterUuid = tables.prepare();
+      this.clusterUuid = tables.prepare();
       tables.startSession(id, this.#sessionMs, previous);
       return tables.nowMs;
     });

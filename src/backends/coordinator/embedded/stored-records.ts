@@ -3,7 +3,8 @@ import { readdirSync } from "node:fs";
 import { BootClock } from "../../../util/boot-clock.ts";
 import { all, SharedDatabase } from "../../../util/sqlite.ts";
 import type { CellTopic, DeadLetterTopicRecord, MemberInfo } from "../coordinator.ts";
-import { decodeOrThrow, decodeTopic, decodeTopicList } from "../records.ts";
+import { TOPIC_LIST } from "../record-store.ts";
+import { decodeOrThrow, decodeTopic } from "../records.ts";
 import { CellTables, LAYOUT } from "./tables.ts";
 
 export interface StoredRecords {
@@ -33,16 +34,15 @@ export async function readStoredRecords(file: string): Promise<StoredRecords> {
   try {
     return await database.read((reader) => {
       const rows = all<{ name: string; value: string }>(reader, "SELECT name, value FROM records ORDER BY name");
-      const valueOf = (wanted: string): string | undefined => rows.find(({ name }) => name === wanted)?.value;
       const topics = rows.filter(({ name }) => /^topic\/[^#]/.test(name));
-      const text = valueOf("topic-list");
-      const list = text === undefined ? null : decodeOrThrow("the list of topics", text, decodeTopicList);
+      const tables = new CellTables(reader, new BootClock());
+      const list = tables.read(TOPIC_LIST).value;
       return {
-        clusterUuid: valueOf("uuid") ?? "",
-        members: new CellTables(reader, new BootClock()).observe().members,
+        clusterUuid: rows.find(({ name }) => name === "uuid")?.value ?? "",
+        members: tables.observe().members,
         topics: topics.map(({ name }) => name.slice("topic/".length)),
-        listed: list?.topics ?? [],
-        deadLetterTopics: list?.letterTopics ?? [],
+        listed: list.topics,
+        deadLetterTopics: list.letterTopics ?? [],
         dedupEpoch: Math.max(0, ...topics.map(({ name, value }) => decodeOrThrow(name, value, decodeTopic).dedupEpoch)),
       };
     });

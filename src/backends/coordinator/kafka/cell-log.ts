@@ -21,6 +21,7 @@
 import type { DirectTopic, TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { endsWithin, WakeUp } from "../../../util/waiting.ts";
+import { type Machine, THIS_MACHINE } from "../machine.ts";
 import {
   type CellTopicOptions,
   describeTopicError,
@@ -34,17 +35,10 @@ import { type CellState, encodeState, type Outcome, sessionOf } from "./state.ts
 import { encodeSnapshot, encodeStep, type Header, type Request, type Step } from "./steps.ts";
 import { closing } from "../../../util/closing.ts";
 
-/** The clock and the randomness. The simulation passes its own. */
-export interface Machine {
-  nowMs(): number;
-  /** 32 hexadecimal digits. */
-  drawUuid(): string;
-}
-
 export interface CellLogOptions extends CellTopicOptions {
   readonly taskLog: Pick<TaskLog, "journal" | "admin">;
   readonly sessionMs: number;
-  readonly machine: Machine;
+  readonly machine?: Machine | undefined;
   /** Learns after each read whether Kafka has said that the topic does not exist. */
   readonly onRead?: ((isMissing: boolean) => void) | undefined;
   /** Learns at the start which settings of the topic put the cell at risk. */
@@ -88,7 +82,9 @@ const WRITER_CHARACTERS = 16;
 
 export class CellLog {
   readonly writer: string;
+  readonly machine: Machine;
   readonly #options: Omit<CellLogOptions, "sessionMs">;
+  readonly #nowMs: () => number;
   readonly #listener: CellLogListener;
   /** How long a request to Kafka may take, and how long a step may take to come back. */
   readonly #requestMs: number;
@@ -117,10 +113,12 @@ export class CellLog {
   #ended: VouchError | null = null;
 
   constructor(options: CellLogOptions | WithoutSession<CellLogOptions>, listener: CellLogListener) {
-    const { taskLog, topic, machine } = options;
+    const { taskLog, topic, machine = THIS_MACHINE } = options;
     const hasSession = !("requestMs" in options);
     const requestMs = Math.max(REQUEST_MIN_MS, hasSession ? Math.ceil(options.sessionMs / 3) : options.requestMs);
     const open = (): DirectTopic => taskLog.journal(topic, undefined, requestMs);
+    this.machine = machine;
+    this.#nowMs = machine.nowMs;
     this.writer = machine.drawUuid().slice(-WRITER_CHARACTERS);
     this.#options = options;
     this.#listener = listener;
@@ -132,7 +130,7 @@ export class CellLog {
       topic,
       open,
       requestMs,
-      nowMs: () => machine.nowMs(),
+      nowMs: machine.nowMs,
       onStep: (step, outcome, offset) => this.#onStep(step, outcome, offset),
       onRead: options.onRead,
       onProgress: () => this.#onProgress(),
@@ -224,10 +222,6 @@ export class CellLog {
   async #withAdmin<T>(use: (admin: TaskAdmin) => Promise<T>): Promise<T> {
     await using admin = closing(this.#options.taskLog.admin());
     return await use(admin);
-  }
-
-  #nowMs(): number {
-    return this.#options.machine.nowMs();
   }
 
   /** Why no step may be written now; "" if one may. */

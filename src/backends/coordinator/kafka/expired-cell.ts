@@ -28,12 +28,9 @@ export async function hasCellExpired({ taskLog, topic: name }: Target): Promise<
 
 /** @throws ConfigurationError if no node would accept the topic's settings */
 export async function replaceExpiredCell(target: Target, { uuid, epoch, records }: CellContents): Promise<void> {
-  await using stack = new AsyncDisposableStack();
-  await ensureCellTopic(
-    stack.adopt(target.taskLog.admin(), (opened) => opened.close()),
-    target,
-  );
-  const topic = stack.adopt(target.taskLog.journal(target.topic), (opened) => opened.close());
+  await using admin = closing(target.taskLog.admin());
+  await ensureCellTopic(admin, target);
+  await using topic = closing(target.taskLog.journal(target.topic));
   const { logEnd } = await topic.ends();
   // The state is the one that a "create" in an empty topic would give.
   const state = emptyState();

@@ -9,7 +9,7 @@ import { mustWrite, type NamedRecord, type RecordStore, type Stored, WATERMARKS 
 import { decodeMember, decodeOrThrow, encodeRecord } from "../records.ts";
 import { isReplaceable } from "../replacement.ts";
 import type { Cell, Leadership } from "../session-coordinator.ts";
-import type { CellLog, Machine } from "./cell-log.ts";
+import type { CellLog } from "./cell-log.ts";
 import { type CellState, type Outcome, versionOf } from "./state.ts";
 import type { Request } from "./steps.ts";
 
@@ -19,7 +19,6 @@ export interface CellOwner {
   readonly sessionMs: number;
   /** 0 if this node neither replaces a leader nor can be replaced. */
   readonly leaseMs: number;
-  readonly machine: Machine;
   /** False once the session is lost. A later step would count for this process's next session. */
   isLive(): boolean;
   /** Calls `onChange` whenever a watched record changes. */
@@ -128,7 +127,7 @@ export class KafkaCell extends KafkaRecords implements Cell {
   }
 
   async elect(_candidate: MemberInfo, known: number, replaces?: number): Promise<Leadership | null> {
-    const { session, sessionMs, leaseMs, machine } = this.#owner;
+    const { session, sessionMs, leaseMs } = this.#owner;
     const promise = { leaseMs, isReplaceable: isReplaceable(sessionMs, leaseMs) };
     const { value: epoch } = await this.#submitOrThrow({ type: "elect", known, replaces, ...promise });
     if (epoch === undefined) return null;
@@ -141,7 +140,7 @@ export class KafkaCell extends KafkaRecords implements Cell {
     return {
       session,
       epoch,
-      guard: promise.isReplaceable ? { leaseMs, nowMs: () => machine.nowMs(), isNewest } : undefined,
+      guard: promise.isReplaceable ? { leaseMs, nowMs: this.log.machine.nowMs, isNewest } : undefined,
       compareAndSet: ({ name }, text, version) => write(name, text, version),
       writeWatermarks: async (record) => {
         const { name } = WATERMARKS;

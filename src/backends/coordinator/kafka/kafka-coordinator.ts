@@ -3,22 +3,20 @@
  * is a log of steps (`steps.ts`), from which every process computes the same state (`state.ts`). It uses only the task
  * log's interface, and no consumer group. `docs/internals/rules/coordinator.md` has the argument.
  */
-import { randomBytes } from "node:crypto";
-import { BootClock } from "../../../util/boot-clock.ts";
+import { closing } from "../../../util/closing.ts";
 import { ConfigurationError } from "../../../util/errors.ts";
 import type { CellView, Coordinator } from "../coordinator.ts";
 import { SessionCoordinator } from "../session-coordinator.ts";
-import { CellLog, type Machine, type WithoutSession } from "./cell-log.ts";
+import { CellLog, type WithoutSession } from "./cell-log.ts";
 import { refuseOtherCell } from "./cell-topic.ts";
 import { KafkaRecords, viewOf } from "./kafka-cell.ts";
 import { KafkaSession, type KafkaSessionOptions } from "./kafka-session.ts";
 import type { CellState } from "./state.ts";
 
 /** The coordinator opens its own connections through `taskLog`, and never closes it. */
-export interface KafkaCoordinatorOptions extends Omit<KafkaSessionOptions, "machine"> {
+export interface KafkaCoordinatorOptions extends KafkaSessionOptions {
   /** For commands. A node's warnings are events. */
   readonly onWarning?: ((message: string) => void) | undefined;
-  readonly machine?: Machine | undefined;
 }
 
 /** For the functions that use the topic once, without joining the cell. */
@@ -45,9 +43,9 @@ export function openKafkaCoordinator(given: KafkaCoordinatorOptions): Coordinato
   return new SessionCoordinator({
     sessionMs: options.sessionMs,
     missingTopic: () => (isTopicMissing ? options.topic : undefined),
-    join: (self, onEvent, succession) => {
-      const ofNode: KafkaSessionOptions = { ...withMachine(options), onRisk: options.onWarning };
-      return (session = new KafkaSession(ofNode, self, onEvent, succession?.predecessor ?? null));
+    join: (self, events, succession) => {
+      const ofNode: KafkaSessionOptions = { ...options, onRisk: options.onWarning };
+      return (session = new KafkaSession(ofNode, self, events, succession?.predecessor ?? null));
     },
     async observe() {
       const followed = session?.observe() ?? null;
@@ -109,21 +107,8 @@ export function importCell(options: OneOffOptions, contents: CellContents): Prom
 }
 
 async function withLog<T>(options: OneOffOptions, use: (log: CellLog) => Promise<T>): Promise<T> {
-  const log = new CellLog(withMachine(options), { onWarning: (message) => options.onWarning?.(message) });
-  try {
-    return await use(log);
-  } finally {
-    await log.close();
-  }
-}
-
-function withMachine<Options extends OneOffOptions>(options: Options): Options & { readonly machine: Machine } {
-  return { ...options, machine: options.machine ?? realMachine() };
-}
-
-function realMachine(): Machine {
-  const clock = new BootClock();
-  return { nowMs: () => clock.nowMs(), drawUuid: () => randomBytes(16).toString("hex") };
+  await using log = closing(new CellLog(options, { onWarning: (message) => options.onWarning?.(message) }));
+  return await use(log);
 }
 
 function toStoredCell(state: CellState): StoredCell | null {

@@ -16,12 +16,12 @@
  */
 import { VouchError, describeError } from "../../../util/errors.ts";
 import { endsWithin, WakeUp } from "../../../util/waiting.ts";
-import type { CellView, CoordinatorEvent, MemberInfo, Predecessor } from "../coordinator.ts";
+import type { CellView, MemberInfo, Predecessor } from "../coordinator.ts";
 import { CELL_RECORDS } from "../record-store.ts";
 import { encodeRecord } from "../records.ts";
 import { mayReplace, predecessorLeasesMs, quarantineDelayMs } from "../replacement.ts";
 import type { CellSession } from "../session-coordinator.ts";
-import { SessionEventEmitter } from "../session-event-emitter.ts";
+import type { SessionEventEmitter } from "../session-event-emitter.ts";
 import { BEATS_PER_SESSION, CellLog, type CellLogOptions, ignoreVouchError } from "./cell-log.ts";
 import { refuseOtherCell } from "./cell-topic.ts";
 import { KafkaCell, KafkaRecords, viewOf } from "./kafka-cell.ts";
@@ -41,6 +41,7 @@ export interface KafkaSessionOptions extends CellLogOptions {
   readonly beforeCreate?: (() => Promise<void>) | undefined;
 }
 
+const WATCHED = CELL_RECORDS.filter(({ isWatched }) => isWatched);
 const SLOW_BROKER_ADVICE =
   "Kafka has not confirmed this node's session in time. If the brokers are often slow, and the node has enough CPU, " +
   "raise --lease-ms and --session-ms: see docs/operate/sizing.md#slow-brokers";
@@ -85,16 +86,15 @@ export class KafkaSession implements CellSession {
   constructor(
     options: KafkaSessionOptions,
     self: MemberInfo,
-    onEvent: (event: CoordinatorEvent) => void,
+    events: SessionEventEmitter,
     predecessor: Predecessor | null,
   ) {
     this.#options = options;
     this.#self = self;
     this.#member = encodeRecord(self);
     this.#predecessor = predecessor;
-    this.#leasesEndAtMs = this.#nowMs() + (predecessor === null ? 0 : predecessorLeasesMs(predecessor));
     this.#beatMs = options.sessionMs / BEATS_PER_SESSION;
-    this.#events = new SessionEventEmitter(self.nodeId, options.sessionMs, onEvent);
+    this.#events = events;
     this.#log = new CellLog(options, {
       onWarning: (message) => this.warn(message),
       onStep: (step, outcome, offset) => this.#onStep(step, outcome, offset),
@@ -103,14 +103,11 @@ export class KafkaSession implements CellSession {
       onProgress: () => this.#onProgress(),
       onFailed: (error) => this.#fail(error),
     });
+    this.#leasesEndAtMs = this.#nowMs() + predecessorLeasesMs(predecessor);
     void this.#run();
   }
 
-  started(): Promise<void> {
-    return this.#events.started.promise;
-  }
-
-  clusterUuid(): string | null {
+  get clusterUuid(): string | null {
     return this.#log.state.uuid;
   }
 
@@ -159,7 +156,7 @@ export class KafkaSession implements CellSession {
   }
 
   #nowMs(): number {
-    return this.#options.machine.nowMs();
+    return this.#log.machine.nowMs();
   }
 
   get #isOver(): boolean {
@@ -196,7 +193,7 @@ export class KafkaSession implements CellSession {
   }
 
   async #create(): Promise<void> {
-    const { beforeCreate, cell, machine } = this.#options;
+    const { beforeCreate, cell } = this.#options;
     try {
       await beforeCreate?.();
     } catch (error) {
@@ -205,7 +202,7 @@ export class KafkaSession implements CellSession {
       if (this.#log.state.uuid === null) throw error;
       return;
     }
-    await this.#log.submit({ type: "create", cell, uuid: machine.drawUuid(), epoch: 0 });
+    await this.#log.submit({ type: "create", cell, uuid: this.#log.machine.drawUuid(), epoch: 0 });
   }
 
   #beat(): Request {
@@ -216,7 +213,7 @@ export class KafkaSession implements CellSession {
   async #join(): Promise<void> {
     const log = this.#log;
     const { nodeId, bootId } = this.#self;
-    const { sessionMs, leaseMs = 0, machine } = this.#options;
+    const { sessionMs, leaseMs = 0 } = this.#options;
     const holder = log.state.sessions.find((each) => each.nodeId === nodeId && each.writer !== log.writer);
     if (holder !== undefined && holder.bootId !== this.#predecessor?.bootId) {
       this.#events.warnIdIsTaken(this.#nowMs());
@@ -236,7 +233,6 @@ export class KafkaSession implements CellSession {
       session: String(joinedAt),
       sessionMs,
       leaseMs,
-      machine,
       isLive: () => this.#liveSession()?.cell === cell,
       watch: (onChange) => this.#watchers.add(onChange),
     });
@@ -331,10 +327,7 @@ export class KafkaSession implements CellSession {
     this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, leaderSession?.sessionMs ?? 0);
     this.#events.emitIfChanged({ type: "members", members });
     this.#events.emitIfChanged({ type: "leader", leader, ...(isReplaceable && { isReplaceable }) });
-    const version = CELL_RECORDS.reduce(
-      (sum, { name, isWatched }) => sum + (isWatched ? versionOf(state, name) : 0),
-      0,
-    );
+    const version = WATCHED.reduce((sum, { name }) => sum + versionOf(state, name), 0);
     if (version === this.#watchedVersion) return;
     this.#watchedVersion = version;
     for (const onChange of this.#watchers) onChange();

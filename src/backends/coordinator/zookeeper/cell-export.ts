@@ -17,7 +17,7 @@
 import type { TopicRecord } from "../coordinator.ts";
 import { type CellRecords, IN_SYNC, PAUSES, TOPIC_LIST } from "../record-store.ts";
 import { decodeEpoch, decodeOrThrow, decodePauses, decodeTopic } from "../records.ts";
-import { unwrapReplyOrNull } from "./requests.ts";
+import type { Operation } from "./requests.ts";
 import { seal, unseal } from "./seal.ts";
 import type { ZooKeeperCell } from "./zookeeper-cell.ts";
 
@@ -73,16 +73,14 @@ export class CellExport {
     const pauses = await cell.readRequired(paths.pauses);
     const uuid = await cell.readRequired(paths.uuid);
     if (unseal(uuid.text).movedTo !== null || (await cell.readOwner(paths.leader)) !== null) return false;
-    const reply = await cell.ask((connection) =>
-      connection.multi([
-        { type: "remove", path: paths.members, version: "any" },
-        { type: "set", path: paths.uuid, text: seal(uuid.text, topic), version: "any" },
-        { type: "set", path: paths.epoch, text: seal(epoch.text, topic), version: epoch.version },
-        { type: "set", path: paths.guard(PAUSES.name), text: "", version: guard.version },
-        { type: "set", path: paths.pauses, text: seal(pauses.text, topic), version: "any" },
-      ]),
-    );
-    return unwrapReplyOrNull(reply, `seal ${paths.base}`, "not-empty", "no-node", "bad-version") !== null;
+    const sealing: Operation[] = [
+      { type: "remove", path: paths.members, version: "any" },
+      { type: "set", path: paths.uuid, text: seal(uuid.text, topic), version: "any" },
+      { type: "set", path: paths.epoch, text: seal(epoch.text, topic), version: epoch.version },
+      { type: "set", path: paths.guard(PAUSES.name), text: "", version: guard.version },
+      { type: "set", path: paths.pauses, text: seal(pauses.text, topic), version: "any" },
+    ];
+    return cell.transact(`seal ${paths.base}`, sealing, "not-empty", "no-node", "bad-version");
   }
 
   async #read<T>(path: string, decode: (text: string) => T | null): Promise<T> {
@@ -90,7 +88,6 @@ export class CellExport {
   }
 
   async #listChildren(folder: string): Promise<string[]> {
-    const reply = await this.#cell.ask((connection) => connection.getChildren(folder));
-    return (unwrapReplyOrNull(reply, `list ${folder}`, "no-node") ?? []).map(decodeURIComponent).toSorted();
+    return (await this.#cell.list(folder)).map(decodeURIComponent).toSorted();
   }
 }

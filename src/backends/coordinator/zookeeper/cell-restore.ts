@@ -29,9 +29,8 @@ export class CellRestore {
   async readNeighbours(): Promise<ReadonlyMap<string, string>> {
     const { ask, paths } = this.#cell;
     const root = paths.base.slice(0, paths.base.lastIndexOf("/"));
-    const listed = await ask((connection) => connection.getChildren(root || "/"));
     const found = new Map<string, string>();
-    for (const name of unwrapReplyOrNull(listed, `list ${root}`, "no-node", "no-auth") ?? []) {
+    for (const name of await this.#cell.list(root || "/", "no-auth")) {
       const folder = `${root}/${name}`;
       if (folder === paths.base) continue;
       const reply = await ask((connection) => connection.getData(`${folder}/uuid`));
@@ -72,7 +71,6 @@ export class CellRestore {
       else await cell.replace(path.slice(paths.base.length + 1), text);
       return { outcome: "written", version: 0 };
     });
-    const reply = await cell.ask((connection) => connection.multi(last));
-    if (unwrapReplyOrNull(reply, `restore ${paths.base}`, "bad-version") === null) throw inUse;
+    if (!(await cell.transact(`restore ${paths.base}`, last, "bad-version"))) throw inUse;
   }
 }

@@ -6,7 +6,8 @@ import type { Address } from "../../../util/address.ts";
 import type { TlsFiles } from "../../../util/files/tls-files.ts";
 import type { NodeData, Operation, Reply } from "./requests.ts";
 import type { Acl } from "./acl.ts";
-import type { SessionTicket } from "./session-supervisor.ts";
+import type { SessionTicket } from "../coordinator.ts";
+import type { Machine } from "../machine.ts";
 
 export interface ConnectionListener {
   /** The server has opened or resumed a session. The ticket has that session's id and password. */
@@ -71,15 +72,8 @@ export interface Connection {
   multi(operations: readonly Operation[]): Promise<Reply<readonly number[]>>;
 }
 
-/** Sends a request within one session. */
-export type SendRequest = <T>(send: (connection: Connection) => Promise<Reply<T>>) => Promise<Reply<T>>;
-
-/** The listener is called only after this function has returned. */
-export type ConnectionFactory = (options: ConnectionOptions, listener: ConnectionListener) => Connection;
-
-/** The network, the clock and the randomness that the ZooKeeper coordinator uses. The simulation replaces them. */
-export interface ZooKeeperMachine {
-  readonly connect: ConnectionFactory;
-  readonly nowMs: () => number;
-  readonly drawUuid: () => string;
+/** Adds the network, which the simulation replaces too. */
+export interface ZooKeeperMachine extends Machine {
+  /** The listener is called only after this function has returned. */
+  readonly connect: (options: ConnectionOptions, listener: ConnectionListener) => Connection;
 }

@@ -21,6 +21,7 @@ import {
   type ConnectionOptions,
   type CreateMode,
   hasCredentials,
+  type ZooKeeperMachine,
 } from "./connection-port.ts";
 import {
   type NodeData,
@@ -35,7 +36,8 @@ import {
 } from "./requests.ts";
 import { type Acl, OPEN, PROTECTED, SHARED } from "./acl.ts";
 import { NO_USER_CAUSE, noAuthCause, unansweredCause } from "./security/causes.ts";
-import type { SessionTicket } from "./session-supervisor.ts";
+import type { SessionTicket } from "../coordinator.ts";
+import { THIS_MACHINE } from "../machine.ts";
 
 /** Real responses are smaller: by default a ZooKeeper node holds at most 1 MiB. */
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
@@ -66,6 +68,11 @@ function libraryAcl(acl: Acl): LibraryAcl[] {
   return acl.map(({ scheme, id, permissions }) => new zookeeper.ACL(permissions, new zookeeper.Id(scheme, id)));
 }
 
+export const realMachine: ZooKeeperMachine = {
+  ...THIS_MACHINE,
+  connect: (options, listener) => new ZooKeeperConnection(options, listener),
+};
+
 export class ZooKeeperConnection implements Connection {
   readonly #client: Client;
   readonly #options: ConnectionOptions;
@@ -83,12 +90,10 @@ export class ZooKeeperConnection implements Connection {
       sessionTimeout: options.sessionMs,
       spinDelay: 0,
       retries: 0,
-      ...(options.resume === null
-        ? {}
-        : {
-            sessionId: Buffer.from(options.resume.id, "hex"),
-            sessionPassword: Buffer.from(options.resume.password, "hex"),
-          }),
+      ...(options.resume && {
+        sessionId: Buffer.from(options.resume.id, "hex"),
+        sessionPassword: Buffer.from(options.resume.password, "hex"),
+      }),
     });
     this.#open();
   }
@@ -108,10 +113,8 @@ export class ZooKeeperConnection implements Connection {
     manager.zxid.writeBigInt64BE(zxid);
     this.#guardFrames();
     this.#client.on("connected", () => this.#onHandshake());
-    this.#client.on("expired", () => this.#finish((listener) => listener.expired()));
-    this.#client.on("authenticationFailed", () =>
-      this.#finish((listener) => listener.ended("it refuses the credentials")),
-    );
+    this.#client.on("expired", () => this.#end()?.expired());
+    this.#client.on("authenticationFailed", () => this.#end()?.ended("it refuses the credentials"));
     manager.setState(CONNECTING);
     let wasOpen = false;
     const socket = openSocket(this.#options, () => {
@@ -132,7 +135,7 @@ export class ZooKeeperConnection implements Connection {
     });
     socket.on("close", () => {
       const reason = failure === null ? "the connection was closed" : describeError(failure);
-      this.#finish((listener) => listener.ended(hasAnswered ? reason : unansweredCause(failure, tls, wasOpen)));
+      this.#end()?.ended(hasAnswered ? reason : unansweredCause(failure, tls, wasOpen));
     });
   }
 
@@ -158,13 +161,12 @@ export class ZooKeeperConnection implements Connection {
           declared >>> 16 === TLS_ALERT
             ? "it expects TLS at this port (--zookeeper-tls)"
             : `it sent a frame of ${declared} bytes (limit ${FRAME_BYTES_MAX})${this.#ready ? "" : "; is this ZooKeeper's port?"}`;
-        this.#finish((listener) => listener.ended(reason));
-        return;
+        return this.#end()?.ended(reason);
       }
       try {
         read(chunk);
       } catch (error) {
-        this.#finish((listener) => listener.ended(unreadableReason(error)));
+        this.#end()?.ended(unreadableReason(error));
       }
     };
   }
@@ -184,11 +186,11 @@ export class ZooKeeperConnection implements Connection {
     });
   }
 
-  #finish(notify: (listener: ConnectionListener) => void): void {
+  /** Returns the listener, which the caller must tell why; null if the connection had ended before. */
+  #end(): ConnectionListener | null {
     const listener = this.#listener;
-    if (listener === null) return;
-    this.dispose();
-    notify(listener);
+    if (listener !== null) this.dispose();
+    return listener;
   }
 
   dispose(): void {
@@ -219,55 +221,50 @@ export class ZooKeeperConnection implements Connection {
   create(path: string, text: string, mode: CreateMode): Promise<Reply<void>> {
     const flags = mode === "ephemeral" ? zookeeper.CreateMode.EPHEMERAL : zookeeper.CreateMode.PERSISTENT;
     return this.#request((settle) => {
-      this.#client.create(path, Buffer.from(text), this.#aclFor(mode), flags, (error) =>
-        settle(error, () => undefined),
-      );
+      this.#client.create(path, Buffer.from(text), this.#aclFor(mode), flags, (error) => settle(error, undefined));
     });
   }
 
   exists(path: string, watcher?: () => void): Promise<Reply<boolean>> {
     return this.#request((settle) => {
-      this.#client.exists(path, watcher, (error, stat) => settle(error, () => (stat ?? null) !== null));
+      this.#client.exists(path, watcher, (error, stat) => settle(error, (stat ?? null) !== null));
     });
   }
 
   getData(path: string, watcher?: () => void): Promise<Reply<NodeData>> {
     return this.#request((settle) => {
       this.#client.getData(path, watcher, (error, data, stat) =>
-        settle(error, () => ({
-          text: data?.toString("utf8") ?? "",
-          version: stat?.version ?? 0,
-          owner: parseOwner(stat),
-        })),
+        settle(error, { text: data?.toString("utf8") ?? "", version: stat?.version ?? 0, owner: parseOwner(stat) }),
       );
     });
   }
 
   getChildren(path: string, watcher?: () => void): Promise<Reply<readonly string[]>> {
     return this.#request((settle) => {
-      this.#client.getChildren(path, watcher, (error, names) => settle(error, () => names ?? []));
+      this.#client.getChildren(path, watcher, (error, names) => settle(error, names ?? []));
     });
   }
 
   setData(path: string, text: string, version: number | "any"): Promise<Reply<number>> {
     return this.#request((settle) => {
       this.#client.setData(path, Buffer.from(text), versionNumber(version), (error, stat) =>
-        settle(error, () => stat?.version ?? 0),
+        settle(error, stat?.version ?? 0),
       );
     });
   }
 
   getAcl(path: string): Promise<Reply<Acl>> {
     return this.#request((settle) => {
-      this.#client.getACL(path, (error, acl = []) =>
-        settle(error, () => acl.map(({ id: { scheme, id }, permission }) => ({ scheme, id, permissions: permission }))),
-      );
+      this.#client.getACL(path, (error, acl = []) => {
+        const entries = acl.map(({ id: { scheme, id }, permission }) => ({ scheme, id, permissions: permission }));
+        settle(error, entries);
+      });
     });
   }
 
   setAcl(path: string, acl: Acl): Promise<Reply<void>> {
     return this.#request((settle) => {
-      this.#client.setACL(path, libraryAcl(acl), versionNumber("any"), (error) => settle(error, () => undefined));
+      this.#client.setACL(path, libraryAcl(acl), versionNumber("any"), (error) => settle(error, undefined));
     });
   }
 
@@ -298,7 +295,7 @@ export class ZooKeeperConnection implements Connection {
       }
       transaction.commit((error, results) => {
         const failed = results?.findIndex((result) => result.err !== undefined && result.err !== 0) ?? -1;
-        settle(error, () => (results ?? []).map((result) => result.stat?.version ?? 0), failed);
+        settle(error, results?.map((result) => result.stat?.version ?? 0) ?? [], failed);
       });
     }, "multi");
   }
@@ -316,7 +313,7 @@ export class ZooKeeperConnection implements Connection {
    * server without a quorum can still serve reads.
    */
   #request<T>(
-    send: (settle: (error: ErrorOnly, value: () => T, operation?: number) => void) => void,
+    send: (settle: (error: ErrorOnly, value: T, operation?: number) => void) => void,
     kind: "single" | "multi" = "single",
   ): Promise<Reply<T>> {
     if (!this.#ready) return Promise.resolve({ kind: "unsent" });
@@ -331,7 +328,7 @@ export class ZooKeeperConnection implements Connection {
         if (!this.#unanswered.delete(abandon)) return;
         const reply = toReply(error, value, operation);
         resolve(this.#explained(reply));
-        if (error?.getCode() === SESSION_EXPIRED) this.#finish((listener) => listener.expired());
+        if (error?.getCode() === SESSION_EXPIRED) this.#end()?.expired();
         else if (kind === "multi" && hasPassedQuorum(reply)) this.#listener?.answered(sentAtMs);
       });
     });

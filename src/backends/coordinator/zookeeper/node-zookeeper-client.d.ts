@@ -53,7 +53,6 @@ declare module "node-zookeeper-client" {
 
   interface Client {
     readonly connectionManager: ConnectionManager;
-    connect(): void;
     close(): void;
     on(event: "connected" | "expired" | "authenticationFailed", listener: () => void): void;
     removeAllListeners(): void;
@@ -81,14 +80,10 @@ declare module "node-zookeeper-client" {
 
   const zookeeper: {
     createClient(connectString: string, options: ClientOptions): Client;
-    readonly ACL: {
-      new (permission: number, id: Id): Acl;
-      readonly CREATOR_ALL_ACL: readonly Acl[];
-      readonly OPEN_ACL_UNSAFE: readonly Acl[];
-    };
+    readonly ACL: new (permission: number, id: Id) => Acl;
     readonly Id: new (scheme: string, id: string) => Id;
     readonly CreateMode: { readonly PERSISTENT: number; readonly EPHEMERAL: number };
   };
   export default zookeeper;
-  export type { Acl, Client, ErrorOnly, Stat, ZooKeeperError };
+  export type { Acl, Client, ErrorOnly, Stat };
 }

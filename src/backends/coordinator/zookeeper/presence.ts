@@ -20,18 +20,16 @@
  */
 import { formatAddress } from "../../../util/address.ts";
 import { VouchError, describeError } from "../../../util/errors.ts";
-import type { CoordinatorEvent, MemberInfo, MemberRecord, Succession } from "../coordinator.ts";
+import type { MemberInfo, MemberRecord, SessionTicket, Succession } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { quarantineDelayMs } from "../replacement.ts";
-import { SessionEventEmitter } from "../session-event-emitter.ts";
+import type { SessionEventEmitter } from "../session-event-emitter.ts";
 import type { CellPaths } from "./connect-string.ts";
-import { hasCredentials } from "./connection-port.ts";
 import { PredecessorSession } from "./predecessor.ts";
 import { describeMove } from "./seal.ts";
 import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
-import type { SessionTicket } from "./session-supervisor.ts";
-import { type LeaderResult, type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
+import { type LeaderResult, type Watch, ZooKeeperCell } from "./zookeeper-cell.ts";
 import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
 
 export interface PresenceOptions {
@@ -48,17 +46,15 @@ export interface PresenceOptions {
    * their expiry.
    */
   readonly succession?: Succession | undefined;
-  readonly onEvent: (event: CoordinatorEvent) => void;
 }
 
 export class ZooKeeperPresence implements CellSession {
+  clusterUuid: string | null = null;
   readonly #options: PresenceOptions;
   readonly #session: ZooKeeperSession;
   readonly #events: SessionEventEmitter;
-  /** null without credentials. */
-  readonly #protection: RecordProtection | null;
+  readonly #protection: RecordProtection;
   readonly #predecessor: PredecessorSession | null;
-  #clusterUuid: string | null = null;
   #highestEpoch = 0;
   #longestLeaderSessionMs = 0;
   /** The current arrival, running or complete; null without a connection. */
@@ -76,12 +72,11 @@ export class ZooKeeperPresence implements CellSession {
   #retry: ReturnType<typeof setTimeout> | null = null;
   #warnedTimeoutMs = 0;
 
-  constructor(options: PresenceOptions) {
+  constructor(options: PresenceOptions, events: SessionEventEmitter) {
     this.#options = options;
-    this.#events = new SessionEventEmitter(options.self.nodeId, options.session.sessionMs, options.onEvent);
-    const protection = new RecordProtection(options.paths, options.self.nodeId, (message) => this.warn(message));
-    this.#protection = hasCredentials(options.session) ? protection : null;
-    const session = { ...options.session, aclOfNewRecords: () => protection.aclOfNewRecords };
+    this.#events = events;
+    this.#protection = new RecordProtection(options.session, (message) => this.warn(message));
+    const session = { ...options.session, aclOfNewRecords: () => this.#protection.aclOfNewRecords };
     this.#session = new ZooKeeperSession(session, {
       connected: (ticket) => this.#onConnected(ticket),
       suspended: () => this.#onSuspended(),
@@ -90,14 +85,6 @@ export class ZooKeeperPresence implements CellSession {
     });
     const predecessor = options.succession?.predecessor ?? null;
     this.#predecessor = predecessor && new PredecessorSession(predecessor, this.#session);
-  }
-
-  started(): Promise<void> {
-    return this.#events.started.promise;
-  }
-
-  clusterUuid(): string | null {
-    return this.#clusterUuid;
   }
 
   /**
@@ -178,13 +165,13 @@ export class ZooKeeperPresence implements CellSession {
 
   async #arrive(arrival: ZooKeeperCell): Promise<void> {
     // Compare the UUID before creating anything: a cell that lost its records must not look like a new one.
-    if (this.#clusterUuid !== null) {
+    if (this.clusterUuid !== null) {
       const found = await arrival.readUuid();
       if (arrival !== this.#arrival) return;
-      if (found !== this.#clusterUuid) return this.#fail(this.#clusterUuid, found);
+      if (found !== this.clusterUuid) return this.#fail(this.clusterUuid, found);
     }
     // A cell is "open" while its ACLs let anybody change its records. New records must then stay open too.
-    if (this.#protection !== null) await this.#protection.detectOpenCell(arrival.ask);
+    await this.#protection.detectOpenCell(arrival);
     const uuid = await arrival.prepare();
     if (arrival !== this.#arrival) return;
     this.#takeUuid(uuid);
@@ -198,13 +185,13 @@ export class ZooKeeperPresence implements CellSession {
       return;
     }
     this.#events.registered();
-    const members = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
-    const leader = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
-    if (this.#protection !== null) await this.#protect(arrival, members.value);
+    const members = await arrival.readMembers(this.#watch(arrival, "members"));
+    const leader = await arrival.readLeader(this.#watch(arrival, "leader"));
+    await this.#protection.apply(arrival, this.#options.self.nodeId, members);
     if (arrival !== this.#arrival) return;
     this.#phase = "connected";
     this.#events.emitSessionState("connected");
-    this.#reportMembers(members);
+    this.#events.emitIfChanged({ type: "members", members });
     this.#reportLeader(leader);
     this.#events.started.resolve();
     this.#arrived = arrival;
@@ -216,17 +203,11 @@ export class ZooKeeperPresence implements CellSession {
     return this.#stale.members || this.#stale.leader || this.#stale.self;
   }
 
-  /** Restricts the cell's records to this node's ZooKeeper users, once all `members` share a user with it. */
-  async #protect(arrival: ZooKeeperCell, members: readonly MemberInfo[]): Promise<void> {
-    const nodeIds = members.map(({ nodeId }) => nodeId);
-    await this.#protection?.apply(arrival.ask, arrival.session, nodeIds);
-  }
-
   #takeUuid(uuid: string): void {
     const { paths } = this.#options;
     if (!/^[0-9a-f]{32}$/.test(uuid))
       throw new VouchError("refused", describeMove(paths.base, uuid) ?? `${paths.uuid} is not a UUID: ${uuid}`);
-    this.#clusterUuid = uuid;
+    this.clusterUuid = uuid;
   }
 
   /**
@@ -256,7 +237,7 @@ export class ZooKeeperPresence implements CellSession {
   #onFailure(arrival: ZooKeeperCell, error: unknown): void {
     if (!(error instanceof VouchError)) throw error;
     if (arrival !== this.#arrival) return;
-    if (error.code === "refused" && this.#clusterUuid === null) {
+    if (error.code === "refused" && this.clusterUuid === null) {
       this.#events.started.reject(new VouchError("configuration", describeError(error), { cause: error }));
     }
     this.warn(describeError(error));
@@ -271,6 +252,10 @@ export class ZooKeeperPresence implements CellSession {
       if (reconnects) this.#session.reconnect("connecting again, with the certificate that the file has now");
       else this.#startArrival(arrival.session);
     }, this.#session.timeoutMs / 6);
+  }
+
+  #watch(arrival: ZooKeeperCell, what: "members" | "leader"): Watch {
+    return { onChange: () => this.#onWatch(arrival, what), warn: (message) => this.warn(message) };
   }
 
   #onWatch(arrival: ZooKeeperCell, what: "members" | "leader" | "self"): void {
@@ -296,35 +281,25 @@ export class ZooKeeperPresence implements CellSession {
     const { members, leader, self } = this.#stale;
     this.#stale = { members: false, leader: false, self: false };
     if (members) {
-      const result = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
+      const { nodeId } = this.#options.self;
+      const found = await arrival.readMembers(this.#watch(arrival, "members"));
       if (arrival !== this.#arrival) return;
-      this.#reportMembers(result);
+      this.#events.emitIfChanged({ type: "members", members: found });
       // An operator may have deleted this node's record. Then register again.
-      if (!result.value.some((member) => member.nodeId === this.#options.self.nodeId))
-        this.#startArrival(arrival.session);
-      else if (this.#protection?.isOpen === true) await this.#protect(arrival, result.value);
+      if (!found.some((member) => member.nodeId === nodeId)) this.#startArrival(arrival.session);
+      else if (this.#protection.isOpen) await this.#protection.apply(arrival, nodeId, found);
     }
     if (leader && arrival === this.#arrival) {
-      const result = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
+      const result = await arrival.readLeader(this.#watch(arrival, "leader"));
       if (arrival === this.#arrival) this.#reportLeader(result);
     }
     if (self && arrival === this.#arrival) await arrival.register(this.#ownRecord());
   }
 
-  #reportMembers(result: QueryResult<readonly MemberInfo[]>): void {
-    for (const warning of result.unreadable) this.warn(warning);
-    this.#events.emitIfChanged({ type: "members", members: result.value });
-  }
-
-  #reportLeader(result: LeaderResult): void {
-    for (const warning of result.unreadable) this.warn(warning);
-    this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
-    this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, result.sessionMs ?? 0);
-    this.#events.emitIfChanged({
-      type: "leader",
-      leader: result.value,
-      ...(result.isReplaceable && { isReplaceable: true }),
-    });
+  #reportLeader({ leader, isReplaceable, sessionMs = 0 }: LeaderResult): void {
+    this.#highestEpoch = Math.max(this.#highestEpoch, leader?.epoch ?? 0);
+    this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, sessionMs);
+    this.#events.emitIfChanged({ type: "leader", leader, ...(isReplaceable && { isReplaceable }) });
   }
 
   warn(message: string): void {

@@ -2,7 +2,7 @@
  * The types of ZooKeeper's requests and replies, and their translation from the library's errors. A `Reply` always
  * shows whether the request was applied, was not applied, or may have been.
  */
-import type { ErrorOnly, Stat, ZooKeeperError } from "node-zookeeper-client";
+import type { ErrorOnly, Stat } from "node-zookeeper-client";
 import { VouchError } from "../../../util/errors.ts";
 
 const REFUSALS = new Map<number, Refusal>([
@@ -48,10 +48,10 @@ export type Operation =
 const ANY_VERSION = -1;
 const NO_OWNER = "0000000000000000";
 
-export function toReply<T>(error: ErrorOnly, value: () => T, operation: number): Reply<T> {
-  if (error === null || error === undefined) return { kind: "ok", value: value() };
-  const code = refusalCode(error);
-  if (code === null) return { kind: "unknown" };
+export function toReply<T>(error: ErrorOnly, value: T, operation: number): Reply<T> {
+  if (error === null || error === undefined) return { kind: "ok", value };
+  const code = error.getCode();
+  if (code >= REFUSAL_CODE_MAX || code === SESSION_EXPIRED) return { kind: "unknown" };
   return { kind: "refused", refusal: REFUSALS.get(code) ?? "other", text: error.name, operation };
 }
 
@@ -64,28 +64,15 @@ export function hasPassedQuorum(reply: Reply<unknown>): boolean {
   return reply.kind === "ok" || (reply.kind === "refused" && reply.refusal !== "other");
 }
 
-function refusalCode(error: ZooKeeperError): number | null {
-  const code = error.getCode();
-  return code < REFUSAL_CODE_MAX && code !== SESSION_EXPIRED ? code : null;
-}
-
 /**
  * Returns the value of a successful reply.
  * @param what completes the message "ZooKeeper refuses to …"
  * @throws VouchError "refused", or "unavailable" if there was no response
  */
 export function unwrapReply<T>(reply: Reply<T>, what: string): T {
-  switch (reply.kind) {
-    case "ok":
-      return reply.value;
-    case "refused":
-      throw new VouchError("refused", `ZooKeeper refuses to ${what}: ${reply.text}`);
-    case "unknown":
-    case "unsent":
-      throw new VouchError("unavailable", `ZooKeeper did not answer the request to ${what}`);
-    default:
-      return reply satisfies never;
-  }
+  if (reply.kind === "ok") return reply.value;
+  if (reply.kind === "refused") throw new VouchError("refused", `ZooKeeper refuses to ${what}: ${reply.text}`);
+  throw new VouchError("unavailable", `ZooKeeper did not answer the request to ${what}`);
 }
 
 /** Like `unwrapReply`, but returns null for one of the expected refusals. */

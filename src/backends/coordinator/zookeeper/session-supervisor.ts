@@ -22,8 +22,6 @@
  */
 import type { SessionTicket } from "../coordinator.ts";
 
-export type { SessionTicket };
-
 /**
  * `connection` is the number of the connection that an event comes from; events of earlier connections are ignored.
  * "answered" means that a request has passed the quorum. Send "time" at `wakeAtMs`.

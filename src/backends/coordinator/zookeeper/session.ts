@@ -5,14 +5,10 @@
 import { type Address, formatAddress } from "../../../util/address.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { endsWithin } from "../../../util/waiting.ts";
+import type { SessionTicket } from "../coordinator.ts";
 import type { Connection, ConnectionListener, ConnectionOptions, ZooKeeperMachine } from "./connection-port.ts";
 import type { Reply } from "./requests.ts";
-import {
-  type SessionTicket,
-  SessionSupervisor,
-  type SupervisorAction,
-  type SupervisorEvent,
-} from "./session-supervisor.ts";
+import { SessionSupervisor, type SupervisorAction, type SupervisorEvent } from "./session-supervisor.ts";
 
 export interface SessionOptions extends Pick<ConnectionOptions, "auth" | "tls" | "aclOfNewRecords"> {
   readonly servers: readonly Address[];
@@ -170,11 +166,9 @@ export class ZooKeeperSession {
   #perform(action: SupervisorAction): void {
     switch (action.type) {
       case "connect":
-        this.#connect(action.connection, action.server, action.resume);
-        return;
+        return this.#connect(action.connection, action.server, action.resume);
       case "dispose":
-        this.#drop(action.connection)?.dispose();
-        return;
+        return this.#drop(action.connection)?.dispose();
       case "end-session":
         this.#ending = Promise.all([this.#ending, this.#drop(action.connection)?.endSession(this.timeoutMs / 6)]);
         return;

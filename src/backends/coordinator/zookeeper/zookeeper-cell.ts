@@ -25,18 +25,20 @@ import { decodeOrThrow, decodeEpoch, decodeLeader, decodeMember, encodeRecord, d
 import { isReplaceable, mayReplace } from "../replacement.ts";
 import type { Cell, Leadership } from "../session-coordinator.ts";
 import type { CellPaths } from "./connect-string.ts";
-import type { SendRequest, CreateMode } from "./connection-port.ts";
-import { type NodeData, type Operation, unwrapReplyOrNull, unwrapReply } from "./requests.ts";
+import type { Connection, CreateMode } from "./connection-port.ts";
+import { type NodeData, type Operation, type Refusal, type Reply, unwrapReplyOrNull, unwrapReply } from "./requests.ts";
 import type { ZooKeeperSession } from "./session.ts";
 import { readWatermarks, writeWatermarks } from "./watermark-pages.ts";
 
-export interface QueryResult<T> {
-  readonly value: T;
-  /** A warning for each record that was left out. */
-  readonly unreadable: readonly string[];
+/** For a node that follows the members or the leader. */
+export interface Watch {
+  readonly onChange: () => void;
+  /** Gets a warning for each record that was left out. */
+  readonly warn: (message: string) => void;
 }
 
-export interface LeaderResult extends QueryResult<LeaderInfo | null> {
+export interface LeaderResult {
+  readonly leader: LeaderInfo | null;
   /** Whether this node may replace that leader. */
   readonly isReplaceable: boolean;
   readonly sessionMs?: number | undefined;
@@ -58,7 +60,7 @@ export class ZooKeeperCell implements Cell {
   readonly session: string;
   readonly paths: CellPaths;
   /** Sends a request in this session. Once the session is over, the reply is "unsent". */
-  readonly ask: SendRequest;
+  readonly ask: <T>(send: (connection: Connection) => Promise<Reply<T>>) => Promise<Reply<T>>;
   readonly #sessions: ZooKeeperSession;
   readonly #leaseMs: number;
 
@@ -74,6 +76,29 @@ export class ZooKeeperCell implements Cell {
     this.ask = (send) => sessions.request(session, send);
   }
 
+  /** Returns false after one of the `expected` refusals. */
+  async transact(what: string, operations: readonly Operation[], ...expected: readonly Refusal[]): Promise<boolean> {
+    return unwrapReplyOrNull(await this.ask((connection) => connection.multi(operations)), what, ...expected) !== null;
+  }
+
+  /** Returns false after one of the `expected` refusals. */
+  async #set(path: string, text: string, version: number | "any", ...expected: readonly Refusal[]): Promise<boolean> {
+    const reply = await this.ask((connection) => connection.setData(path, text, version));
+    return unwrapReplyOrNull(reply, `set ${path}`, ...expected) !== null;
+  }
+
+  /** The names in a folder. There are none if it is missing, or after one of the `expected` refusals. */
+  async list(folder: string, ...expected: readonly Refusal[]): Promise<readonly string[]> {
+    const reply = await this.ask((connection) => connection.getChildren(folder));
+    return unwrapReplyOrNull(reply, `list ${folder}`, "no-node", ...expected) ?? [];
+  }
+
+  /** A refusal with "no-auth" proves that the path exists. What is below it has its own ACLs, and may be usable. */
+  async exists(path: string): Promise<boolean> {
+    const reply = await this.ask((connection) => connection.exists(path));
+    return unwrapReplyOrNull(reply, `look for ${path}`, "no-auth") ?? true;
+  }
+
   /** Returns false if the node exists already. */
   async #create(path: string, text: string, mode: CreateMode = "persistent"): Promise<boolean> {
     const reply = await this.ask((connection) => connection.create(path, text, mode));
@@ -81,11 +106,8 @@ export class ZooKeeperCell implements Cell {
   }
 
   async #read(path: string, watcher?: () => void): Promise<NodeData | null> {
-    return unwrapReplyOrNull(
-      await this.ask((connection) => connection.getData(path, watcher)),
-      `read ${path}`,
-      "no-node",
-    );
+    const reply = await this.ask((connection) => connection.getData(path, watcher));
+    return unwrapReplyOrNull(reply, `read ${path}`, "no-node");
   }
 
   async readRequired(path: string): Promise<NodeData> {
@@ -108,11 +130,7 @@ export class ZooKeeperCell implements Cell {
     const { paths } = this;
     // Look before creating: without write permission, ZooKeeper refuses to create a node even if the node exists.
     const folders = [...paths.ancestors(), paths.members, paths.topics];
-    const replies = await Promise.all(folders.map((path) => this.ask((connection) => connection.exists(path))));
-    // "no-auth" proves that the folder exists. The folders below it have their own ACLs, and may still be usable.
-    const there = replies.map(
-      (reply, index) => unwrapReplyOrNull(reply, `look for ${folders[index]}`, "no-auth") ?? true,
-    );
+    const there = await Promise.all(folders.map((path) => this.exists(path)));
     for (const path of folders.filter((_, index) => !there[index]))
       await this.#create(path, "", path.length < paths.base.length ? "shared" : "persistent");
     await Promise.all([
@@ -130,14 +148,9 @@ export class ZooKeeperCell implements Cell {
   async prepareGuarded(path: string, initial: string): Promise<void> {
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const node = await this.#read(path);
-      if (node === null) {
-        await this.#create(path, initial);
-      } else if (node.version >= 1) {
-        return;
-      } else {
-        const reply = await this.ask((connection) => connection.setData(path, node.text, 0));
-        unwrapReplyOrNull(reply, `set ${path}`, "bad-version", "no-node");
-      }
+      if (node === null) await this.#create(path, initial);
+      else if (node.version >= 1) return;
+      else await this.#set(path, node.text, 0, "bad-version", "no-node");
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be prepared`);
   }
@@ -159,14 +172,12 @@ export class ZooKeeperCell implements Cell {
     const text = encodeRecord(self);
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const node = await this.#read(path);
-      if (node === null) {
-        if (await this.#create(path, text, "ephemeral")) return "registered";
-      } else if (node.owner !== this.session) {
-        return "taken";
-      } else {
-        const reply = await this.ask((connection) => connection.setData(path, text, node.version));
-        if (unwrapReplyOrNull(reply, `set ${path}`, "no-node", "bad-version") !== null) return "registered";
-      }
+      if (node !== null && node.owner !== this.session) return "taken";
+      const isWritten =
+        node === null
+          ? await this.#create(path, text, "ephemeral")
+          : await this.#set(path, text, node.version, "no-node", "bad-version");
+      if (isWritten) return "registered";
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be registered`);
   }
@@ -202,15 +213,13 @@ export class ZooKeeperCell implements Cell {
       const record: LeaderRecord = { nodeId, bootId, epoch, ...promise };
       // Every election changes the epoch's version. So this removes no other record than the one that was read.
       const removal: Operation[] = leader === null ? [] : [{ type: "remove", path: paths.leader, version: "any" }];
-      const reply = await this.ask((connection) =>
-        connection.multi([
-          ...removal,
-          { type: "create-ephemeral", path: paths.leader, text: encodeRecord(record) },
-          { type: "set", path: paths.epoch, text: String(epoch), version: node.version },
-        ]),
-      );
-      const versions = unwrapReplyOrNull(reply, "elect a leader", "no-node", "node-exists", "bad-version");
-      if (versions !== null) return this.#leadership(record, node.version + 1);
+      const election: Operation[] = [
+        ...removal,
+        { type: "create-ephemeral", path: paths.leader, text: encodeRecord(record) },
+        { type: "set", path: paths.epoch, text: String(epoch), version: node.version },
+      ];
+      if (await this.transact("elect a leader", election, "no-node", "node-exists", "bad-version"))
+        return this.#leadership(record, node.version + 1);
     }
     throw new VouchError("unavailable", "the leader node changes too often");
   }
@@ -232,18 +241,14 @@ export class ZooKeeperCell implements Cell {
       guard: replaceable && {
         leaseMs: replaceable.leaseMs,
         nowMs: () => this.#sessions.nowMs(),
-        isNewest: async () => {
-          const reply = await this.ask((connection) => connection.multi([isNewest]));
-          return unwrapReplyOrNull(reply, "check the epoch", "no-node", "bad-version") !== null;
-        },
+        isNewest: () => this.transact("check the epoch", [isNewest], "no-node", "bad-version"),
       },
       compareAndSet: ({ name }, text, version) => write(paths.record(name), text, version),
       writeWatermarks: (record) => writeWatermarks(this, record, (path, text) => write(path, text, "any")),
       resign: async () => {
         // If the check of the epoch passes, the leader record belongs to this node.
         const remove: Operation = { type: "remove", path: paths.leader, version: "any" };
-        const reply = await this.ask((connection) => connection.multi([isNewest, remove]));
-        unwrapReplyOrNull(reply, "resign", "no-node", "bad-version");
+        await this.transact("resign", [isNewest, remove], "no-node", "bad-version");
       },
     };
   }
@@ -268,11 +273,8 @@ export class ZooKeeperCell implements Cell {
 
   async replace(name: string, text: string): Promise<void> {
     const path = this.paths.record(name);
-    for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
-      const reply = await this.ask((connection) => connection.setData(path, text, "any"));
-      if (unwrapReplyOrNull(reply, `set ${path}`, "no-node") !== null) return;
-      if (await this.#create(path, text)) return;
-    }
+    for (let attempt = 0; attempt < TRIES_MAX; attempt++)
+      if ((await this.#set(path, text, "any", "no-node")) || (await this.#create(path, text))) return;
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be replaced`);
   }
 
@@ -287,8 +289,7 @@ export class ZooKeeperCell implements Cell {
       const record = change(decodedNode(path, text, decode));
       const changed = encodeRecord(record);
       if (changed === text && !isWatched) return record;
-      const reply = await this.ask((connection) => connection.setData(path, changed, version));
-      if (unwrapReplyOrNull(reply, `set ${path}`, "bad-version") !== null) return record;
+      if (await this.#set(path, changed, version, "bad-version")) return record;
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be written`);
   }
@@ -310,66 +311,52 @@ export class ZooKeeperCell implements Cell {
         continue;
       }
       const record = change(decodedNode(path, node.text, decode));
-      const reply = await this.ask((connection) =>
-        connection.multi([
-          { type: "set", path: guard, text: "", version },
-          { type: "set", path, text: encodeRecord(record), version: "any" },
-        ]),
-      );
-      if (unwrapReplyOrNull(reply, `set ${path}`, "bad-version") !== null) return record;
+      const writes: Operation[] = [
+        { type: "set", path: guard, text: "", version },
+        { type: "set", path, text: encodeRecord(record), version: "any" },
+      ];
+      if (await this.transact(`set ${path}`, writes, "bad-version")) return record;
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be written`);
   }
 
   async observe(): Promise<CellView> {
-    const [members, leader] = await Promise.all([this.readMembers(), this.readLeader()]);
-    return { members: members.value, leader: leader.value };
+    const [members, { leader }] = await Promise.all([this.readMembers(), this.readLeader()]);
+    return { members, leader };
   }
 
   /** Leaves out `suspects` (the epoch of a leader that the member no longer hears). No watch reports its changes. */
-  async readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberInfo[]>> {
-    const { value, unreadable } = await this.#readMembers(watcher);
-    return { value: value.map(({ suspects: _suspects, ...member }) => member), unreadable };
+  async readMembers(watch?: Watch): Promise<readonly MemberInfo[]> {
+    return (await this.readMemberRecords(watch)).map(({ suspects: _suspects, ...member }) => member);
   }
 
-  async readMemberRecords(): Promise<readonly MemberRecord[]> {
-    return (await this.#readMembers()).value;
-  }
-
-  async #readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberRecord[]>> {
+  async readMemberRecords(watch?: Watch): Promise<readonly MemberRecord[]> {
     const { members } = this.paths;
-    const reply = await this.ask((connection) => connection.getChildren(members, watcher));
+    const reply = await this.ask((connection) => connection.getChildren(members, watch?.onChange));
     const names = unwrapReplyOrNull(reply, "list the members", "no-node") ?? [];
     const paths = names.toSorted().map((name) => `${members}/${name}`);
     const nodes = await Promise.all(paths.map((path) => this.#read(path)));
-    const unreadable: string[] = [];
-    const value: MemberRecord[] = [];
-    for (const [index, node] of nodes.entries()) {
-      if (node === null) continue;
+    return nodes.flatMap((node, index) => {
+      if (node === null) return [];
       const member = decodeMember(node.text);
-      if (member === null)
-        unreadable.push(whyUnreadable(paths[index]!, node.text, "is not a member's record: ignored"));
-      else value.push(member);
-    }
-    return { value, unreadable };
+      if (member === null) watch?.warn(whyUnreadable(paths[index]!, node.text, "is not a member's record: ignored"));
+      return member ?? [];
+    });
   }
 
-  async readLeader(watcher?: () => void): Promise<LeaderResult> {
+  async readLeader(watch?: Watch): Promise<LeaderResult> {
     const path = this.paths.leader;
-    if (watcher !== undefined) {
-      const there = unwrapReply(
-        await this.ask((connection) => connection.exists(path, watcher)),
-        "look for the leader",
-      );
-      if (!there) return { value: null, isReplaceable: false, unreadable: [] };
+    if (watch !== undefined) {
+      const reply = await this.ask((connection) => connection.exists(path, watch.onChange));
+      if (!unwrapReply(reply, "look for the leader")) return { leader: null, isReplaceable: false };
     }
     const node = await this.#read(path);
-    const record = node === null ? null : decodeLeader(node.text);
+    const record = node && decodeLeader(node.text);
+    if (node !== null && record === null) watch?.warn(whyUnreadable(path, node.text, "is not a leader's record"));
     return {
-      value: record && { nodeId: record.nodeId, bootId: record.bootId, epoch: record.epoch },
+      leader: record && { nodeId: record.nodeId, bootId: record.bootId, epoch: record.epoch },
       isReplaceable: record !== null && mayReplace(record, this.#leaseMs),
       sessionMs: record?.sessionMs,
-      unreadable: node !== null && record === null ? [whyUnreadable(path, node.text, "is not a leader's record")] : [],
     };
   }
 }

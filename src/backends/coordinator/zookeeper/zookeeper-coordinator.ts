@@ -5,13 +5,13 @@ import { SessionCoordinator } from "../session-coordinator.ts";
 import { CellExport } from "./cell-export.ts";
 import { CellRestore } from "./cell-restore.ts";
 import { CellPaths, parseConnectString } from "./connect-string.ts";
-import { hasCredentials, type ZooKeeperMachine } from "./connection-port.ts";
-import { realMachine } from "./machine.ts";
+import type { ZooKeeperMachine } from "./connection-port.ts";
+import { realMachine } from "./connection.ts";
 import { ZooKeeperPresence, failureText } from "./presence.ts";
 import { refuseMovedCell } from "./seal.ts";
 import { inspectRecords, type ZooKeeperReport } from "./security/inspection.ts";
 import { RecordProtection } from "./security/protection.ts";
-import { type SessionListener, type SessionOptions, withSession } from "./session.ts";
+import { type SessionOptions, withSession } from "./session.ts";
 import { ZooKeeperCell } from "./zookeeper-cell.ts";
 
 export interface ZooKeeperCoordinatorOptions {
@@ -38,11 +38,10 @@ export function openZooKeeperCoordinator(options: ZooKeeperCoordinatorOptions): 
   const { session, paths } = resolve(options);
   return new SessionCoordinator({
     sessionMs: options.sessionMs,
-    join: (self, onEvent, succession) =>
-      new ZooKeeperPresence({ session, paths, self, onEvent, succession, leaseMs: options.leaseMs }),
+    join: (self, events, succession) =>
+      new ZooKeeperPresence({ session, paths, self, succession, leaseMs: options.leaseMs }, events),
     observe: () =>
-      withSession(session, warnOfFailure(options), async (opened, id) => {
-        const cell = new ZooKeeperCell(opened, id, paths);
+      withCell(options, async (cell) => {
         const view = await cell.observe();
         if (view.members.length === 0) refuseMovedCell(paths.base, await cell.readUuid());
         return view;
@@ -68,8 +67,8 @@ export function restoreInZooKeeper<T>(
   options: ZooKeeperCoordinatorOptions,
   use: (target: CellRestore) => Promise<T>,
 ): Promise<T> {
-  return withCell(options, async (cell, detectOpenCell) => {
-    await detectOpenCell();
+  return withCell(options, async (cell, protection) => {
+    await protection.detectOpenCell(cell);
     return use(new CellRestore(cell));
   });
 }
@@ -78,10 +77,10 @@ function visitCell<T>(
   options: ZooKeeperCoordinatorOptions,
   use: (cell: ZooKeeperCell, uuid: string) => Promise<T>,
 ): Promise<T | null> {
-  return withCell(options, async (cell, detectOpenCell) => {
+  return withCell(options, async (cell, protection) => {
     const uuid = await cell.readUuid();
     if (uuid === null) return null;
-    await detectOpenCell();
+    await protection.detectOpenCell(cell);
     return use(cell, uuid);
   });
 }
@@ -89,23 +88,18 @@ function visitCell<T>(
 /** `use` must call `detectOpenCell` before it creates a record. */
 function withCell<T>(
   options: ZooKeeperCoordinatorOptions,
-  use: (cell: ZooKeeperCell, detectOpenCell: () => Promise<void>) => Promise<T>,
+  use: (cell: ZooKeeperCell, protection: RecordProtection) => Promise<T>,
 ): Promise<T> {
   const { session, paths } = resolve(options);
-  // This is for a command, which does not register and so has no node id (""). While anybody may change the cell's
-  // records, a new record must stay open too, for nodes without credentials (Z12).
-  const protection = new RecordProtection(paths, "", (message) => options.onWarning?.(message));
-  const visitor = { ...session, aclOfNewRecords: () => protection.aclOfNewRecords };
-  return withSession(visitor, warnOfFailure(options), (opened, id) => {
-    const cell = new ZooKeeperCell(opened, id, paths);
-    return use(cell, async () => {
-      if (hasCredentials(session)) await protection.detectOpenCell(cell.ask);
-    });
-  });
-}
-
-function warnOfFailure({ onWarning }: ZooKeeperCoordinatorOptions): SessionListener["failed"] {
-  return (server, attempt, reason) => onWarning?.(failureText(server, attempt, reason));
+  const warn = (message: string): void => options.onWarning?.(message);
+  // This is for a command, which does not register. While anybody may change the cell's records, a new record must
+  // stay open too, for nodes without credentials (Z12).
+  const protection = new RecordProtection(session, warn);
+  return withSession(
+    { ...session, aclOfNewRecords: () => protection.aclOfNewRecords },
+    (server, attempt, reason) => warn(failureText(server, attempt, reason)),
+    (opened, id) => use(new ZooKeeperCell(opened, id, paths), protection),
+  );
 }
 
 /** Reports this user's permissions, for `vouch doctor`. Changes nothing. Waits at most `sessionMs` for a server. */

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createServer, type Server, type Socket } from "node:net";
 import { once } from "node:events";
 import zookeeper, { type Acl } from "node-zookeeper-client";
-import { realMachine } from "../../../../src/backends/coordinator/zookeeper/machine.ts";
+import { realMachine } from "../../../../src/backends/coordinator/zookeeper/connection.ts";
 import { withSession } from "../../../../src/backends/coordinator/zookeeper/session.ts";
 import { openZooKeeperCoordinator } from "../../../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
 import { TestNode, WAIT_MS, codeOf } from "../../conformance/coordinator-nodes.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import {
   SessionSupervisor,
-  type SessionTicket,
   type SupervisorAction,
   type SupervisorEvent,
 } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { ZooKeeperConnection } from "../../../../src/backends/coordinator/zookeeper/connection.ts";
-import { realMachine } from "../../../../src/backends/coordinator/zookeeper/machine.ts";
+import { realMachine, ZooKeeperConnection } from "../../../../src/backends/coordinator/zookeeper/connection.ts";
 import type { Reply } from "../../../../src/backends/coordinator/zookeeper/requests.ts";
 import { ZooKeeperSession } from "../../../../src/backends/coordinator/zookeeper/session.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";

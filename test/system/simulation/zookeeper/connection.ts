@@ -14,7 +14,7 @@ import {
   assertUsableVersion,
   hasPassedQuorum,
 } from "../../../../src/backends/coordinator/zookeeper/requests.ts";
-import type { SessionTicket } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { VirtualTime } from "../virtual-time.ts";
 import type { Request, Result, WatchEvent } from "./protocol.ts";
 import { type ClientEnd, ServerConnection, type SimulatedServer } from "./server.ts";

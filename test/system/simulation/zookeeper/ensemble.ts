@@ -1,8 +1,5 @@
 /** A simulated ZooKeeper, on which the product's own coordinator code runs in virtual time. */
-import type {
-  ConnectionFactory,
-  ZooKeeperMachine,
-} from "../../../../src/backends/coordinator/zookeeper/connection-port.ts";
+import type { ZooKeeperMachine } from "../../../../src/backends/coordinator/zookeeper/connection-port.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess, VirtualTime } from "../virtual-time.ts";
 import { SimulatedConnection } from "./connection.ts";
@@ -53,7 +50,7 @@ export class SimulatedZooKeeper implements EnsembleTroubles {
     };
   }
 
-  connectionOf(process: SimulatedProcess): ConnectionFactory {
+  connectionOf(process: SimulatedProcess): ZooKeeperMachine["connect"] {
     const wireOptions = {
       time: this.#time,
       random: this.#random,

@@ -2,7 +2,7 @@
  * The leader of a simulated ZooKeeper ensemble. Without a quorum no session ends. When the quorum returns, each session
  * has its whole timeout again.
  */
-import type { SessionTicket } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { Random } from "../random.ts";
 import type { Scheduled, SimulatedProcess, VirtualTime } from "../virtual-time.ts";
 import type { Result } from "./protocol.ts";

@@ -1,5 +1,5 @@
 /** The messages between a client and a server of the simulated ZooKeeper. */
-import type { SessionTicket } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { TreeNode, TreeOperation, TreeRefusal } from "./tree.ts";
 
 export interface Hello {

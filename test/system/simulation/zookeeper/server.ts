@@ -7,7 +7,7 @@ import type { SimulatedProcess, VirtualTime } from "../virtual-time.ts";
 import type { Leader, SimulatedSession } from "./leader.ts";
 import type { Hello, Request, Result, WatchEvent } from "./protocol.ts";
 import { type Change, Tree, parentOf } from "./tree.ts";
-import type { SessionTicket } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { Wire } from "./wire.ts";
 
 export interface EnsembleTroubles {

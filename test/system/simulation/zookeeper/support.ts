@@ -2,7 +2,7 @@
 import { drainMicrotasks } from "bun:jsc";
 import type { CoordinatorEvent, MemberInfo } from "../../../../src/backends/coordinator/coordinator.ts";
 import type { Connection, ConnectionOptions } from "../../../../src/backends/coordinator/zookeeper/connection-port.ts";
-import type { SessionTicket } from "../../../../src/backends/coordinator/zookeeper/session-supervisor.ts";
+import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import { openZooKeeperCoordinator } from "../../../../src/backends/coordinator/zookeeper/zookeeper-coordinator.ts";
 import { withMachine } from "../globals.ts";
 import { Random } from "../random.ts";

@@ -1,8 +1,9 @@
 /** Finds out for `vouch doctor` which permissions a node with these options has in ZooKeeper. It changes no record. */
 import { describeError } from "../../../../util/errors.ts";
 import type { CellPaths } from "../connect-string.ts";
-import { type SendRequest, hasCredentials } from "../connection-port.ts";
-import { type Operation, type Reply, unwrapReplyOrNull, unwrapReply } from "../requests.ts";
+import { hasCredentials } from "../connection-port.ts";
+import { type Operation, type Reply, unwrapReply } from "../requests.ts";
+import { ZooKeeperCell } from "../zookeeper-cell.ts";
 import { type SessionOptions, withSession } from "../session.ts";
 import { isOpen, isReadableByAll } from "../acl.ts";
 import { listPathsBelow } from "./protection.ts";
@@ -47,8 +48,8 @@ export async function inspectRecords(
       options,
       (server, _, reason) => causes.set(server, `ZooKeeper ${server}: ${reason}`),
       async (session, id) => {
-        const ask: SendRequest = (send) => session.request(id, send);
-        const found = { ...(await inspect(ask, paths)), ...(await readTopicRecords(ask, paths, topics)) };
+        const cell = new ZooKeeperCell(session, id, paths);
+        const found = { ...(await inspect(cell)), ...(await readTopicRecords(cell, topics)) };
         return { isReachable: true, path: paths.base, hasCredentials: hasCredentials(options), ...found };
       },
     );
@@ -58,14 +59,13 @@ export async function inspectRecords(
 }
 
 async function readTopicRecords(
-  ask: SendRequest,
-  paths: CellPaths,
+  cell: ZooKeeperCell,
   topics: readonly string[],
 ): Promise<{ topicRecords?: ReadonlyMap<string, string> }> {
   if (topics.length === 0) return {};
   const topicRecords = new Map<string, string>();
   for (const topic of topics) {
-    const reply = await ask((connection) => connection.getData(paths.topic(topic)));
+    const reply = await cell.ask((connection) => connection.getData(cell.paths.topic(topic)));
     if (reply.kind === "ok") topicRecords.set(topic, reply.value.text);
     else if (reply.kind !== "refused" || reply.refusal !== "no-node") return {};
   }
@@ -73,9 +73,9 @@ async function readTopicRecords(
 }
 
 async function inspect(
-  ask: SendRequest,
-  paths: CellPaths,
+  cell: ZooKeeperCell,
 ): Promise<{ cellExists: boolean; clusterUuid?: string; missing: MissingPermission[]; unprotected: string[] }> {
+  const { ask, paths } = cell;
   const missing: MissingPermission[] = [];
   const unprotected: string[] = [];
   const recordIfDenied = (permission: MissingPermission["permission"], path: string, reply: Reply<unknown>): void => {
@@ -90,18 +90,15 @@ async function inspect(
     const reply = await ask((connection) => connection.multi([{ type: "create-ephemeral", path, text: "" }, undo]));
     recordIfDenied("create", folder || "/", reply);
   };
-  // A refusal with "no-auth" proves that the path exists.
-  const exists = async (path: string): Promise<boolean> =>
-    unwrapReplyOrNull(await ask((connection) => connection.exists(path)), `look for ${path}`, "no-auth") ?? true;
 
-  if (!(await exists(paths.base))) {
+  if (!(await cell.exists(paths.base))) {
     const above = paths.ancestors();
-    const there = await Promise.all(above.map(exists));
+    const there = await Promise.all(above.map((path) => cell.exists(path)));
     await tryToCreateIn(above[there.lastIndexOf(true)] ?? "");
     return { cellExists: false, missing, unprotected };
   }
   const folders = [paths.base, paths.members, paths.topics];
-  const records = (await listPathsBelow(ask, paths.base)).filter((path) => !folders.includes(path));
+  const records = (await listPathsBelow(cell, paths.base)).filter((path) => !folders.includes(path));
   for (const path of [...folders, ...records]) {
     const acl = await ask((connection) => connection.getAcl(path));
     if (acl.kind === "ok" && (isOpen(acl.value) || isReadableByAll(acl.value))) unprotected.push(path);
@@ -111,5 +108,5 @@ async function inspect(
   }
   const uuid = await ask((connection) => connection.getData(paths.uuid));
   const known = uuid.kind === "ok" ? { clusterUuid: uuid.value.text } : {};
-  return { cellExists: await exists(paths.uuid), ...known, missing, unprotected };
+  return { cellExists: await cell.exists(paths.uuid), ...known, missing, unprotected };
 }
