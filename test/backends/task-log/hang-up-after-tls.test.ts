@@ -27,7 +27,7 @@ test("a broker that has worked must hang up again after the TLS handshake before
   const refusalsAfterConnecting = async (health: BrokerHealth): Promise<readonly string[]> => {
     const client = createClient({ brokers, clientId: "test", tls, health }, () => undefined);
     stack.defer(() => client.closeSockets());
-    const { brokerPool, connectionPoolBuilder } = await newCluster(client.kafka);
+    const { brokerPool, connectionPoolBuilder } = newCluster(client.kafka);
     const connectionPool = await connectionPoolBuilder.build({ host: "127.0.0.1", port });
     const broker = brokerPool.createBroker({ connectionPool, logger: client.kafka.logger() });
     expect(await broker.connect().catch((error: unknown) => error)).toBeInstanceOf(Error);

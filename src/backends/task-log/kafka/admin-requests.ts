@@ -6,14 +6,14 @@
  * Concurrent calls about topics share their requests, and each topic still gets its own error.
  */
 import type Broker from "kafkajs/src/broker";
-import type { MetadataResponse } from "kafkajs/src/broker";
+import type { GroupMember, MetadataResponse } from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import createTopicsRequests, { type NewTopic, type TopicError } from "kafkajs/src/protocol/requests/createTopics";
 import describeConfigsRequests, { type ConfigsResponse } from "kafkajs/src/protocol/requests/describeConfigs";
-import metadataRequests from "kafkajs/src/protocol/requests/metadata";
 import { isNotOffered, isUnknownGroup, isUnreachable } from "./client/kafka-errors.ts";
 import { API_KEY, ERROR, request } from "./client/kafkajs-hooks.ts";
+import { requestMetadata } from "./client/metadata-requests.ts";
 import { inBatches } from "./client/request-batches.ts";
 
 /** What these requests need of kafkajs's cluster. */
@@ -68,11 +68,7 @@ export interface GroupDescription {
   readonly isUnused: boolean;
   /** The name of the members' assigner; "" if there are no members, or during a rebalance. */
   readonly assigner: string;
-  readonly members: readonly {
-    readonly memberId: string;
-    readonly clientId: string;
-    readonly memberMetadata: Buffer;
-  }[];
+  readonly members: readonly GroupMember[];
 }
 
 /** A node can work without this request. If the broker does not offer it, the group counts as empty. */
@@ -83,10 +79,6 @@ export async function describeGroup(coordinator: Broker, groupId: string): Promi
   });
   const { state, protocol = "", members = [] } = groups[0] ?? {};
   return { isUnused: state === "Empty" || state === "Dead", assigner: members.length > 0 ? protocol : "", members };
-}
-
-export function requestMetadata(broker: Broker, topics: readonly string[]): Promise<MetadataResponse> {
-  return request(broker, API_KEY.metadata, metadataRequests, { topics, allowAutoTopicCreation: false });
 }
 
 export const requestPartitions: TopicsRequest<Partitions> = topicsRequest(async (broker, topics) => {

@@ -50,7 +50,7 @@ import {
   ERROR,
   LATEST,
   listOffsets,
-  newCluster,
+  type LogSide,
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { creationAdvice } from "./creation-advice.ts";
@@ -71,31 +71,26 @@ const isGroupForbidden = withCode("GROUP_AUTHORIZATION_FAILED");
 
 type PartitionLeader = TopicPartition & { readonly leader: number };
 
-interface Connected {
-  readonly client: KafkaClient;
-  readonly cluster: Promise<Cluster>;
-}
-
-/**
- * The topics whose settings are unreadable and have been warned about, per task log (keyed by its options object). A
- * node reads the journal's settings every minute, and must not repeat the warning each time.
- */
-const HIDDEN_TOPICS = new WeakMap<object, Set<string>>();
-
 export class KafkaAdmin implements TaskAdmin {
   readonly hasExclusiveGroups = true;
   readonly #options: KafkaTaskLogOptions;
   readonly #name: string;
+  /**
+   * The topics whose settings are unreadable and have been warned about, shared by the admins of a task log. A node
+   * reads the journal's settings every minute, and must not repeat the warning each time.
+   */
+  readonly #hiddenTopics: Set<string>;
   readonly #onEnded: () => void;
   readonly #creator = new TopicCreator({ isDryRun: false });
   /** By topic, and by group: see `askWhereKnown`. */
   readonly #leaders = new Map<string, readonly PartitionLeader[]>();
   readonly #coordinators = new Map<string, number>();
-  #connected: Connected | null = null;
+  #client: KafkaClient | null = null;
   #closing: Promise<void> | null = null;
 
-  constructor(options: KafkaTaskLogOptions, onEnded: () => void) {
+  constructor(options: KafkaTaskLogOptions, hiddenTopics: Set<string>, onEnded: () => void) {
     this.#options = options;
+    this.#hiddenTopics = hiddenTopics;
     this.#name = `Kafka ${options.brokers.join(",")}`;
     this.#onEnded = onEnded;
   }
@@ -139,21 +134,17 @@ export class KafkaAdmin implements TaskAdmin {
   }
 
   async describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>> {
-    const described = [
-      ...(await this.#request("describing topics failed", (cluster) => describeTopics(cluster, topics))),
-    ];
-    const warned = HIDDEN_TOPICS.get(this.#options) ?? new Set<string>();
-    HIDDEN_TOPICS.set(this.#options, warned);
-    const notYetWarned = described.filter(([name]) => !warned.has(name));
+    const described = await this.#request("describing topics failed", (cluster) => describeTopics(cluster, topics));
+    const notYetWarned = [...described].filter(([name]) => !this.#hiddenTopics.has(name));
     for (const [reason, hidden] of Map.groupBy(notYetWarned, ([, { hiddenBecause }]) => hiddenBecause)) {
       if (reason === "") continue;
-      for (const [name] of hidden) warned.add(name);
+      for (const [name] of hidden) this.#hiddenTopics.add(name);
       const names = hidden.map(([name]) => name).join(", ");
       this.#options.onWarning(
         `the settings of ${names} cannot be read, so no warning comes if they lose records: ${reason}`,
       );
     }
-    return new Map(described.map(([name, { durability }]) => [name, durability]));
+    return new Map([...described].map(([name, { durability }]) => [name, durability]));
   }
 
   async createTopic(
@@ -188,7 +179,7 @@ export class KafkaAdmin implements TaskAdmin {
 
   logEnds(topic: string): Promise<readonly number[]> {
     return this.#request(`asking for the ends of ${topic} failed`, (cluster) =>
-      askWhereKnown(this.#leaders, topic, findLeaders(cluster, topic), (leaders) => listLogEnds(cluster, leaders)),
+      askWhereKnown(this.#leaders, topic, findLeaders(cluster, topic), (found) => listAt(cluster, found, LATEST)),
     );
   }
 
@@ -261,16 +252,14 @@ export class KafkaAdmin implements TaskAdmin {
     const startedMs = performance.now();
     for (;;) {
       if (this.#closing !== null) throw new VouchError("closed", "the admin was closed");
-      this.#connected ??= this.#connect();
-      const connected = this.#connected;
+      const client = (this.#client ??= createClient(this.#options, this.#options.onWarning));
       try {
-        const cluster = await connected.cluster;
-        await cluster.connect();
-        return await send(cluster);
+        await client.cluster.connect();
+        return await send(client.cluster);
       } catch (thrown) {
         if (!isBusy(thrown) || performance.now() - startedMs >= busyMs) {
           const error = toVouchError(`${this.#name}: ${what}`, thrown);
-          if (error.code === "unavailable" && this.#connected === connected) await this.#disconnect();
+          if (error.code === "unavailable" && this.#client === client) await this.#disconnect();
           throw error;
         }
       }
@@ -278,20 +267,11 @@ export class KafkaAdmin implements TaskAdmin {
     }
   }
 
-  #connect(): Connected {
-    const client = createClient(this.#options, this.#options.onWarning);
-    return { client, cluster: newCluster(client.kafka) };
-  }
-
   async #disconnect(): Promise<void> {
-    const connected = this.#connected;
-    this.#connected = null;
-    if (connected === null) return;
-    const { client, cluster } = connected;
-    await endsWithin(
-      cluster.then((open) => open.disconnect()),
-      CLOSE_MS,
-    );
+    const client = this.#client;
+    this.#client = null;
+    if (client === null) return;
+    await endsWithin(client.cluster.disconnect(), CLOSE_MS);
     client.closeSockets();
   }
 }
@@ -339,14 +319,19 @@ async function askWhereKnown<Where, T>(
   return early !== null && isDeepStrictEqual(where, before) ? early : ask(where);
 }
 
-async function listLogEnds(cluster: Cluster, leaders: readonly PartitionLeader[]): Promise<readonly number[]> {
-  const ends: number[] = [];
+/** Returns where each log begins or ends, indexed by partition. */
+async function listAt(
+  cluster: Cluster,
+  leaders: readonly PartitionLeader[],
+  side: LogSide,
+): Promise<readonly number[]> {
+  const offsets: number[] = [];
   const asking = [...Map.groupBy(leaders, ({ leader }) => leader)].map(async ([id, own]) => {
-    const listed = await listOffsets(await findBrokerById(cluster, id), own, LATEST);
-    for (const { topic, partition } of own) ends[partition] = listed.get(partitionKey(topic, partition))!;
+    const listed = await listOffsets(await findBrokerById(cluster, id), own, side);
+    for (const { topic, partition } of own) offsets[partition] = listed.get(partitionKey(topic, partition))!;
   });
   await Promise.all(asking).catch(failForKnownTopic);
-  return ends;
+  return offsets;
 }
 
 async function listGroupOffsets(cluster: Cluster, groupId: string, topic: string): Promise<readonly GroupOffset[]> {
@@ -354,19 +339,10 @@ async function listGroupOffsets(cluster: Cluster, groupId: string, topic: string
   // If both requests fail, the topic's error is thrown. This handler keeps the other from being an unhandled rejection.
   coordinator.catch(() => {});
   const asked = await findLeaders(cluster, topic);
-  const offsets: GroupOffset[] = [];
+  const committed = committedOffsets({ coordinator: await coordinator, groupId }, asked).catch(failForKnownTopic);
+  const [commitOf, starts] = await Promise.all([committed, listAt(cluster, asked, EARLIEST)]);
   // The log ends are requested last, so that no committed offset and no log start can lie above its log end.
-  const committed = committedOffsets({ coordinator: await coordinator, groupId }, asked);
-  const asking = [...Map.groupBy(asked, ({ leader }) => leader)].map(async ([id, own]) => {
-    const leader = await findBrokerById(cluster, id);
-    const [commits, starts] = await Promise.all([committed, listOffsets(leader, own, EARLIEST)]);
-    const ends = await listOffsets(leader, own, LATEST);
-    for (const { partition } of own) {
-      const key = partitionKey(topic, partition);
-      const commit = commits.get(key) ?? { committed: null, metadata: "" };
-      offsets.push({ partition, ...commit, logStart: starts.get(key)!, logEnd: ends.get(key)! });
-    }
+  return (await listAt(cluster, asked, LATEST)).map((logEnd, partition) => {
+    return { partition, ...commitOf(partitionKey(topic, partition)), logStart: starts[partition]!, logEnd };
   });
-  await Promise.all([committed, ...asking]).catch(failForKnownTopic);
-  return offsets.toSorted((a, b) => a.partition - b.partition);
 }

@@ -92,7 +92,7 @@ export class KafkaConsumer implements TaskConsumer {
   }
 
   pause(topic: string, partition: number): void {
-    this.#session?.pause(topic, partition);
+    this.#session?.positions.setPaused(topic, partition, true);
   }
 
   resume(topic: string, partition: number): void {
@@ -100,7 +100,7 @@ export class KafkaConsumer implements TaskConsumer {
   }
 
   seek(topic: string, partition: number, position: number, known?: KnownLog): void {
-    this.#session?.seek(topic, partition, position, known);
+    this.#session?.positions.seek(topic, partition, position, known);
   }
 
   expectRebalance(): void {

@@ -10,12 +10,11 @@ import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { formatAddress } from "../../../util/address.ts";
 import { TopicMissingError, VouchError } from "../../../util/errors.ts";
-import { partitionKey } from "../partition-positions.ts";
 import { formatAcl } from "../acls.ts";
 import type { LogEnds, LogPart, DirectTopic } from "../task-log.ts";
 import type { KafkaTaskLogOptions } from "./client/client.ts";
 import { isAccessDenied, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError } from "./client/kafka-errors.ts";
-import { EARLIEST, LATEST, listOffsets } from "./client/kafkajs-hooks.ts";
+import { EARLIEST, LATEST, requestOffset } from "./client/kafkajs-hooks.ts";
 import { requestTopicMetadata } from "./client/metadata-requests.ts";
 import type { Read } from "./read/broker-reads.ts";
 import { findNewerLeaders } from "./read/newer-leaders.ts";
@@ -94,7 +93,8 @@ export class KafkaDirectTopic implements DirectTopic {
   }
 
   end(): Promise<number> {
-    return this.#untilClosed(this.#requestAtLeader(PARTITION, ({ broker }) => this.#offset(broker, PARTITION, LATEST)));
+    const asked = { topic: this.#topic, partition: PARTITION };
+    return this.#untilClosed(this.#requestAtLeader(PARTITION, ({ broker }) => requestOffset(broker, asked, LATEST)));
   }
 
   close(): Promise<void> {
@@ -182,24 +182,15 @@ export class KafkaDirectTopic implements DirectTopic {
   }
 
   async #ends(leader: Broker, partition: number): Promise<LogEnds> {
+    const asked = { topic: this.#topic, partition };
     const [logStart, logEnd] = await Promise.all([
-      this.#offset(leader, partition, EARLIEST),
-      this.#offset(leader, partition, LATEST),
+      requestOffset(leader, asked, EARLIEST),
+      requestOffset(leader, asked, LATEST),
     ]);
-    return { logStart, logEnd, ...(await this.#identity(leader)) };
-  }
-
-  async #offset(leader: Broker, partition: number, which: typeof EARLIEST | typeof LATEST): Promise<number> {
-    const offsets = await listOffsets(leader, [{ topic: this.#topic, partition }], which);
-    return offsets.get(partitionKey(this.#topic, partition))!;
-  }
-
-  async #identity(leader: Broker): Promise<Pick<LogEnds, "topicId">> {
     const byTopic = await requestTopicMetadata(leader, [this.#topic]);
-    if (byTopic === null) return {};
-    const metadata = byTopic.get(this.#topic);
-    if (metadata === undefined) throw new VouchError("unavailable", `${this.#topic} was deleted just now`);
-    return metadata.id === "" ? {} : { topicId: metadata.id };
+    if (byTopic?.has(this.#topic) === false) throw new VouchError("unavailable", `${this.#topic} was deleted just now`);
+    const topicId = byTopic?.get(this.#topic)?.id;
+    return topicId ? { logStart, logEnd, topicId } : { logStart, logEnd };
   }
 
   async #findLeader(cluster: Cluster, partition: number): Promise<string> {

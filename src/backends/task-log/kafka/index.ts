@@ -35,6 +35,7 @@ class KafkaTaskLog implements TaskLog {
   readonly #consumers = new Set<TaskConsumer>();
   readonly #others = new Set<TaskProducer | TaskAdmin | DirectTopic>();
   readonly #pools = new Map<string, ReadPool>();
+  readonly #hiddenTopics = new Set<string>();
   #closed = false;
 
   constructor(options: KafkaTaskLogOptions) {
@@ -54,34 +55,22 @@ class KafkaTaskLog implements TaskLog {
   }
 
   consumer(options: ConsumerOptions): TaskConsumer {
-    this.#assertOpen();
-    const consumer: TaskConsumer = new KafkaConsumer(this.#options, options, () => this.#consumers.delete(consumer));
-    this.#consumers.add(consumer);
-    return consumer;
+    return this.#track(this.#consumers, (onEnded) => new KafkaConsumer(this.#options, options, onEnded));
   }
 
   producer(): TaskProducer {
-    this.#assertOpen();
-    const producer: TaskProducer = new KafkaProducer(this.#options, () => this.#others.delete(producer));
-    this.#others.add(producer);
-    return producer;
+    return this.#track(this.#others, (onEnded) => new KafkaProducer(this.#options, onEnded));
   }
 
   admin(): TaskAdmin {
-    this.#assertOpen();
-    const admin: TaskAdmin = new KafkaAdmin(this.#options, () => this.#others.delete(admin));
-    this.#others.add(admin);
-    return admin;
+    return this.#track(this.#others, (onEnded) => new KafkaAdmin(this.#options, this.#hiddenTopics, onEnded));
   }
 
   journal(topic: string, pool?: string, timeoutMs?: number): DirectTopic {
-    this.#assertOpen();
     const options = { ...this.#options, timeoutMs, skipsAborted: pool === TASKS_POOL };
     const newPool = (): ReadPool => new ReadPool(options);
     const reads = pool === undefined ? newPool() : this.#pools.getOrInsertComputed(pool, newPool);
-    const journal: DirectTopic = new KafkaDirectTopic(topic, options, reads, () => this.#others.delete(journal));
-    this.#others.add(journal);
-    return journal;
+    return this.#track(this.#others, (onEnded) => new KafkaDirectTopic(topic, options, reads, onEnded));
   }
 
   async close(): Promise<void> {
@@ -91,7 +80,11 @@ class KafkaTaskLog implements TaskLog {
     this.#options.login?.tokens?.close?.();
   }
 
-  #assertOpen(): void {
+  /** Keeps a new client in `open` until it ends. */
+  #track<Kind, Client extends Kind>(open: Set<Kind>, create: (onEnded: () => void) => Client): Client {
     if (this.#closed) throw new VouchError("closed", "the task log was closed");
+    const client = create(() => open.delete(client));
+    open.add(client);
+    return client;
   }
 }

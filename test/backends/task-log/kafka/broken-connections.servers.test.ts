@@ -2,11 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { passwordLogin } from "../../../../src/backends/task-log/kafka/access/logins.ts";
 import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.ts";
-import {
-  withAdmin,
-  createClient,
-  type KafkaTaskLogOptions,
-} from "../../../../src/backends/task-log/kafka/client/client.ts";
+import type { KafkaTaskLogOptions } from "../../../../src/backends/task-log/kafka/client/client.ts";
 import { clientIdOf } from "../../../../src/backends/task-log/task-log.ts";
 import { adminOf } from "../../../support/foreign-client.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
@@ -212,10 +208,8 @@ test.concurrent(
 test.concurrent("200 topics that were written to and are read keep a few sockets [long]", async () => {
   const relay = relays["MANY"]!;
   const topics = Array.from({ length: 200 }, (_, i) => `many-${i}`);
-  const { kafka: direct } = createClient({ brokers: [kafka.brokers], clientId: "test" }, () => undefined);
-  await withAdmin(direct, (admin) =>
-    admin.createTopics({ topics: topics.map((topic) => ({ topic, numPartitions: 1 })), waitForLeaders: false }),
-  );
+  await using admin = await adminOf({ kafka });
+  await admin.createTopics({ topics: topics.map((topic) => ({ topic, numPartitions: 1 })), waitForLeaders: false });
   await using log = open([relay.brokers]);
   const producer = log.producer();
   const send = (topic: string): Promise<void> => producer.send(topic, [{ value: topic }]);

@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import Encoder from "kafkajs/src/protocol/encoder";
 import { Kafka, logLevel } from "kafkajs";
-import { anyBroker, findBrokerById, requestMetadata } from "../../../../src/backends/task-log/kafka/admin-requests.ts";
+import { anyBroker, findBrokerById } from "../../../../src/backends/task-log/kafka/admin-requests.ts";
+import { requestMetadata } from "../../../../src/backends/task-log/kafka/client/metadata-requests.ts";
 import { newCluster, ownProtocol, sendTo } from "../../../../src/backends/task-log/kafka/client/kafkajs-hooks.ts";
 import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.ts";
 import type { DirectTopic, TaskLog } from "../../../../src/backends/task-log/task-log.ts";
@@ -73,7 +74,7 @@ async function electLeader(next: KafkaServer, former: KafkaServer): Promise<void
   await using admin = await adminOf({ kafka: next });
   const partitionAssignment = [{ partition: 0, replicas: [next.nodeId, former.nodeId] }];
   await admin.alterPartitionReassignments({ topics: TOPICS.map((topic) => ({ topic, partitionAssignment })) });
-  const cluster = await newCluster(new Kafka({ brokers: [next.brokers], logLevel: logLevel.NOTHING }));
+  const cluster = newCluster(new Kafka({ brokers: [next.brokers], logLevel: logLevel.NOTHING }));
   await cluster.connect();
   const everyPartition = new Encoder().writeInt32(-1).writeInt32(5_000);
   const election = ownProtocol(ELECT_LEADERS, everyPartition, () => ({ clientSideThrottleTime: 0 }));

@@ -51,7 +51,7 @@ test("a consumer that stops repeats its last commit, and finds the group's new c
   const recorder = new Recorder();
   await consumer.start(recorder);
   await recorder.until("an assignment", () => recorder.assignments.length === 1);
-  const known = await newCluster(new Kafka({ brokers: cluster.brokers.split(","), logLevel: 0 }));
+  const known = newCluster(new Kafka({ brokers: cluster.brokers.split(","), logLevel: 0 }));
   await known.connect();
   const { port } = (await findGroupCoordinator(known, "moved")).connectionPool;
   await known.disconnect();

@@ -1,9 +1,10 @@
 /** A client connects only when it is used, so these tests need no broker. */
 import { afterEach, beforeEach, expect, jest, test } from "bun:test";
-import { type PooledClient, WritePool } from "../../../../src/backends/task-log/kafka/produce/write-pool.ts";
+import type { KafkaClient } from "../../../../src/backends/task-log/kafka/client/client.ts";
+import { WritePool } from "../../../../src/backends/task-log/kafka/produce/write-pool.ts";
 
 let pool: WritePool;
-let borrowed: PooledClient[];
+let borrowed: KafkaClient[];
 
 beforeEach(() => {
   jest.useFakeTimers();
@@ -28,7 +29,7 @@ function borrow(count: number): void {
 }
 
 test("bursts of 20 sends, minutes apart, use the same three clients", async () => {
-  const used = new Set<PooledClient>();
+  const used = new Set<KafkaClient>();
   for (let burst = 0; burst < 3; burst++) {
     borrow(20);
     for (let sent = 0; sent < 20;) {

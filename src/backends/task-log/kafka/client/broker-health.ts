@@ -16,8 +16,6 @@ const QUOTAS: Readonly<Record<string, string>> = {
   Fetch: "consumer_byte_rate",
   Produce: "producer_byte_rate",
   CreateTopics: "controller_mutation_rate",
-  CreatePartitions: "controller_mutation_rate",
-  DeleteTopics: "controller_mutation_rate",
 };
 
 export function hostAndPort(address: string): Address {

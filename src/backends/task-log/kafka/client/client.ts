@@ -4,11 +4,13 @@
  */
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { type Admin, type ISocketFactory, Kafka, logLevel, type RetryOptions } from "kafkajs";
-import { endsWithin } from "../../../../util/waiting.ts";
+import { type ISocketFactory, Kafka, logLevel, type RetryOptions } from "kafkajs";
+import type Cluster from "kafkajs/src/cluster";
+import { LogThrottle } from "../../../../util/log-throttle.ts";
 import type { KafkaAccess } from "../access/kafka-access.ts";
 import { BrokerHealth } from "./broker-health.ts";
 import { patchClient } from "./kafkajs-connections.ts";
+import { newCluster } from "./kafkajs-hooks.ts";
 
 export interface KafkaConnection extends KafkaAccess {
   readonly brokers: readonly string[];
@@ -21,6 +23,8 @@ export interface KafkaConnection extends KafkaAccess {
 
 export interface KafkaClient {
   readonly kafka: Kafka;
+  /** For the requests that are not a consumer's. */
+  readonly cluster: Cluster;
   /** Closes all connections for good. Requests that wait for a response fail at once. */
   closeSockets(): void;
 }
@@ -30,9 +34,7 @@ const AUTHENTICATION_TIMEOUT_MS = 5_000;
 const REQUEST_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 60_000;
 const CLOSED = "the client is closed";
-const ADMIN_CLOSE_MS = 2_000;
 const SAME_WARNING_EVERY_MS = 5_000;
-const WARNINGS_REMEMBERED_MAX = 100;
 
 /** Sets every option, because kafkajs's defaults depend on NODE_ENV. */
 export const CLIENT_RETRY: Readonly<Required<Omit<RetryOptions, "restartOnFailure">>> = {
@@ -78,22 +80,12 @@ export function createClient(connection: KafkaConnection, onWarning: (message: s
   patchClient(kafka, connection, health);
   return {
     kafka,
+    cluster: newCluster(kafka),
     closeSockets() {
       closed = true;
       for (const socket of sockets) socket.destroy(new Error(CLOSED));
     },
   };
-}
-
-/** Runs one request on a kafkajs admin client that is connected only for this call. */
-export async function withAdmin<T>(kafka: Kafka, send: (admin: Admin) => Promise<T>): Promise<T> {
-  const admin = kafka.admin({ retry: CLIENT_RETRY });
-  try {
-    await admin.connect();
-    return await send(admin);
-  } finally {
-    await endsWithin(admin.disconnect(), ADMIN_CLOSE_MS);
-  }
 }
 
 /** The parts of kafkajs whose log lines are dropped, because Vouch reports their errors itself. */
@@ -114,13 +106,9 @@ function warningLog(onWarning: (message: string) => void): (entry: LogEntry) => 
 }
 
 export function withoutRepeats(onWarning: (message: string) => void): (message: string) => void {
-  const lastMs = new Map<string, number>();
+  const throttle = new LogThrottle(() => performance.now(), SAME_WARNING_EVERY_MS);
   return (message) => {
-    const nowMs = performance.now();
-    if (nowMs - (lastMs.get(message) ?? Number.NEGATIVE_INFINITY) < SAME_WARNING_EVERY_MS) return;
-    if (lastMs.size >= WARNINGS_REMEMBERED_MAX) lastMs.clear();
-    lastMs.set(message, nowMs);
-    onWarning(message);
+    if (throttle.pass(message) !== null) onWarning(message);
   };
 }
 

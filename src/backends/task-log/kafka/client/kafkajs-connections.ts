@@ -16,20 +16,21 @@
 
 import type { Kafka } from "kafkajs";
 import type Broker from "kafkajs/src/broker";
-import type { Protocol } from "kafkajs/src/broker";
+import type { MetadataResponse, Protocol } from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { KafkaJSConnectionError } from "kafkajs/src/errors";
 import type Connection from "kafkajs/src/network/connection";
 import type RequestQueue from "kafkajs/src/network/requestQueue";
+import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { formatAddress } from "../../../../util/address.ts";
 import { describeError } from "../../../../util/errors.ts";
 import type { KafkaAccess } from "../access/kafka-access.ts";
 import { type BrokerHealth, hostAndPort } from "./broker-health.ts";
 import { SocketHistory } from "./connection-cause.ts";
 import { isTimedOut, isUnreachable } from "./kafka-errors.ts";
-import { rethrowAfterDisconnect } from "./kafkajs-hooks.ts";
+import { CREATE_CLUSTER, ERROR, privateKey, rethrowAfterDisconnect } from "./kafkajs-hooks.ts";
 import { ConnectionLogin } from "./kafkajs-login.ts";
-import { fetchPartialMetadata } from "./partial-metadata.ts";
+import { requestMetadata } from "./metadata-requests.ts";
 import { type DirectConnection, type DirectRequest, RequestWriter, type Throttled } from "./direct-request.ts";
 
 interface SocketState {
@@ -58,7 +59,7 @@ const BEFORE_LOGIN: ReadonlySet<string> = new Set(["ApiVersions", "SaslHandshake
 
 export function patchClient(kafka: Kafka, access: KafkaAccess, health: BrokerHealth): void {
   const bootstrapBrokers = health.bootstrapList;
-  wrapPrivate<(options: unknown) => Cluster>(kafka, "private:Kafka:createCluster", (createCluster) => (options) => {
+  wrapPrivate<(options: unknown) => Cluster>(kafka, CREATE_CLUSTER, (createCluster) => (options) => {
     const cluster = createCluster(options);
     const { createBroker } = cluster.brokerPool;
     cluster.brokerPool.createBroker = (brokerOptions) => patchBroker(createBroker(brokerOptions), access, health);
@@ -70,17 +71,19 @@ export function patchClient(kafka: Kafka, access: KafkaAccess, health: BrokerHea
   });
 }
 
-/** kafkajs keeps its private functions in the objects, under symbols that it does not export. */
 function wrapPrivate<F>(object: object, name: string, wrap: (original: F) => F): void {
-  const key = Object.getOwnPropertySymbols(object).find(({ description }) => description === name);
-  if (key === undefined) throw new Error(`expected kafkajs 2.2.4, but the installed version has no ${name}`);
+  const key = privateKey(object, name);
   Reflect.set(object, key, wrap(Reflect.get(object, key) as F));
 }
 
 function patchBroker(broker: Broker, access: KafkaAccess, health: BrokerHealth): Broker {
   const address = formatAddress(broker.connectionPool);
   for (const connection of broker.connectionPool.pool) patchConnection(broker, connection, access, health);
-  broker.metadata = (topics = []) => fetchPartialMetadata(broker, topics, health);
+  broker.metadata = async (topics = []) => {
+    const response = keepUsableTopics(await requestMetadata(broker, topics));
+    health.setAdvertised(response.brokers.map(formatAddress));
+    return response;
+  };
   const connect = broker.connect.bind(broker);
   broker.connect = async () => {
     try {
@@ -94,6 +97,21 @@ function patchBroker(broker: Broker, access: KafkaAccess, health: BrokerHealth):
     }
   };
   return broker;
+}
+
+/**
+ * kafkajs discards all metadata if one partition has no leader, or if this user may not read one topic. Here the other
+ * topics stay usable: such a partition gets the leader -1, and such a topic has no partitions.
+ */
+function keepUsableTopics(response: MetadataResponse): MetadataResponse {
+  const topicMetadata = response.topicMetadata.map((topic) => {
+    const { topicErrorCode } = topic;
+    if (topicErrorCode === ERROR.topicForbidden && response.topicMetadata.length > 1)
+      return { ...topic, topicErrorCode: 0, partitionMetadata: [] };
+    if (topicErrorCode !== 0) throw createErrorFromCode(topicErrorCode);
+    return topic;
+  });
+  return { ...response, topicMetadata };
 }
 
 function patchConnection(broker: Broker, connection: Connection, access: KafkaAccess, health: BrokerHealth): void {

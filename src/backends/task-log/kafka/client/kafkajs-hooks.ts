@@ -1,6 +1,6 @@
 /** Helpers that use the internals of kafkajs 2.2.4, for requests and errors that its public interface cannot make. */
 
-import { type Kafka, PartitionAssigners } from "kafkajs";
+import type { Kafka } from "kafkajs";
 import type Broker from "kafkajs/src/broker";
 import type { Protocol, RequestDefinition } from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
@@ -17,6 +17,8 @@ import { isUnknownGroup } from "./kafka-errors.ts";
 export const API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
 export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
 const OWN_REQUEST_TIMEOUT_MS = 5_000;
+export const METADATA_MAX_AGE_MS = 300_000;
+export const CREATE_CLUSTER = "private:Kafka:createCluster";
 
 export interface Api {
   readonly apiKey: number;
@@ -38,17 +40,16 @@ export function ownProtocol<T>(api: Api, body: Encoder, decode: (payload: Buffer
   };
 }
 
-/** Sends one of kafkajs's requests without its error handling: `parse` or the caller must check the error codes. */
+/** Sends one of kafkajs's requests without its error handling: the caller must check the error codes. */
 export function request<A, T>(
   broker: Broker,
   apiKey: number,
   definition: RequestDefinition<A, T>,
   fields: A,
-  parse: (answer: T) => T = (answer) => answer,
 ): Promise<T> {
   const protocol = broker.lookupRequest(apiKey, definition)(fields);
   const decode = protocol.response.decode.bind(protocol.response);
-  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => parse(answer) } });
+  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => answer } });
 }
 
 export function sendTo<T>(broker: Broker, protocol: Protocol<T>): Promise<T> {
@@ -93,6 +94,7 @@ export function createLeaderLookup(cluster: Cluster): (topic: string, partition:
 
 export const EARLIEST = -2;
 export const LATEST = -1;
+export type LogSide = typeof EARLIEST | typeof LATEST;
 
 export function byTopic<P extends TopicPartition, T>(
   partitions: readonly P[],
@@ -109,7 +111,7 @@ export function byTopic<P extends TopicPartition, T>(
 export async function listOffsets(
   leader: Broker,
   asked: readonly TopicPartition[],
-  timestamp: typeof EARLIEST | typeof LATEST,
+  timestamp: LogSide,
 ): Promise<ReadonlyMap<string, number>> {
   const topics = byTopic(asked, ({ partition }) => ({ partition, timestamp }));
   const { responses } = await leader.listOffsets({ isolationLevel: READ_UNCOMMITTED, topics });
@@ -118,6 +120,13 @@ export async function listOffsets(
     for (const { partition, offset } of partitions) offsets.set(partitionKey(topic, partition), Number(offset));
   }
   return offsets;
+}
+
+export async function requestOffset(leader: Broker, asked: TopicPartition, side: LogSide): Promise<number> {
+  const key = partitionKey(asked.topic, asked.partition);
+  const offset = (await listOffsets(leader, [asked], side)).get(key);
+  if (offset === undefined) throw new Error(`the broker's response leaves out ${key}`);
+  return offset;
 }
 
 export interface ListedEnd extends TopicPartition {
@@ -163,38 +172,43 @@ export async function fetchCommits(
   );
 }
 
+/** Returns a look-up of the group's commit in each of these partitions. */
 export async function committedOffsets(
   { coordinator, groupId }: Pick<ConsumerGroup, "coordinator" | "groupId">,
   asked: readonly TopicPartition[],
-): Promise<ReadonlyMap<string, Pick<AssignedPartition, "committed" | "metadata">>> {
-  if (asked.length === 0) return new Map(); // an empty list would ask for every topic of the group
-  const commits = await fetchCommits(coordinator, groupId, asked);
-  return new Map(
-    commits.map(({ topic, partition, position, metadata }) => [
-      partitionKey(topic, partition),
-      { committed: position, metadata },
-    ]),
-  );
+): Promise<(key: string) => Pick<AssignedPartition, "committed" | "metadata">> {
+  // An empty list would ask for every topic of the group.
+  const commits = asked.length === 0 ? [] : await fetchCommits(coordinator, groupId, asked);
+  const byKey = new Map(commits.map((each) => [partitionKey(each.topic, each.partition), each]));
+  return (key) => ({ committed: byKey.get(key)?.position ?? null, metadata: byKey.get(key)?.metadata ?? "" });
 }
 
-/** kafkajs shows a `Cluster` only to the assigners of a consumer. So this makes a consumer that never starts. */
-export function newCluster(kafka: Kafka): Promise<Cluster> {
-  return new Promise((resolve) => {
-    kafka.consumer({
-      groupId: "never joined",
-      allowAutoTopicCreation: false,
-      partitionAssigners: [
-        (config) => {
-          resolve(config.cluster as unknown as Cluster);
-          return PartitionAssigners.roundRobin(config);
-        },
-      ],
-    });
-  });
+/** kafkajs keeps its private functions in the objects, under symbols that it does not export. */
+export function privateKey(object: object, name: string): symbol {
+  const key = Object.getOwnPropertySymbols(object).find(({ description }) => description === name);
+  if (key === undefined) throw new Error(`expected kafkajs 2.2.4, but the installed version has no ${name}`);
+  return key;
+}
+
+/** kafkajs's connections to the brokers, with their metadata. It is not connected yet. */
+export function newCluster(kafka: Kafka): Cluster {
+  const create = Reflect.get(kafka, privateKey(kafka, CREATE_CLUSTER)) as (options: object) => Cluster;
+  return create({ metadataMaxAge: METADATA_MAX_AGE_MS, allowAutoTopicCreation: false });
+}
+
+/** Runs requests on connections of their own. A consumer's connection may be waiting in a join. */
+export async function withOwnCluster<T>(kafka: Kafka, send: (cluster: Cluster) => Promise<T>): Promise<T> {
+  const cluster = newCluster(kafka);
+  try {
+    await cluster.connect();
+    return await send(cluster);
+  } finally {
+    await cluster.disconnect();
+  }
 }
 
 export async function connectTo(kafka: Kafka, address: string): Promise<Broker> {
-  const { brokerPool, connectionPoolBuilder } = await newCluster(kafka);
+  const { brokerPool, connectionPoolBuilder } = newCluster(kafka);
   const connectionPool = await connectionPoolBuilder.build(hostAndPort(address));
   const broker = brokerPool.createBroker({ connectionPool, logger: kafka.logger() });
   await broker.connect();

@@ -59,7 +59,6 @@ declare module "kafkajs/src/cluster" {
     /** The topics whose metadata `refreshMetadata` reads. If empty: all topics. */
     readonly targetTopics: Set<string>;
     connect(): Promise<void>;
-    findGroupCoordinator(group: { groupId: string }): Promise<Broker>;
     disconnect(): Promise<void>;
     addMultipleTargetTopics(topics: readonly string[]): Promise<void>;
     addTargetTopic(topic: string): Promise<void>;
@@ -82,7 +81,9 @@ declare module "kafkajs/src/cluster" {
 }
 
 declare module "kafkajs/src/broker" {
-  type ByTopic<T> = readonly {
+  export type GroupMember = import("kafkajs").GroupMember & { readonly clientId: string };
+
+  export type ByTopic<T> = readonly {
     readonly topic: string;
     readonly partitions: readonly (T & { readonly partition: number })[];
   }[];
@@ -117,7 +118,6 @@ declare module "kafkajs/src/broker" {
 
   export default class Broker {
     readonly nodeId: number | string | null;
-    readonly allowAutoTopicCreation: boolean;
     connect: (this: Broker) => Promise<void>;
     metadata: (this: Broker, topics?: readonly string[]) => Promise<MetadataResponse>;
     lookupRequest<A, T>(apiKey: number, definition: RequestDefinition<A, T>): (options: A) => Protocol<T>;
@@ -142,11 +142,7 @@ declare module "kafkajs/src/broker" {
       readonly groups: readonly {
         readonly state: string;
         readonly protocol: string;
-        readonly members: readonly {
-          readonly memberId: string;
-          readonly clientId: string;
-          readonly memberMetadata: Buffer;
-        }[];
+        readonly members: GroupMember[];
       }[];
     }>;
     joinGroup(request: {
@@ -244,12 +240,7 @@ declare module "kafkajs/src/protocol/requests/metadata" {
 }
 
 declare module "kafkajs/src/protocol/requests/listOffsets" {
-  import type { RequestDefinition } from "kafkajs/src/broker";
-
-  type ByTopic<T> = readonly {
-    readonly topic: string;
-    readonly partitions: readonly (T & { readonly partition: number })[];
-  }[];
+  import type { ByTopic, RequestDefinition } from "kafkajs/src/broker";
 
   const definition: RequestDefinition<
     { isolationLevel: number; topics: ByTopic<{ readonly timestamp: number }> },

@@ -1,15 +1,18 @@
 /**
- * Two requests that kafkajs lacks: Metadata version 10, which has topic ids and leader epochs, and OffsetForLeaderEpoch
- * version 3. Readers use them to detect a recreated topic or a truncated log. Kafka's protocol guide has the layouts.
+ * Requests for metadata. kafkajs lacks two: Metadata version 10, which has topic ids and leader epochs, and
+ * OffsetForLeaderEpoch version 3. Readers use them to detect a recreated topic or a truncated log. Kafka's protocol
+ * guide has the layouts.
  */
 
 import type Broker from "kafkajs/src/broker";
+import type { MetadataResponse } from "kafkajs/src/broker";
 import Decoder from "kafkajs/src/protocol/decoder";
 import Encoder from "kafkajs/src/protocol/encoder";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
+import metadataRequests from "kafkajs/src/protocol/requests/metadata";
 import type { PartitionLeader } from "../../partition-positions.ts";
 import { readInt64, type Throttled } from "./direct-request.ts";
-import { API_KEY, offers, ownProtocol } from "./kafkajs-hooks.ts";
+import { API_KEY, offers, ownProtocol, request as sendRequest } from "./kafkajs-hooks.ts";
 import type { TopicPartition } from "../../task-log.ts";
 
 export interface TopicMetadata {
@@ -21,6 +24,11 @@ const METADATA = { apiKey: API_KEY.metadata, apiVersion: 10, apiName: "Metadata"
 const OFFSET_FOR_LEADER_EPOCH = { apiKey: 23, apiVersion: 3, apiName: "OffsetForLeaderEpoch" };
 const ID_BYTES = 16;
 const NO_ID = "0".repeat(2 * ID_BYTES);
+
+/** In kafkajs's version. Each topic has its own error code. */
+export function requestMetadata(broker: Broker, topics: readonly string[]): Promise<MetadataResponse> {
+  return sendRequest(broker, API_KEY.metadata, metadataRequests, { topics, allowAutoTopicCreation: false });
+}
 
 /** Returns null if the broker has no topic ids (before Kafka 2.8). Topics that do not exist are left out. */
 export async function requestTopicMetadata(

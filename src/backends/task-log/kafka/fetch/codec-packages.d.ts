@@ -12,11 +12,9 @@ declare module "lz4js" {
     sourceLength: number,
     targetIndex: number,
   ): number;
-  export function compress(bytes: Uint8Array): Uint8Array;
 }
 
 declare module "snappyjs" {
   /** @throws Error if the data has another format or declares more than `lengthMax` bytes */
   export function uncompress(compressed: Uint8Array, lengthMax: number): Uint8Array;
-  export function compress(bytes: Uint8Array): Uint8Array;
 }

@@ -35,10 +35,10 @@ import { BrokerFetches } from "./broker-fetches.ts";
 import { fetchRequest, type FetchOptions } from "./fetch-request.ts";
 import type { FetchedPartition, FetchResponse } from "./fetch-response.ts";
 import type { RequestedPartition, FetchPlan } from "./fetch-session.ts";
-import { FetchErrorReporter } from "./fetch-error-reporter.ts";
+import { recordFetchError, recordFetchSuccess } from "./fetch-error-reporter.ts";
 import { exchange } from "../client/direct-request.ts";
 import { isStaleMetadata, withCode } from "../client/kafka-errors.ts";
-import { EARLIEST, LATEST, listEnds, listOffsets } from "../client/kafkajs-hooks.ts";
+import { EARLIEST, LATEST, listEnds, requestOffset } from "../client/kafkajs-hooks.ts";
 import { requestEpochEnd, offersEpochEnds } from "../client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
 import type { FetchSink } from "./fetch-sink.ts";
@@ -66,7 +66,6 @@ export class PartitionFetcher {
   readonly #options: ConsumerOptions;
   readonly #positions: PartitionPositions;
   readonly #sink: FetchSink;
-  readonly #errors: FetchErrorReporter;
   /** Called when the cached metadata has proved to be outdated. */
   readonly #onStale: () => void;
   #deliveryCount = 0;
@@ -77,7 +76,6 @@ export class PartitionFetcher {
     this.#options = options;
     this.#positions = positions;
     this.#sink = sink;
-    this.#errors = new FetchErrorReporter(sink);
     this.#onStale = onStale;
   }
 
@@ -131,7 +129,7 @@ export class PartitionFetcher {
       const request = asked.get(partitionKey(fetched.topic, fetched.partition));
       if (request === undefined || !this.#positions.stillWants(request.read, request.position)) continue;
       if (fetched.errorCode === 0) {
-        this.#errors.recordSuccess(request.read, fetched);
+        recordFetchSuccess(this.#sink, request.read, fetched);
         if (fetched.highWatermark < request.read.known.readTo) tooShort.push(request.read);
         else this.#deliver(request.read, fetched, nodeId);
         continue;
@@ -143,7 +141,7 @@ export class PartitionFetcher {
         this.#reportUnreadable(request.read, `its broker returns ${error.type} at offset ${request.position}`);
       } else if (isStaleMetadata(error)) {
         stale = true;
-      } else this.#errors.recordError(request.read, error.type);
+      } else recordFetchError(this.#sink, request.read, error.type);
     }
     for (const read of outOfRange) if (!(await succeedsAtLeader(this.#reportOutOfRange(broker, read)))) stale = true;
     for (const read of tooShort) if (!(await succeedsAtLeader(this.#reportIfTruncated(broker, read)))) stale = true;
@@ -393,12 +391,4 @@ async function succeedsAtLeader(pending: Promise<void>): Promise<boolean> {
     if (isStaleMetadata(error)) return false;
     throw error;
   }
-}
-
-async function requestOffset(
-  leader: Broker,
-  read: ReadPosition,
-  which: typeof EARLIEST | typeof LATEST,
-): Promise<number> {
-  return (await listOffsets(leader, [read], which)).get(partitionKey(read.topic, read.partition)) ?? 0;
 }

@@ -57,7 +57,7 @@ async function describeOnce(group: ConsumerGroup): Promise<Described> {
   const { bounds, leftOut } = await requestLogBounds(group.cluster, assigned);
   const readable = assigned.filter(({ topic, partition }) => bounds.has(partitionKey(topic, partition)));
   const topics = [...new Set(readable.map(({ topic }) => topic))];
-  const [byTopic, committed] = await Promise.all([
+  const [byTopic, commitOf] = await Promise.all([
     requestTopicMetadata(group.coordinator, topics),
     committedOffsets(group, readable),
   ]);
@@ -67,8 +67,7 @@ async function describeOnce(group: ConsumerGroup): Promise<Described> {
   }
   const partitions = readable.map(({ topic, partition }): AssignedPartition => {
     const key = partitionKey(topic, partition);
-    const commit = committed.get(key) ?? { committed: null, metadata: "" };
-    return { topic, partition, ...commit, ...bounds.get(key)!, topicId: byTopic?.get(topic)?.id || undefined };
+    return { topic, partition, ...commitOf(key), ...bounds.get(key)!, topicId: byTopic?.get(topic)?.id || undefined };
   });
   const { generationId: generation, memberId } = group.offsetManager;
   return { assignment: { generation, memberId, partitions }, leftOut };

@@ -30,22 +30,23 @@ import {
   type CommitOutcome,
   type ConsumerHandlers,
   type ConsumerOptions,
-  type KnownLog,
   type PartitionCommit,
   QUICK_HEARTBEAT_MS,
   REBALANCE_EXPECTED_MS,
 } from "../../task-log.ts";
+import { anyBroker } from "../admin-requests.ts";
+import { requestMetadata } from "../client/metadata-requests.ts";
 import { describeAssignment } from "./assignment.ts";
-import { withAdmin, CLIENT_RETRY, createClient, type KafkaClient, type KafkaConnection } from "../client/client.ts";
+import { CLIENT_RETRY, createClient, type KafkaClient, type KafkaConnection } from "../client/client.ts";
 import { commitInGeneration } from "./commit.ts";
 import { attachGroupHooks, type GroupHooks } from "./kafkajs-group.ts";
 import { isNonRetriable, isTimedOut, isTransient, isUnknownTopic, isUnreachable } from "../client/kafka-errors.ts";
-import { endRequest, rejoinRequest } from "../client/kafkajs-hooks.ts";
+import { endRequest, ERROR, rejoinRequest, withOwnCluster } from "../client/kafkajs-hooks.ts";
 import { FetchLoop } from "../fetch/fetch-loop.ts";
 import { TopicMetadataMonitor } from "../fetch/topic-metadata-monitor.ts";
 import { PartitionFetcher } from "../fetch/partition-fetcher.ts";
 import type { FetchSink } from "../fetch/fetch-sink.ts";
-import { connectAndRemove, type Members } from "./remove-members.ts";
+import { type Members, removeMembers } from "./remove-members.ts";
 import { type Ownership, toOwnership, stickyAssigner } from "./sticky-assigner.ts";
 import { LeaderlessPartitionMonitor } from "./leaderless-partition-monitor.ts";
 import { subscribeAll } from "./subscription.ts";
@@ -87,6 +88,8 @@ export interface PreviousMembership {
 export class GroupSession implements GroupHooks {
   /** Resolves with the reason once this session cannot go on. The owner must still call `close`. */
   readonly ended: Promise<Error>;
+  readonly endWith: (error: Error) => void;
+  readonly positions = new PartitionPositions();
   readonly #options: ConsumerOptions;
   /** The members that have this client id; null if another living consumer may have it too. */
   readonly #namesakes: Members | null;
@@ -95,12 +98,10 @@ export class GroupSession implements GroupHooks {
   readonly #consumer: Consumer;
   /** kafkajs shows the cluster of a consumer only to its assigner. */
   readonly #cluster = Promise.withResolvers<Cluster>();
-  readonly #positions = new PartitionPositions();
   readonly #fetcher: PartitionFetcher;
   readonly #loops = new Map<string, FetchLoop>(); // by broker
   readonly #metadataMonitor: TopicMetadataMonitor;
   readonly #leaderlessMonitor: LeaderlessPartitionMonitor;
-  readonly #end: (error: Error) => void;
   readonly #stopWakeUp = new WakeUp();
   readonly #previousMemberId: string | null;
   #group: ConsumerGroup | null = null;
@@ -140,12 +141,12 @@ export class GroupSession implements GroupHooks {
       onBatch: (batch) => this.#callHandlerSync(() => handlers.onBatch(batch)),
       onProblem: (...problem) => this.#callHandlerSync(() => handlers.onProblem(...problem)),
     };
-    this.#fetcher = new PartitionFetcher(options, this.#positions, sink, () => this.#metadataMonitor.invalidate());
-    this.#metadataMonitor = new TopicMetadataMonitor(options.topics, this.#positions, sink);
-    this.#leaderlessMonitor = new LeaderlessPartitionMonitor(this.#positions, sink);
+    this.#fetcher = new PartitionFetcher(options, this.positions, sink, () => this.#metadataMonitor.invalidate());
+    this.#metadataMonitor = new TopicMetadataMonitor(options.topics, this.positions, sink);
+    this.#leaderlessMonitor = new LeaderlessPartitionMonitor(this.positions, sink);
     const { promise, resolve } = Promise.withResolvers<Error>();
     this.ended = promise;
-    this.#end = resolve;
+    this.endWith = resolve;
     this.#client = createClient(connection, (message) => handlers.onWarning(message));
     this.#consumer = this.#client.kafka.consumer({
       groupId: options.groupId,
@@ -168,7 +169,7 @@ export class GroupSession implements GroupHooks {
       allowAutoTopicCreation: false,
       retry: { ...CLIENT_RETRY, retries: RETRIES, restartOnFailure: async () => false },
     });
-    this.#consumer.on(this.#consumer.events.CRASH, ({ payload }) => this.#end(payload.error));
+    this.#consumer.on(this.#consumer.events.CRASH, ({ payload }) => this.endWith(payload.error));
   }
 
   /** How many joins this session has completed. */
@@ -180,10 +181,6 @@ export class GroupSession implements GroupHooks {
   get previousMembership(): PreviousMembership {
     const memberId = this.#group === null ? this.#previousMemberId : this.#group.memberId;
     return { memberId, ownership: this.#ownership };
-  }
-
-  endWith(error: Error): void {
-    this.#end(error);
   }
 
   async open(): Promise<void> {
@@ -198,9 +195,9 @@ export class GroupSession implements GroupHooks {
       .run({
         autoCommit: false,
         eachBatchAutoResolve: false,
-        eachBatch: async () => this.#end(new Error("kafkajs delivered a batch itself, past the fetch hook")),
+        eachBatch: async () => this.endWith(new Error("kafkajs delivered a batch itself, past the fetch hook")),
       })
-      .catch((error: unknown) => this.#end(toError(error)));
+      .catch((error: unknown) => this.endWith(toError(error)));
   }
 
   /**
@@ -214,7 +211,8 @@ export class GroupSession implements GroupHooks {
   }
 
   async #remove(members: Members | null): Promise<void> {
-    if (members !== null) await connectAndRemove(this.#client.kafka, this.#options.groupId, members);
+    if (members === null) return;
+    await withOwnCluster(this.#client.kafka, (cluster) => removeMembers(cluster, this.#options.groupId, members));
   }
 
   /** Called by kafkajs for each join. Concurrent calls share one join. */
@@ -284,7 +282,7 @@ export class GroupSession implements GroupHooks {
   /** After a time-out, the group coordinator may have moved. The session ends, because only a new one looks it up. */
   heartbeatFailed(error: unknown): void {
     this.#haltFetches();
-    if (isTimedOut(error)) this.#end(toError(error));
+    if (isTimedOut(error)) this.endWith(toError(error));
   }
 
   /**
@@ -318,7 +316,7 @@ export class GroupSession implements GroupHooks {
       group.memberId = this.#previousMemberId; // with a new id, the group would wait until the old member expires
     }
     this.#mayDeliver = false;
-    this.#positions.clear();
+    this.positions.clear();
     this.#haltFetches();
     this.#recordMemberId(group);
     await this.#endIfSuspended();
@@ -338,10 +336,10 @@ export class GroupSession implements GroupHooks {
     this.#membership = membership;
     this.#ownership = toOwnership(assignment);
     this.#metadataMonitor.assigned(assignment);
-    this.#positions.expectAssignment();
+    this.positions.expectAssignment();
     const positions = await this.#callHandler(() => this.#handlers.onAssign(assignment));
     await this.#endIfSuspended();
-    this.#callHandlerSync(() => this.#positions.replace(assignment, positions));
+    this.#callHandlerSync(() => this.positions.replace(assignment, positions));
     this.#leaderlessMonitor.joined(leftOut);
     this.#assignments++;
     this.#checkedMetadata = null;
@@ -363,24 +361,16 @@ export class GroupSession implements GroupHooks {
     return commitInGeneration(this.#membership, generation, commits);
   }
 
-  pause(topic: string, partition: number): void {
-    this.#positions.setPaused(topic, partition, true);
-  }
-
   resume(topic: string, partition: number): void {
-    this.#positions.setPaused(topic, partition, false);
+    this.positions.setPaused(topic, partition, false);
     this.#fetcher.resumed();
-  }
-
-  seek(topic: string, partition: number, position: number, known?: KnownLog): void {
-    this.#positions.seek(topic, partition, position, known);
   }
 
   /** Stops reading for good, but stays in the group, so that a last commit is still possible. */
   suspend(): void {
     this.#suspended = true;
     this.#mayDeliver = false;
-    this.#positions.clear();
+    this.positions.clear();
     this.#haltFetches();
     this.#fetcher.resumed();
     this.#stopWakeUp.wake();
@@ -414,7 +404,7 @@ export class GroupSession implements GroupHooks {
   }
 
   #failWith(error: Error): never {
-    this.#end(error);
+    this.endWith(error);
     this.suspend();
     throw endRequest();
   }
@@ -441,10 +431,12 @@ export class GroupSession implements GroupHooks {
       await this.#stopWakeUp.wait(MISSING_TOPICS_EVERY_MS);
       if (this.#suspended) return;
       try {
-        // Use another client: this request would change the metadata of the consumer's client.
-        const existing = await withAdmin(this.#client.kafka, (admin) => admin.listTopics());
-        const appeared = topics.filter((topic) => existing.includes(topic));
-        if (appeared.length > 0) return this.#end(new SubscriptionChanged(`topic ${appeared.join(", ")} exists now`));
+        const found = await withOwnCluster(this.#client.kafka, async (cluster) =>
+          requestMetadata(await anyBroker(cluster), topics),
+        );
+        const appeared = found.topicMetadata.flatMap((each) => (each.topicErrorCode === ERROR.none ? each.topic : []));
+        if (appeared.length > 0)
+          return this.endWith(new SubscriptionChanged(`topic ${appeared.join(", ")} exists now`));
       } catch (error) {
         if (this.#suspended) return;
         this.#handlers.onWarning(`Kafka: looking for topic ${topics.join(", ")} failed: ${describeError(error)}`);

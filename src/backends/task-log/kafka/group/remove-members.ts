@@ -1,11 +1,9 @@
 /** A killed process stays a member of its group until its session expires, and each join waits for all members. */
 
-import type { Kafka } from "kafkajs";
 import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { describeGroup, findGroupCoordinator } from "../admin-requests.ts";
 import { withCode } from "../client/kafka-errors.ts";
-import { newCluster } from "../client/kafkajs-hooks.ts";
 import { assignerName } from "./sticky-assigner.ts";
 
 /** See `initial-delay.ts`. No node has this client id. */
@@ -30,17 +28,6 @@ export async function removeMembers(cluster: Cluster, groupId: string, members: 
       if (!isUnknownMember(error)) throw error;
     });
   return memberIds.length > 0;
-}
-
-/** For a consumer, whose own connection may be waiting in a join. */
-export async function connectAndRemove(kafka: Kafka, groupId: string, members: Members): Promise<void> {
-  const cluster = await newCluster(kafka);
-  try {
-    await cluster.connect();
-    await removeMembers(cluster, groupId, members);
-  } finally {
-    await cluster.disconnect();
-  }
 }
 
 /**

@@ -3,9 +3,10 @@
  * kafkajs requests the metadata of all topics so far, and fails as a whole if one does not exist, without naming it.
  */
 import type { Consumer } from "kafkajs";
-import { anyBroker, type Brokers, requestMetadata } from "../admin-requests.ts";
+import { anyBroker, type Brokers } from "../admin-requests.ts";
 import { isUnknownTopic } from "../client/kafka-errors.ts";
 import { ERROR } from "../client/kafkajs-hooks.ts";
+import { requestMetadata } from "../client/metadata-requests.ts";
 
 export interface Subscription {
   readonly missing: readonly string[];
@@ -27,7 +28,7 @@ export async function subscribeAll(
   const { existing = [], missing = [] } = Object.groupBy(all, (topic) =>
     errorCodes.get(topic) === ERROR.unknownTopic ? "missing" : "existing",
   );
-  // Among several topics, a forbidden one is no error (`partial-metadata.ts`). The first goes alone, so that a consumer
+  // Among several topics, a forbidden one is no error (`keepUsableTopics`). The first goes alone, so that a consumer
   // that may read nothing reports it, and does not join without partitions.
   await subscribe(existing.slice(0, 1));
   await subscribe(existing.slice(1));

@@ -7,10 +7,10 @@ import type { MetadataResponse } from "kafkajs/src/broker";
 import { formatAddress } from "../../../../util/address.ts";
 import { describeError } from "../../../../util/errors.ts";
 import { answerWithin } from "../../../../util/waiting.ts";
-import { requestMetadata } from "../admin-requests.ts";
 import { createClient, type KafkaConnection } from "../client/client.ts";
 import { connectTo } from "../client/kafkajs-hooks.ts";
 import { isLoginFailure } from "../client/kafkajs-login.ts";
+import { requestMetadata } from "../client/metadata-requests.ts";
 
 export interface Reached {
   readonly address: string;

@@ -27,6 +27,7 @@ import { VouchError } from "../../../../util/errors.ts";
 import { groupBy } from "../../../../util/group-by.ts";
 import { estimateRecordBytes, split } from "../../split.ts";
 import type { OnAcknowledged, OutgoingRecord } from "../../task-log.ts";
+import type { KafkaClient } from "../client/client.ts";
 import { exchange } from "../client/direct-request.ts";
 import {
   isTimedOut,
@@ -36,15 +37,14 @@ import {
   lacksReplicas,
   toWriteError,
 } from "../client/kafka-errors.ts";
-import { ERROR, NO_LEADER } from "../client/kafkajs-hooks.ts";
+import { ERROR, METADATA_MAX_AGE_MS, NO_LEADER } from "../client/kafkajs-hooks.ts";
 import { recordsByPartition } from "./outgoing-records.ts";
 import { compressed, type ProduceBatch, produceRequest, type ProducerId } from "./produce-request.ts";
-import type { PooledClient, WritePool } from "./write-pool.ts";
+import type { WritePool } from "./write-pool.ts";
 
 const REQUEST_LIMITS = { countMax: 1_000, bytesMax: 512 * 1024 }; // a broker takes 1 MB per batch by default
 const NETWORK_EXCEPTION = 13;
 const SEQUENCES = 2 ** 31;
-const METADATA_MAX_AGE_MS = 300_000;
 /**
  * How long transient errors are retried. By default, Kafka replaces a killed leader after 9 s. The time counts from the
  * first failure, and again from the first time-out, whose wait would otherwise use up nearly all of it.
@@ -143,7 +143,7 @@ export class TopicWriter {
   }
 
   /** A new client gets away from a silent broker and from stale metadata, but it brings no replica back. */
-  #releaseAfterFailure(client: PooledClient, thrown: unknown): void {
+  #releaseAfterFailure(client: KafkaClient, thrown: unknown): void {
     const nowMs = performance.now();
     if (lacksReplicas(thrown) && nowMs - this.#discardedAtMs < SAME_CLIENT_MS) return this.#pool.giveBack(client);
     this.#discardedAtMs = nowMs;

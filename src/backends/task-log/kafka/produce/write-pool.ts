@@ -7,9 +7,7 @@
  * a healthy topic passes.
  */
 
-import type Cluster from "kafkajs/src/cluster";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "../client/client.ts";
-import { newCluster } from "../client/kafkajs-hooks.ts";
 
 /** While sends are queued, one more client is opened at this interval, up to the limit. */
 const GROW_EVERY_MS = 20;
@@ -22,19 +20,14 @@ const IDLE_MS = 300_000;
 /** The idle time after which the clients beyond `CLIENTS_USUAL` are closed. */
 const EXTRA_IDLE_MS = 5_000;
 
-export interface PooledClient extends KafkaClient {
-  readonly cluster: Cluster;
-  idleSinceMs: number;
-}
-
 export class WritePool {
   readonly #options: KafkaTaskLogOptions;
   readonly #all = new Set<KafkaClient>();
   /** The longest idle first. */
-  readonly #idle: PooledClient[] = [];
+  readonly #idle: { readonly client: KafkaClient; readonly sinceMs: number }[] = [];
   readonly #borrowedAtMs = new Map<KafkaClient, number>();
   /** The longest waiting first. */
-  readonly #waiting: ((client: PooledClient | Promise<PooledClient>) => void)[] = [];
+  readonly #waiting: ((client: KafkaClient) => void)[] = [];
   #growing: ReturnType<typeof setTimeout> | undefined;
   #trimming: ReturnType<typeof setTimeout> | undefined;
 
@@ -43,9 +36,9 @@ export class WritePool {
   }
 
   /** Call `giveBack` or `discard` afterwards. */
-  borrow(): PooledClient | Promise<PooledClient> {
+  borrow(): KafkaClient | Promise<KafkaClient> {
     const idle = this.#idle.pop();
-    if (idle !== undefined) return this.#lend(idle);
+    if (idle !== undefined) return this.#lend(idle.client);
     if (this.#all.size === 0 && this.#waiting.length === 0) return this.#open();
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
@@ -53,12 +46,11 @@ export class WritePool {
     });
   }
 
-  giveBack(client: PooledClient): void {
+  giveBack(client: KafkaClient): void {
     const next = this.#waiting.shift();
     if (next !== undefined) return next(this.#lend(client));
     this.#borrowedAtMs.delete(client);
-    client.idleSinceMs = performance.now();
-    this.#idle.push(client);
+    this.#idle.push({ client, sinceMs: performance.now() });
     this.#trimLater();
   }
 
@@ -77,7 +69,7 @@ export class WritePool {
     for (const next of this.#waiting.splice(0)) next(this.#open());
   }
 
-  #lend<Client extends KafkaClient>(client: Client): Client {
+  #lend(client: KafkaClient): KafkaClient {
     this.#borrowedAtMs.set(client, performance.now());
     return client;
   }
@@ -97,11 +89,10 @@ export class WritePool {
     return CLIENTS_USUAL + CLIENTS_PER_STUCK_SEND * stuck.length;
   }
 
-  async #open(): Promise<PooledClient> {
+  #open(): KafkaClient {
     const client = createClient(this.#options, this.#options.onWarning);
     this.#all.add(client);
-    this.#lend(client);
-    return Object.assign(client, { cluster: await newCluster(client.kafka), idleSinceMs: 0 });
+    return this.#lend(client);
   }
 
   #trimLater(): void {
@@ -116,8 +107,8 @@ export class WritePool {
   #trim(): void {
     while (this.#idle.length > 1) {
       const idleMsMax = this.#idle.length > CLIENTS_USUAL ? EXTRA_IDLE_MS : IDLE_MS;
-      if (performance.now() - this.#idle[0]!.idleSinceMs < idleMsMax) return;
-      this.discard(this.#idle.shift()!);
+      if (performance.now() - this.#idle[0]!.sinceMs < idleMsMax) return;
+      this.discard(this.#idle.shift()!.client);
     }
   }
 }

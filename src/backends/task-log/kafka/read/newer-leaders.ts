@@ -6,10 +6,8 @@
  */
 
 import type Broker from "kafkajs/src/broker";
-import metadataRequests from "kafkajs/src/protocol/requests/metadata";
 import { formatAddress } from "../../../../util/address.ts";
-import { API_KEY, request } from "../client/kafkajs-hooks.ts";
-import { requestTopicMetadata, type TopicMetadata } from "../client/metadata-requests.ts";
+import { requestMetadata, requestTopicMetadata, type TopicMetadata } from "../client/metadata-requests.ts";
 import type { ReadPool } from "./read-pool.ts";
 
 /** The metadata of one broker. */
@@ -44,7 +42,7 @@ export async function findNewerLeaders(
 
 async function requestView(broker: Broker, topic: string): Promise<View> {
   const [{ brokers }, byTopic] = await Promise.all([
-    request(broker, API_KEY.metadata, metadataRequests, { topics: [topic], allowAutoTopicCreation: false }),
+    requestMetadata(broker, [topic]),
     requestTopicMetadata(broker, [topic]),
   ]);
   return {

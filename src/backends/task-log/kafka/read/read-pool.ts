@@ -9,7 +9,7 @@ import type Cluster from "kafkajs/src/cluster";
 import { VouchError } from "../../../../util/errors.ts";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions, withoutRepeats } from "../client/client.ts";
 import { withCode } from "../client/kafka-errors.ts";
-import { connectTo, newCluster } from "../client/kafkajs-hooks.ts";
+import { connectTo } from "../client/kafkajs-hooks.ts";
 import { BrokerReads } from "./broker-reads.ts";
 import { FetchQuota } from "../fetch/fetch-quota.ts";
 import { UnreadableBatch } from "../fetch/record-batches.ts";
@@ -58,7 +58,7 @@ export class ReadPool {
 
   /** For metadata requests. The client is closed after its last call, so the next one starts from a working broker. */
   async withCluster<T>(send: (cluster: Cluster) => Promise<T>): Promise<T> {
-    const counted = (this.#bootstrap ??= this.#open(({ kafka }) => newCluster(kafka)));
+    const counted = (this.#bootstrap ??= this.#open(async ({ cluster }) => cluster));
     counted.calls++;
     try {
       return await send(await counted.ready);
