@@ -3,7 +3,7 @@
  * should not wait for the rest of a delay of five minutes. This is an ordinary reschedule, so a task in doubt still gets
  * its check. Delayed and snoozed tasks keep their times, and so does a task that has failed since the start.
  */
-import { LIST_LIMIT_MAX, type ListedTask } from "../../admin/api/task-list.ts";
+import { LIST_LIMIT_MAX, type ListedTask, type ListRequest } from "../../admin/api/task-list.ts";
 import type { AdminServices } from "../../node/operations/admin-services.ts";
 import { unfinishedTasks } from "../../node/operations/lists/unfinished-tasks.ts";
 
@@ -33,16 +33,15 @@ export async function makeRetriesDue(services: AdminServices, topic: string, sig
 
 /** Returns null until the node has read the tasks of the topic. */
 async function listRetrying(
-  { node, decisions, shareTurns, monitor }: AdminServices,
+  services: AdminServices,
   topic: string,
   signal: AbortSignal,
 ): Promise<ListedTask[][] | null> {
-  const viewOf = (name: string): ReturnType<typeof decisions.viewOf> => decisions.viewOf(name);
-  const sources = { node, viewOf, turns: shareTurns, members: monitor.members(), signal };
   const pages: ListedTask[][] = [];
   for (let from: string | null = ""; from !== null;) {
     signal.throwIfAborted();
-    const page = await unfinishedTasks(sources, { topic, state: "retrying", prefix: "", from, limit: LIST_LIMIT_MAX });
+    const question: ListRequest = { topic, state: "retrying", prefix: "", from, limit: LIST_LIMIT_MAX };
+    const page = await unfinishedTasks(services, question, signal);
     if (page.troubles.length > 0) return null;
     pages.push(page.rows.map(({ task }) => task));
     from = page.next;

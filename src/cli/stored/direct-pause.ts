@@ -7,15 +7,15 @@ import type { InSyncRecord, Versioned, VisitedCell } from "../../backends/coordi
 import { INITIAL_IN_SYNC } from "../../backends/coordinator/records.ts";
 import type { ActionProgress } from "../../admin/api/actions.ts";
 import type { ChangeOptions } from "../../node/operations/actions/progress/confirmed-change.ts";
-import { type LimitRequest, runLimit } from "../../node/operations/actions/limit/limit-action.ts";
-import { type PauseRequest, runPause } from "../../node/operations/actions/pause/pause-action.ts";
+import { type LimitRequest, LimitAction } from "../../node/operations/actions/limit/limit-action.ts";
+import { type PauseRequest, PauseAction } from "../../node/operations/actions/pause/pause-action.ts";
 import { VouchError } from "../../util/errors.ts";
 
 /** The author of the change. No node has this incarnation, so the first node that starts records it in the journal. */
 export const COMMAND_INCARNATION: string = "command/0";
 
 /**
- * Returns the in-sync set as `runPause` should see it: the nodes that may still start tasks, and so must confirm a
+ * Returns the in-sync set as `PauseAction` should see it: the nodes that may still start tasks, and so must confirm a
  * pause.
  *
  * Only a leader removes dead nodes from the stored set, so without a leader the command would wait for them in vain.
@@ -52,5 +52,6 @@ export async function* changeDirectly(
     now: () => performance.now(),
     cellMs: () => Date.now(),
   };
-  yield* request.action === "limit" ? runLimit(options, request, signal) : runPause(options, request, signal);
+  const action = request.action === "limit" ? new LimitAction(options, request) : new PauseAction(options, request);
+  yield* action.run(signal);
 }

@@ -425,7 +425,7 @@ function buildOutcomeMask(outcomes: readonly DisplayOutcome[]): number {
 
 type Row = readonly [rows: NamedRows, i: number];
 
-function rowsWithin({ atMs, rows }: DecodedRecord, { topic, ends, sinceMs, untilMs }: RowFilter): Row[] {
+export function rowsWithin({ atMs, rows }: DecodedRecord, { topic, ends, sinceMs, untilMs }: RowFilter): Row[] {
   const found: Row[] = [];
   for (const some of rows) {
     if (topic !== "" && some.topic !== topic) continue;

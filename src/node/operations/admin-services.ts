@@ -5,8 +5,8 @@
 import { SendQueue } from "../../tasks/sending/send-queue.ts";
 import type { OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
 import { changeOptions } from "./actions/progress/confirmed-change.ts";
-import { runLimit } from "./actions/limit/limit-action.ts";
-import { runPause } from "./actions/pause/pause-action.ts";
+import { LimitAction } from "./actions/limit/limit-action.ts";
+import { PauseAction } from "./actions/pause/pause-action.ts";
 import { Decisions } from "./actions/decisions.ts";
 import type { ActionRunner } from "./actions/route.ts";
 import { FailedTasks } from "./failed/failed-tasks.ts";
@@ -47,9 +47,9 @@ export class AdminServices implements AsyncDisposable {
   /** Writes the tasks that applications send through this node. */
   readonly sendQueue: SendQueue<OutgoingTask>;
   readonly act: ActionRunner = (request, signal, waitMs) => {
-    if (request.action === "limit") return runLimit(changeOptions(this.node), request, signal);
+    if (request.action === "limit") return new LimitAction(changeOptions(this.node), request).run(signal);
     if (request.action === "pause" || request.action === "resume")
-      return runPause(changeOptions(this.node), request, signal);
+      return new PauseAction(changeOptions(this.node), request).run(signal);
     return this.decisions.run(request, signal, waitMs);
   };
   readonly #stack = new AsyncDisposableStack();
@@ -88,13 +88,7 @@ export class AdminServices implements AsyncDisposable {
     this.monitor = this.#stack.use(new CellMonitor(node, new RecentRuns(node, this.states)));
     this.heldRequests = this.#stack.use(new HeldRequests(node, this.results));
     this.keySearch = new KeySearch(this);
-    this.counter = new TaskCounter({
-      node,
-      failed: this.failed,
-      turns: this.shareTurns,
-      viewOf: (topic) => this.decisions.viewOf(topic),
-      members: () => this.monitor.members(),
-    });
+    this.counter = new TaskCounter(this);
     this.statuses = new StatusRounds((topic, ids, stepAside) =>
       this.states.find(topic, ids, { wants: "progress", stepAside }),
     );

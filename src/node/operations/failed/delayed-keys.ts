@@ -9,10 +9,6 @@ export class DelayedKeys {
   /** By the offset in partition 0 of `<topic>.later`. */
   readonly #table = new OffsetTable({ hash: Uint32Array });
 
-  get bytes(): number {
-    return this.#table.bytes;
-  }
-
   /** Offsets must rise. */
   add(record: TaskRecord): void {
     const key = peekHeaderText(record, DeadLetterHeader.key);

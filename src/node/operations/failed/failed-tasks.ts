@@ -14,7 +14,6 @@ import type { PartitionNames } from "../../topics/partition-names.ts";
 import { LazyFailureIndex, type LocateEntries } from "./lazy-failure-index.ts";
 import type { UnresolvedEntry } from "../../unresolved/entry-records.ts";
 import type { FailureIndex, LoadedEntry } from "./failure-index.ts";
-import type { UpdatedIndex } from "./updated-index.ts";
 import type { Listing, ListingLag } from "./listing-lag.ts";
 import { plannedAttempts, type RetriedType, shownKey, shownPreview, toFailedTask, toOpenTask } from "./shown-tasks.ts";
 
@@ -91,9 +90,10 @@ export class FailedTasks {
     this.#options = options;
   }
 
-  /** The memory that the indexes use now. */
-  get bytes(): number {
-    return this.#indexes.values().reduce((sum, { bytes }) => sum + bytes, 0);
+  /** The actions share it. */
+  get admin(): TaskAdmin {
+    if (this.#isClosed) throw new VouchError("closed", "this node stops");
+    return (this.#admin ??= this.#options.taskLog.admin());
   }
 
   /**
@@ -111,7 +111,7 @@ export class FailedTasks {
     );
     const groups: FailureGroup[] = [];
     for (const [name, { failures }] of indexes) {
-      const own = await failures.index.groups();
+      const own = await failures.groups();
       groups.push(...own);
       if (!this.handles(name) && own.length > 0)
         troubles.push(`this node has no handler for ${name}, so it knows no check: ask a node that has the handler`);
@@ -128,10 +128,8 @@ export class FailedTasks {
   async page(request: PageRequest): Promise<FailedPage> {
     const { topic, group, kind, from = 0, limit = PAGE_TASKS, prefix = "" } = request;
     if ((await this.#update(topic, RESPONSE_WITHIN_MS)).indexes.length === 0) return { tasks: [], next: null };
-    const { index, updatedAtMs } = this.indexOf(topic).failures;
-    // Negative until the first update has ended.
-    if (updatedAtMs < 0)
-      throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
+    const index = this.indexOf(topic).failures;
+    if (!index.isRead) throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
     index.requireEntries();
     const most = prefix === "" ? limit : SEARCHED_MAX;
     const listed = index.list(
@@ -151,14 +149,10 @@ export class FailedTasks {
     const read = async (): Promise<FoundFailures | null> => {
       const { indexes, complete } = await this.#update(request.topic, READ_WITHIN_MS, this.#options.listing);
       if (!complete || indexes.length === 0) return null;
-      const { failures, listedTo } = indexes[0]![1];
-      const { index } = failures;
+      const { failures: index, listedTo } = indexes[0]![1];
       const byId = new Map(ids.map((id): [string, FailedTask[]] => [id, []]));
-      const asked = index.byStoredId(ids);
-      for await (const loaded of index.load([...new Set(ids.flatMap((id) => index.find(id)))])) {
-        const id = loaded.group && asked.get(index.storedId(loaded.unresolved.taskId));
-        if (id) byId.get(id)!.push(toListedFailure(loaded, request));
-      }
+      for await (const [id, loaded] of index.loadTasks(ids))
+        if (loaded.group !== null) byId.get(id)!.push(toListedFailure(loaded, request));
       return { byId, listedTo: listedTo ?? 0 };
     };
     return answerWithin(read(), RESPONSE_WITHIN_MS).catch(() => null);
@@ -212,14 +206,10 @@ export class FailedTasks {
     const read = async (): Promise<void> => {
       const lazyIndex = this.indexOf(topic);
       await lazyIndex.updateFailures();
-      const { index } = lazyIndex.failures;
-      const asked = index.byStoredId(tasks.map(({ id }) => id));
       const positions = new Map(tasks.map(({ id, position }) => [id, position]));
-      const entries = [...new Set(tasks.flatMap(({ id }) => index.find(id)))].sort((a, b) => a - b);
-      for await (const loaded of index.load(entries)) {
-        const { kind, reason, origin, taskId } = loaded.unresolved;
-        const id = asked.get(index.storedId(taskId));
-        if (id === undefined || kind === "later" || reason === "conflict") continue;
+      for await (const [id, loaded] of lazyIndex.failures.loadTasks([...positions.keys()])) {
+        const { kind, reason, origin } = loaded.unresolved;
+        if (kind === "later" || reason === "conflict") continue;
         if ((positions.get(id) ?? origin) === origin) errors.set(id, toFailedTask(loaded, topic).error);
       }
     };
@@ -252,34 +242,31 @@ export class FailedTasks {
         partitionsOf: (name) => this.partitionsOf(name),
       });
     this.#indexes.set(topic, lazyIndex);
-    this.#sweep ??= setInterval(() => void this.#drop(performance.now() - idleMs), idleMs / 10).unref();
+    this.#sweep ??= setInterval(() => this.#dropIdle(performance.now() - idleMs), idleMs / 10).unref();
     lazyIndex.usedAtMs = performance.now();
     return lazyIndex;
   }
 
   /** 0 if there is no such topic. */
   async partitionsOf(name: string): Promise<number> {
-    return (await this.#openAdmin().describeTopic(name))?.partitions ?? 0;
+    return (await this.admin.describeTopic(name))?.partitions ?? 0;
   }
 
   /** The end of each partition; none if there is no such topic. */
   async logEndsOf(name: string): Promise<readonly number[]> {
-    return (await this.partitionsOf(name)) === 0 ? [] : this.#openAdmin().logEnds(name);
+    return (await this.partitionsOf(name)) === 0 ? [] : this.admin.logEnds(name);
   }
 
-  /** The start, the end and the cell's commit of each partition of a task topic. */
+  /** The start, the end and the cell's commit of each partition of a task topic; none if it was retired and deleted. */
   async offsetsOf(topic: string): Promise<readonly GroupOffset[]> {
-    return this.#openAdmin().groupOffsets(this.#options.group, topic);
+    if (!this.handles(topic) && (await this.partitionsOf(topic)) === 0) return [];
+    return this.admin.groupOffsets(this.#options.group, topic);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#drop(Infinity);
-  }
-
-  #openAdmin(): TaskAdmin {
-    if (this.#isClosed) throw new VouchError("closed", "this node stops");
-    return (this.#admin ??= this.#options.taskLog.admin());
+    clearInterval(this.#sweep);
+    await Promise.allSettled([...this.#indexes.values().map((each) => each.close()), this.#admin?.close()]);
   }
 
   /** Updates the failures of one topic, or of all topics, and waits at most `withinMs` for that. */
@@ -301,7 +288,7 @@ export class FailedTasks {
     await endsWithin(Promise.all(updates), withinMs);
     const indexes = all.filter(([name]) => !retired.has(name));
     const complete = indexes.every(([, { failures }]) => failures.updatedAtMs >= askedAtMs - FRESH_MS);
-    const troubles = indexes.flatMap(([, { failures }]) => failures.index.troubles);
+    const troubles = indexes.flatMap(([, { failures }]) => failures.troubles);
     return { indexes, complete, troubles: [...new Set(troubles)] };
   }
 
@@ -314,9 +301,7 @@ export class FailedTasks {
     const askedAtMs = performance.now();
     const topics = topic === undefined ? this.#options.names.topics : [topic];
     // Until a topic has answered, its whole index stands in, which a recent request may have updated.
-    const found = new Map<string, Pick<UpdatedIndex, "index" | "updatedAtMs">>(
-      topics.map((name) => [name, this.indexOf(name)]),
-    );
+    const found = new Map(topics.map((name) => [name, this.indexOf(name).index]));
     const over = new AbortController();
     const updates = topics.map(async (name) => {
       if (await this.#isRetired(name, topic !== undefined)) found.delete(name);
@@ -325,7 +310,7 @@ export class FailedTasks {
     await endsWithin(Promise.all(updates), withinMs);
     over.abort();
     const complete = found.values().every(({ updatedAtMs }) => updatedAtMs >= askedAtMs - FRESH_MS);
-    return { indexes: [...found].map(([name, { index }]) => [name, index]), complete };
+    return { indexes: [...found], complete };
   }
 
   /**
@@ -338,21 +323,12 @@ export class FailedTasks {
     return (await resultOr([], Promise.all(names.map((name) => this.partitionsOf(name))))).includes(0);
   }
 
-  /** Closes the indexes that are not busy and were last used before this time. After `close`, it closes all. */
-  async #drop(usedBeforeMs: number): Promise<void> {
-    const closing: Promise<unknown>[] = [];
+  #dropIdle(sinceMs: number): void {
     for (const [topic, lazyIndex] of this.#indexes) {
-      if (!this.#isClosed && (lazyIndex.isBusy || lazyIndex.usedAtMs >= usedBeforeMs)) continue;
+      if (!lazyIndex.isIdleSince(sinceMs)) continue;
       this.#indexes.delete(topic);
-      closing.push(lazyIndex.close());
+      lazyIndex.close().catch(() => undefined);
     }
-    if (this.#indexes.size === 0) {
-      clearInterval(this.#sweep);
-      if (this.#admin !== null) closing.push(this.#admin.close());
-      this.#sweep = undefined;
-      this.#admin = null;
-    }
-    await Promise.allSettled(closing);
   }
 }
 

@@ -24,10 +24,7 @@ import { describeError, VouchError } from "../../../util/errors.ts";
 import { ScatteredReader } from "../../../backends/task-log/scattered-reader.ts";
 import { PartitionFollower } from "../../../backends/task-log/partition-follower.ts";
 import { backgroundReader, type NamedLog, type PartitionReader } from "../../../backends/task-log/partition-reader.ts";
-import { readHeaderText } from "../../../tasks/records/headers.ts";
 import { WAITING_PARTITION } from "../../../tasks/records/later.ts";
-import { BATCH_FAILED } from "../../../tasks/errors/outcome-errors.ts";
-import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import {
@@ -42,13 +39,12 @@ import {
 import type { EntryLocations } from "../../unresolved/unresolved-task-index.ts";
 import { EntryTable, hashEntryKey } from "../../unresolved/entry-table.ts";
 import { DelayedKeys } from "./delayed-keys.ts";
-import { toErrorPattern } from "./error-pattern.ts";
 import { FailureGroups, type GroupIdentity, kindOf } from "./failure-groups.ts";
 import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-letter-keys.ts";
-import { type FirstPark, FirstParks } from "./first-parks.ts";
+import { type FirstPark, parseFirstPark } from "./first-parks.ts";
 import { LetterPositions } from "./letter-positions.ts";
 import { countGroups, createFailureTable, visitFailures } from "./failure-table.ts";
-import { LetterSearch, listWantedLetters } from "./letter-search.ts";
+import { LetterSearch } from "./letter-search.ts";
 import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
 
 type Kind = "dead" | "parked";
@@ -104,7 +100,8 @@ export class FailureIndex {
   /** The names of the topics that were searched. If they change, missing dead letters are looked for again. */
   readonly #searchedIn = { dead: "", parked: "" };
   readonly #positions = new LetterPositions();
-  readonly #firstParks: FirstParks;
+  /** By entry. */
+  readonly #firstParks = new Map<number, FirstPark>();
   /** The offset up to which the last completed update has read; Infinity before the first. */
   #updatedBelow = Infinity;
   /** `#failures` was full when this entry came, and lacks the failures from here on. Infinity if it lacks none. */
@@ -115,20 +112,31 @@ export class FailureIndex {
   troubles: readonly string[] = [];
   /** Rises when the index starts over. Then an offset can mean another entry than before. */
   version = 0;
+  /** When the last update ended, by `performance.now`; -Infinity before the first. */
+  updatedAtMs = -Infinity;
+  /** Resolves when all updates so far have ended. */
+  running: Promise<void> = Promise.resolve();
+  /** The update that is queued and has not begun. A new caller can still share it. */
+  #next: Promise<void> | null = null;
+  #updates = 0;
 
   constructor({ locations, ...options }: FailureIndexOptions) {
     this.#options = options;
     this.#locations = locations;
     this.#trustsExpiry = locations !== undefined;
-    this.#firstParks = new FirstParks(options);
     this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
     this.#reader = backgroundReader(options.later, WAITING_PARTITION);
     this.#follower = new PartitionFollower(options.later.topic, 0);
     this.#groups = new FailureGroups(options.topic, options.hasCheck);
   }
 
-  get bytes(): number {
-    return this.#entries.bytes + this.#failures.bytes + this.#delayedKeys.bytes;
+  get isRead(): boolean {
+    return this.updatedAtMs > -Infinity;
+  }
+
+  /** Whether its last update has ended so long ago, and no other is under way. */
+  isOlderThan(ms: number): boolean {
+    return this.#updates === 0 && this.updatedAtMs < performance.now() - ms;
   }
 
   /** Lists and groups include only the entries below this offset, so that they do not show half of an update. */
@@ -136,8 +144,19 @@ export class FailureIndex {
     return Math.min(this.#follower.position, this.#updatedBelow);
   }
 
-  /** Reads the new entries, and finds their dead letters. Errors are stored, not thrown. Two calls must not overlap. */
-  async update(): Promise<void> {
+  /**
+   * Resolves when the index has everything that was written before this call, or has the reason why not in `troubles`.
+   * Updates run one at a time, and concurrent requests share one.
+   */
+  update(): Promise<void> {
+    if (this.#next !== null) return this.#next;
+    this.#updates++;
+    return (this.running = this.#next = this.running.then(() => this.#update()));
+  }
+
+  /** Reads the new entries, and finds their dead letters. */
+  async #update(): Promise<void> {
+    this.#next = null;
     const troubles: string[] = [];
     const note = (error: unknown): void => void troubles.push(describeError(error));
     await this.#readEntries().catch(note);
@@ -150,6 +169,8 @@ export class FailureIndex {
       );
     this.#updatedBelow = this.#follower.position;
     this.troubles = [...new Set(troubles)];
+    this.updatedAtMs = performance.now();
+    this.#updates--;
   }
 
   /** A rerun must not be refused because of a hint. So the next update also searches dead letters that look expired. */
@@ -177,7 +198,7 @@ export class FailureIndex {
   forget(entry: number): void {
     this.#entries.remove(entry);
     this.#delayedKeys.delete(entry);
-    this.#firstParks.byEntry.delete(entry);
+    this.#firstParks.delete(entry);
     const index = this.#failures.rowOf(entry);
     if (index < 0) return;
     this.#groups.leave(this.#failures.columns.group[index]!);
@@ -276,9 +297,21 @@ export class FailureIndex {
       if (packedPosition < 0 || !withDeadLetters) yield { unresolved, deadLetter: null, group };
       else located.push({ unresolved, deadLetter: null, group, packedPosition });
     }
-    const errors = await this.#firstParks.readHeaders(withDeadLetters ? offsets : [], this.#positions);
+    const parks = withDeadLetters ? offsets.flatMap((entry) => this.#firstParks.get(entry) ?? []) : [];
+    const errors = new Map<number, TaskRecord["headers"]>();
+    for await (const [{ entry, key }, letter] of this.#positions.read(parks.filter((park) => park.packedPosition >= 0)))
+      if (letter !== null && deadLetterKeys(letter, this.#options)?.key === key) errors.set(entry, letter.headers);
     for await (const [each, deadLetter] of this.#positions.read(located))
       yield { ...this.#withDeadLetter(each, deadLetter), errorHeaders: errors.get(each.unresolved.record.offset) };
+  }
+
+  /** Like `load`, for the entries of these task ids. Yields each with the id as it was given. */
+  async *loadTasks(ids: readonly string[], { withDeadLetters = true } = {}): AsyncGenerator<[string, LoadedEntry]> {
+    const asked = this.byStoredId(ids);
+    for await (const loaded of this.load([...new Set(ids.flatMap((id) => this.find(id)))], { withDeadLetters })) {
+      const id = asked.get(this.storedId(loaded.unresolved.taskId));
+      if (id !== undefined) yield [id, loaded];
+    }
   }
 
   /**
@@ -349,7 +382,7 @@ export class FailureIndex {
     this.#delayedKeys = new DelayedKeys();
     this.#failures = createFailureTable();
     this.#groups = new FailureGroups(this.#options.topic, this.#options.hasCheck);
-    this.#firstParks.byEntry.clear();
+    this.#firstParks.clear();
     this.version++;
     this.#log = { topicId };
     this.#follower = new PartitionFollower(this.#options.later.topic, 0);
@@ -375,7 +408,8 @@ export class FailureIndex {
 
   #add(unresolved: UnresolvedEntry): void {
     const index = this.#failures.add(unresolved.record.offset);
-    this.#firstParks.add(unresolved);
+    const park = parseFirstPark(unresolved, this.#options);
+    if (park !== null) this.#firstParks.set(park.entry, park);
     const { columns } = this.#failures;
     const { key, idKey } = entryKeys(unresolved, this.#options);
     columns.row[index] = readFailureOffset(unresolved) ?? -1;
@@ -400,52 +434,24 @@ export class FailureIndex {
     const from = names === this.#searchedIn[kind] ? this.#searchedBelow[kind] : 0;
     this.#searchedBelow[kind] = this.#follower.position;
     this.#searchedIn[kind] = names;
-    // The entries that still lack a dead letter, by `key` and by `idKey`.
-    const byKey = new Map<number, number>();
-    const byId = new Map<number, number>();
-    const firstParks = new Map<number, FirstPark>();
     const eachLacking = (visit: (index: number) => void): Promise<void> =>
       visitFailures(table, from, (i) => {
         if (table.columns.deadLetter[i]! < 0 && kindOf(table.columns.end[i]!) === kind) visit(i);
       });
-    await eachLacking((i) => {
-      byKey.set(table.columns.key[i]!, table.offsetAt(i));
-      if (table.columns.idKey[i]! !== 0) byId.set(table.columns.idKey[i]!, table.offsetAt(i));
-      const first = this.#firstParks.byEntry.get(table.offsetAt(i));
-      if (first !== undefined) firstParks.set(first.key, first);
-    });
-    const repeats = [...firstParks.values()];
-    if (byKey.size === 0) return;
-    const take = (packedPosition: number, deadLetter: TaskRecord): void => {
-      const keys = deadLetterKeys(deadLetter, this.#options);
-      if (keys === null) return;
-      const first = firstParks.get(keys.key);
-      if (first !== undefined) Object.assign(first, { packedPosition, pattern: patternOf(deadLetter, keys.taskId) });
-      firstParks.delete(keys.key);
-      const exact = byKey.get(keys.key);
-      const entry = exact ?? (byId.size > 0 ? byId.get(keys.idKey()) : undefined);
-      byKey.delete(keys.key);
-      const index = entry === undefined ? -1 : table.rowOf(entry);
-      if (index < 0) return;
-      if (exact !== undefined) byId.delete(table.columns.idKey[index]!);
-      // An inexact match must not replace a newer dead letter.
-      else if (table.columns.deadLetter[index]! > packedPosition) return;
-      this.#assign(entry!, packedPosition, patternOf(deadLetter, keys.taskId), keys.taskId);
-    };
-    const isDone = (): boolean => byKey.size + firstParks.size === 0;
     const search = new LetterSearch({
       ...this.#options,
       table,
-      lacking: byKey,
       positions: this.#positions,
       trustsExpiry: this.#trustsExpiry,
-      take,
-      isDone,
-      listWanted: () => listWantedLetters(byKey, firstParks, (offsets) => this.entries(offsets)),
+      readEntries: (offsets) => this.entries(offsets),
+      assign: (...found) => this.#assign(...found),
     });
+    await eachLacking((i) => search.add(i, this.#firstParks.get(table.offsetAt(i))));
+    if (search.isDone) return;
+    const repeats = [...search.firstParks.values()];
     const errors = await search.run(logs);
     for (const { entry, pattern, packedPosition } of repeats) if (packedPosition >= 0) this.#regroup(entry, pattern);
-    const isUnread = errors.length > 0 && !isDone();
+    const isUnread = errors.length > 0 && !search.isDone;
     await eachLacking((i) => this.#assign(table.offsetAt(i), -1, isUnread ? DEAD_LETTER_UNREAD : DEAD_LETTER_GONE));
     if (!isUnread) return;
     this.#searchedBelow[kind] = Math.min(from, this.#searchedBelow[kind]);
@@ -457,7 +463,7 @@ export class FailureIndex {
     const table = this.#failures;
     if (table.size === 0 || !this.#positions.isExpiryCheckDue) return;
     const isExpired = await this.#positions.fetchExpiry();
-    for (const { entry, packedPosition } of this.#firstParks.byEntry.values())
+    for (const { entry, packedPosition } of this.#firstParks.values())
       if (isExpired(packedPosition)) this.#regroup(entry, "");
     await visitFailures(table, 0, (i) => {
       if (isExpired(table.columns.deadLetter[i]!)) this.#assign(table.offsetAt(i), -1, DEAD_LETTER_GONE);
@@ -466,7 +472,7 @@ export class FailureIndex {
 
   #regroup(entry: number, pattern: string): void {
     const packedPosition = this.#failures.columns.deadLetter[this.#failures.rowOf(entry)] ?? -1;
-    if (packedPosition >= 0) this.#assign(entry, packedPosition, pattern, this.#firstParks.byEntry.get(entry)!.taskId);
+    if (packedPosition >= 0) this.#assign(entry, packedPosition, pattern, this.#firstParks.get(entry)!.taskId);
   }
 
   /**
@@ -484,14 +490,6 @@ export class FailureIndex {
     table.columns.group[index] = number;
     table.columns.deadLetter[index] = packedPosition;
   }
-}
-
-/** Under a batch's bare cause, such as "NothingHappened: busy", an operator would rerun tasks that had their effect. */
-function patternOf({ headers }: TaskRecord, taskId: string): string {
-  const error = readHeaderText(headers, DeadLetterHeader.error);
-  const cause = readHeaderText(headers, DeadLetterHeader.cause);
-  const pattern = toErrorPattern(cause || error, taskId);
-  return cause !== "" && error.includes(BATCH_FAILED) ? `${BATCH_FAILED}: ${pattern}` : pattern;
 }
 
 function hashOf(id: string): readonly [number, number] {

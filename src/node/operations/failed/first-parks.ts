@@ -3,9 +3,7 @@
  * still uses the task's newest dead letter, which says what operators have decided.
  */
 import { readFirstPark, type UnresolvedEntry } from "../../unresolved/entry-records.ts";
-import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
-import { deadLetterKeys, entryKeys, type KeyRules } from "./dead-letter-keys.ts";
-import type { LetterPositions } from "./letter-positions.ts";
+import { entryKeys, type KeyRules } from "./dead-letter-keys.ts";
 
 /** The dead letter of a first park. `packedPosition` is -1 unless it was found. */
 export interface FirstPark {
@@ -18,41 +16,10 @@ export interface FirstPark {
   pattern: string;
 }
 
-export class FirstParks {
-  readonly byEntry = new Map<number, FirstPark>();
-  readonly #rules: KeyRules;
-
-  constructor(rules: KeyRules) {
-    this.#rules = rules;
-  }
-
-  add(unresolved: UnresolvedEntry): void {
-    const origin = readFirstPark(unresolved);
-    if (origin === unresolved.origin) return;
-    const entry = unresolved.record.offset;
-    const { key } = entryKeys({ ...unresolved, origin }, this.#rules);
-    this.byEntry.set(entry, {
-      entry,
-      taskId: unresolved.taskId,
-      key,
-      position: origin,
-      packedPosition: -1,
-      pattern: "",
-    });
-  }
-
-  /** Returns the headers of the first parks of these entries, by entry. */
-  async readHeaders(
-    entries: readonly number[],
-    positions: LetterPositions,
-  ): Promise<Map<number, TaskRecord["headers"]>> {
-    const located = entries
-      .flatMap((entry) => this.byEntry.get(entry) ?? [])
-      .filter((park) => park.packedPosition >= 0);
-    const found = new Map<number, TaskRecord["headers"]>();
-    for await (const [{ entry, key }, deadLetter] of positions.read(located))
-      if (deadLetter !== null && deadLetterKeys(deadLetter, this.#rules)?.key === key)
-        found.set(entry, deadLetter.headers);
-    return found;
-  }
+/** Returns null if the entry is that of the task's first park, or of no park at all. */
+export function parseFirstPark(unresolved: UnresolvedEntry, rules: KeyRules): FirstPark | null {
+  const position = readFirstPark(unresolved);
+  if (position === unresolved.origin) return null;
+  const { key } = entryKeys({ ...unresolved, origin: position }, rules);
+  return { entry: unresolved.record.offset, taskId: unresolved.taskId, key, position, packedPosition: -1, pattern: "" };
 }

@@ -15,7 +15,6 @@ import type { PartitionNames } from "../../topics/partition-names.ts";
 import type { EntryLocations } from "../../unresolved/unresolved-task-index.ts";
 import { FailureIndex, type FailureIndexOptions } from "./failure-index.ts";
 import { withRecentReads } from "./recent-reads.ts";
-import { UpdatedIndex } from "./updated-index.ts";
 
 export interface LazyFailureIndexOptions extends Omit<FailureIndexOptions, "hasCheck" | "later" | "deadLetterTopics"> {
   readonly taskLog: Pick<TaskLog, "journal">;
@@ -32,12 +31,6 @@ type WantedTasks = ReadonlySet<string> | "failures";
 /** Asks the owner of partition 0 of `<topic>.later`. Returns null if the whole index must be used. */
 export type LocateEntries = (topic: string, wanted: WantedTasks, signal: AbortSignal) => Promise<EntryLocations | null>;
 
-/** An index with all dead and parked tasks. It need not have the delayed ones. */
-export interface ActionIndex {
-  readonly index: FailureIndex;
-  readonly update: () => Promise<void>;
-}
-
 const SLOW_TASKS_MAX = 16;
 /** An index must read all that was written since its last update. After these times, a new one is cheaper. */
 const SLOW_TASK_KEPT_MS = 60_000;
@@ -53,41 +46,23 @@ export class LazyFailureIndex {
   /** The index has the failures of the journal's rows below this offset; null if that is not known. */
   listedTo: number | null = null;
   readonly #options: LazyFailureIndexOptions;
-  readonly #deadLetterNames: (kind: "dead" | "parked") => string[];
   readonly #opened = new Map<string, DirectTopic>();
-  readonly #whole: UpdatedIndex;
-  #failures: UpdatedIndex | null = null;
+  #failures: FailureIndex | null = null;
   #locating: Promise<void> | null = null;
   /** By task id: the indexes whose first update has outlasted its request. The next request goes on with them. */
-  readonly #slowTasks = new RecentMap<string, UpdatedIndex>(SLOW_TASKS_MAX);
+  readonly #slowTasks = new RecentMap<string, FailureIndex>(SLOW_TASKS_MAX);
   readonly #closing = new AbortController();
   #users = 0;
 
   constructor(options: LazyFailureIndexOptions) {
-    const { topic, task, names } = options;
-    const named = (kind: "dead" | "parked"): string[] => [
-      ...(task === undefined ? [] : [task[`${kind}Topic`]]),
-      ...names.listDeadLetterTopics(topic, kind).map(({ name }) => name),
-    ];
     this.#options = options;
-    this.#deadLetterNames = named;
     this.later = this.open(options.laterTopic);
-    this.#whole = this.#createIndex();
-    this.index = this.#whole.index;
-  }
-
-  /** When the last update of the whole index ended; -Infinity before the first. */
-  get updatedAtMs(): number {
-    return this.#whole.updatedAtMs;
+    this.index = this.#createIndex();
   }
 
   /** The index from which dead and parked tasks are listed. */
-  get failures(): UpdatedIndex {
-    return this.#whole.isRead ? this.#whole : (this.#failures ?? this.#whole);
-  }
-
-  get bytes(): number {
-    return this.index.bytes + (this.#failures?.index.bytes ?? 0);
+  get failures(): FailureIndex {
+    return this.index.isRead ? this.index : (this.#failures ?? this.index);
   }
 
   /** `<topic>.later`, and the topics that have taken the topic's dead and parked tasks. Not all of them need exist. */
@@ -96,19 +71,21 @@ export class LazyFailureIndex {
     return [this.later, ...[...names].map((name) => this.open(name))];
   }
 
-  get isBusy(): boolean {
-    return this.#users > 0;
+  /** Whether nobody holds the index, and it was last used before this time. */
+  isIdleSince(atMs: number): boolean {
+    return this.#users === 0 && this.usedAtMs < atMs;
   }
 
   /** Keeps the index from being dropped until the returned object is disposed. */
   hold(): Disposable {
     this.#users++;
-    return { [Symbol.dispose]: () => void this.#users-- };
+    return { [Symbol.dispose]: () => void (this.#users--, (this.usedAtMs = performance.now())) };
   }
 
-  /** Updates the whole index. See `UpdatedIndex.update`. */
+  /** Updates the whole index. */
   async update(): Promise<void> {
-    await this.#use(this.#whole);
+    using _ = this.hold();
+    await this.index.update();
     this.#failures = null;
   }
 
@@ -119,51 +96,43 @@ export class LazyFailureIndex {
   }
 
   /** Returns `failures` for a rerun or a close, which must update it, and keeps it even if it is replaced here. */
-  async openForAction(): Promise<ActionIndex> {
-    const opened = await this.#openFailures();
-    opened.index.distrustExpiry();
-    return opened;
+  async openForAction(): Promise<FailureIndex> {
+    const index = await this.#openFailures();
+    index.distrustExpiry();
+    return index;
   }
 
-  async #openFailures(): Promise<ActionIndex> {
+  async #openFailures(): Promise<FailureIndex> {
     if (this.#failures?.isOlderThan(FAILURES_KEPT_MS) === true) this.#failures = null;
-    if (this.#failures === null && !this.#whole.isRead) {
+    if (this.#failures === null && !this.index.isRead) {
       this.#locating ??= this.#locate("failures", this.#closing.signal).then((locations) => {
         this.#locating = null;
         this.#failures = locations && this.#createIndex(locations);
       });
       await this.#locating;
     }
-    const { failures } = this;
-    return { index: failures.index, update: () => (failures === this.#whole ? this.update() : this.#use(failures)) };
+    return this.failures;
   }
 
   /** Returns an index that has the task's entries. `signal` says that the request has stopped waiting. */
-  async updateTask(id: string, signal: AbortSignal): Promise<UpdatedIndex> {
+  async updateTask(id: string, signal: AbortSignal): Promise<FailureIndex> {
     using _ = this.hold();
-    let own = this.#whole.isRead ? undefined : this.#slowTasks.get(id);
+    let own = this.index.isRead ? undefined : this.#slowTasks.get(id);
     if (own === undefined || own.isOlderThan(SLOW_TASK_KEPT_MS)) {
       const locations = await this.#locate(new Set(this.index.storedIdsOf(id)), signal);
       signal.throwIfAborted();
-      if (locations === null) return await this.update().then(() => this.#whole);
+      if (locations === null) return await this.update().then(() => this.index);
       own = this.#createIndex(locations, withRecentReads);
     }
     signal.addEventListener("abort", () => own.isRead || this.#slowTasks.set(id, own));
-    await this.#use(own);
+    await own.update();
     return own;
   }
 
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.all(this.#opened.values().map((topic) => topic.close()));
-    await Promise.all([this.#whole.running, this.#failures?.running]);
-  }
-
-  async #use(index: UpdatedIndex): Promise<void> {
-    using _ = this.hold();
-    this.usedAtMs = performance.now();
-    await index.update();
-    this.usedAtMs = performance.now();
+    await Promise.all([this.index.running, this.#failures?.running]);
   }
 
   async #locate(wanted: WantedTasks, signal: AbortSignal): Promise<EntryLocations | null> {
@@ -175,13 +144,13 @@ export class LazyFailureIndex {
     }
   }
 
-  #createIndex(locations?: EntryLocations, wrap = (log: NamedLog): NamedLog => log): UpdatedIndex {
+  #createIndex(locations?: EntryLocations, wrap = (log: NamedLog): NamedLog => log): FailureIndex {
     const options = this.#options;
     const { topic, task } = options;
-    const named = this.#deadLetterNames;
+    const named = (kind: "dead" | "parked"): string[] => this.#deadLetterNames(kind);
     const logs = new Map<string, NamedLog>();
     const open = (name: string): NamedLog => logs.getOrInsertComputed(name, () => wrap(this.#openUnshifted(name)));
-    const index = new FailureIndex({
+    return new FailureIndex({
       ...options,
       locations,
       hasCheck: (task?.check ?? null) !== null,
@@ -195,7 +164,12 @@ export class LazyFailureIndex {
           throw error;
         }),
     });
-    return new UpdatedIndex(index);
+  }
+
+  #deadLetterNames(kind: "dead" | "parked"): string[] {
+    const { topic, task, names } = this.#options;
+    const recorded = names.listDeadLetterTopics(topic, kind).map(({ name }) => name);
+    return task === undefined ? recorded : [task[`${kind}Topic`], ...recorded];
   }
 
   /** Opens a topic for reading. The connection is shared, and closes with the index. */

@@ -1,5 +1,5 @@
 /**
- * Chooses what `FailureIndex` reads to find dead letters. A dead-letter topic only grows, and most of its records are of
+ * Finds the dead letters of entries, for `FailureIndex`. A dead-letter topic only grows, and most of its records are of
  * tasks that were resolved long ago. So there are three steps, each for the dead letters that are still lacking:
  *
  * 1. The batches whose positions the entries have. That usually finds all.
@@ -18,71 +18,107 @@ import type { FirstPark } from "./first-parks.ts";
 import type { FailureTable } from "./failure-table.ts";
 import type { LetterPositions } from "./letter-positions.ts";
 import { type LetterLog, seekLetter, type WantedLetter } from "./seek-letter.ts";
+import { BATCH_FAILED } from "../../../tasks/errors/outcome-errors.ts";
+import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
+import { readHeaderText } from "../../../tasks/records/headers.ts";
+import { deadLetterKeys, type KeyRules } from "./dead-letter-keys.ts";
+import { toErrorPattern } from "./error-pattern.ts";
 
-export interface LetterSearchOptions {
+export interface LetterSearchOptions extends KeyRules {
   readonly table: FailureTable;
-  /** The entries that lack a dead letter, by their `key`. `take` deletes from it. */
-  readonly lacking: Map<number, number>;
   readonly positions: LetterPositions;
   /** 0 if there is no such topic. */
   readonly partitionsOf: (name: string) => Promise<number>;
   /** A dead letter is not searched if it seems to have expired: see `#dropExpired`. */
   readonly trustsExpiry: boolean;
-  readonly take: (packedPosition: number, deadLetter: TaskRecord) => void;
-  readonly isDone: () => boolean;
-  /** Reads the entries of the lacking dead letters. */
-  readonly listWanted: () => Promise<readonly Omit<WantedLetter, "distanceMax">[]>;
+  readonly readEntries: (offsets: readonly number[]) => AsyncIterable<UnresolvedEntry>;
+  /** Gets each entry whose dead letter is found. `pattern` is its error with placeholders. */
+  readonly assign: (entry: number, packedPosition: number, pattern: string, taskId: string) => void;
 }
 
 /** Seeking pays only if a partition has at least this many records for each lacking dead letter. */
 const RECORDS_PER_SEEK = 1_000;
 
 export class LetterSearch {
+  /** Those whose dead letters are still lacking, by their `key`. The search fills in what it finds. */
+  readonly firstParks = new Map<number, FirstPark>();
   readonly #options: LetterSearchOptions;
-  readonly #errors: unknown[] = [];
+  /** The entries that still lack a dead letter, by `key` and by `idKey`. */
+  readonly #byKey = new Map<number, number>();
+  readonly #byId = new Map<number, number>();
 
   constructor(options: LetterSearchOptions) {
     this.#options = options;
   }
 
+  get isDone(): boolean {
+    return this.#byKey.size + this.firstParks.size === 0;
+  }
+
+  /** Asks for the dead letter of a row of the table. */
+  add(row: number, firstPark: FirstPark | undefined): void {
+    const { table } = this.#options;
+    this.#byKey.set(table.columns.key[row]!, table.offsetAt(row));
+    if (table.columns.idKey[row]! !== 0) this.#byId.set(table.columns.idKey[row]!, table.offsetAt(row));
+    if (firstPark !== undefined) this.firstParks.set(firstPark.key, firstPark);
+  }
+
   /** `logs`: the likeliest first. Returns the errors of those that could not be read. */
   async run(logs: readonly NamedLog[]): Promise<unknown[]> {
-    const { isDone, trustsExpiry } = this.#options;
+    const errors: unknown[] = [];
     const opened = new Set<LetterLog>();
     for (const log of logs) {
-      if (isDone()) break;
+      if (this.isDone) break;
       try {
         const each = await this.#open(log);
         await this.#readNamedBatches(each);
         opened.add(each);
       } catch (error) {
-        this.#errors.push(error);
+        errors.push(error);
       }
     }
-    if (trustsExpiry && this.#errors.length === 0)
-      await this.#dropExpired([...opened]).catch((error: unknown) => this.#errors.push(error));
+    if (this.#options.trustsExpiry && errors.length === 0)
+      await this.#dropExpired([...opened]).catch((error: unknown) => errors.push(error));
     for (const each of opened)
       try {
-        if (!isDone()) await this.#seek(each);
-        if (!isDone()) await this.#readBackwards(each);
+        if (!this.isDone) await this.#seek(each);
+        if (!this.isDone) await this.#readBackwards(each);
       } catch (error) {
-        this.#errors.push(error);
+        errors.push(error);
       }
-    return this.#errors;
+    return errors;
   }
 
   async #open(log: NamedLog): Promise<LetterLog> {
-    const { partitionsOf, positions, take } = this.#options;
+    const { partitionsOf, positions } = this.#options;
     const partitions = await partitionsOf(log.name);
     const ends = await Promise.all(Array.from({ length: partitions }, (_, partition) => log.topic.ends(partition)));
     const packers = ends.map(({ topicId }, partition) => positions.packerOf(log, partition, topicId));
-    return { log, ends, take: (partition, deadLetter) => take(packers[partition]!(deadLetter.offset), deadLetter) };
+    return { log, ends, take: (partition, letter) => this.#take(packers[partition]!(letter.offset), letter) };
+  }
+
+  #take(packedPosition: number, deadLetter: TaskRecord): void {
+    const { table, assign } = this.#options;
+    const keys = deadLetterKeys(deadLetter, this.#options);
+    if (keys === null) return;
+    const first = this.firstParks.get(keys.key);
+    if (first !== undefined) Object.assign(first, { packedPosition, pattern: patternOf(deadLetter, keys.taskId) });
+    this.firstParks.delete(keys.key);
+    const exact = this.#byKey.get(keys.key);
+    const entry = exact ?? (this.#byId.size > 0 ? this.#byId.get(keys.idKey()) : undefined);
+    this.#byKey.delete(keys.key);
+    const row = entry === undefined ? -1 : table.rowOf(entry);
+    if (row < 0) return;
+    if (exact !== undefined) this.#byId.delete(table.columns.idKey[row]!);
+    // An inexact match must not replace a newer dead letter.
+    else if (table.columns.deadLetter[row]! > packedPosition) return;
+    assign(entry!, packedPosition, patternOf(deadLetter, keys.taskId), keys.taskId);
   }
 
   /** Leaves out the entries that were resolved meanwhile. A row is valid only until the next `await`. */
   *#lackingRows(): Generator<number> {
-    const { table, lacking } = this.#options;
-    for (const entry of lacking.values()) {
+    const { table } = this.#options;
+    for (const entry of this.#byKey.values()) {
       const row = table.rowOf(entry);
       if (row >= 0) yield row;
     }
@@ -110,7 +146,7 @@ export class LetterSearch {
    * If an entry names no batch, the retention must have passed its failure in every partition.
    */
   async #dropExpired(logs: readonly LetterLog[]): Promise<void> {
-    const { table, lacking } = this.#options;
+    const { table } = this.#options;
     const allEnds = logs.flatMap(({ ends }) => ends);
     const hasLostStarts = allEnds.every(({ logStart, logEnd }) => logStart > 0 || logEnd === 0);
     const everyPartition = [...new Set(logs.flatMap(({ ends }) => [...ends.keys()]))];
@@ -128,23 +164,38 @@ export class LetterSearch {
     for (const row of this.#lackingRows()) {
       const partitions = partitionsOf(row);
       const isOlder = (partition: number): boolean => atMs[row]! + CLOCKS_DIFFER_MS < oldestMs.get(partition)!;
-      if (partitions.length > 0 && partitions.every(isOlder)) lacking.delete(key[row]!);
+      if (partitions.length > 0 && partitions.every(isOlder)) this.#byKey.delete(key[row]!);
     }
   }
 
   async #seek(letters: LetterLog): Promise<void> {
-    const { lacking, listWanted } = this.#options;
     const longest = Math.max(0, ...letters.ends.map(({ logStart, logEnd }) => logEnd - logStart));
-    if (Math.max(1, lacking.size) * RECORDS_PER_SEEK > longest) return;
-    const wanted = await listWanted();
+    if (Math.max(1, this.#byKey.size) * RECORDS_PER_SEEK > longest) return;
+    const wanted = await this.#listWanted();
     // If all of them miss, they have together read less than the last step will.
     const distanceMax = longest / (4 * wanted.length);
     for (const each of wanted) if (!each.isFound()) await seekLetter(letters, { ...each, distanceMax });
   }
 
+  /** Reads the entries of the lacking dead letters. */
+  async #listWanted(): Promise<Omit<WantedLetter, "distanceMax">[]> {
+    const keys = new Map(this.#byKey.entries().map(([key, entry]) => [entry, key]));
+    const parks = new Map(this.firstParks.values().map((park) => [park.entry, park]));
+    const entries = await Array.fromAsync(this.#options.readEntries([...new Set([...keys.keys(), ...parks.keys()])]));
+    return entries.flatMap((entry) => {
+      const [key, park, atMs] = [keys.get(entry.record.offset), parks.get(entry.record.offset), readSinceMs(entry)];
+      return [
+        ...(key === undefined ? [] : [{ position: entry.origin, atMs, isFound: () => !this.#byKey.has(key) }]),
+        ...(park === undefined
+          ? []
+          : [{ position: park.position, atMs, isFound: () => !this.firstParks.has(park.key) }]),
+      ];
+    });
+  }
+
   /** The partitions take turns, so that the records come roughly the newest first. */
   async #readBackwards({ log, ends, take }: LetterLog): Promise<void> {
-    const firstLength = 16 + Math.ceil(this.#options.lacking.size / ends.length);
+    const firstLength = 16 + Math.ceil(this.#byKey.size / ends.length);
     const turns = ends
       .flatMap((each, partition) =>
         Array.from(rangesBackwards(each, firstLength), (range, round) => ({ ...range, partition, round })),
@@ -153,27 +204,17 @@ export class LetterSearch {
     for (const { partition, from, to } of turns)
       for await (const { records } of backgroundReader(log, partition).readRange(from, to)) {
         for (const record of records) take(partition, record);
-        if (this.#options.isDone()) return;
+        if (this.isDone) return;
       }
   }
 }
 
-/** Both maps are by `key`, and lose an entry when its dead letter is found. */
-export async function listWantedLetters(
-  lacking: ReadonlyMap<number, number>,
-  firstParks: ReadonlyMap<number, FirstPark>,
-  readEntries: (offsets: readonly number[]) => AsyncIterable<UnresolvedEntry>,
-): ReturnType<LetterSearchOptions["listWanted"]> {
-  const keys = new Map(lacking.entries().map(([key, entry]) => [entry, key]));
-  const parks = new Map(firstParks.values().map((park) => [park.entry, park]));
-  const entries = await Array.fromAsync(readEntries([...new Set([...keys.keys(), ...parks.keys()])]));
-  return entries.flatMap((entry) => {
-    const [key, park, atMs] = [keys.get(entry.record.offset), parks.get(entry.record.offset), readSinceMs(entry)];
-    return [
-      ...(key === undefined ? [] : [{ position: entry.origin, atMs, isFound: () => !lacking.has(key) }]),
-      ...(park === undefined ? [] : [{ position: park.position, atMs, isFound: () => !firstParks.has(park.key) }]),
-    ];
-  });
+/** Under a batch's bare cause, such as "NothingHappened: busy", an operator would rerun tasks that had their effect. */
+function patternOf({ headers }: TaskRecord, taskId: string): string {
+  const error = readHeaderText(headers, DeadLetterHeader.error);
+  const cause = readHeaderText(headers, DeadLetterHeader.cause);
+  const pattern = toErrorPattern(cause || error, taskId);
+  return cause !== "" && error.includes(BATCH_FAILED) ? `${BATCH_FAILED}: ${pattern}` : pattern;
 }
 
 /** The partition's first dead letter was written at this time or later. Infinity if it has none. */

@@ -3,7 +3,7 @@
  * tasks. Each kind of caller has its own limits, and actions are counted apart from reads. So no stranger, application
  * or wall of open dashboards can keep an operator from acting.
  */
-import { HttpError } from "./route.ts";
+import { tooMany } from "./route.ts";
 
 export const REQUESTS_PER_SECOND = 50;
 export const BURST = 200;
@@ -37,7 +37,7 @@ export class Limits {
     this.#buckets.delete(key);
     if (this.#buckets.size >= BUCKETS_MAX) this.#buckets.delete(this.#buckets.keys().next().value!);
     this.#buckets.set(key, { left: left < 1 ? left : left - 1, at });
-    if (left < 1) throw tooMany(`at most ${REQUESTS_PER_SECOND} requests per second from one address`, 1);
+    if (left < 1) throw tooMany(`${REQUESTS_PER_SECOND} requests per second from one address`);
   }
 
   /**
@@ -47,7 +47,7 @@ export class Limits {
   openStream(caller: Caller): () => void {
     const kind = kindOf(caller);
     const open = this.#streams.get(kind) ?? 0;
-    if (open >= STREAMS_MAX) throw tooMany(`at most ${STREAMS_MAX} ${caller.acts ? "actions" : "streams"} at once`, 5);
+    if (open >= STREAMS_MAX) throw tooMany(`${STREAMS_MAX} ${caller.acts ? "actions" : "streams"} at once`, 5);
     this.#streams.set(kind, open + 1);
     return () => void this.#streams.set(kind, this.#streams.get(kind)! - 1);
   }
@@ -56,8 +56,4 @@ export class Limits {
 function kindOf({ mayAct, acts, isClient }: Caller): string {
   if (isClient === true) return acts ? "acting client" : "client";
   return acts ? "actor" : mayAct ? "operator" : "onlooker";
-}
-
-function tooMany(expected: string, seconds: number): HttpError {
-  return new HttpError(429, `expected ${expected}, got more`, { "retry-after": String(seconds) });
 }

@@ -65,6 +65,11 @@ export class NotServing extends HttpError {
   }
 }
 
+/** `limit` follows "expected at most". The caller may ask again after so many seconds. */
+export function tooMany(limit: string, seconds: number = 1): HttpError {
+  return new HttpError(429, `expected at most ${limit}, got more`, { "retry-after": String(seconds) });
+}
+
 export function json(body: unknown, status = 200, more: HttpError["headers"] = {}): Response {
   const headers = { "content-type": "application/json;charset=utf-8", ...more };
   return new Response(escapedJson(body), { status, headers });

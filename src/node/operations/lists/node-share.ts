@@ -32,7 +32,7 @@ import { idMatcher } from "../../../tasks/records/task-id.ts";
 import { isTickOffset } from "../../../tasks/records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../../tasks/records/redrive.ts";
 import { endsWithin } from "../../../util/waiting.ts";
-import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
+import type { Decisions } from "../actions/decisions.ts";
 import { plannedAttempts } from "../failed/shown-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { findEndedEntries } from "./ended-entries.ts";
@@ -62,8 +62,8 @@ export interface ShareSources {
     "options" | "core" | "names" | "cellClock" | "now",
     "self" | "journal" | "consumption" | "unresolvedTasks" | "later" | "pauses" | "runner"
   >;
-  readonly viewOf: (topic: string) => LocalTopicView;
-  readonly turns: ShareTurns;
+  readonly decisions: Pick<Decisions, "viewOf">;
+  readonly shareTurns: ShareTurns;
 }
 
 /** A search reads at most this many delayed tasks for one page. No more would fit into `PAGE_BYTES`. */
@@ -73,7 +73,7 @@ const CATCH_UP_MS = 300;
 
 export class NodeShare {
   readonly #node: ShareSources["node"];
-  readonly #viewOf: ShareSources["viewOf"];
+  readonly #viewOf: Decisions["viewOf"];
   readonly #turns: ShareTurns;
   readonly #question: ListRequest;
   readonly #after: Cursor;
@@ -82,10 +82,10 @@ export class NodeShare {
   readonly #rows: Share["rows"][number][] = [];
   #bytesRead = 0;
 
-  constructor({ node, viewOf, turns }: ShareSources, question: ListRequest) {
+  constructor({ node, decisions, shareTurns }: ShareSources, question: ListRequest) {
     this.#node = node;
-    this.#viewOf = viewOf;
-    this.#turns = turns;
+    this.#viewOf = (topic) => decisions.viewOf(topic);
+    this.#turns = shareTurns;
     this.#question = question;
     this.#after = parseCursor(question.from);
     this.#matches = idMatcher(question.prefix);

@@ -14,25 +14,19 @@ import {
 import { CLOCKS_DIFFER_MS } from "../../journal/journal-times.ts";
 import { escapedJson } from "../../../util/escape.ts";
 import { parseIsoTime } from "../../../util/iso-time.ts";
-import type { Decisions } from "../actions/decisions.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { asksForPreviews, choiceParameter, HttpError, json, numberParameter, type Route } from "../http/route.ts";
-import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { TaskCounter } from "./count/task-counter.ts";
 import { finishedTasks } from "./finished-tasks.ts";
-import { lookUpFailures } from "./listed-failures.ts";
 import { withKeys } from "./listed-keys.ts";
-import { NodeShare, type ShareSources } from "./node-share.ts";
+import { NodeShare } from "./node-share.ts";
 import { parseCursor } from "./paging.ts";
-import { SHARE_PATH, unfinishedTasks } from "./unfinished-tasks.ts";
+import { type ListSources, SHARE_PATH, unfinishedTasks } from "./unfinished-tasks.ts";
+import { lookUpFailures } from "./listed-failures.ts";
 
-interface RouteContext {
-  readonly node: ShareSources["node"] & NodeWith<never, "journal">;
-  readonly monitor: Pick<CellMonitor, "members">;
-  readonly decisions: Pick<Decisions, "viewOf">;
+interface RouteContext extends ListSources {
   readonly failed: Pick<FailedTasks, "findFailures">;
-  readonly shareTurns: ShareSources["turns"];
 }
 
 const HASHED = "this cell stores hashes of task ids (--journal-ids), so only a whole id matches";
@@ -41,26 +35,20 @@ export const listRoute: Route<RouteContext> = {
   path: "/list",
   usage: "/list?state=…",
   access: "read",
-  async respond({ query, signal, seesPayloads }, { node, monitor, decisions, failed, shareTurns }) {
+  async respond({ query, signal, seesPayloads }, sources) {
+    const { node, decisions, failed } = sources;
     const question = parseListRequest(query);
     const { topic, state, prefix } = question;
     const withPreviews = asksForPreviews(query);
     const showsKeys = seesPayloads && choiceParameter(query, "keys", ["true", "false"]) !== "false";
     refuseUnknownTopic(topic, node.names.topics);
-    const sources = {
-      node,
-      viewOf: (name: string) => decisions.viewOf(name),
-      turns: shareTurns,
-      members: monitor.members(),
-      signal,
-    };
     const { rows, ...rest } = await (state === "finished"
       ? finishedTasks(node.parts.journal.search, question, (ended) =>
           lookUpFailures(failed, ended, { withKeys: showsKeys, withPreviews }),
         )
-      : unfinishedTasks(sources, question));
+      : unfinishedTasks(sources, question, signal));
     const tasks = showsKeys
-      ? await withKeys(rows, sources.viewOf, withPreviews)
+      ? await withKeys(rows, (name) => decisions.viewOf(name), withPreviews)
       : rows.map(({ task }) => withoutProgress(task));
     const page: ListPage = { tasks, ...rest };
     const isHashed = prefix !== "" && node.options.journalIds === "hashed";
@@ -90,11 +78,10 @@ export const countRoute: Route<{ readonly node: NodeWith<"names" | "cellClock">;
 export const shareRoute: Route<RouteContext> = {
   path: SHARE_PATH,
   access: "read",
-  async respond({ query, seesPayloads }, { node, decisions, shareTurns: turns }) {
-    const share = new NodeShare({ node, turns, viewOf: (name) => decisions.viewOf(name) }, parseListRequest(query));
-    const { rows, ...rest } = await share.read();
+  async respond({ query, seesPayloads }, sources) {
+    const { rows, ...rest } = await new NodeShare(sources, parseListRequest(query)).read();
     const visible = seesPayloads ? rows : rows.map((row) => ({ ...row, task: withoutProgress(row.task) }));
-    return json({ ...rest, rows: visible, bootId: node.parts.self.bootId });
+    return json({ ...rest, rows: visible, bootId: sources.node.parts.self.bootId });
   },
 };
 
@@ -112,9 +99,8 @@ function parseSince(text: string | null, nowMs: number): number | undefined {
   throw new HttpError(400, `since: expected a past time such as 2026-12-23T21:40:00Z, got ${escapedJson(text)}`);
 }
 
-function withoutProgress(task: ListedTask): ListedTask {
-  const { progress, ...rest } = task;
-  return progress === undefined ? task : rest;
+function withoutProgress({ progress: _, ...rest }: ListedTask): ListedTask {
+  return rest;
 }
 
 function parseListRequest(query: URLSearchParams): ListRequest {

@@ -15,16 +15,21 @@ import type { PlacedPage } from "./listed-keys.ts";
 import { NodeShare, type Share, type ShareSources } from "./node-share.ts";
 import { compare, cursorText, PAGE_BYTES, PAGE_MS } from "./paging.ts";
 import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
+import type { CellMonitor } from "../overview/cell-monitor.ts";
 
 export const SHARE_PATH = "/list/share";
 const REQUEST_TIMEOUT_MS = 4_000;
 
-interface Sources extends ShareSources {
-  readonly members: readonly MemberInfo[];
-  readonly signal: AbortSignal;
+export interface ListSources extends ShareSources {
+  readonly monitor: Pick<CellMonitor, "members">;
 }
 
-export async function unfinishedTasks(sources: Sources, question: ListRequest): Promise<PlacedPage> {
+export async function unfinishedTasks(
+  sources: ListSources,
+  question: ListRequest,
+  signal: AbortSignal,
+): Promise<PlacedPage> {
+  const members = sources.monitor.members();
   const { limit, state } = question;
   const endsAt = performance.now() + PAGE_MS;
   const rows: Share["rows"][number][] = [];
@@ -33,7 +38,7 @@ export async function unfinishedTasks(sources: Sources, question: ListRequest): 
   let bytesRead = 0;
   for (;;) {
     const rest = { ...question, from, limit: limit - rows.length };
-    const responses = await Promise.all(sources.members.map((member) => fetchShare(sources, member, rest)));
+    const responses = await Promise.all(members.map((member) => fetchShare(sources, member, rest, signal)));
     const shares = responses.filter((answer) => typeof answer !== "string");
     const failures = responses.filter((answer) => typeof answer === "string");
     for (const trouble of failures.length > 0 ? failures : unownedWarnings(sources, question, shares))
@@ -58,11 +63,13 @@ export async function unfinishedTasks(sources: Sources, question: ListRequest): 
 }
 
 /** Returns the member's share, or a sentence about why it is missing. */
-async function fetchShare(sources: Sources, member: MemberInfo, question: ListRequest): Promise<Share | string> {
-  const {
-    node: { options, parts },
-    signal,
-  } = sources;
+async function fetchShare(
+  sources: ShareSources,
+  member: MemberInfo,
+  question: ListRequest,
+  signal: AbortSignal,
+): Promise<Share | string> {
+  const { options, parts } = sources.node;
   const missing = (why: string): string => `the tasks of node ${member.nodeId} are missing: ${why}`;
   if (member === parts.self)
     return answerWithin(new NodeShare(sources, question).read(), REQUEST_TIMEOUT_MS).catch((error: unknown) =>

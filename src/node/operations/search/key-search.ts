@@ -14,7 +14,7 @@ import { escapedJson } from "../../../util/escape.ts";
 import { answerWithin } from "../../../util/waiting.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
-import { HttpError } from "../http/route.ts";
+import { HttpError, tooMany } from "../http/route.ts";
 import { lookUpFailures } from "../lists/listed-failures.ts";
 import { PAGE_MS } from "../lists/paging.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -29,7 +29,7 @@ import { keyMatcher } from "./typed-key.ts";
 interface Sources {
   readonly node: LookUpSources["node"] & NodeWith<"names">;
   readonly monitor: Pick<CellMonitor, "members">;
-  readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf" | "findFailures">;
+  readonly failed: Pick<FailedTasks, "offsetsOf" | "logEndsOf" | "findFailures">;
   readonly decisions: Pick<Decisions, "viewOf">;
   readonly states: LookUpSources["states"];
 }
@@ -53,8 +53,7 @@ export class KeySearch {
 
   /** @throws HttpError, or a VouchError "usage" if the cell has no such topic */
   async page(request: SearchRequest, signal: AbortSignal): Promise<SearchPage> {
-    if (this.#searches === SEARCHES_MAX)
-      throw new HttpError(429, `expected at most ${SEARCHES_MAX} searches at once, got more`, { "retry-after": "1" });
+    if (this.#searches === SEARCHES_MAX) throw tooMany(`${SEARCHES_MAX} searches at once`);
     this.#searches++;
     try {
       return await this.#page(request, signal);
@@ -125,9 +124,9 @@ export class KeySearch {
     const ends = names.map((name) => {
       const view = decisions.viewOf(name);
       const open = async (): Promise<ScanPosition[]> => {
-        // A topic without a handler may have been deleted.
-        if (!failed.handles(name) && (await failed.partitionsOf(name)) === 0) return [];
-        const topic = new SearchedTopic(view, await failed.offsetsOf(name));
+        const offsets = await failed.offsetsOf(name);
+        if (offsets.length === 0) return [];
+        const topic = new SearchedTopic(view, offsets);
         topics.set(name, topic);
         return from === "" ? topic.ends(failed) : [];
       };
@@ -147,9 +146,7 @@ export class KeySearch {
   async #readReaches(asked: string): Promise<TopicReach[]> {
     const { node, failed, decisions } = this.#sources;
     const read = async (name: string): Promise<TopicReach | null> =>
-      !failed.handles(name) && (await failed.partitionsOf(name)) === 0
-        ? null
-        : readReach(decisions.viewOf(name).lazyIndex.open(name), await failed.offsetsOf(name));
+      readReach(decisions.viewOf(name).lazyIndex.open(name), await failed.offsetsOf(name));
     const names = asked === "" ? node.names.topics : [asked];
     const reaches = await Promise.all(names.map((name) => answerWithin(read(name), READ_MS).catch(() => null)));
     return reaches.filter((reach) => reach !== null);

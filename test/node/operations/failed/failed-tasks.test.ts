@@ -196,7 +196,9 @@ test("an idle index is dropped, and is read again for the next request", async (
   await using cell = await openFailed({ idleMs: 50 });
   await cell.fail(failures(5));
   await cell.report();
-  await until(() => cell.failed.bytes === 0);
+  const idle = cell.failed.indexOf("orders");
+  // Each look counts as a use.
+  await until(async () => (await Bun.sleep(100), cell.failed.indexOf("orders") !== idle));
   expect(await cell.counts()).toEqual({ "Error: broken": 5 });
 });
 

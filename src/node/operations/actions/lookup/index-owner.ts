@@ -68,7 +68,7 @@ interface View {
   readonly node: Node;
   readonly topic: string;
   /** This node's own index, whose first update reads the whole partition. */
-  readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "later" | "index">;
+  readonly lazyIndex: Pick<LazyFailureIndex, "later" | "index">;
 }
 
 interface LocateOptions {
@@ -94,7 +94,7 @@ export class IndexOwner {
 
   /** Returns null if the caller must use this node's own index. */
   async locate(storedIds: ReadonlySet<string> | "failures", options: LocateOptions): Promise<OwnerAnswer | null> {
-    if (this.#ownIndex.updatedAtMs > -Infinity) return null;
+    if (this.#ownIndex.index.isRead) return null;
     const { names, parts } = this.#node;
     const topicIndex = names.topics.indexOf(this.#topic);
     const wanted =
@@ -111,7 +111,7 @@ export class IndexOwner {
 
   /** `locate` for a request that only shows tasks, and cannot wait long. */
   async locateSoon(storedIds: ReadonlySet<string> | "failures", signal: AbortSignal): Promise<OwnerAnswer | null> {
-    if (this.#ownIndex.updatedAtMs > -Infinity) return null;
+    if (this.#ownIndex.index.isRead) return null;
     const stored = await answerWithin(this.#node.parts.unresolvedTasks.stored(this.#topic), SOON_MS).catch(() => null);
     // Without the stored progress, the partition may be large.
     return this.locate(storedIds, { snapshot: stored?.snapshot, ...(stored && { timeoutMs: SOON_MS }), signal });

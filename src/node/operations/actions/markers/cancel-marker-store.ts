@@ -25,7 +25,7 @@ import { endsWithin } from "../../../../util/waiting.ts";
 import { isPassed, isSettled, type MarkerCleaner } from "./marker-cleaner.ts";
 import { jsonBytes, withReasonsThatFit } from "./marker-reasons.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
-import type { SelectedTask } from "../progress/decision-run.ts";
+import type { Patience, SelectedTask } from "../progress/decision-run.ts";
 import type { Commits, TopicReaders } from "../lookup/unfinished-records.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { Tally } from "../progress/tally.ts";
@@ -44,13 +44,6 @@ export interface ActionContext extends TopicReaders {
   readonly signal: AbortSignal;
   /** Only for a forced cancel. */
   readonly patience?: Patience | undefined;
-}
-
-export interface Patience {
-  /** An action stops waiting for results if none has come for this long. */
-  readonly quietMs: number;
-  /** From this time on, by `performance.now`, it waits for no check. */
-  readonly untilMs: number;
 }
 
 /** How long an action waits for a confirmation, a row or the journal before it gives up. */

@@ -9,6 +9,7 @@ import { describeError, VouchError } from "../../../../util/errors.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
 import type { NodeWith } from "../../node-handle.ts";
 import type { DefinedLimits } from "../../../../admin/text/operator-limits.ts";
+import { RequiredAcks } from "../../../pauses/required-acks.ts";
 
 export interface ChangeOptions {
   readonly coordinator: Pick<Coordinator, "readPauses" | "changePauses" | "observe" | "readInSync">;
@@ -24,33 +25,44 @@ export interface ChangeOptions {
   readonly cellMs: () => number;
 }
 
-export interface ConfirmedChange {
-  readonly progress: ChangeProgress;
-  /** Stores the change if that is still needed, and looks at the confirmations. Returns the last line, or null. */
-  step(elapsedMs: number): Promise<ActionProgress | null>;
-  /** `error`: that of the last step; "" if it had none. */
-  failureText(error: string): string;
-}
-
 type ChangingNode = NodeWith<"options" | "cellClock" | "now", "pauses" | "self" | "settings">;
 
 const WAIT_MS = 30_000;
 const POLL_MS = 100;
 const PROGRESS_MS = 1_000;
 
-export class ChangeProgress {
-  total = 0;
+export abstract class ConfirmedChange<Request extends ActionRequest> {
+  protected readonly options: ChangeOptions;
+  protected readonly request: Request;
+  protected readonly requiredAcks: RequiredAcks;
+  protected total = 0;
   /** The ids of the nodes whose confirmation is missing. */
-  missing: readonly string[] = [];
-  readonly #request: ActionRequest;
+  protected missing: readonly string[] = [];
   #confirmed = 0;
+  /** That of the last step; "" if it had none. */
+  #error = "";
 
-  constructor(request: ActionRequest) {
-    this.#request = request;
+  constructor(options: ChangeOptions, request: Request) {
+    this.options = options;
+    this.request = request;
+    this.requiredAcks = new RequiredAcks(options.leaseMs);
   }
 
+  async *run(signal: AbortSignal): AsyncGenerator<ActionProgress, void> {
+    const end = this.#poll(signal);
+    while (!(await endsWithin(end, PROGRESS_MS))) {
+      const waitsFor = this.missing.length > 0 && this.#error === "" ? this.missing.join(", ") : "the coordinator";
+      yield this.line("running", `Waiting for ${waitsFor}.`);
+    }
+    yield await end;
+  }
+
+  /** Stores the change if that is still needed, and looks at the confirmations. Returns the last line, or null. */
+  protected abstract step(elapsedMs: number): Promise<ActionProgress | null>;
+  protected abstract failureText(error: string): string;
+
   /** The lines count the nodes of `needed`. The change waits for those of `awaited`, which may have left the cell. */
-  count(acks: Acks, number: number, needed: readonly Incarnation[], awaited: readonly Incarnation[]): void {
+  protected count(acks: Acks, number: number, needed: readonly Incarnation[], awaited: readonly Incarnation[]): void {
     const lacks = (node: Incarnation): boolean => confirmedBy(acks, node) < number;
     this.total = needed.length;
     this.#confirmed = needed.filter((node) => !lacks(node)).length;
@@ -59,9 +71,27 @@ export class ChangeProgress {
     this.missing = [...new Set(ids)];
   }
 
-  line(state: ActionProgress["state"], text: string): ActionProgress {
-    const { action, topic, dryRun = false } = this.#request;
+  protected line(state: ActionProgress["state"], text: string): ActionProgress {
+    const { action, topic, dryRun = false } = this.request;
     return { action, topic, dryRun, total: this.total, sent: this.#confirmed, outcomes: {}, tasks: [], state, text };
+  }
+
+  async #poll(signal: AbortSignal): Promise<ActionProgress> {
+    const { now, waitMs = WAIT_MS } = this.options;
+    const beganAt = now();
+    while (!signal.aborted && now() < beganAt + waitMs) {
+      try {
+        const last = await this.step(now() - beganAt);
+        if (last !== null) return last;
+        this.#error = "";
+      } catch (error) {
+        if (!(error instanceof VouchError)) throw error;
+        this.#error = describeError(error);
+        if (!error.retriable) break;
+      }
+      await Bun.sleep(POLL_MS);
+    }
+    return { ...this.line("failed", this.failureText(this.#error)), hasAdvice: false };
   }
 }
 
@@ -75,35 +105,4 @@ export function changeOptions({ options, parts, cellClock, now }: ChangingNode):
     now,
     cellMs: () => cellClock.nowMs(),
   };
-}
-
-export async function* runChange(
-  change: ConfirmedChange,
-  { now, waitMs = WAIT_MS }: ChangeOptions,
-  signal: AbortSignal,
-): AsyncGenerator<ActionProgress, void> {
-  const { progress } = change;
-  let lastError = "";
-  const poll = async (): Promise<ActionProgress> => {
-    const beganAt = now();
-    while (!signal.aborted && now() < beganAt + waitMs) {
-      try {
-        const last = await change.step(now() - beganAt);
-        if (last !== null) return last;
-        lastError = "";
-      } catch (error) {
-        if (!(error instanceof VouchError)) throw error;
-        lastError = describeError(error);
-        if (!error.retriable) break;
-      }
-      await Bun.sleep(POLL_MS);
-    }
-    return { ...progress.line("failed", change.failureText(lastError)), hasAdvice: false };
-  };
-  const end = poll();
-  while (!(await endsWithin(end, PROGRESS_MS))) {
-    const waitsFor = progress.missing.length > 0 && lastError === "" ? progress.missing.join(", ") : "the coordinator";
-    yield progress.line("running", `Waiting for ${waitsFor}.`);
-  }
-  yield await end;
 }

@@ -17,7 +17,7 @@
  * The invariant: each decision whose write was acknowledged is counted exactly once, by its result or as "pending".
  */
 import { sideTopicForOutcome } from "../../../../core/protocol/outcomes.ts";
-import type { JournalEntry, JournalRows } from "../../../../core/protocol/rows.ts";
+import type { JournalRows } from "../../../../core/protocol/rows.ts";
 import type { RowNote } from "../../../../core/protocol/runs.ts";
 import { noteAt } from "../../../journal/format/journal-notes.ts";
 import type { ActionOutcome } from "../../../../admin/api/actions.ts";
@@ -28,8 +28,11 @@ import { coPartitionForOrigin } from "../../../../tasks/records/due-partitions.t
 import { WAITING_PARTITION } from "../../../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
 import { toHeaderList, type OutgoingRecord } from "../../../../backends/task-log/task-log.ts";
-import type { TailReadPacer } from "../../../journal/tail-read-pacer.ts";
 import type { DecisionRequest, Preview, Tally } from "./tally.ts";
+import { usesKeys } from "../../../../core/protocol/settings.ts";
+import type { FailureIndex } from "../../failed/failure-index.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
+import type { Journal } from "../../../journal/journal.ts";
 
 /** A task that gets a decision. */
 export interface SelectedTask {
@@ -58,42 +61,34 @@ export interface SelectedTask {
   readonly onNote?: ((note: RowNote) => void) | undefined;
 }
 
+export interface Patience {
+  /** An action stops waiting for results if none has come for this long. */
+  readonly quietMs: number;
+  /** From this time on, by `performance.now`, it waits for no check. */
+  readonly untilMs: number;
+}
+
 export const RERUN_TAKEN_BACK = "its rerun was taken back";
 
 export interface DecisionRunOptions {
   readonly request: DecisionRequest;
+  readonly view: LocalTopicView;
   readonly tally: Tally;
-  /** How many due partitions `<topic>.later` has. They are numbered from 1. */
-  readonly duePartitions: number;
-  /** Whether each partition of the topic has a co-partition in `<topic>.later`, through which its tasks must return. */
-  readonly usesCoPartitions?: boolean;
   readonly send: (records: readonly OutgoingRecord[]) => Promise<void>;
-  readonly journal: {
-    /** The end of the journal, as far as this node has read it. */
-    readonly end: number;
-    readonly pace: Pick<TailReadPacer, "decisionAfter">;
-    readonly scan: { between(from: number, to: number): AsyncIterable<JournalEntry> };
-  };
-  /**
-   * This node's index of the unresolved tasks. A task's "entry" is the offset of its record in partition 0 of
-   * `<topic>.later`.
-   */
-  readonly open: {
-    update(): Promise<void>;
-    readonly index: { has(entry: number): boolean; forget(entry: number): void; find(id: string): number[] };
-  };
-  readonly isPaused: () => boolean;
+  /** The index of unresolved tasks in which the tasks were selected. */
+  readonly index: FailureIndex;
   /** Is called before each write, so that it can read what the tasks' `whyNotSent` need. */
   readonly beforeSend?: (() => Promise<void>) | undefined;
   readonly signal: AbortSignal;
-  /** The action ends if everything is sent, and no result has come for this long. */
-  readonly patienceMs: number;
-  /** The same while only cancels are left that need their checks, and the action's other tasks wait for its response. */
-  readonly checkPatienceMs?: number;
+  /** Only for a forced cancel. */
+  readonly patience?: Patience | undefined;
+  /**
+   * How long to wait for a result while only cancels are left that need their checks, and the action's other tasks wait
+   * for its response.
+   */
+  readonly checkPatienceMs: number;
   /** The caller repeats a pending cancel, and has other requests to make meanwhile. */
-  readonly isRepeated?: boolean;
-  /** From this time on, by `performance.now`, the action waits for no cancel that needs its check. */
-  readonly checksUntilMs?: number | undefined;
+  readonly isRepeated: boolean;
   readonly listedWithinMs?: number;
 }
 
@@ -120,6 +115,11 @@ const STILL_LISTED = "the tasks may be listed as unresolved a little longer";
 
 export class DecisionRun {
   readonly #options: DecisionRunOptions;
+  readonly #journal: Journal;
+  /** How many due partitions `<topic>.later` has. They are numbered from 1. */
+  readonly #duePartitions: number;
+  /** Whether each partition of the topic has a co-partition in `<topic>.later`, through which its tasks must return. */
+  readonly #usesCoPartitions: boolean;
   readonly #results = new DecisionResults();
   /** By the decision's id. */
   readonly #inFlight = new Map<string, Sent>();
@@ -138,7 +138,13 @@ export class DecisionRun {
   #lastFailed: Sent | null = null;
 
   constructor(options: DecisionRunOptions) {
+    const { node, topic } = options.view;
     this.#options = options;
+    this.#journal = node.parts.journal;
+    this.#duePartitions = node.parts.topics.find(topic)?.laterPartitions ?? 1;
+    // A topic with limits or order by key needs co-partitions (R28). If this node lacks the definition, it uses them
+    // too, because that is correct for every topic.
+    this.#usesCoPartitions = node.options.tasks.every((task) => task.topic !== topic || usesKeys(task));
   }
 
   /** When this ends, even with an error, each task that was sent is counted. */
@@ -154,7 +160,7 @@ export class DecisionRun {
     } finally {
       for (const { id, needsCheck } of this.#inFlight.values())
         tally.count(id, "pending", needsCheck ? AWAITS_CHECK : undefined);
-      this.#options.open.index.forget(this.#lastClosed);
+      this.#options.index.forget(this.#lastClosed);
     }
   }
 
@@ -165,7 +171,8 @@ export class DecisionRun {
 
   /** Whether results cannot come because the topic is paused. Only a rerun is affected, because it starts a handler. */
   get #isPaused(): boolean {
-    return this.#options.request.action === "rerun" && this.#options.isPaused();
+    const { request, view } = this.#options;
+    return request.action === "rerun" && view.node.parts.pauses.has(view.topic);
   }
 
   async #sendAll(tasks: AsyncIterable<SelectedTask> | Iterable<SelectedTask>): Promise<void> {
@@ -192,26 +199,24 @@ export class DecisionRun {
    * they get through while reruns wait for slots.
    */
   #pickPartition(turn: number): number {
-    const { request, duePartitions } = this.#options;
-    return (
-      WAITING_PARTITION + (request.action === "rerun" ? 1 + (turn % Math.max(1, duePartitions - 1)) : duePartitions)
-    );
+    const isRerun = this.#options.request.action === "rerun";
+    return WAITING_PARTITION + (isRerun ? 1 + (turn % Math.max(1, this.#duePartitions - 1)) : this.#duePartitions);
   }
 
   /** Sends a rerun to the co-partition of its original partition, so that one node applies its key's limits (R28). */
   #routeToCoPartition(record: OutgoingRecord): OutgoingRecord {
-    const { request, duePartitions, usesCoPartitions = false } = this.#options;
-    if (!usesCoPartitions || request.action !== "rerun") return record;
+    const { request } = this.#options;
+    if (!this.#usesCoPartitions || request.action !== "rerun") return record;
     const origin = toHeaderList(record.headers).find(([name]) => name === DeadLetterHeader.origin)?.[1] ?? "";
-    const partition = coPartitionForOrigin(Buffer.from(origin).toString(), request.topic, duePartitions);
+    const partition = coPartitionForOrigin(Buffer.from(origin).toString(), request.topic, this.#duePartitions);
     return partition === null ? record : { ...record, partition };
   }
 
   /** Waits until the limit of decisions in flight and the request's rate allow this batch, and then writes it. */
   async #sendWhenAllowed(batch: readonly (Sent & DecisionRecord)[]): Promise<void> {
-    const { request, tally, journal } = this.#options;
+    const { request, tally } = this.#options;
     // `journal.end` is never ahead of the real end, so all rows of this action come at this offset or later.
-    if (this.#position < 0) this.#position = Math.max(0, journal.end);
+    if (this.#position < 0) this.#position = Math.max(0, this.#journal.end);
     for (;;) {
       await this.#readResults();
       const isFull = this.#inFlight.size + batch.length > (this.#isPaused ? IN_FLIGHT_MAX : this.#inFlightMax());
@@ -261,13 +266,13 @@ export class DecisionRun {
   }
 
   async #readResults(): Promise<void> {
-    const { journal, signal, tally } = this.#options;
+    const { signal, tally } = this.#options;
     signal.throwIfAborted();
     const from = this.#position;
-    const to = journal.end;
+    const to = this.#journal.end;
     const before = this.#inFlight.size;
     if (to > from && before > 0)
-      for await (const { rows } of journal.scan.between(from, to))
+      for await (const { rows } of this.#journal.scan.between(from, to))
         for (const some of rows) for (const result of this.#results.applyRows(some)) this.#applyResult(result, some);
     this.#position = Math.max(0, to);
     const atMs = performance.now();
@@ -281,7 +286,7 @@ export class DecisionRun {
   }
 
   #applyResult({ id, outcome, end, foundEffect, index }: DecisionResult, { notes }: JournalRows): void {
-    const { tally, open } = this.#options;
+    const { tally } = this.#options;
     const sent = this.#inFlight.get(id);
     if (sent === undefined) return;
     this.#inFlight.delete(id);
@@ -295,34 +300,37 @@ export class DecisionRun {
     // An entry of -1: the task had left partition 0 already, so there is nothing to forget.
     if (outcome === "too-late" || outcome === "stale" || sent.entry < 0) return;
     // The newest entry stays in the index for now: `#awaitListing` watches for its real deletion.
-    open.index.forget(this.#lastClosed);
+    this.#options.index.forget(this.#lastClosed);
     this.#lastClosed = sent.entry;
     if (outcome === "failed" && sideTopicForOutcome(end) !== undefined) this.#lastFailed = sent;
   }
 
   /** A check can wait long, for late effects or a slot. The client repeats such a cancel in a request of its own, which then waits. */
   get #patienceMs(): number {
-    const { tally, patienceMs, checkPatienceMs = patienceMs, isRepeated } = this.#options;
-    const holdsUpOthers = isRepeated === true || tally.total > this.#inFlight.size;
-    return holdsUpOthers && this.#inFlight.values().every(({ needsCheck }) => needsCheck)
-      ? checkPatienceMs
-      : patienceMs;
+    const { view, tally, patience, checkPatienceMs, isRepeated } = this.#options;
+    if (patience !== undefined) return patience.quietMs;
+    const holdsUpOthers = isRepeated || tally.total > this.#inFlight.size;
+    return holdsUpOthers && this.#awaitsOnlyChecks ? checkPatienceMs : view.patienceMs;
+  }
+
+  get #awaitsOnlyChecks(): boolean {
+    return this.#inFlight.values().every(({ needsCheck }) => needsCheck);
   }
 
   /** A forced cancel has stopped its tasks already, so it does not wait long for their results. */
   get #hasGivenUp(): boolean {
-    const { checksUntilMs } = this.#options;
-    if (checksUntilMs === undefined) return false;
-    if (performance.now() >= this.#lastProgressMs + this.#patienceMs) return true;
-    return performance.now() >= checksUntilMs && this.#inFlight.values().every(({ needsCheck }) => needsCheck);
+    const { patience } = this.#options;
+    if (patience === undefined) return false;
+    if (performance.now() >= this.#lastProgressMs + patience.quietMs) return true;
+    return performance.now() >= patience.untilMs && this.#awaitsOnlyChecks;
   }
 
   async #awaitResults(): Promise<void> {
-    const { tally, request, journal } = this.#options;
+    const { tally, request } = this.#options;
     while (this.#inFlight.size > 0 && !this.#isPaused && performance.now() < this.#lastProgressMs + this.#patienceMs) {
       if (this.#hasGivenUp) break;
       // Waits until the journal may have a new row of a decision, for at most `POLL_MS`.
-      await journal.pace.decisionAfter(this.#position, POLL_MS);
+      await this.#journal.pace.decisionAfter(this.#position, POLL_MS);
       await this.#readResults();
     }
     if (this.#inFlight.size === 0) return;
@@ -338,20 +346,20 @@ export class DecisionRun {
    * If the list's owner is slow, at least this node agrees, because its index forgets the closed entries.
    */
   async #awaitListing(): Promise<void> {
-    const { open, signal, tally, listedWithinMs = LISTED_WITHIN_MS } = this.#options;
+    const { index, signal, tally, listedWithinMs = LISTED_WITHIN_MS } = this.#options;
     // In a paused topic no result comes, but a rerun's entry is deleted as soon as its decision is announced: the
     // journal gets one row that announces a decision, and later a second one with the result.
     const held = this.#isPaused ? ([...this.#inFlight.values()].at(-1)?.entry ?? -1) : -1;
     const failed = this.#lastFailed;
     const isListed = (): boolean =>
-      !open.index.has(this.#lastClosed) &&
-      !open.index.has(held) &&
-      (failed === null || open.index.find(failed.id).some((entry) => entry > failed.entry));
+      !index.has(this.#lastClosed) &&
+      !index.has(held) &&
+      (failed === null || index.find(failed.id).some((entry) => entry > failed.entry));
     const beganAtMs = performance.now();
     const waitedMs = (): number => performance.now() - beganAtMs;
     while (!isListed() && waitedMs() < listedWithinMs && !signal.aborted) {
       await Bun.sleep(Math.min(LISTED_POLL.mostMs, LISTED_POLL.leastMs + LISTED_POLL.share * waitedMs()));
-      await open.update();
+      await index.update();
     }
     if (!isListed() && tally.sent >= MANY_TASKS)
       tally.activity = [tally.activity, STILL_LISTED].filter(Boolean).join("; ");

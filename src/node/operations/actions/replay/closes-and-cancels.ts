@@ -7,7 +7,7 @@
  */
 import { isRerun } from "../../../../core/protocol/decisions.ts";
 import { isDeadOrParked, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
-import { isReplayId, parseReplayId } from "../../../../tasks/records/replay-id.ts";
+import { isReplayId } from "../../../../tasks/records/replay-id.ts";
 import type { Period } from "../../../journal/journal-times.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
@@ -70,17 +70,15 @@ export class LateCancels {
     const search = { sinceMs: this.#sinceMs, outcomes: OUTCOMES };
     for await (const rows of this.#journal.scan(range, search, "forwards"))
       for (const row of rows)
-        if (isLateCancel(row)) this.#rows.getOrInsert(this.#firstIdOf(row.id), []).push(row);
-        else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#firstIdOf(row.id))?.push(row);
+        if (isLateCancel(row)) this.#rows.getOrInsert(this.#journal.firstIdOf(row.id), []).push(row);
+        else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#journal.firstIdOf(row.id))?.push(row);
     return (this.#readTo = range.to);
   }
 
   /** Whether `update` has found a cancel of this task from this journal offset on. */
   hasSince(id: string, journalOffset: number): boolean {
-    return (
-      this.#rows.get(this.#firstIdOf(id))?.some((row) => isLateCancel(row) && row.journalOffset >= journalOffset) ===
-      true
-    );
+    const rows = this.#rows.get(this.#journal.firstIdOf(id)) ?? [];
+    return rows.some((row) => isLateCancel(row) && row.journalOffset >= journalOffset);
   }
 
   /**
@@ -88,7 +86,7 @@ export class LateCancels {
    * that succeeded. Otherwise the id was sent again, or an operator has asked for the run since.
    */
   holdsFor({ id, row, rows, origin }: FirstRun): boolean {
-    const known = [...(this.#rows.get(this.#firstIdOf(id)) ?? []), ...rows];
+    const known = [...(this.#rows.get(this.#journal.firstIdOf(id)) ?? []), ...rows];
     const cancels = known.filter(isLateCancel);
     const separators = known.filter((each) => separatesRuns(each) && each.journalOffset <= row.journalOffset);
     return cancels.some(({ journalOffset, decision }) => {
@@ -96,10 +94,6 @@ export class LateCancels {
       if (separators.some((each) => each.journalOffset > journalOffset)) return false;
       return isReplayId(id) || decision!.answers.join() === origin?.join();
     });
-  }
-
-  #firstIdOf(id: string): string {
-    return parseReplayId(this.#context.view.lazyIndex.index.storedId(id)).firstId;
   }
 }
 

@@ -59,7 +59,7 @@ function toResult(
 export class EarlierReplays {
   /** The id of one replay that had succeeded before, and for which the action has done nothing. */
   exampleOfDone: string | null = null;
-  /** How many follow-ups those replays have held back. */
+  /** How many follow-ups those replays have held back. `Replay` adds those of its own. */
   heldBack = 0;
   readonly #context: ActionContext;
   readonly #journal: JournalRows;

@@ -21,7 +21,7 @@ import { isUserDefined } from "../../../../tasks/definition/task-type.ts";
 import { topicIndexOf } from "../../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import { rerunRecord } from "../../../../tasks/records/decision.ts";
-import { isReplayId, nextReplayId, nextReplayIds, parseReplayId } from "../../../../tasks/records/replay-id.ts";
+import { isReplayId, nextReplayId, nextReplayIds } from "../../../../tasks/records/replay-id.ts";
 import { type EarlierFollowUps, toReplayLetter } from "../../../../tasks/records/replay.ts";
 import type { Period } from "../../../journal/journal-times.ts";
 import { backgroundReader } from "../../../../backends/task-log/partition-reader.ts";
@@ -112,7 +112,6 @@ export class Replay {
   /** Later rows are left out, so the action never meets its own. */
   #journalEnd = 0;
   #cancels!: LateCancels;
-  #heldBack = 0;
   #refused = 0;
   readonly #unlogged: string[] = [];
 
@@ -146,7 +145,7 @@ export class Replay {
     if (this.#request.dryRun === true && tally.total > 0) tally.activity = `${counted(tally.taskCount, "task")} found`;
     const { exampleOfDone, heldBack } = this.#earlier;
     const asksCheck = this.#needsCheck && tally.running().outcomes.pending !== undefined;
-    const facts = { exampleOfDone, heldBack: heldBack + this.#heldBack, asksCheck, nowMs: view.node.cellClock.nowMs() };
+    const facts = { exampleOfDone, heldBack, asksCheck, nowMs: view.node.cellClock.nowMs() };
     tally.cautions.push(...listCautions(type, this.#request, facts));
   }
 
@@ -181,10 +180,10 @@ export class Replay {
     // The journal grows during the search. The cancels from `checkedTo` on are found before the write, or by the leader.
     const checkedTo = await this.#cancels.update();
     const replays = await this.#journal.ofAllReplays(
-      runs.flatMap(({ id }) => [this.#stored(id), this.#firstIdOf(id)]),
+      runs.flatMap(({ id }) => [this.#journal.storedId(id), this.#journal.firstIdOf(id)]),
       runs.reduce((first, { row }) => Math.min(first, row.journalOffset), Infinity),
     );
-    const replaysOf = ({ id }: FirstRun): RowsById => replays.get(this.#firstIdOf(id)) ?? new Map();
+    const replaysOf = ({ id }: FirstRun): RowsById => replays.get(this.#journal.firstIdOf(id)) ?? new Map();
     const due = runs.filter(
       (run) => this.#isSelected(run, replaysOf(run)) && this.#admits(run) && this.#isNew(run, replaysOf(run)),
     );
@@ -212,16 +211,8 @@ export class Replay {
     }
   }
 
-  #stored(id: string): string {
-    return this.#context.view.lazyIndex.index.storedId(id);
-  }
-
-  #firstIdOf(id: string): string {
-    return parseReplayId(this.#stored(id)).firstId;
-  }
-
   #replayIdOf({ id }: Success, again: boolean = this.#request.again === true): string {
-    return this.#stored(nextReplayId(id, again));
+    return this.#journal.storedId(nextReplayId(id, again));
   }
 
   /** Takes a task out of the total if the period is not about it after all. */
@@ -381,7 +372,7 @@ export class Replay {
     return {
       texts: { failed: describeFailure(task.replayId), cancelled: TAKEN_BACK, checked: FOUND },
       onStale: () => this.#earlier.add(task, []),
-      onNote: ({ heldBack = 0 }) => (this.#heldBack += heldBack),
+      onNote: ({ heldBack = 0 }) => (this.#earlier.heldBack += heldBack),
     };
   }
 

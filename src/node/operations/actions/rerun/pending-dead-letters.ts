@@ -8,16 +8,7 @@ import type { PositionInTopic } from "../../../../core/protocol/events.ts";
 import type { JournalRows } from "../../../../core/protocol/rows.ts";
 import { partitionOf, topicIndexOf } from "../../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../../core/protocol/offsets.ts";
-import type { JournalScan } from "../../../journal/journal-scan.ts";
-
-export interface PendingDeadLettersOptions {
-  readonly scan: Pick<JournalScan, "between" | "ends">;
-  readonly topicIndex: number;
-  /** The ids as the operator gave them, by the forms in which the journal can store them. */
-  readonly ids: ReadonlyMap<string, string>;
-  /** The journal offset at which to begin. */
-  readonly from: number;
-}
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 
 interface Failure {
   readonly end: number;
@@ -27,22 +18,21 @@ interface Failure {
 }
 
 export class PendingDeadLetters {
-  readonly #options: PendingDeadLettersOptions;
-  /** Each task's newest failure, by the operator's id. */
-  readonly #deadLetters = new Map<string, Failure>();
+  readonly #view: LocalTopicView;
+  /** The ids as the operator gave them, by the forms in which the journal can store them. */
+  readonly #ids: ReadonlyMap<string, string>;
+  /** Each task's newest failure without a decision, by the operator's id. */
+  readonly failures = new Map<string, Failure>();
   /** The "partition,offset" of the records that the announced decisions are about. */
   readonly #decided = new Set<string>();
   #position: number;
   #isRead = false;
 
-  constructor(options: PendingDeadLettersOptions) {
-    this.#options = options;
-    this.#position = options.from;
-  }
-
-  /** Each task's newest failure without a decision, by the operator's id. */
-  get failures(): ReadonlyMap<string, Failure> {
-    return this.#deadLetters;
+  /** `from` is the journal offset at which to begin. */
+  constructor(view: LocalTopicView, ids: ReadonlyMap<string, string>, from: number) {
+    this.#view = view;
+    this.#ids = ids;
+    this.#position = from;
   }
 
   /** Whether a rerun or a close of this failed record was announced in the rows that were read. */
@@ -52,17 +42,13 @@ export class PendingDeadLetters {
 
   /** Whether the task may have a pending dead letter. True for every id until the journal was read to its end once. */
   mayHave(id: string): boolean {
-    return !this.#isRead || this.#deadLetters.has(id);
-  }
-
-  /** The journal offset of the task's newest failure without a decision; -1 if none was read. */
-  journalOffsetOf(id: string): number {
-    return this.#deadLetters.get(id)?.journalOffset ?? -1;
+    return !this.#isRead || this.failures.has(id);
   }
 
   /** Reads the rows that have come since the last call. */
   async read(mustStop: () => boolean): Promise<void> {
-    const { scan, topicIndex } = this.#options;
+    const { scan } = this.#view.node.parts.journal;
+    const topicIndex = topicIndexOf(this.#view.partitionIdOf(0));
     const { logEnd } = await scan.ends();
     for await (const { offset, rows } of scan.between(this.#position, logEnd)) {
       for (const some of rows) if (topicIndexOf(some.partitionId) === topicIndex) this.#take(some, offset);
@@ -74,23 +60,19 @@ export class PendingDeadLetters {
 
   #take({ partitionId, ids, ends, offsets, decision }: JournalRows, journalOffset: number): void {
     for (let i = 0; i < ids.length; i++) {
-      const id = this.#options.ids.get(ids[i]!);
+      const id = this.#ids.get(ids[i]!);
       if (id === undefined) continue;
       // `ends` has a `JournalOutcome` for each row, and is empty if all tasks were executed.
       const end = ends[i] ?? JournalOutcome.executed;
-      const deadLetter = this.#deadLetters.get(id);
+      const deadLetter = this.failures.get(id);
       // A decision names the position of the failed record that it is about.
       if (end === JournalOutcome.decided && decision !== undefined) this.#decided.add(decision.answers.join());
       const isDecided = end === JournalOutcome.decided && decision?.answers.join() === deadLetter?.position.join();
       // A conflict shares its id with another task. The success of that task does not resolve the conflict.
       const isDone = toDedupClass(end) === DedupClass.executed && deadLetter?.end !== JournalOutcome.conflict;
-      if (isDecided || isDone) this.#deadLetters.delete(id);
+      if (isDecided || isDone) this.failures.delete(id);
       else if (isDeadOrParked(end))
-        this.#deadLetters.set(id, {
-          end,
-          position: [partitionOf(partitionId), offsetAt(offsets, i)],
-          journalOffset,
-        });
+        this.failures.set(id, { end, position: [partitionOf(partitionId), offsetAt(offsets, i)], journalOffset });
     }
   }
 }

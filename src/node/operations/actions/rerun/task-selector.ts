@@ -25,43 +25,27 @@ import { VouchError } from "../../../../util/errors.ts";
 import { closeRecord, mayHaveRun, rerunRecord } from "../../../../tasks/records/decision.ts";
 import { readHeaderText } from "../../../../tasks/records/headers.ts";
 import { DeadLetterHeader, wasOverruled } from "../../../../tasks/records/dead-letter.ts";
-import type { CellScope } from "../../../../tasks/records/redrive.ts";
-import type { JournalScan } from "../../../journal/journal-scan.ts";
 import { readFailureOffset } from "../../../unresolved/entry-records.ts";
 import { verifiedJournalOffset } from "../../../unresolved/verified-journal-offset.ts";
 import { hasPlaceholder } from "../../failed/error-pattern.ts";
 import type { GroupIdentity } from "../../failed/failure-groups.ts";
-import { DEAD_LETTER_UNREAD, type LoadedEntry } from "../../failed/failure-index.ts";
+import { DEAD_LETTER_UNREAD, type FailureIndex, type LoadedEntry } from "../../failed/failure-index.ts";
 import { originOf } from "../../failed/shown-tasks.ts";
-import type { ActionIndex } from "../../failed/lazy-failure-index.ts";
-import type { Listing } from "../../failed/listing-lag.ts";
+import { createListing } from "../../failed/listing-lag.ts";
 import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
-import type { DecisionRequest, Tally } from "../progress/tally.ts";
+import type { DecisionRequest } from "../progress/tally.ts";
 import { adviceForDelayed } from "../lookup/too-late.ts";
-import { CANCELLED_SINCE } from "./open-dead-letters.ts";
+import { CANCELLED_SINCE, isMarkedCancelled, wasCancelledSince } from "./open-dead-letters.ts";
 import { PendingDeadLetters } from "./pending-dead-letters.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import type { RerunOrder } from "./rerun-order.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
 
-export interface TaskSelectorOptions extends CellScope {
+export interface TaskSelectorOptions extends Pick<ActionContext, "view" | "records" | "tally" | "signal"> {
   readonly request: SelectionRequest;
-  readonly lazyIndex: ActionIndex;
-  /** Finds the entries of those ids that are delayed, which the index may lack. By the id as it was given. */
-  readonly findDelayed?: (ids: readonly string[]) => Promise<ReadonlyMap<string, LoadedEntry["unresolved"]>>;
-  readonly tally: Tally;
-  /** False if this node has no handler for the topic. */
-  readonly knowsDefinition: boolean;
-  /** Reads from the coordinator how far the owner of partition 0 of `<topic>.later` has processed the journal. */
-  readonly stored: () => Promise<UnresolvedTasksRecord>;
-  readonly journal: { readonly end: number; readonly scan: Pick<JournalScan, "between" | "ends"> };
-  /** The topic's number in the rows of the journal. */
-  readonly topicIndex: number;
-  readonly signal: AbortSignal;
-  /** Whether another record with the id of this dead or parked task was cancelled after its failure. */
-  readonly wasCancelledSince?: (entry: LoadedEntry["unresolved"]) => Promise<boolean>;
-  readonly isMarkedCancelled?: (entry: LoadedEntry["unresolved"]) => Promise<boolean>;
+  /** It has all dead and parked tasks, but may lack the delayed ones. */
+  readonly index: FailureIndex;
   readonly order?: RerunOrder | undefined;
-  readonly listing?: Listing;
   readonly entryWaits?: typeof ENTRY_WAITS;
 }
 
@@ -102,34 +86,34 @@ export class TaskSelector {
 
   /** Loads the tasks lazily, in batches. Tasks that fail after the selection was made are never yielded. */
   async *tasks(): AsyncGenerator<SelectedTask> {
-    const { request, tally, lazyIndex, order, isMarkedCancelled } = this.#options;
+    const { request, view, tally, index, order } = this.#options;
     tally.activity = `reading the unresolved tasks of ${request.topic}`;
     await this.#catchUp();
     const named = request.ids === undefined ? null : await this.#findByIds(request, request.ids);
     const entries = named === null ? await this.#findMatching(request) : [...named.keys()];
     if (request.action === "rerun" && request.didNotHappen === true && request.asOf === undefined)
-      this.#asOf = Math.max(0, ...(await lazyIndex.index.groups()).map(({ asOf }) => asOf));
+      this.#asOf = Math.max(0, ...(await index.groups()).map(({ asOf }) => asOf));
     tally.total += entries.length;
     tally.activity = "";
     for (let from = 0; from < entries.length; from += LOADED_MAX) {
       if (from > 0) await this.#catchUp();
       const left = new Set(entries.slice(from, from + LOADED_MAX));
-      for await (const loaded of lazyIndex.index.load([...left], { withDeadLetters: request.action === "rerun" })) {
-        const { taskId: id, record } = loaded.unresolved;
+      for await (const loaded of index.load([...left], { withDeadLetters: request.action === "rerun" })) {
+        const { taskId, record } = loaded.unresolved;
+        const id = named?.get(record.offset) ?? taskId;
         left.delete(record.offset);
-        if (request.action === "rerun" && named === null && (await isMarkedCancelled?.(loaded.unresolved))) {
+        if (request.action === "rerun" && named === null && (await isMarkedCancelled(view, loaded.unresolved))) {
           tally.total--;
           tally.leaveOut(id, CANCELLED);
           continue;
         }
         const refusal = request.action === "rerun" ? this.#whyRerunRefused(loaded, request) : null;
         const isPreview = request.action === "rerun" && request.dryRun === true && refusal === null;
-        if (isPreview && (await this.#options.wasCancelledSince?.(loaded.unresolved)))
-          tally.warn(named?.get(record.offset) ?? id, CANCELLED_SINCE);
-        if (refusal !== null) tally.count(named?.get(record.offset) ?? id, "refused", refusal);
+        if (isPreview && (await wasCancelledSince(view, loaded.unresolved))) tally.warn(id, CANCELLED_SINCE);
+        if (refusal !== null) tally.count(id, "refused", refusal);
         else
           yield {
-            id: named?.get(record.offset) ?? id,
+            id,
             entry: record.offset,
             decide: this.#decisionBuilder(request, loaded),
             whyNotSent: order && (() => (order.isTakenBack(loaded.deadLetter!) ? RERUN_TAKEN_BACK : null)),
@@ -145,27 +129,27 @@ export class TaskSelector {
    * exist in a later read of the list (J13).
    */
   async #catchUp(): Promise<void> {
-    const { lazyIndex, stored, signal } = this.#options;
+    const { view, index, signal } = this.#options;
     signal.throwIfAborted();
-    this.#stored = await stored();
-    await lazyIndex.update();
-    lazyIndex.index.requireEntries();
-    lazyIndex.index.requireVersion((this.#version ??= lazyIndex.index.version));
+    this.#stored = await view.node.parts.unresolvedTasks.stored(view.topic);
+    await index.update();
+    index.requireEntries();
+    index.requireVersion((this.#version ??= index.version));
   }
 
   /** Returns the entries that match a request with `all`. */
   async #findMatching(request: SelectionRequest): Promise<number[]> {
-    const { lazyIndex, signal } = this.#options;
+    const { index, signal } = this.#options;
     // `group` is the key of a group of failures. Tasks whose journal rows lie beyond `asOf` failed later, and are left
     // out.
     const { group, asOf = await this.#awaitListing(), error } = request;
     const isWanted = ({ key }: GroupIdentity, row: number): boolean => (group ?? key) === key && row <= asOf;
-    const entries = lazyIndex.index.list(0, Infinity, isWanted);
+    const entries = index.list(0, Infinity, isWanted);
     if (error === undefined) return entries;
     const found: number[] = [];
     for (let from = 0; from < entries.length; from += LOADED_MAX) {
       signal.throwIfAborted();
-      for await (const loaded of lazyIndex.index.load(entries.slice(from, from + LOADED_MAX)))
+      for await (const loaded of index.load(entries.slice(from, from + LOADED_MAX)))
         if (this.#hasError(loaded, error)) found.push(loaded.unresolved.record.offset);
     }
     return found.sort((a, b) => a - b);
@@ -176,11 +160,12 @@ export class TaskSelector {
    * the last row that the action is about, or Infinity if there was no need to wait.
    */
   async #awaitListing(): Promise<number> {
-    const { listing, journal, request, tally, entryWaits = ENTRY_WAITS } = this.#options;
+    const { view, request, tally, entryWaits = ENTRY_WAITS } = this.#options;
+    const listing = createListing(view.node);
     const isBehind = async (): Promise<boolean> =>
-      listing !== undefined && (await listing.lagFrom(request.topic, this.#stored!.listedTo)) !== "none";
+      (await listing.lagFrom(view.topic, this.#stored!.listedTo)) !== "none";
     if (!(await isBehind())) return Infinity;
-    const { logEnd } = await journal.scan.ends();
+    const { logEnd } = await view.node.parts.journal.scan.ends();
     const untilMs = performance.now() + entryWaits.longestMs;
     tally.activity = `the cell is still counting the failures of ${request.topic}`;
     do {
@@ -196,7 +181,7 @@ export class TaskSelector {
   /** Whether the task's error contains `text`. An operator may also paste a group's error, with its placeholders. */
   #hasError({ deadLetter, errorHeaders, group }: LoadedEntry, text: string): boolean {
     if (group!.error === DEAD_LETTER_UNREAD)
-      throw new VouchError("unavailable", this.#options.lazyIndex.index.troubles.join("; "));
+      throw new VouchError("unavailable", this.#options.index.troubles.join("; "));
     const names = [DeadLetterHeader.error, DeadLetterHeader.cause];
     if (
       deadLetter !== null &&
@@ -211,7 +196,7 @@ export class TaskSelector {
    * without a suitable entry are counted here.
    */
   async #findByIds(request: SelectionRequest, ids: readonly string[]): Promise<Map<number, string>> {
-    const { tally, lazyIndex } = this.#options;
+    const { records, tally, index, signal } = this.#options;
     const { group, error, only } = request;
     const seen = only && new Map(only.map((record) => [record.origin, record]));
     const named = new Map<number, string>();
@@ -221,12 +206,10 @@ export class TaskSelector {
       void misses.set(id, ["refused", `it is neither dead nor parked, but delayed: ${adviceForDelayed(reason)}`]);
     const conflicts = new Map<string, string>(); // the key of the group, by id
     const tasks = new Map<string, string>(); // the key of the group, by id
-    const asked = this.#findCandidates(ids.filter((id) => !misses.has(id)));
+    const asked = ids.filter((id) => !misses.has(id));
     const withDeadLetters = error !== undefined || only !== undefined;
-    for await (const loaded of lazyIndex.index.load([...asked.keys()], { withDeadLetters })) {
+    for await (const [id, loaded] of index.loadTasks(asked, { withDeadLetters })) {
       const { unresolved } = loaded;
-      const id = asked.get(unresolved.record.offset)!.find((each) => lazyIndex.index.isTask(unresolved, each));
-      if (id === undefined) continue;
       const change = await this.#findChange(loaded, seen);
       if (loaded.group === null) refuseDelayed(id, unresolved);
       else if (change !== undefined) misses.set(id, ["stale", CHANGED[change]]);
@@ -249,9 +232,10 @@ export class TaskSelector {
       misses.set(id, ["refused", `an unresolved task and a conflict have this id: add ${choices}`]);
     }
     const missed = new Set(ids).difference(new Set(named.values()));
-    const unknown = [...missed].filter((id) => !misses.has(id));
-    if (unknown.length > 0)
-      (await this.#options.findDelayed?.(unknown))?.forEach((entry, id) => refuseDelayed(id, entry));
+    const unknown = index.byStoredId([...missed].filter((id) => !misses.has(id)));
+    if (unknown.size > 0)
+      for await (const entry of (await records.inWaitingPartition(new Set(unknown.keys()), signal)).entries)
+        if (entry.kind === "later") refuseDelayed(unknown.get(index.storedId(entry.taskId))!, entry);
     for (const id of missed) {
       const [outcome, text] = misses.get(id) ?? ["not-open"];
       tally.total++;
@@ -265,7 +249,7 @@ export class TaskSelector {
     loaded: LoadedEntry,
     seen: ReadonlyMap<string, SeenRecord> | undefined,
   ): Promise<keyof typeof CHANGED | undefined> {
-    const { request, isMarkedCancelled } = this.#options;
+    const { request, view } = this.#options;
     const { unresolved } = loaded;
     const own = seen?.get(originOf(loaded)) ?? seen?.get(unresolved.origin);
     if ((readFailureOffset(unresolved) ?? -1) > Math.min(request.asOf ?? Infinity, own?.asOf ?? Infinity))
@@ -273,7 +257,7 @@ export class TaskSelector {
     if (own === undefined) return seen && "replaced";
     // A rerun by id overrules a cancel, but only one that the operator knows of.
     const mayOverrule = request.action === "rerun" && own.isCancelled !== true && loaded.group !== null;
-    return mayOverrule && (await isMarkedCancelled?.(unresolved)) ? "cancelled" : undefined;
+    return mayOverrule && (await isMarkedCancelled(view, unresolved)) ? "cancelled" : undefined;
   }
 
   /**
@@ -284,25 +268,20 @@ export class TaskSelector {
    * operator's word about one run must not pass to a run that no list has shown yet.
    */
   async #awaitEntries(ids: readonly string[]): Promise<string[]> {
-    const { request, lazyIndex, journal, topicIndex, tally, signal, entryWaits = ENTRY_WAITS } = this.#options;
-    const { end } = journal;
+    const { request, view, index, tally, signal, entryWaits = ENTRY_WAITS } = this.#options;
+    const { end } = view.node.parts.journal;
     const beganAtMs = performance.now();
     const isOver = (waitMs: number): boolean => signal.aborted || performance.now() >= beganAtMs + waitMs;
-    const isLacking = (id: string): boolean => lazyIndex.index.find(id).length === 0;
+    const isLacking = (id: string): boolean => index.find(id).length === 0;
     const look = (): Promise<void> => Bun.sleep(entryWaits.lookMs).then(() => this.#catchUp());
     while (this.#stored!.listedTo < end && !isOver(entryWaits.usualMs) && ids.some(isLacking)) await look();
     const wantsNewest = request.action === "rerun" && request.didNotHappen !== true;
     if (!wantsNewest && !ids.some(isLacking)) return [];
     // Failures in rows below `listedTo` had their entries before the index was updated, so only later rows are read.
-    const pending = new PendingDeadLetters({
-      scan: journal.scan,
-      topicIndex,
-      ids: lazyIndex.index.byStoredId(ids),
-      from: this.#stored!.listedTo,
-    });
+    const pending = new PendingDeadLetters(view, index.byStoredId(ids), this.#stored!.listedTo);
     const isOutdated = (id: string): boolean =>
       wantsNewest &&
-      lazyIndex.index.find(id).every((entry) => lazyIndex.index.journalOffsetOf(entry) < pending.journalOffsetOf(id));
+      index.find(id).every((entry) => index.journalOffsetOf(entry) < (pending.failures.get(id)?.journalOffset ?? -1));
     for (;;) {
       const readMs = ids.some(isLacking) ? entryWaits.longestMs : entryWaits.usualMs;
       await pending.read(() => isOver(readMs));
@@ -314,30 +293,23 @@ export class TaskSelector {
     }
   }
 
-  /** Returns the entries that may belong to these ids, each with the ids whose hash it matches. */
-  #findCandidates(ids: readonly string[]): Map<number, string[]> {
-    const asked = new Map<number, string[]>();
-    for (const id of new Set(ids))
-      for (const entry of this.#options.lazyIndex.index.find(id)) asked.set(entry, [...(asked.get(entry) ?? []), id]);
-    return asked;
-  }
-
   /** Returns why the task cannot be rerun with this request, or null if it can. */
   #whyRerunRefused(
     { unresolved, deadLetter, group }: LoadedEntry,
     { didNotHappen = false, asOf }: Extract<SelectionRequest, { action: "rerun" }>,
   ): string | null {
-    const { lazyIndex, knowsDefinition } = this.#options;
+    const { view, index } = this.#options;
     // `rerunNeeds` is what a rerun requires: "nothing", a "new-id", or the operator's word that the task did not
     // happen.
     const { rerunNeeds, reason, error } = group!;
+    const knowsDefinition = view.node.options.tasks.some(({ topic }) => topic === view.topic);
     const elsewhere = knowsDefinition ? "" : "; or ask a node that has the topic's handler";
     if (rerunNeeds === "new-id") {
       const why =
         reason === "conflict" ? "its id belongs to a task with another payload" : "its record has no valid task id";
       return `${why}: produce it with a new id, and close this one`;
     }
-    if (error === DEAD_LETTER_UNREAD) return lazyIndex.index.troubles.join("; ");
+    if (error === DEAD_LETTER_UNREAD) return index.troubles.join("; ");
     if (deadLetter === null) return `its dead letter is gone: produce the task again, or close it${elsewhere}`;
     // The task was already rerun with "did not happen", and is in doubt again. This request may be a mere repeat of
     // that one, which says nothing about the new run. Only `asOf` proves that the operator has seen the new failure
@@ -350,17 +322,10 @@ export class TaskSelector {
 
   #decisionBuilder(request: SelectionRequest, loaded: LoadedEntry): SelectedTask["decide"] {
     const { unresolved, deadLetter, errorHeaders } = loaded;
-    // Here `group` is the consumer group.
-    const { group, dedupEpoch } = this.#options;
+    const { view, order } = this.#options;
     // The leader looks at the journal's rows from `checkedTo` on, to find out whether the decision is stale.
     const entry = { ...unresolved, checkedTo: verifiedJournalOffset(unresolved, this.#stored!) };
-    const sender = {
-      group,
-      dedupEpoch,
-      topic: request.topic,
-      ...operatorOf(request),
-      orderedAtMs: this.#options.order?.atMs,
-    };
+    const sender = { ...view.cell, ...operatorOf(request), topic: view.topic, orderedAtMs: order?.atMs };
     return (partition) =>
       request.action === "close"
         ? closeRecord(entry, { ...sender, partition, happened: request.happened })

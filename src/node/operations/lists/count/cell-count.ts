@@ -12,11 +12,10 @@
  * Once the retention has deleted rows, nothing tells whether one of them had the prefix. Only the caller knows when its
  * first task was sent. So such a count is complete only with a `sinceMs` to which the journal still reaches.
  */
-import type { MemberInfo } from "../../../../backends/coordinator/coordinator.ts";
 import { LATER_FROM } from "../../../../core/protocol/identity.ts";
 import type { CountRequest, TaskCount } from "../../../../admin/api/task-count.ts";
 import { DISPLAY_OUTCOMES, positionText, recordKey, type TaskEnd } from "../../../../admin/api/task-end.ts";
-import { LIST_LIMIT_MAX, type ListedTask, type ListState } from "../../../../admin/api/task-list.ts";
+import { LIST_LIMIT_MAX, type ListedTask, type ListRequest, type ListState } from "../../../../admin/api/task-list.ts";
 import { WAITING_PARTITION } from "../../../../tasks/records/later.ts";
 import { hashedTaskId, idFromPosition, isDigest } from "../../../../tasks/records/task-id.ts";
 import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
@@ -25,17 +24,13 @@ import { describeError } from "../../../../util/errors.ts";
 import { readUncommitted, uncommittedRange } from "../../actions/lookup/backlog-index.ts";
 import type { FailedTasks } from "../../failed/failed-tasks.ts";
 import type { NodeWith } from "../../node-handle.ts";
-import type { ShareSources } from "../node-share.ts";
 import { idMatcher } from "../../../../tasks/records/task-id.ts";
-import { unfinishedTasks } from "../unfinished-tasks.ts";
+import { type ListSources, unfinishedTasks } from "../unfinished-tasks.ts";
 import { IdTally, TallyFull } from "./id-tally.ts";
 
-export interface CountSources extends ShareSources {
-  readonly node: ShareSources["node"] & NodeWith<"status", "journal" | "identityOf" | "learnIdentity" | "coordination">;
-  readonly failed: Pick<FailedTasks, "handles" | "offsetsOf" | "partitionsOf">;
-  readonly members: () => readonly MemberInfo[];
-  /** Ends the count at its next step. */
-  readonly signal: AbortSignal;
+export interface CountSources extends ListSources {
+  readonly node: ListSources["node"] & NodeWith<"status", "journal" | "identityOf" | "learnIdentity" | "coordination">;
+  readonly failed: Pick<FailedTasks, "handles" | "offsetsOf">;
 }
 
 /** In the order in which a task passes them, so that it is last seen in its newest state. */
@@ -47,6 +42,8 @@ const REST_MS_MAX = 50;
 
 export class CellCount {
   readonly #sources: CountSources;
+  /** Ends the count at its next step. */
+  readonly #signal: AbortSignal;
   readonly #request: Pick<CountRequest, "topic" | "prefix">;
   readonly #sinceMs: number;
   readonly #topics: readonly string[];
@@ -58,9 +55,10 @@ export class CellCount {
   #journalPercent: number | null = null;
   #restedAt = performance.now();
 
-  constructor(sources: CountSources, { sinceMs = -Infinity, ...request }: CountRequest) {
+  constructor(sources: CountSources, { sinceMs = -Infinity, ...request }: CountRequest, signal: AbortSignal) {
     const { names, options } = sources.node;
     this.#sources = sources;
+    this.#signal = signal;
     this.#request = request;
     this.#sinceMs = sinceMs;
     this.#topics = request.topic === "" ? [...names.topics] : [request.topic];
@@ -81,7 +79,7 @@ export class CellCount {
       for (const list of LISTS) await this.#readList(list);
       await this.#readJournal();
     } catch (error) {
-      if (this.#sources.signal.aborted) return;
+      if (this.#signal.aborted) return;
       this.#troubles.add(
         error instanceof TallyFull
           ? `the count has stopped at its limit of ${error.message}: give a longer prefix`
@@ -92,18 +90,23 @@ export class CellCount {
 
   /** Call it when `read` has ended, or `signal` is aborted. */
   async result(): Promise<TaskCount> {
-    const { signal } = this.#sources;
-    const troubles = [...this.#troubles, ...(signal.aborted ? [describeError(signal.reason)] : [])];
+    const troubles = [...this.#troubles, ...(this.#signal.aborted ? [describeError(this.#signal.reason)] : [])];
     return { topics: await this.#tally.totals(), complete: troubles.length === 0, searched: this.#searched, troubles };
   }
 
   async #readUncommitted(topic: string): Promise<void> {
-    const { node, failed, viewOf, signal } = this.#sources;
+    const { node, failed, decisions } = this.#sources;
     await node.parts.learnIdentity(topic); // for the ids of tasks that have none of their own
-    if (!failed.handles(topic)) return this.#warnOfBacklog(topic);
-    const view = viewOf(topic);
+    const offsets = await failed.offsetsOf(topic);
+    if (!failed.handles(topic)) {
+      // Only a topic's definition says which id a record has.
+      if (offsets.map(uncommittedRange).some(([from, to]) => from < to))
+        this.#troubles.add(`unfinished tasks of ${topic} may be missing: ask a node that has its handler`);
+      return;
+    }
+    const view = decisions.viewOf(topic);
     using _ = view.lazyIndex.hold();
-    for await (const part of readUncommitted(view.lazyIndex.open(topic), await failed.offsetsOf(topic), signal)) {
+    for await (const part of readUncommitted(view.lazyIndex.open(topic), offsets, this.#signal)) {
       await this.#rest();
       const markers = node.parts.pauses.markersOf(topic);
       for (const { partition, record } of part) {
@@ -119,19 +122,10 @@ export class CellCount {
     }
   }
 
-  /** Only a topic's definition says which id a record has. */
-  async #warnOfBacklog(topic: string): Promise<void> {
-    const { failed } = this.#sources;
-    if ((await failed.partitionsOf(topic)) === 0) return;
-    const ranges = (await failed.offsetsOf(topic)).map(uncommittedRange);
-    if (ranges.some(([from, to]) => from < to))
-      this.#troubles.add(`unfinished tasks of ${topic} may be missing: ask a node that has its handler`);
-  }
-
   async #readList(list: ListState): Promise<void> {
     for (let from: string | null = ""; from !== null;) {
-      const sources = { ...this.#sources, members: this.#sources.members() };
-      const page = await unfinishedTasks(sources, { ...this.#request, state: list, from, limit: LIST_LIMIT_MAX });
+      const question: ListRequest = { ...this.#request, state: list, from, limit: LIST_LIMIT_MAX };
+      const page = await unfinishedTasks(this.#sources, question, this.#signal);
       await this.#rest();
       for (const trouble of page.troubles) this.#troubles.add(trouble);
       for (const { task, position } of page.rows)
@@ -205,7 +199,7 @@ export class CellCount {
   async #rest(): Promise<void> {
     await Bun.sleep(Math.min(performance.now() - this.#restedAt, REST_MS_MAX));
     this.#restedAt = performance.now();
-    this.#sources.signal.throwIfAborted();
+    this.#signal.throwIfAborted();
   }
 }
 

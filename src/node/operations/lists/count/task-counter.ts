@@ -5,17 +5,17 @@
 import { COUNT_HEARTBEAT_MS, type CountRequest } from "../../../../admin/api/task-count.ts";
 import { escapedJson } from "../../../../util/escape.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
-import { HttpError } from "../../http/route.ts";
+import { tooMany } from "../../http/route.ts";
 import { CellCount, type CountSources } from "./cell-count.ts";
 
 const COUNTS_MAX = 2;
 const COUNT_MINUTES_MAX = 5;
 
 export class TaskCounter {
-  readonly #sources: Omit<CountSources, "signal">;
+  readonly #sources: CountSources;
   #counts = 0;
 
-  constructor(sources: Omit<CountSources, "signal">) {
+  constructor(sources: CountSources) {
     this.#sources = sources;
   }
 
@@ -25,11 +25,10 @@ export class TaskCounter {
     callerLeft: AbortSignal,
     withProgress: boolean = false,
   ): AsyncGenerator<string> {
-    if (this.#counts === COUNTS_MAX)
-      throw new HttpError(429, `expected at most ${COUNTS_MAX} counts at once, got more`, { "retry-after": "1" });
+    if (this.#counts === COUNTS_MAX) throw tooMany(`${COUNTS_MAX} counts at once`);
     const stop = new AbortController();
     const signal = AbortSignal.any([callerLeft, stop.signal]);
-    const count = new CellCount({ ...this.#sources, signal }, request);
+    const count = new CellCount(this.#sources, request, signal);
     const endsAt = performance.now() + COUNT_MINUTES_MAX * 60_000;
     this.#counts++;
     try {

@@ -102,7 +102,7 @@ test("the first cancel through any node asks the owner, and reads only the task'
   // These take two requests to the owner.
   const many = Array.from({ length: 300 }, (_, n) => `r-${n}`);
   expect(await cancel(other, [...many, "unknown"])).toMatchObject({ cancelled: 298, "not-open": 3 });
-  expect(other.services.failed.indexOf(TOPIC).updatedAtMs).toBe(-Infinity);
+  expect(other.services.failed.indexOf(TOPIC).index.updatedAtMs).toBe(-Infinity);
   expect((await fetch(`${owner.url}/task/entries?topic=${TOPIC}&hashes=r-1`)).status).toBe(400);
 });
 

@@ -6,7 +6,7 @@ import { cellText } from "../../../../../src/admin/text/status-text.ts";
 import { FIRST_PAGE } from "../../../../../src/admin/api/history.ts";
 import { readiness } from "../../../../../src/admin/cell-health/readiness.ts";
 import type { RunningNode } from "../../../../../src/node/lifecycle/node.ts";
-import { runPause } from "../../../../../src/node/operations/actions/pause/pause-action.ts";
+import { PauseAction } from "../../../../../src/node/operations/actions/pause/pause-action.ts";
 import { waitUntil } from "../../../../support/servers/processes.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../../support/embedded-cell.ts";
 
@@ -106,7 +106,7 @@ test("a pause names the nodes that do not confirm it", async () => {
     waitMs: 200,
     ...clocks,
   };
-  const lines = await Array.fromAsync(runPause(options, PAUSE, new AbortController().signal));
+  const lines = await Array.fromAsync(new PauseAction(options, PAUSE).run(new AbortController().signal));
   expect(lines.at(-1)).toMatchObject({
     state: "failed",
     total: 1,

@@ -14,6 +14,22 @@ import { rerunRecord, closeRecord } from "../../../../../src/tasks/records/decis
 import { toHeaderList, type OutgoingRecord } from "../../../../../src/backends/task-log/task-log.ts";
 import { CELL } from "../../failed/support.ts";
 import { until } from "../../../../support/until.ts";
+import { partialFake, type PartsOf } from "../../../../support/typed.ts";
+import type { Journal } from "../../../../../src/node/journal/journal.ts";
+import type { LocalTopicView } from "../../../../../src/node/operations/actions/lookup/topic-view.ts";
+import type { FailureIndex } from "../../../../../src/node/operations/failed/failure-index.ts";
+import { tasksOf } from "../../../../support/embedded-cell.ts";
+
+/** A node with the definition `tasks`, and a topic that is not paused and has nothing in its list of unresolved tasks. */
+function surroundings(journal: PartsOf<Journal>, laterPartitions: number, tasks = tasksOf()) {
+  const parts = { journal, topics: { find: () => ({ laterPartitions }) }, pauses: { has: () => false } };
+  return {
+    view: partialFake<LocalTopicView>({ topic: "orders", patienceMs: 1, node: { options: { tasks }, parts } }),
+    index: partialFake<FailureIndex>({ update: async () => {}, has: () => false, forget: () => {}, find: () => [] }),
+    checkPatienceMs: 1,
+    isRepeated: false,
+  };
+}
 
 function start(count: number, asked: Partial<DecisionRequest> = {}, refusedId = "") {
   const request = { action: "rerun", all: true, topic: "orders", by: "ann", ...asked } as DecisionRequest;
@@ -43,8 +59,7 @@ function start(count: number, asked: Partial<DecisionRequest> = {}, refusedId = 
       throw new VouchError("task-log", "too large");
     sent.push(...records);
   };
-  const open = { update: async () => {}, index: { has: () => false, forget: () => {}, find: () => [] } };
-  const options = { request, tally, duePartitions: 3, send, journal, open, isPaused: () => false, patienceMs: 1 };
+  const options = { request, tally, send, ...surroundings(journal, 3) };
   const ended = new DecisionRun({ ...options, listedWithinMs: 1, signal: stop.signal }).run(tasks()).catch(String);
   /** Writes the results of the next `results` decisions into the journal. */
   const answer = (results: number): void => {
@@ -59,7 +74,7 @@ function start(count: number, asked: Partial<DecisionRequest> = {}, refusedId = 
       journal.end = entries.push({ offset, atMs: 0, rows: [rows as JournalRows] });
     }
   };
-  return { tally, sent, stop, open, ended, answer, made: () => made };
+  return { tally, sent, stop, index: options.index, ended, answer, made: () => made };
 }
 
 test("of 100,000 tasks, few are read and sent before there are results, and none after an abort", async () => {
@@ -97,7 +112,7 @@ test("a decision that the log refuses holds up no other, and those without a res
 
 test("an action warns if the list of unresolved tasks has not caught up with it", async () => {
   const run = start(IN_FLIGHT_MIN + 1);
-  run.open.index.has = () => true;
+  run.index.has = () => true;
   await until(() => run.sent.length === IN_FLIGHT_MIN);
   run.answer(IN_FLIGHT_MIN);
   await run.ended;
@@ -123,13 +138,8 @@ test("R28: a rerun goes to the co-partition of its original partition, also if t
   await new DecisionRun({
     request,
     tally: new Tally(request),
-    duePartitions: 7,
-    usesCoPartitions: true,
     send: async (records) => void sent.push(...records),
-    journal: { end: 0, pace: new TailReadPacer(), scan: { async *between() {} } },
-    open: { update: async () => {}, index: { has: () => false, forget: () => {}, find: () => [] } },
-    isPaused: () => false,
-    patienceMs: 1,
+    ...surroundings({ end: 0, pace: new TailReadPacer(), scan: { async *between() {} } }, 7, tasksOf({ order: "key" })),
     signal: new AbortController().signal,
   }).run(tasks());
   expect(sent.map(({ partition }) => partition)).toEqual([6, 1, 5]);

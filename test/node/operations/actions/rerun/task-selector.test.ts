@@ -9,6 +9,9 @@ import { type DecisionRequest, Tally } from "../../../../../src/node/operations/
 import { offsetsOf, ONE_ROW } from "../../../../core/support.ts";
 import { CELL, openFailed } from "../../failed/support.ts";
 import { until } from "../../../../support/until.ts";
+import { partialFake } from "../../../../support/typed.ts";
+import type { LocalTopicView } from "../../../../../src/node/operations/actions/lookup/topic-view.ts";
+import type { UnfinishedRecords } from "../../../../../src/node/operations/actions/lookup/unfinished-records.ts";
 
 function row(id: string, end: JournalOutcome, topic = 0): JournalRows {
   return {
@@ -41,15 +44,21 @@ function choose(
       for (let offset = from; offset < to; offset++) yield { offset, atMs: 0, rows: [rows[offset]!] };
     },
   };
+  const view = partialFake<LocalTopicView>({
+    topic: "orders",
+    cell: CELL,
+    partitionIdOf: (partition) => toPartitionId(0, partition),
+    node: {
+      options: { tasks: [{ topic: "orders" }] },
+      parts: { unresolvedTasks: { stored: async () => NO_PROGRESS }, journal: { end: rows.length, scan } },
+    },
+  });
   const choice = new TaskSelector({
-    ...CELL,
     request,
     tally,
-    lazyIndex: cell.failed.indexOf("orders"),
-    knowsDefinition: true,
-    stored: async () => NO_PROGRESS,
-    journal: { end: rows.length, scan },
-    topicIndex: 0,
+    view,
+    index: cell.failed.indexOf("orders").index,
+    records: partialFake<UnfinishedRecords>({ inWaitingPartition: async () => ({ entries: [] }) }),
     signal: new AbortController().signal,
     entryWaits: { usualMs, longestMs, lookMs: 5 },
   });
