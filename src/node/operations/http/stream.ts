@@ -14,51 +14,35 @@ export async function streamed(
   chunks: AsyncIterable<string>,
   { signal, onEnd, beforeChunk }: StreamHooks,
 ): Promise<Response> {
-  const iterator = chunks[Symbol.asyncIterator]();
-  let ended = false;
-  const end = (): void => {
-    if (ended) return;
-    ended = true;
-    signal.removeEventListener("abort", end);
-    onEnd();
-    // The response is over, so an error in the iterator's clean-up has nowhere to go.
-    iterator.return?.().catch(() => {});
-  };
-  const next = async (): Promise<string | null> => {
-    try {
-      const { done, value } = await iterator.next();
-      if (done !== true) {
-        beforeChunk();
-        return value;
-      }
-    } catch (error) {
-      end();
-      throw error;
-    }
-    end();
-    return null;
-  };
-  signal.addEventListener("abort", end);
-  if (signal.aborted) end();
   // Without `x-accel-buffering`, nginx holds the chunks back until its buffer is full.
   const headers = { "content-type": contentType, "x-accel-buffering": "no" };
-  const first = ended ? null : await next();
-  if (first === null) return new Response("", { headers });
-  let cancelled = false;
+  async function* checked(): AsyncGenerator<string, void> {
+    try {
+      if (signal.aborted) return;
+      for await (const chunk of chunks) {
+        beforeChunk();
+        yield chunk;
+      }
+    } finally {
+      onEnd();
+    }
+  }
+  const rest = checked();
+  // The response is over, so an error in the iterator's clean-up has nowhere to go.
+  const end = (): void => void rest.return().catch(() => {});
+  signal.addEventListener("abort", end);
+  const first = await rest.next();
+  if (first.done === true) return new Response("", { headers });
   const body = new ReadableStream<string>({
-    start: (controller) => controller.enqueue(first),
+    start: (controller) => controller.enqueue(first.value),
     async pull(controller) {
       // The status has been sent, so an error can only end the stream. The reader notices that the last line is
       // missing.
-      const chunk = await next().catch(() => null);
-      if (cancelled) return;
-      if (chunk === null) controller.close();
-      else controller.enqueue(chunk);
+      const next = await rest.next().catch(() => null);
+      if (next?.done === false) controller.enqueue(next.value);
+      else controller.close();
     },
-    cancel() {
-      cancelled = true;
-      end();
-    },
+    cancel: end,
   });
   return new Response(body, { headers });
 }
