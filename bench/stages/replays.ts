@@ -1,4 +1,6 @@
 /** Each stage of a task on its recorded input. `--against` runs this folder on other sources too. */
+import { AttemptResult } from "../../src/core/protocol/events.ts";
+import type { HandlerResults } from "../../src/node/handlers/result-batcher.ts";
 import assert from "node:assert/strict";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import { BatchHasher } from "../../src/node/hashing/batch-hasher.ts";
@@ -71,7 +73,8 @@ async function newHasher(): Promise<BatchHasher> {
 
 async function runHandlers(watch: Stopwatch, recording: Recording, records: readonly TaskRecord[][]): Promise<number> {
   const record = (partition: number, offset: number): TaskRecord => records[partition]![offset]!;
-  await using runner = new Bench(DEFINITION, { record, onResults: () => undefined }).runner;
+  const results: HandlerResults[] = [];
+  await using runner = new Bench(DEFINITION, { record, onResults: (each) => results.push(each) }).runner;
   for (const recorded of recording.effects("execute")) {
     const effect = { ...recorded, validUntil: Infinity };
     watch.start();
@@ -79,7 +82,7 @@ async function runHandlers(watch: Stopwatch, recording: Recording, records: read
     await runner.idle();
     watch.stop("start and end handlers");
   }
-  return runner.counters.succeeded;
+  return sum(results.map(({ outcomes }) => outcomes.filter((each) => each === AttemptResult.success).length));
 }
 
 function runCores(watch: Stopwatch, { start, steps }: Recording): number {

@@ -3,7 +3,8 @@ import { writeSync } from "node:fs";
 import { classOf, codeOf, describeError, formatStack, summarizeError } from "../util/errors.ts";
 import { escapeText } from "../util/escape.ts";
 import type { Logger } from "../util/log.ts";
-import { currentRun, type RunningNode } from "../node/lifecycle/node.ts";
+import { currentAttempt } from "../node/handlers/handler-context.ts";
+import type { RunningNode } from "../node/lifecycle/node.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A listener first flushes its own log, and then exits. winston takes 3 s. */
@@ -82,13 +83,13 @@ export class UnexpectedExit implements Disposable {
   #noteIfShared(event: SharedError["event"], thrown: unknown): void {
     if (process.listenerCount(event) <= OWN_LISTENERS) return;
     this.#lastSharedError = { event, text: escapeText(summarizeError(thrown)), atMs: performance.now() };
-    const run = currentRun();
+    const run = currentAttempt();
     if (run !== undefined) this.#throwers.add(run);
   }
 
   /** Call this in the listener of `exit`, which runs in the async context of whoever has called `process.exit`. */
   #explainExit(): { readonly why: string; readonly cure: string } {
-    const run = currentRun();
+    const run = currentAttempt();
     const error = this.#lastSharedError;
     const isRecent = error !== null && performance.now() - error.atMs < LISTENER_EXIT_MS;
     if (isRecent && (run === undefined || this.#throwers.has(run)))

@@ -63,7 +63,7 @@ export class EmbeddedCell implements AsyncDisposable {
   async start(tasks: ReturnType<typeof tasksOf>, more: Partial<NodeConfig> = {}): Promise<RunningNode> {
     const config = this.config(more);
     const options = runtimeOptions(config, tasks, { logger: this.logger });
-    const node = await startWithApps(config, { ...options, ...this.#mode });
+    const node = await startWithApps({ ...options, ...this.#mode });
     this.#nodes.push(node);
     return node;
   }

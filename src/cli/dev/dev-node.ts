@@ -93,13 +93,13 @@ function work(
     supervisor.enableDrain();
     try {
       const usual = runtimeOptions(config, tasks, { logger, signal: stopping });
-      const options = inspector === null ? usual : withPausingClock(usual, config);
+      const options = inspector === null ? usual : withPausingClock(usual);
       const dead = readDeadNodes(config.dataDir);
       const admin = options.taskLog.admin();
       for (const { topic, initialPartitions = 1 } of tasks) await admin.createTopic(topic, initialPartitions);
       const core: typeof options.core = (settings, ...rest) =>
         options.core({ ...settings, skipsStoredDelays: true }, ...rest);
-      const node = await startWithApps(config, lines.instrument({ ...options, core, isDev: true }), (services) => {
+      const node = await startWithApps(lines.instrument({ ...options, core, isDev: true }), (services) => {
         lines.attach(services.node);
         for (const incarnation of dead) services.node.post({ type: "death-proven", incarnation });
         for (const { topic } of tasks) void retryNow(services, topic, stopping, log);

@@ -10,14 +10,14 @@
  * This would break R12 in a cell whose other nodes take over. The node of `vouch dev` has none.
  */
 import type { TaskType } from "../../tasks/definition/task-type.ts";
-import type { NodeConfig } from "../../config/option-table.ts";
 import { openEmbeddedCoordinator } from "../../backends/coordinator/embedded/embedded-coordinator.ts";
 import type { RuntimeOptions } from "../../node/lifecycle/options.ts";
 
 const TICK_MS = 20;
 const PAUSE_MS_MIN = 200;
 
-export function withPausingClock(options: RuntimeOptions, { dataDir, cell, sessionMs }: NodeConfig): RuntimeOptions {
+export function withPausingClock(options: RuntimeOptions): RuntimeOptions {
+  const { dataDir, cell, sessionMs } = options;
   const now = installPausingClock();
   return {
     ...options,

@@ -270,7 +270,7 @@ export class TaskLines {
   }
 
   #errorText(partitionId: PartitionId, offset: number): string {
-    const error = this.#node!.parts.runner.errorOf(partitionId, offset);
+    const error = this.#node!.parts.runner.failures.errorOf(partitionId, offset);
     return error === null ? "" : `: ${error.message}${sourceLocationText(error.stack)}`;
   }
 }

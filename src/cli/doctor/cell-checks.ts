@@ -3,7 +3,6 @@ import { cellTopicOf } from "../../config/node-config.ts";
 import { refuseOtherCell } from "../../backends/coordinator/kafka/cell-topic.ts";
 import { readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts";
 import { TOPIC_PREFIX } from "../../backends/coordinator/record-store.ts";
-import { newCellOf } from "../../node/lifecycle/backends.ts";
 import { refuseLostCell } from "../../node/start-guards/lost-cell.ts";
 import type { PartitionCommit, TaskLog } from "../../backends/task-log/task-log.ts";
 import { answerWithin } from "../../util/waiting.ts";
@@ -31,7 +30,7 @@ export async function checkCellInKafka(
     const options = { taskLog, topic, cell: config.cell, requestMs: timeoutMs };
     const cell = await answerWithin(readCell(options), timeoutMs);
     refuseOtherCell(options, cell?.cell ?? null);
-    if (cell === null) await answerWithin(refuseLostCell(newCellOf(config, taskLog, tasks), await commits), timeoutMs);
+    if (cell === null) await answerWithin(refuseLostCell({ config, taskLog, tasks }, await commits), timeoutMs);
     clusterUuid = cell?.uuid ?? "";
     const texts = tasks.map((task) => [task.topic, cell?.records.get(TOPIC_PREFIX + task.topic) ?? ""] as const);
     topicRecords = new Map(texts.filter(([, text]) => text !== ""));

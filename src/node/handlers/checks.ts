@@ -23,16 +23,10 @@ import { Attempt, type AttemptHost, computeHangCost } from "./attempt.ts";
 import type { HangingCall, SharedOptions } from "./attempts.ts";
 import type { Task } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
-import { mayBePromise, whenSettled } from "../../util/settled.ts";
+import { mayBePromise } from "../../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../../tasks/decoding/task-maker.ts";
 
 export type CheckEffect = EffectOf<"check">;
-
-export interface CheckCounters {
-  checks: number;
-  checksTimedOut: number;
-  checksUseless: number; // the check threw, or gave no valid answer
-}
 
 interface RunningCheck {
   readonly type: TaskType;
@@ -40,27 +34,21 @@ interface RunningCheck {
   readonly effect: CheckEffect;
 }
 
-export interface CheckOptions extends SharedOptions {
-  readonly host: AttemptHost;
-  readonly count: CheckCounters;
-}
-
-/** A placeholder for the task argument of `call` while the record is still being decoded. */
-const NO_TASK = {} as Task<unknown>;
-
 const NO_FOLLOW_UPS =
   'a check answered "executed" and sent no follow-up, but handlers of its topic send some. If the run ended before ' +
   "its context.send, that follow-up is lost: send it from the check too";
 
 export class Checks {
-  readonly #options: CheckOptions;
+  readonly #options: SharedOptions;
+  readonly #host: AttemptHost;
   /** Checks whose answer is awaited. */
   readonly #running = new Set<RunningCheck>();
   /** Checks that have been reported as "none" after their time limit, and whose code has not ended. */
   readonly #overdue = new Set<RunningCheck>();
 
-  constructor(options: CheckOptions) {
+  constructor(options: SharedOptions, host: AttemptHost) {
     this.#options = options;
+    this.#host = host;
   }
 
   get size(): number {
@@ -85,78 +73,41 @@ export class Checks {
   /** Decodes the record and calls the check. A topic without a check gets the result "unknown" at once. */
   ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null): void {
     const { type } = maker;
-    const { now, host, count, tracing, call } = this.#options;
-    const deadlineMs = now() + type.checkTimeoutMs;
+    const deadlineMs = this.#options.now() + type.checkTimeoutMs;
     const { partitionId, offset, epoch, grantNumber } = effect;
     // A check whose promise never settles cannot make a task run twice, so it is no reason to kill the process.
     const killAtMs = Number.POSITIVE_INFINITY;
     // The attempt number 0 marks a check.
-    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, host);
+    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, this.#host);
     const running = { type, attempt, effect };
     this.#running.add(running);
-    if (type.check === null) {
-      this.#end(running, "unknown", "");
-      return;
-    }
-    if (record === null) {
-      this.#end(running, "none", "its record is not kept any more");
-      return;
-    }
-    count.checks++;
+    if (type.check === null) this.#end(running, "unknown", "");
+    else if (record === null) this.#end(running, "none", "its record is not kept any more");
+    else void this.#run(running, maker, record);
+  }
+
+  /** Awaits only what is pending, so that user code begins while the watchdog has the check's time limit. */
+  async #run(running: RunningCheck, maker: TaskMaker, record: TaskRecord): Promise<void> {
+    const { type, attempt } = running;
+    const { tracing, call, followUps, failures } = this.#options;
     tracing.findSdk();
     tracing.start(attempt, maker, record);
     attempt.setParent(maker, record);
-    let task: Task<unknown> | Promise<Task<unknown>>;
-    try {
-      // `decode` and `schema` run in the check's async context, so that an uncaught error can be traced to its task.
-      task = call(() => maker.make(record), NO_TASK, attempt) as typeof task;
-    } catch (thrown) {
-      this.#onThrown(running, thrown);
-      return;
-    }
-    if (task instanceof Promise) {
-      whenSettled(
-        task,
-        (decoded) => this.#call(running, decoded as Task<unknown>),
-        (thrown) => this.#onThrown(running, thrown),
-      );
-    } else this.#call(running, task);
-  }
-
-  #call(running: RunningCheck, task: Task<unknown>): void {
-    const { check } = running.type;
-    if (check === null || this.#discardIfAborted(running)) return;
     let answer: unknown;
     try {
-      answer = this.#options.call(check, task, running.attempt);
+      // `decode` and `schema` run in the check's async context, so that an uncaught error can be traced to its task.
+      let task = call(() => maker.make(record), record, attempt);
+      if (task instanceof Promise) task = await task;
+      if (this.#discardIfAborted(running)) return;
+      answer = call(type.check!, task as Task<unknown>, attempt);
+      if (mayBePromise(answer)) answer = await answer;
+      // An answer counts only when the check's follow-ups are stored.
+      if (followUps.has(attempt)) await followUps.finish(attempt, answer);
+      else if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
+        failures.warn({ message: NO_FOLLOW_UPS }, type.topic, attempt.logFields());
     } catch (thrown) {
-      this.#onThrown(running, thrown);
-      return;
+      return this.#onThrown(running, thrown);
     }
-    if (!mayBePromise(answer)) {
-      this.#onReturned(running, answer);
-      return;
-    }
-    whenSettled(
-      answer,
-      (value) => this.#onReturned(running, value),
-      (thrown) => this.#onThrown(running, thrown),
-    );
-  }
-
-  /** An answer counts only when the check's follow-ups are stored. */
-  #onReturned(running: RunningCheck, answer: unknown): void {
-    const { attempt, type } = running;
-    const { followUps, failures } = this.#options;
-    if (followUps.has(attempt)) {
-      followUps.finish(attempt, answer).then(
-        () => this.#onAnswer(running, answer),
-        (thrown: unknown) => this.#onThrown(running, thrown),
-      );
-      return;
-    }
-    if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
-      failures.warn({ message: NO_FOLLOW_UPS }, type.topic, running.attempt.logFields());
     this.#onAnswer(running, answer);
   }
 
@@ -193,7 +144,6 @@ export class Checks {
 
   #endAsAborted(running: RunningCheck): void {
     const isOverTime = this.#options.now() >= running.attempt.deadlineMs;
-    if (isOverTime) this.#options.count.checksTimedOut++;
     const problem = isOverTime
       ? `it ran longer than ${running.type.checkTimeoutMs} ms (--check-timeout-ms). If it waits for a pooled connection, lower --check-concurrency`
       : "its signal was aborted before it answered";
@@ -206,7 +156,6 @@ export class Checks {
       this.#end(running, answer, "");
       return;
     }
-    this.#options.count.checksUseless++;
     const shown = typeof answer === "string" ? JSON.stringify(answer.slice(0, 60)) : typeof answer;
     const problem = `it answered ${shown}, expected "executed", "not-executed" or "unknown"`;
     this.#options.tracing.recordError(running.attempt, new TypeError(problem));
@@ -217,12 +166,8 @@ export class Checks {
     if (this.#discardIfAborted(running)) return;
     this.#options.failures.rememberForTask(running.effect, thrown);
     // If an earlier run may have decoded the record that is refused now, the task stays in doubt.
-    if (isInvalidRecord(thrown)) {
-      this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);
-      return;
-    }
-    this.#options.count.checksUseless++;
-    this.#end(running, "none", "it threw", thrown);
+    if (isInvalidRecord(thrown)) this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);
+    else this.#end(running, "none", "it threw", thrown);
   }
 
   /** Queues the check's result for the core. `problem` is the logged reason why there is no answer, or "". */
@@ -246,7 +191,7 @@ export class Checks {
       );
     }
     const { partitionId, offset, epoch, grantNumber } = effect;
-    batcher.addCheckResult({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
+    batcher.add({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
   }
 }
 

@@ -38,7 +38,6 @@ export class OperatorAborts {
     return attempt.aborted && this.#operators.has(attempt);
   }
 
-  /** If `operator` is null, this is a dry run. */
   abort(
     { type, running, hanging }: TopicAttempts,
     attempt: Attempt | undefined,

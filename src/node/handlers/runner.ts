@@ -20,32 +20,28 @@
  * - The outcome of an aborted handler is unknown, however the handler ends (R23b).
  * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
  */
-import { PositionMap } from "../../core/collections/position-map.ts";
 import { assert } from "../../core/assert.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
-import type { CoreEvent } from "../../core/protocol/events.ts";
+import { AttemptResult, type CoreEvent } from "../../core/protocol/events.ts";
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
-import type { Operator } from "../../core/protocol/operator.ts";
 import type { CoveringRun } from "../../core/protocol/runs.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
-import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts";
-import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
+import { Attempts } from "./attempts.ts";
+import { type CheckEffect, Checks } from "./checks.ts";
 import { FailureLog, type Refusals } from "./failure-log.ts";
 import { type FindCancel, FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";
 import type { TaskError } from "../../tasks/records/dead-letter.ts";
-import type { AbortReply } from "./operator-aborts.ts";
 import type { FindFollowUp } from "./replayed-follow-ups.ts";
 import { ResultBatcher } from "./result-batcher.ts";
 import { prepareSideTopicWrite, type SideTopicOptions } from "./side-topic-request.ts";
 import { describeDeadLetter, type SideTopicRequest, SideTopicWriter } from "./side-topic-writer.ts";
 import { TaskMakers } from "../../tasks/decoding/task-maker.ts";
-import type { TaskTimes } from "./task-times.ts";
 import type { Tracing } from "./tracing/tracing.ts";
 import type { KillTimer } from "./watchdog/kill-timer.ts";
-import type { WorkGuard } from "./watchdog/watchdog.ts";
+import type { Watchdog } from "./watchdog/watchdog.ts";
 
 export type { CheckEffect };
 export type ExecuteEffect = EffectOf<"execute">;
@@ -73,7 +69,7 @@ export interface RunnerOptions extends SideTopicOptions {
   readonly beginCoveringRun?: (partitionId: PartitionId, record: TaskRecord, isRepeat: boolean) => CoveringRun | null;
   readonly producer: TaskProducer;
   /** The watchdog. Null only in tests and simulations: without it, nothing kills a process whose handlers hang. */
-  readonly guard: WorkGuard | null;
+  readonly guard: Pick<Watchdog, "work" | "setCurrentTask" | "healthyUntil"> | null;
   /** Armed while a handler runs. A check does not arm it, because a late check repeats no effect. */
   readonly killTimer?: Pick<KillTimer, "setArmed">;
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
@@ -92,25 +88,14 @@ const SWEEP_MS_MIN = 5;
 const SWEEP_MS_MAX = 100;
 
 export class Runner implements AsyncDisposable {
-  readonly counters: AttemptCounters & CheckCounters = {
-    started: 0,
-    succeeded: 0,
-    failed: 0,
-    unknown: 0,
-    notStarted: 0,
-    timedOut: 0,
-    checks: 0,
-    checksTimedOut: 0,
-    checksUseless: 0,
-  };
+  readonly attempts: Attempts;
+  readonly checks: Checks;
+  readonly failures: FailureLog;
+  readonly writer: SideTopicWriter;
   readonly #options: RunnerOptions;
   readonly #makers: TaskMakers;
-  readonly #attempts: Attempts;
-  readonly #checks: Checks;
   readonly #followUps: FollowUps;
-  readonly #failures: FailureLog;
   readonly #batcher: ResultBatcher;
-  readonly #writer: SideTopicWriter;
   readonly #sweepMs: number;
   #sweepTimer: ReturnType<typeof setInterval> | null = null;
   #watchdogUpdatedAtMs = Number.NEGATIVE_INFINITY;
@@ -119,11 +104,11 @@ export class Runner implements AsyncDisposable {
 
   constructor(options: RunnerOptions) {
     this.#options = options;
-    this.#failures = new FailureLog(options.log, options.now, options.errorExchange);
+    this.failures = new FailureLog(options.log, options.now, options.errorExchange);
     this.#batcher = new ResultBatcher(
       options.post,
       () => this.#onFlushed(),
-      (partitionId) => this.#attempts.oldestRunMs(partitionId),
+      (partitionId) => this.attempts.oldestRunMs(partitionId),
     );
     this.#makers = new TaskMakers(options.tasks, options.identityOf);
     this.#followUps = new FollowUps(options);
@@ -131,13 +116,12 @@ export class Runner implements AsyncDisposable {
       ...options,
       followUps: this.#followUps,
       call: handlerContext(options.tracing),
-      failures: this.#failures,
+      failures: this.failures,
       batcher: this.#batcher,
-      count: this.counters,
     };
-    this.#attempts = new Attempts({ ...shared, mayStartLate: (attempt) => this.#mayStartLate(attempt) });
-    this.#checks = new Checks({ ...shared, host: this.#attempts });
-    this.#writer = new SideTopicWriter(options, (request, done) => this.#onSideTopicResult(request, done));
+    this.attempts = new Attempts({ ...shared, mayStartLate: (attempt) => this.#mayStartLate(attempt) });
+    this.checks = new Checks(shared, this.attempts);
+    this.writer = new SideTopicWriter(options, (request, done) => this.#onSideTopicResult(request, done));
     const shortest = Math.min(
       ...options.tasks.values().map((type) => Math.min(type.handlerTimeoutMs, type.checkTimeoutMs)),
     );
@@ -153,7 +137,7 @@ export class Runner implements AsyncDisposable {
     const results = this.#batcher.partition(partitionId);
     const endedBefore = results.count;
     const until = this.#startDeadline(partitionId, effect.validUntil);
-    const times = this.timesOf(topicIndexOf(partitionId))!;
+    const times = this.attempts.timesOf(topicIndexOf(partitionId))!;
     this.#options.tracing.findSdk();
     const beganAtMs = this.#options.now();
     let now = beganAtMs;
@@ -165,7 +149,7 @@ export class Runner implements AsyncDisposable {
       if (record === null) {
         if (now < until)
           this.#options.log("warn", "a task to execute has no record any more", { pid: partitionId, offset });
-        this.#attempts.reportNotStarted(partitionId, offset);
+        results.add(offset, AttemptResult.notStarted);
         continue;
       }
       // Give the watchdog the time limit before the start, because the handler may block this thread.
@@ -174,7 +158,7 @@ export class Runner implements AsyncDisposable {
         this.#options.killTimer?.setArmed(true);
         isWatchdogUpdated = true;
       }
-      this.#options.guard?.setCurrentTask?.(partitionId, offset, false);
+      this.#options.guard?.setCurrentTask(partitionId, offset, false);
       const deadlineMs = now + type.handlerTimeoutMs;
       const killAtMs = deadlineMs + type.abortGraceMs;
       const attempt = new Attempt(
@@ -186,12 +170,12 @@ export class Runner implements AsyncDisposable {
         attempts[i]!,
         deadlineMs,
         killAtMs,
-        this.#attempts,
+        this.attempts,
       );
       if (effect.areUntried) times.onFirstStart(record, now);
       if (repeats) attempt.coveringRun = this.#options.beginCoveringRun!(partitionId, record, repeats[i]!);
       const ended = results.count;
-      this.#attempts.start(attempt, maker, record);
+      this.attempts.start(attempt, maker, record);
       if (results.count > ended) times.onEndedSynchronously(now);
     }
     this.#updateWatchdog(now, null);
@@ -199,7 +183,7 @@ export class Runner implements AsyncDisposable {
     // Synchronous handlers delay each other, so the time of the whole batch counts for each of them.
     results.handlerMs += (results.count - endedBefore) * (now - beganAtMs);
     if (results.count > endedBefore) this.#batcher.schedule();
-    if (this.#attempts.size > 0) this.#startSweep();
+    if (this.attempts.size > 0) this.#startSweep();
   }
 
   /** Calls the user's check for one task in doubt. */
@@ -208,10 +192,10 @@ export class Runner implements AsyncDisposable {
     const { type } = maker;
     const record = this.#closed ? null : this.#options.record(effect.partitionId, effect.offset);
     this.#updateWatchdog(this.#options.now(), type.checkTimeoutMs + type.abortGraceMs);
-    this.#options.guard?.setCurrentTask?.(effect.partitionId, effect.offset, true);
-    this.#checks.ask(maker, effect, record);
+    this.#options.guard?.setCurrentTask(effect.partitionId, effect.offset, true);
+    this.checks.ask(maker, effect, record);
     this.#updateWatchdog(this.#options.now(), null);
-    if (this.#checks.size > 0) this.#startSweep();
+    if (this.checks.size > 0) this.#startSweep();
   }
 
   /** Queues the write of a task's record to `.dead`, `.parked` or `.later`. */
@@ -223,10 +207,10 @@ export class Runner implements AsyncDisposable {
         pid: partitionId,
         offset,
       });
-      this.#batcher.addSideTopicResult(partitionId, offset, false);
+      this.#batcher.add({ type: "side-topic-result", partitionId, offset, acknowledged: false });
       return;
     }
-    const task = { record, maker: this.#makers.of(partitionId), error: this.#failures.errorOf(partitionId, offset) };
+    const task = { record, maker: this.#makers.of(partitionId), error: this.failures.errorOf(partitionId, offset) };
     this.#write(prepareSideTopicWrite(effect, task, this.#options));
   }
 
@@ -236,7 +220,7 @@ export class Runner implements AsyncDisposable {
     const { errorExchange, notes } = this.#options;
     const write = (error: TaskError | null): void => {
       if (error?.abort) notes.recordAbort({ partitionId, offset: record.offset }, error.abort);
-      this.#writer.add({ ...request, error });
+      this.writer.add({ ...request, error });
     };
     const expectsError = kind !== "later" && attempts > 0;
     if (request.error !== null || !expectsError || !errorExchange) return write(request.error);
@@ -245,85 +229,18 @@ export class Runner implements AsyncDisposable {
     });
   }
 
-  handOverErrors(): void {
-    this.#failures.handOverAll();
-  }
-
   /** Aborts the signals of all running handlers and checks. */
   abortAll(reason: string): void {
     const now = this.#options.now();
     const error = new DOMException(reason, "AbortError");
-    this.#attempts.abortAll(error, now);
-    this.#checks.abortAll(error);
+    this.attempts.abortAll(error, now);
+    this.checks.abortAll(error);
     this.#updateWatchdog(now, null);
-  }
-
-  /** Aborts one attempt for the operator `by`. See `OperatorAborts.abort`. */
-  abort(partitionId: PartitionId, offset: number, operator: Operator | null): AbortReply {
-    return this.#attempts.abort(partitionId, offset, operator);
-  }
-
-  timesOf(topicNumber: number): TaskTimes | undefined {
-    return this.#attempts.timesOf(topicNumber);
-  }
-
-  /** Describes the side topics that refuse writes or do not respond, for an alarm. Returns "" if there are none. */
-  describeSideTopicProblems(): string {
-    return this.#writer.describeProblems();
-  }
-
-  /** How many attempts have not ended, including those that hang. */
-  running(): number {
-    return this.#attempts.size;
-  }
-
-  hanging(): HangingCall[] {
-    return this.#attempts.hanging();
   }
 
   /** For each topic that has any: the tasks that were invalid or failed for good since its last success. */
   refusals(): (readonly [topic: string, Refusals])[] {
-    return [...this.#failures.refusals].map(([number, each]) => [this.#options.tasks.get(number)!.topic, each]);
-  }
-
-  recentErrors(topicNumber: number): TaskError[] {
-    return this.#failures.recentErrors(topicNumber);
-  }
-
-  lastFailedTasks(topicNumber: number): ReturnType<FailureLog["lastFailedTasks"]> {
-    return this.#failures.lastFailedTasks(topicNumber);
-  }
-
-  checkError(topicNumber: number): string {
-    return this.#failures.checkError(topicNumber);
-  }
-
-  hangingChecks(): HangingCall[] {
-    return this.#checks.hanging();
-  }
-
-  findRun(partitionId: PartitionId, offset: number): ReturnType<Attempts["findRun"]> {
-    return this.#attempts.findRun(partitionId, offset);
-  }
-
-  activityOf(partitionId: PartitionId, offset: number): Attempt["activity"] {
-    return this.#attempts.find(partitionId, offset)?.activity ?? null;
-  }
-
-  /** Returns all running attempts of a topic. */
-  attemptsIn(topicNumber: number): PositionMap<Pick<Attempt, "activity" | "deadlineMs">> {
-    const found = new PositionMap<Attempt>();
-    for (const attempt of this.#attempts.inTopic(topicNumber)) found.set(attempt.partitionId, attempt.offset, attempt);
-    return found;
-  }
-
-  errorOf(partitionId: PartitionId, offset: number): TaskError | null {
-    return this.#failures.errorOf(partitionId, offset);
-  }
-
-  /** Traces an uncaught error to its task. See `Attempts.blame`. */
-  blame(thrown: unknown): boolean {
-    return this.#attempts.blame(thrown);
+    return [...this.failures.refusals].map(([number, each]) => [this.#options.tasks.get(number)!.topic, each]);
   }
 
   /** Resolves when nothing runs and all results are posted. It does not wait for hanging handlers or overdue checks. */
@@ -335,7 +252,7 @@ export class Runner implements AsyncDisposable {
   /** Starts nothing more and waits for everything that runs. Call `abortAll` first to shorten the wait. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.#writer.close();
+    this.writer.close();
     await this.idle();
     await this.#followUps.close();
     this.#stopSweep();
@@ -366,9 +283,9 @@ export class Runner implements AsyncDisposable {
     const { partitionId, record } = request;
     if (acknowledged) {
       if (request.waiting === null) this.#logDeadLetter(request);
-      this.#failures.forget(partitionId, record.offset);
+      this.failures.forget(partitionId, record.offset);
     }
-    this.#batcher.addSideTopicResult(partitionId, record.offset, acknowledged);
+    this.#batcher.add({ type: "side-topic-result", partitionId, offset: record.offset, acknowledged });
   }
 
   #logDeadLetter(request: SideTopicRequest): void {
@@ -386,18 +303,13 @@ export class Runner implements AsyncDisposable {
 
   #onFlushed(): void {
     this.#updateWatchdog(this.#options.now(), null);
-    this.#wakeIdle();
+    if (this.#idleWaiters.length > 0 && this.#isIdle()) for (const wake of this.#idleWaiters.splice(0)) wake();
   }
 
   #isIdle(): boolean {
-    const { size } = this.#attempts;
-    const isDone = size === 0 || size === this.hanging().reduce((sum, { slots }) => sum + slots, 0);
-    return isDone && this.#checks.size === 0 && this.#writer.isIdle() && this.#batcher.isEmpty();
-  }
-
-  #wakeIdle(): void {
-    if (this.#idleWaiters.length === 0 || !this.#isIdle()) return;
-    for (const wake of this.#idleWaiters.splice(0)) wake();
+    const { size } = this.attempts;
+    const isDone = size === 0 || size === this.attempts.hanging().reduce((sum, { slots }) => sum + slots, 0);
+    return isDone && this.checks.size === 0 && this.writer.isIdle() && this.#batcher.isEmpty();
   }
 
   /**
@@ -407,16 +319,16 @@ export class Runner implements AsyncDisposable {
   #updateWatchdog(now: number, inlineMs: number | null): void {
     this.#watchdogUpdatedAtMs = now;
     const { guard, killTimer } = this.#options;
-    if (inlineMs === null) killTimer?.setArmed(this.#attempts.size > 0);
+    if (inlineMs === null) killTimer?.setArmed(this.attempts.size > 0);
     if (guard === null) return;
     let remainingMs = inlineMs ?? Number.POSITIVE_INFINITY;
-    const urgent = this.#attempts.mostUrgent();
+    const urgent = this.attempts.mostUrgent();
     const killAtMs = urgent === null ? Infinity : computeKillTime(urgent);
     if (urgent !== null && killAtMs - now < remainingMs) {
       remainingMs = killAtMs - now;
-      if (inlineMs === null) guard.setCurrentTask?.(urgent.partitionId, urgent.offset, false);
+      if (inlineMs === null) guard.setCurrentTask(urgent.partitionId, urgent.offset, false);
     }
-    guard.work(this.#attempts.size + (inlineMs === null ? 0 : 1), remainingMs);
+    guard.work(this.attempts.size + (inlineMs === null ? 0 : 1), remainingMs);
   }
 
   #startSweep(): void {
@@ -429,13 +341,13 @@ export class Runner implements AsyncDisposable {
   }
 
   #sweepOnce(): void {
-    if (this.#attempts.size === 0 && this.#checks.size === 0) {
+    if (this.attempts.size === 0 && this.checks.size === 0) {
       this.#stopSweep();
       return;
     }
     const now = this.#options.now();
-    this.#attempts.sweep(now);
-    this.#checks.sweep(now);
+    this.attempts.sweep(now);
+    this.checks.sweep(now);
     this.#updateWatchdog(now, null);
   }
 }

@@ -91,33 +91,22 @@ export interface SideTopicWriterOptions {
 }
 
 export class SideTopicWriter {
-  readonly #producer: TaskProducer;
-  readonly #log: RuntimeLog;
-  readonly #record: SideTopicWriterOptions["record"];
+  readonly #options: SideTopicWriterOptions;
   readonly #onDone: (request: SideTopicRequest, acknowledged: boolean) => void;
-  readonly #now: () => number;
-  readonly #notes: SideTopicWriterOptions["notes"];
   readonly #queues = new Map<string, SideTopicRequest[]>();
   /** When the current write to each target topic began. */
   readonly #writing = new Map<string, number>();
   readonly #failureSeries = new Map<string, FailureSeries>();
   #isClosing = false;
 
-  constructor(
-    { producer, log, now, notes, record }: SideTopicWriterOptions,
-    onDone: (request: SideTopicRequest, acknowledged: boolean) => void,
-  ) {
-    this.#producer = producer;
-    this.#log = log;
-    this.#record = record;
+  constructor(options: SideTopicWriterOptions, onDone: (request: SideTopicRequest, acknowledged: boolean) => void) {
+    this.#options = options;
     this.#onDone = onDone;
-    this.#now = now;
-    this.#notes = notes;
   }
 
   /** Describes the side topics that refuse writes or do not respond, for an alarm. Returns "" if there are none. */
   describeProblems(): string {
-    const now = this.#now();
+    const now = this.#options.now();
     const texts: string[] = [];
     for (const [target, sinceMs] of this.#writing) {
       const waitedMs = now - sinceMs;
@@ -134,11 +123,9 @@ export class SideTopicWriter {
   /** Calls `onDone` exactly once for each request. */
   add(request: SideTopicRequest): void {
     const { target } = request;
-    const waiting = this.#queues.get(target);
-    if (waiting === undefined) this.#queues.set(target, [request]);
-    else waiting.push(request);
+    this.#queues.getOrInsertComputed(target, () => []).push(request);
     if (this.#writing.has(target)) return;
-    this.#writing.set(target, this.#now());
+    this.#writing.set(target, this.#options.now());
     // Wait for the other requests of this synchronous step, so that one write has them all.
     queueMicrotask(() => void this.#writeAll(target, this.#pacerFor(request)));
   }
@@ -153,7 +140,7 @@ export class SideTopicWriter {
   }
 
   #pacerFor({ kind, target }: SideTopicRequest): WritePacer | undefined {
-    return kind === "later" ? this.#producer.pacer?.(target) : undefined;
+    return kind === "later" ? this.#options.producer.pacer?.(target) : undefined;
   }
 
   async #writeAll(target: string, pacer: WritePacer | undefined): Promise<void> {
@@ -170,12 +157,12 @@ export class SideTopicWriter {
    * tasks that have not run are left to that owner. Those that have run go first, because a crash puts them in doubt.
    */
   async #pause(target: string, durationMs: number): Promise<void> {
-    this.#writing.set(target, this.#now()); // no response is overdue
+    this.#writing.set(target, this.#options.now()); // no response is overdue
     await Bun.sleep(durationMs);
     const groups = Object.groupBy(this.#queues.get(target)!, (request) => {
       if (this.#isClosing) return "givenUp";
       if (hasRun(request)) return "first";
-      return this.#record(request.partitionId, request.record.offset) === null ? "givenUp" : "last";
+      return this.#options.record(request.partitionId, request.record.offset) === null ? "givenUp" : "last";
     });
     const { first = [], last = [], givenUp = [] } = groups;
     if (first.length + last.length === 0) this.#queues.delete(target);
@@ -200,26 +187,27 @@ export class SideTopicWriter {
 
   /** Records and logs a failed write. Only the first failure of a series is an error with an alarm. */
   #recordFailure(target: string, records: number, error: string): void {
-    const now = this.#now();
+    const now = this.#options.now();
     const trouble = this.#failureSeries.get(target);
     const goesOn = trouble !== undefined && now - trouble.failedAtMs <= 2 * TRIED_AGAIN_MS;
     this.#failureSeries.set(target, { sinceMs: goesOn ? trouble.sinceMs : now, failedAtMs: now, error });
     const fields = { topic: target, records, error, ...(goesOn ? {} : { alarm: "set-aside-refused" }) };
-    this.#log(goesOn ? "warn" : "error", `could not write to ${target}; it will be tried again`, fields);
+    this.#options.log(goesOn ? "warn" : "error", `could not write to ${target}; it will be tried again`, fields);
   }
 
   async #write(target: string, requests: readonly SideTopicRequest[]): Promise<void> {
     const batches = batchesByDueTime(requests);
     for (const [index, batch] of batches.entries()) {
-      this.#writing.set(target, this.#now());
+      this.#writing.set(target, this.#options.now());
       try {
         const records = batch.map(buildRecord);
         const onAcknowledged = batch[0]!.kind === "later" ? undefined : this.#notePositions(batch, records);
-        await (this.#pacerFor(batch[0]!)?.send(records) ?? this.#producer.send(target, records, onAcknowledged));
+        await (this.#pacerFor(batch[0]!)?.send(records) ??
+          this.#options.producer.send(target, records, onAcknowledged));
       } catch (thrown) {
         return this.#recover(target, batches.slice(index).flat(), thrown);
       }
-      if (this.#failureSeries.delete(target)) this.#log("info", `${target} takes records again`, {});
+      if (this.#failureSeries.delete(target)) this.#options.log("info", `${target} takes records again`, {});
       for (const request of batch) this.#onDone(request, true);
     }
   }
@@ -232,7 +220,7 @@ export class SideTopicWriter {
       const batch = [partition, offset, acknowledged.length] as const;
       for (const each of acknowledged) {
         const { partitionId, record } = requestOf.get(each)!;
-        this.#notes?.recordDeadLetter({ partitionId, offset: record.offset }, batch);
+        this.#options.notes?.recordDeadLetter({ partitionId, offset: record.offset }, batch);
       }
     };
   }

@@ -43,6 +43,8 @@ type Editable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 /** A note that is still being collected. `toStoredNote` gives the form for the journal. */
 interface Draft extends Editable<RowNote> {
   readonly offset: number;
+  /** How much the note counts towards `ENTRIES_MAX`. */
+  entries: number;
   parentId?: string;
   calls?: NotedCall[];
   sent?: NotedSend[];
@@ -91,7 +93,7 @@ export class TaskNotes {
     const atMs = Math.max(calls.at(-1)?.[0] ?? 0, Math.floor(Date.now()) - ms);
     calls.push([atMs, ms, call.attempt, result, this.#formatError(thrown, call.progressNote)]);
     if (calls.length > CALLS_MAX) calls.splice(CALLS_MAX / 2, 1);
-    else this.#countEntry();
+    else this.#countEntry(note);
   }
 
   /** Marks the task's last call as having found its service down or busy. Call this after `recordCall`. */
@@ -113,22 +115,19 @@ export class TaskNotes {
       const isDerived = source !== undefined && source.name.length <= nameLengthMax && !isPositionId(source.parentId);
       if (isDerived) note.parentId = source.parentId;
       sent.push(isDerived ? [topic, id, source.name] : [topic, id]);
-      this.#countEntry();
+      this.#countEntry(note);
     }
   }
 
   /** `count` is that of one run. The check and the handler hold back the same follow-ups, so the highest counts. */
   recordHeldBack(replay: Task, count: number): void {
-    const note = this.#getOrCreateDraft(replay);
-    const isNew = note.heldBack === undefined;
-    note.heldBack = Math.max(count, note.heldBack ?? 0);
-    if (isNew) this.#countEntry();
+    const before = this.of(replay.partitionId, replay.offset)?.heldBack ?? 0;
+    this.#set(replay, "heldBack", Math.max(count, before));
   }
 
   /** Records that the handler found its work done already, as `vouch/postgres` does when the task's row exists. */
   recordSkipped(task: Task): void {
-    this.#getOrCreateDraft(task).skipped = true;
-    this.#countEntry();
+    this.#set(task, "skipped", true);
   }
 
   /** Records that these tasks have ended because a run of their key covers them (R30). */
@@ -137,36 +136,23 @@ export class TaskNotes {
   }
 
   recordAbort(task: Task, { by, why }: Operator): void {
-    const note = this.#getOrCreateDraft(task);
-    const isNew = note.abortedBy === undefined;
-    note.abortedBy = by;
-    note.abortedWhy = why;
-    if (isNew) this.#countEntry();
+    this.#getOrCreateDraft(task).abortedWhy = why;
+    this.#set(task, "abortedBy", by);
   }
 
   /** Call this when the record of a tick is delivered, so that its row names the operator even if it never starts. */
   recordTick(partitionId: PartitionId, record: TaskRecord | null): void {
     const trigger = record && readTrigger(record);
-    if (!trigger) return;
-    const note = this.#getOrCreateDraft({ partitionId, offset: record.offset });
-    const isNew = note.trigger === undefined;
-    note.trigger = trigger;
-    if (isNew) this.#countEntry();
+    if (trigger) this.#set({ partitionId, offset: record.offset }, "trigger", trigger);
   }
 
   /** Records who has cancelled a task that gets no row "cancelled", because it ends as dead or parked. */
   recordCancel(task: Task, kind: "takenBack" | "stopped" | "cancelled", operator: Operator): void {
-    const note = this.#getOrCreateDraft(task);
-    const isNew = note[kind] === undefined;
-    note[kind] = operator;
-    if (isNew) this.#countEntry();
+    this.#set(task, kind, operator);
   }
 
   recordDeadLetter(task: Task, batch: LetterBatch): void {
-    const note = this.#getOrCreateDraft(task);
-    const isNew = note.letter === undefined;
-    note.letter = batch;
-    if (isNew) this.#countEntry();
+    this.#set(task, "letter", batch);
   }
 
   /** Records why the task moves to `<topic>.later`, and returns that reason. */
@@ -178,11 +164,7 @@ export class TaskNotes {
     const reason =
       (calls === undefined ? moved?.[0] : undefined) ?? inferMoveReason(move, calls?.at(-1), isServiceDown);
     if (count + checkedNotExecuted + checkedUnknown > MOVED_CALLS_MAX) this.#remove(partitionId, offset);
-    if (reason === undefined) return undefined;
-    const note = this.#getOrCreateDraft(move);
-    const isNew = note.moved === undefined;
-    note.moved = reason === "key" ? [reason] : [reason, Math.ceil(dueAtMs)];
-    if (isNew) this.#countEntry();
+    if (reason !== undefined) this.#set(move, "moved", reason === "key" ? [reason] : [reason, Math.ceil(dueAtMs)]);
     return reason;
   }
 
@@ -222,14 +204,23 @@ export class TaskNotes {
   }
 
   #getOrCreateDraft({ partitionId, offset }: Task): Draft {
-    const note = this.#notes.get(partitionId, offset) ?? { offset };
+    const note = this.#notes.get(partitionId, offset) ?? { offset, entries: 0 };
     this.#notes.set(partitionId, offset, note);
     this.#oldestFirst.set(note, partitionId);
     return note;
   }
 
+  /** A field counts as one entry, however often it is set. */
+  #set<Name extends keyof RowNote>(task: Task, name: Name, value: Draft[Name]): void {
+    const note = this.#getOrCreateDraft(task);
+    const isNew = note[name] === undefined;
+    note[name] = value;
+    if (isNew) this.#countEntry(note);
+  }
+
   /** Counts one more entry. Above the limit, drops the oldest notes until a tenth of it is free. */
-  #countEntry(): void {
+  #countEntry(draft: Draft): void {
+    draft.entries++;
     if (++this.#entries <= ENTRIES_MAX) return;
     for (const sparesOperators of [true, false])
       for (const [note, partitionId] of this.#oldestFirst) {
@@ -246,15 +237,7 @@ export class TaskNotes {
     if (note === undefined) return undefined;
     this.#notes.delete(partitionId, offset);
     this.#oldestFirst.delete(note);
-    this.#entries -= (note.calls?.length ?? 0) + (note.sent?.length ?? 0) + (note.moved === undefined ? 0 : 1);
-    if (note.trigger !== undefined) this.#entries--;
-    if (note.letter) this.#entries--;
-    if (note.takenBack) this.#entries--;
-    if (note.stopped) this.#entries--;
-    if (note.cancelled) this.#entries--;
-    if (note.heldBack !== undefined) this.#entries--;
-    if (note.skipped) this.#entries--;
-    if (note.abortedBy !== undefined) this.#entries--;
+    this.#entries -= note.entries;
     return note;
   }
 }

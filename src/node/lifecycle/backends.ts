@@ -8,7 +8,6 @@ import type { NodeConfig } from "../../config/option-table.ts";
 import type { DerivedConfig } from "../../config/relations.ts";
 import type { Coordinator } from "../../backends/coordinator/coordinator.ts";
 import { openEmbeddedCoordinator } from "../../backends/coordinator/embedded/embedded-coordinator.ts";
-import { hasMoveBegun } from "../../backends/coordinator/kafka/begun-move.ts";
 import {
   type KafkaCoordinatorOptions,
   openKafkaCoordinator,
@@ -91,7 +90,7 @@ export function openNodeBackends(
     leaseMs: config.leaseMs,
     like: config.taskTopics,
     journalTopic: journalTopicOf(config),
-    beforeCreate: () => refuseLostCell(newCellOf(config, taskLog, config.tasks)),
+    beforeCreate: () => refuseLostCell({ config, taskLog, tasks: config.tasks }),
     onWarning,
   });
   return { coordinator, taskLog };
@@ -114,22 +113,6 @@ function kafkaCoordinatorOptions(
   taskLog: KafkaCoordinatorOptions["taskLog"],
 ): KafkaCoordinatorOptions {
   return { taskLog, topic: cellTopicOf(config), cell: config.cell, sessionMs: config.sessionMs };
-}
-
-export function newCellOf(config: DerivedConfig, taskLog: TaskLog, tasks: NewCell["tasks"] = []): NewCell {
-  const { kafkaGroupId: group, journalIds, dedupEpoch } = config;
-  return {
-    taskLog,
-    tasks,
-    cell: config.cell,
-    cellTopic: cellTopicOf(config),
-    group,
-    journalTopic: journalTopicOf(config),
-    journalIds,
-    dedupEpoch,
-    isCoordinatorImplied: config.isCoordinatorImplied,
-    hasMoveBegun: () => hasMoveBegun(taskLog, cellTopicOf(config)),
-  };
 }
 
 /** Opens ZooKeeper, or else the embedded coordinator. `leaseMs` is absent for a command, which never leads. */

@@ -3,24 +3,16 @@
  * is the node's state machine, and an effect is its request for I/O. `core/protocol/effects.ts` explains each.
  */
 import type { CoreEffect, EffectOf } from "../../core/protocol/effects.ts";
-import type { Coordination } from "../membership/coordination.ts";
-import type { Peers } from "../membership/peers.ts";
-import type { TaskPipeline } from "./task-pipeline.ts";
+import type { NodeParts } from "./start-up.ts";
+
+/** The effects that only report something: for the log, for an alarm, as a reason to restart, or the node's end. */
+export type Report = EffectOf<
+  "role" | "alarm" | "log" | "no-run" | "reran-after-unknown" | "topic-fails" | "stalled" | "hang-blocks" | "stopped"
+>;
 
 /** The parts of a node that do I/O for the core. */
-export interface Shell extends Pick<
-  TaskPipeline,
-  "consumption" | "firstRecords" | "journal" | "later" | "journalEndsAtDelivery" | "removeMember" | "runner"
-> {
-  readonly peers: Peers;
-  readonly coordination: Coordination;
-  /** Gets the effects that only report something: for the log, for an alarm, or as a reason to restart. */
-  readonly onReport: (
-    effect: EffectOf<
-      "role" | "alarm" | "log" | "no-run" | "reran-after-unknown" | "topic-fails" | "stalled" | "hang-blocks"
-    >,
-  ) => void;
-  readonly onStopped: (effect: EffectOf<"stopped">) => void;
+export interface Shell extends NodeParts {
+  readonly onReport: (effect: Report) => void;
 }
 
 export function carryOut(effect: CoreEffect, shell: Shell): void {
@@ -103,18 +95,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return shell.later.pull(effect);
     case "abort-all":
       return runner.abortAll(effect.reason);
-    case "role":
-    case "alarm":
-    case "log":
-    case "no-run":
-    case "reran-after-unknown":
-    case "topic-fails":
-    case "stalled":
-    case "hang-blocks":
-      return shell.onReport(effect);
-    case "stopped":
-      return shell.onStopped(effect);
     default:
-      return effect satisfies never;
+      return shell.onReport(effect);
   }
 }

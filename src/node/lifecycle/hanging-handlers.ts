@@ -12,7 +12,7 @@ import type { HangingCall } from "../handlers/attempts.ts";
 import type { Runner } from "../handlers/runner.ts";
 import { ageText } from "../../admin/text/words.ts";
 
-type Hangs = Pick<Runner, "hanging" | "hangingChecks">;
+type Hangs = Pick<Runner, "attempts" | "checks">;
 type Limits = Pick<CoreSettings, "concurrency" | "checkConcurrency" | "hangMaxMs">;
 
 /**
@@ -38,14 +38,14 @@ const CELL_SHARE_MAX_MS = 300_000;
 
 export function hangTexts(runner: Hangs): string[] {
   return [
-    ...runner.hanging().map((each) => hangText("handler", each)),
-    ...runner.hangingChecks().map((each) => hangText("check", each)),
+    ...runner.attempts.hanging().map((each) => hangText("handler", each)),
+    ...runner.checks.hanging().map((each) => hangText("check", each)),
   ];
 }
 
 /** For the log only. `hangTexts` has no ids, because `/readyz` shows it to callers without a token. */
 export function hangingTaskIds(runner: Hangs): string[] {
-  return [...runner.hanging(), ...runner.hangingChecks()].flatMap(({ taskId }) => taskId ?? []);
+  return [...runner.attempts.hanging(), ...runner.checks.hanging()].flatMap(({ taskId }) => taskId ?? []);
 }
 
 function hangText(what: "handler" | "check", { task, slots, ageMs }: HangingCall): string {
@@ -69,7 +69,10 @@ export function blockingHangReason(task: string): string {
 
 /** Returns why the process must be restarted, or "". */
 export function findRestartReason(runner: Hangs, limits: Limits): string {
-  return restartReasonFromHandlers(runner.hanging(), limits) || restartReasonFromChecks(runner.hangingChecks(), limits);
+  return (
+    restartReasonFromHandlers(runner.attempts.hanging(), limits) ||
+    restartReasonFromChecks(runner.checks.hanging(), limits)
+  );
 }
 
 function isTooLong({ hangsForMs, cellPart }: HangingCall, { hangMaxMs }: Limits): boolean {

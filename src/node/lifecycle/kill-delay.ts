@@ -8,6 +8,7 @@
  * `abortGraceMs` is how long its handler may take to end after an abort. The watchdog is a second thread. If it
  * is frozen with its process, the kernel's kill timer acts in its place.
  */
+import type { CoreSettings } from "../../core/protocol/settings.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { IDLE_INTERVAL_MS } from "./driver.ts";
 
@@ -19,11 +20,7 @@ const CLOCK_DRIFT = 0.01;
 /** However small the margin is, an aborted handler gets this much of its grace. */
 const GRACE_MIN_MS = 100;
 
-interface Times {
-  readonly leaseMs: number;
-  readonly isolationGraceMs: number;
-  readonly quarantineMarginMs: number;
-}
+type Times = Pick<CoreSettings, "leaseMs" | "isolationGraceMs" | "quarantineMarginMs">;
 
 function longestGraceMs(tasks: readonly TaskType[]): number {
   return Math.max(0, ...tasks.map((task) => task.abortGraceMs));

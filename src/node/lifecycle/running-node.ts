@@ -24,7 +24,7 @@ import type { TaskQuery, TaskView } from "../../admin/api/task-view.ts";
 import { CellClock } from "../membership/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { type DrivenCore, Driver } from "./driver.ts";
-import { carryOut, type Shell } from "./effects.ts";
+import { carryOut, type Report, type Shell } from "./effects.ts";
 import { blockingHangReason, hangingTaskIds, hangTexts, findRestartReason, killWarning } from "./hanging-handlers.ts";
 import { abortLeadMs, killDelayMs, killTimerDelayMs } from "./kill-delay.ts";
 import { detectLoopStalls } from "./loop-stalls.ts";
@@ -34,7 +34,7 @@ import { adminRoutes } from "../operations/routes.ts";
 import type { RunningCore, RuntimeOptions } from "./options.ts";
 import { PartitionNames } from "../topics/partition-names.ts";
 import { Relays, relaysOf } from "./relays.ts";
-import { openParts, type NodeParts } from "./start-up.ts";
+import { openParts, type NodeParts, takeLock } from "./start-up.ts";
 import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../operations/task/task-query.ts";
 import { StandstillMonitor } from "../operations/overview/standstill-monitor.ts";
 import { withDefinedLimits } from "../../admin/text/operator-limits.ts";
@@ -44,7 +44,11 @@ import { WaitNotice, waitText } from "./wait-notice.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { writeShutdownMarker } from "./shutdown-marker.ts";
 import { memberUrl } from "../../admin/requests/node-request.ts";
-import { totalsOf } from "./throughput.ts";
+import type { TopicCount } from "../journal/format/journal-throughput.ts";
+import { advertisedAddress } from "../../config/advertised.ts";
+import { formatAddress } from "../../util/address.ts";
+import { openHttp } from "../operations/http/server.ts";
+import { NodeMetrics } from "../operations/metrics/metrics.ts";
 import { StartLog } from "./start-log.ts";
 
 export interface NodeEnd {
@@ -152,7 +156,7 @@ export class RunningNode implements AsyncDisposable {
    * run ends unknown, and the node goes on.
    */
   blame(thrown: unknown): boolean {
-    return this.#parts?.runner.blame(thrown) ?? false;
+    return this.#parts?.runner.attempts.blame(thrown) ?? false;
   }
 
   /** null while the node is starting. */
@@ -175,7 +179,7 @@ export class RunningNode implements AsyncDisposable {
       groupTrouble: this.#parts.consumption.lastWarning,
       // These keys are public JSON. "Set aside" means a move to `.dead`, `.parked` or `.later`. "Open letters" are the
       // dead and parked tasks that were neither rerun nor closed.
-      setAsideTrouble: this.#parts.runner.describeSideTopicProblems(),
+      setAsideTrouble: this.#parts.runner.writer.describeProblems(),
       hanging: hangTexts(this.#parts.runner),
       waitingTasks: this.#parts.later.counts,
       openLetters: this.#parts.unresolvedTasks.openLetters,
@@ -244,12 +248,14 @@ export class RunningNode implements AsyncDisposable {
   /** @internal Called once, by `startNode`. */
   async start(): Promise<AdminServices> {
     await using stack = new AsyncDisposableStack();
-    const lock = this.#options.takeLock();
+    const lock = takeLock(this.#options);
     // This comes last when the node ends. While a handler hangs, only the end of the process may free the lock (R12).
     stack.defer(() => {
-      if ((this.#parts?.runner.running() ?? 0) === 0) lock?.release();
+      if ((this.#parts?.runner.attempts.size ?? 0) === 0) lock?.release();
     });
     const lag = stack.use(new LoopLag((lagMs) => this.#recordLag(lagMs)));
+    stack.defer(() => this.#options.taskLog.close());
+    stack.defer(() => this.#options.coordinator.close());
     const parts = await openParts(
       this.#options,
       {
@@ -257,32 +263,14 @@ export class RunningNode implements AsyncDisposable {
         now: () => this.#clock.now(),
         clock: this.#cellClock,
         isCutOff: () => this.#isCutOff(),
-        hasLease: () => this.#core?.hasLease(this.#clock.now()) === true,
-        wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
-        findFollowUp: (followUp, times) => this.#adminServices!.followUps.find(followUp, times),
-        findCancel: (followUp, { partitionId, offset }) => {
-          const mayBeRepeat = followUp.mayBeRepeat || this.#core!.mayHaveRunBefore(partitionId, offset);
-          return this.#adminServices!.cancelledFollowUps.find({ ...followUp, mayBeRepeat });
-        },
-        failureGate: () => this.#adminServices!.failureGate,
+        core: () => this.#core,
+        services: () => this.#adminServices!,
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),
         status: () => this.status(),
-        routes: adminRoutes(
-          () => this.#adminServices,
-          () => this.#startingOn,
-        ),
-        vitals: {
-          alarms: this.#alarms.alarms,
-          health: this.#alarms.health,
-          takeLagMaxMs: () => lag.takeMaxMs(),
-          wholeReads: () => this.#parts?.later.wholeReads ?? new Map(),
-        },
-        cellUuid: () => this.#parts?.settings.clusterUuid ?? "",
+        httpAddress: await this.#serveHttp(lag, stack),
         // The lock file passes the ZooKeeper sessions of this node from one process to the next.
         succession: lock ?? undefined,
-        startingOn: () => this.#startingOn,
-        unhealthy: () => (this.#error === null ? "" : describeError(this.#error)),
       },
       stack,
     ).catch((error: unknown) => {
@@ -299,6 +287,34 @@ export class RunningNode implements AsyncDisposable {
     parts.acceptPeers();
     this.#stack = stack.move();
     return this.#adminServices;
+  }
+
+  /** Opens the HTTP port. Returns its advertised address, or "" if the node has none. */
+  async #serveHttp(lag: LoopLag, stack: AsyncDisposableStack): Promise<string> {
+    const { httpListen: listen, httpTls: tls, cell: name, kafkaGroupId: groupId } = this.#options;
+    if (listen === null) return "";
+    const metrics = new NodeMetrics({
+      alarms: this.#alarms.alarms,
+      health: this.#alarms.health,
+      takeLagMaxMs: () => lag.takeMaxMs(),
+      wholeReads: () => this.#parts?.later.wholeReads ?? new Map(),
+      cell: () => ({ name, groupId, uuid: this.#parts?.settings.clusterUuid ?? "" }),
+    });
+    const startingOn = (): string => this.#startingOn;
+    const http = stack.use(
+      openHttp({
+        ...this.#options,
+        listen,
+        tls,
+        status: () => this.status(),
+        routes: adminRoutes(() => this.#adminServices, startingOn),
+        startingOn,
+        metrics,
+        dead: () => (this.#error === null ? "" : describeError(this.#error)),
+      }),
+    );
+    await http.listening();
+    return formatAddress(advertisedAddress(this.#options, { host: listen.host, port: http.port }));
   }
 
   #openAdminServices(core: RunningCore, parts: NodeParts): AdminServices {
@@ -333,11 +349,7 @@ export class RunningNode implements AsyncDisposable {
     const { settings, watchdog, coordination, deaths } = parts;
     const delayMs = killDelayMs(this.#options.tasks, settings);
     this.#abortLeadMs = abortLeadMs(this.#options.tasks, settings);
-    const shell: Shell = {
-      ...parts,
-      onReport: (effect) => this.#handleReport(effect),
-      onStopped: ({ clean, reason }) => void this.#end(clean, reason),
-    };
+    const shell: Shell = { ...parts, onReport: (effect) => this.#handleReport(effect) };
     parts.pauses.limits.attach(() => core.reportedLimitNumber());
     const driver = new Driver({
       core: this.#withKillTimer(core, parts),
@@ -436,9 +448,10 @@ export class RunningNode implements AsyncDisposable {
     if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));
   }
 
-  #handleReport(effect: Parameters<Shell["onReport"]>[0]): void {
+  #handleReport(effect: Report): void {
     const { log } = this.#options;
-    if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
+    if (effect.type === "stopped") void this.#end(effect.clean, effect.reason);
+    else if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
     else if (effect.type === "log") {
       const taskId = effect.task && this.#ownIdAt(effect.task);
       log(effect.level, effect.message, taskId === undefined ? {} : { taskId });
@@ -498,11 +511,18 @@ export class RunningNode implements AsyncDisposable {
     }
     const flushed = flushSpans(this.#options.log);
     // If a handler hangs, the watchdog will kill the process. So nothing may delay its orderly end.
-    const running = this.#parts?.runner.running();
+    const running = this.#parts?.runner.attempts.size;
     if (running === 0) await flushed.then(this.#options.closeApps);
     else if (this.#parts !== null) this.#log("warn", killWarning(this.#parts.runner, this.#parts.settings), {});
     const isDrained = clean && this.#error === null;
     if (isDrained && running) this.#ended.resolve({ clean: false, reason: HANDLER_HANGS, error: null });
     else this.#ended.resolve({ clean: isDrained, reason, error: this.#error });
   }
+}
+
+/** For the node's tallies. A record that Kafka has delivered again was counted when it first ended. */
+function totalsOf(core: RunningCore): TopicCount[] {
+  return core.topicCounts().map(({ topic, executed, dropped, redelivered, dead, parked, failedAttempts }) => {
+    return [topic, executed + dropped - redelivered + dead + parked, failedAttempts];
+  });
 }

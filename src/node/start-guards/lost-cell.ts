@@ -9,6 +9,9 @@
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { Coordinator, WatermarkRecord } from "../../backends/coordinator/coordinator.ts";
 import { encodeRecord, INITIAL_WATERMARKS } from "../../backends/coordinator/records.ts";
+import { hasMoveBegun } from "../../backends/coordinator/kafka/begun-move.ts";
+import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
+import type { DerivedConfig } from "../../config/relations.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { WAITING_PARTITION } from "../../tasks/records/later.ts";
 import type { PartitionCommit, TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
@@ -24,16 +27,7 @@ const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${O
 export interface NewCell {
   readonly taskLog: Pick<TaskLog, "admin" | "journal">;
   readonly tasks: readonly Pick<TaskType, "topic" | "laterTopic">[];
-  readonly cell: string;
-  readonly cellTopic: string;
-  readonly group: string;
-  readonly journalTopic: string;
-  readonly journalIds: "readable" | "hashed";
-  readonly dedupEpoch: number;
-  /** True if the node has Kafka as its coordinator only for want of `--zookeeper`. */
-  readonly isCoordinatorImplied?: boolean | undefined;
-  /** Whether `vouch move-cell` has written to the cell's topic. */
-  readonly hasMoveBegun: () => Promise<boolean>;
+  readonly config: Omit<DerivedConfig, "coordinator">;
 }
 
 /**
@@ -42,10 +36,11 @@ export interface NewCell {
  * @throws ConfigurationError if there was a cell; VouchError (retriable) while Kafka does not answer
  */
 export async function refuseLostCell(cell: NewCell, commits?: readonly PartitionCommit[]): Promise<void> {
-  const { taskLog, group, journalTopic: name } = cell;
-  if (await cell.hasMoveBegun())
+  const { taskLog, config } = cell;
+  const [group, name, cellTopic] = [config.kafkaGroupId, journalTopicOf(config), cellTopicOf(config)];
+  if (await hasMoveBegun(taskLog, cellTopic))
     throw new ConfigurationError([
-      `the cell's move from ZooKeeper to the topic ${cell.cellTopic} is unfinished; to do: run "vouch move-cell" again`,
+      `the cell's move from ZooKeeper to the topic ${cellTopic} is unfinished; to do: run "vouch move-cell" again`,
     ]);
   await using admin = closing(taskLog.admin());
   const [newest] = listCellCommits(commits ?? (await admin.groupCommits(group)));
@@ -58,12 +53,12 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
   if (members !== undefined && members.cellTag !== "")
     throw new ConfigurationError([
       `${noCellText(cell)}, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
-        `to do: if they use ZooKeeper, ${cell.isCoordinatorImplied === true ? "give it to this node, or " : ""}stop them and run vouch move-cell. ` +
+        `to do: if they use ZooKeeper, ${config.isCoordinatorImplied === true ? "give it to this node, or " : ""}stop them and run vouch move-cell. ` +
         FOR_ANOTHER_CELL,
     ]);
   if ((await admin.describeTopic(name)) === null) return;
   await using topic = closing(taskLog.journal(name));
-  const { ends, tail } = await refuseForeignJournal({ ...cell, topic, name });
+  const { ends, tail } = await refuseForeignJournal({ ...config, group, topic, name });
   // After a stop beyond all retentions, the end of the empty journal is the only trace.
   if (ends.logEnd === 0) return;
   // The journal names neither the cell's UUID nor its epoch. Without commits, no UUID is wrong.
@@ -74,24 +69,20 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
   throw refusal(cell, trace, `${createLine(cell, "UUID", "EPOCH", watermarks)}, ${blanks}`);
 }
 
-export interface ZooKeeperCell extends Omit<NewCell, "cell" | "cellTopic" | "hasMoveBegun"> {
-  readonly coordinator: Pick<Coordinator, "changeTopicList" | "readWatermarks">;
-  readonly admin: TaskAdmin;
-}
-
 /**
  * Refuses a node if only the journal is left of its cell, so that nothing says how far the partitions have come. Call
  * this before the node lists its topics. Writes nothing, and does nothing on a log without servers.
  * @throws ConfigurationError; VouchError (retriable) while a server does not answer
  */
-export async function refuseLostWatermarks(cell: ZooKeeperCell): Promise<void> {
-  const { admin, taskLog, group, journalTopic: name } = cell;
-  if (admin.hasExclusiveGroups !== true || !(await looksNew(cell))) return;
+export async function refuseLostWatermarks(cell: NewCell, coordinator: Coordinator, admin: TaskAdmin): Promise<void> {
+  const { taskLog, config } = cell;
+  const [group, name] = [config.kafkaGroupId, journalTopicOf(config)];
+  if (admin.hasExclusiveGroups !== true || !(await looksNew(coordinator))) return;
   if ((await admin.describeTopic(name)) === null || listCellCommits(await admin.groupCommits(group)).length > 0) return;
   await using topic = closing(taskLog.journal(name));
-  const { ends } = await refuseForeignJournal({ ...cell, topic, name });
+  const { ends } = await refuseForeignJournal({ ...config, group, topic, name });
   // Another node of a new cell may have written to the journal meanwhile. But it has listed its topics before that.
-  if (ends.logEnd === 0 || !(await looksNew(cell))) return;
+  if (ends.logEnd === 0 || !(await looksNew(coordinator))) return;
   const partitions = await listLogStarts(cell, admin);
   if (Object.keys(partitions).length === 0) return;
   throw new ConfigurationError([
@@ -102,7 +93,7 @@ export async function refuseLostWatermarks(cell: ZooKeeperCell): Promise<void> {
   ]);
 }
 
-async function looksNew({ coordinator }: ZooKeeperCell): Promise<boolean> {
+async function looksNew(coordinator: Coordinator): Promise<boolean> {
   const { topics } = await coordinator.changeTopicList((list) => list);
   return topics.length === 0 && Object.keys((await coordinator.readWatermarks()).value.partitions).length === 0;
 }
@@ -111,35 +102,36 @@ async function looksNew({ coordinator }: ZooKeeperCell): Promise<boolean> {
  * A partition with neither a commit nor a watermark looks new (R15c), so its finished tasks would run again. With a
  * watermark at its first record, all of its tasks are in doubt instead.
  */
-async function listLogStarts(
-  { tasks, group, dedupEpoch }: Pick<NewCell, "tasks" | "group" | "dedupEpoch">,
-  admin: TaskAdmin,
-): Promise<Record<string, WatermarkRecord>> {
+async function listLogStarts({ tasks, config }: NewCell, admin: TaskAdmin): Promise<Record<string, WatermarkRecord>> {
   const rows: Record<string, WatermarkRecord> = {};
   for (const { topic, laterTopic } of tasks)
     for (const name of [topic, laterTopic]) {
       if ((await admin.describeTopic(name)) === null) continue;
-      for (const { partition, logStart, logEnd } of await admin.groupOffsets(group, name))
+      for (const { partition, logStart, logEnd } of await admin.groupOffsets(config.kafkaGroupId, name))
         if (logStart < logEnd && (name === topic || partition !== WAITING_PARTITION))
-          rows[`${topic}#${name === topic ? partition : LATER_FROM + partition}`] = [logStart, logStart, dedupEpoch];
+          rows[`${topic}#${name === topic ? partition : LATER_FROM + partition}`] = [
+            logStart,
+            logStart,
+            config.dedupEpoch,
+          ];
     }
   return rows;
 }
 
 /** The record with which an operator puts the cell back into its topic. */
-function createLine({ cell }: NewCell, uuid: string, epoch: string, watermarks?: string): string {
+function createLine({ config }: NewCell, uuid: string, epoch: string, watermarks?: string): string {
   const records = watermarks === undefined ? "" : `,"records":${JSON.stringify([["watermarks", watermarks]])}`;
-  return `{"vouch":1,"type":"create","cell":"${cell}","uuid":"${uuid}","epoch":${epoch}${records}}`;
+  return `{"vouch":1,"type":"create","cell":"${config.cell}","uuid":"${uuid}","epoch":${epoch}${records}}`;
 }
 
 /** A forgotten variable is far likelier than a lost topic, and no remedy for the latter would be right for it. */
-function noCellText({ cellTopic, isCoordinatorImplied }: NewCell): string {
+function noCellText({ config }: NewCell): string {
   const question = "is ZOOKEEPER_CONNECT (--zookeeper) missing? Without it, Kafka is the coordinator, and ";
-  return `${isCoordinatorImplied === true ? question : ""}topic ${cellTopic} holds no cell`;
+  return `${config.isCoordinatorImplied === true ? question : ""}topic ${cellTopicOf(config)} holds no cell`;
 }
 
-function missingZooKeeperAdvice({ isCoordinatorImplied }: NewCell): string {
-  return isCoordinatorImplied === true
+function missingZooKeeperAdvice({ config }: NewCell): string {
+  return config.isCoordinatorImplied === true
     ? "if the cell has a ZooKeeper, give it, and change nothing else. Otherwise, "
     : "";
 }

@@ -4,9 +4,9 @@ import { moveCell, type MoveOptions } from "../../../src/cli/move/move-cell.ts";
 import type { Coordinator, TopicList, TopicRecord } from "../../../src/backends/coordinator/coordinator.ts";
 import type { PausesRecord } from "../../../src/backends/coordinator/pauses-record.ts";
 import { openKafkaCoordinator, readCell } from "../../../src/backends/coordinator/kafka/kafka-coordinator.ts";
-import { nodeConfig } from "../../../src/config/node-config.ts";
+import { cellTopicOf, nodeConfig } from "../../../src/config/node-config.ts";
 import { encodeStep } from "../../../src/backends/coordinator/kafka/steps.ts";
-import { newCellOf } from "../../../src/node/lifecycle/backends.ts";
+import { hasMoveBegun } from "../../../src/backends/coordinator/kafka/begun-move.ts";
 import { refuseLostCell } from "../../../src/node/start-guards/lost-cell.ts";
 import {
   exportFromZooKeeper,
@@ -116,7 +116,7 @@ test.each([
     const isCopied = (await readCell(cell.target)) !== null;
     states.push(`${(await cell.isSealed()) ? "sealed" : "open"}${isCopied ? " and copied" : ""}`);
     if (states.at(-1) === "sealed") {
-      const node = newCellOf(nodeConfig({ dataDir: "unused" }), cell.options.taskLog);
+      const node = { config: nodeConfig({ dataDir: "unused" }), taskLog: cell.options.taskLog, tasks: [] };
       const refusal = await refuseLostCell(node).then(() => "a new cell", String);
       expect(refusal).toEndWith('to do: run "vouch move-cell" again');
       expect(refusal).not.toMatch(/"create"|--kafka-group-id/);
@@ -134,7 +134,7 @@ test("the steps that running nodes write into a topic that was created again are
   await taskLog.admin().createTopic(topic, 1);
   const log = stack.adopt(taskLog.journal(topic), (opened) => opened.close());
   await log.append(encodeStep({ writer: "n1", seq: 1, after: [900, "hash"] }, { type: "read" }));
-  expect(await newCellOf(nodeConfig({ dataDir: "unused" }), taskLog).hasMoveBegun()).toBe(false);
+  expect(await hasMoveBegun(taskLog, cellTopicOf(nodeConfig({ dataDir: "unused" })))).toBe(false);
 });
 
 test("a repeat after the moved cell has run keeps its newer records, and seals a restored ZooKeeper again", async () => {

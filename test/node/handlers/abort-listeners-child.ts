@@ -5,7 +5,7 @@ import { Bench, executeEffect, PID } from "./support.ts";
 
 let bench: Bench;
 let untraced = 0;
-process.on("uncaughtException", (error) => void (bench.runner.blame(error) || untraced++));
+process.on("uncaughtException", (error) => void (bench.runner.attempts.blame(error) || untraced++));
 
 function listen(signal: AbortSignal): Promise<"unknown"> {
   if (process.argv[2] === "spawn") spawn("sleep", ["60"], { signal, stdio: "ignore" });
@@ -39,7 +39,7 @@ const failing = (error: Error): Partial<TaskDefinition> => ({
 });
 
 await run("time-out", {}, timeOut);
-await run("operator", {}, () => bench.runner.abort(PID, 1, { by: "anna" }));
+await run("operator", {}, () => bench.runner.attempts.abort(PID, 1, { by: "anna" }));
 await run("stop", {}, abortAll);
 let kept: AbortSignal;
 await run("lost lease", { execute: (_, { signal }) => listen((kept = signal)) }, () => {

@@ -100,12 +100,12 @@ async function errorsOf(handler: (context: Attempt, bench: Bench, pass: (ms: num
     Bun.sleep(0).then(() => handler(context as Attempt, bench, (ms) => (nowMs += ms)));
   await using bench: Bench = new Bench({ execute }, { now: () => nowMs, notes });
   await bench.outcomes([0]);
-  return [bench.runner.errorOf(PID, 0)?.message, notes.of(PID, 0)?.calls?.[0]?.[4]];
+  return [bench.runner.failures.errorOf(PID, 0)?.message, notes.of(PID, 0)?.calls?.[0]?.[4]];
 }
 
 test.each<[string, Parameters<typeof errorsOf>[0]]>([
   ["times out", (context, _, pass) => (pass(60_000), context.poll())],
-  ["an operator aborts", (_, { runner }) => runner.abort(PID, 0, { by: "anna" })],
+  ["an operator aborts", (_, { runner }) => runner.attempts.abort(PID, 0, { by: "anna" })],
   ["its node aborts", (_, { runner }) => runner.abortAll("cut off")],
 ])("an attempt that %s keeps its last fraction, but not the text, however its handler ends", async (_, abort) => {
   for (const end of [(signal: AbortSignal) => signal.throwIfAborted(), refuse, () => {}]) {
@@ -132,7 +132,7 @@ test("each task of a batch that times out keeps its own fraction", async () => {
   );
   await using bench = new Bench({ execute }, { now: () => nowMs });
   await bench.outcomes([0, 1]);
-  const percents = [0, 1].map((offset) => bench.runner.errorOf(PID, offset)!.message.match(/\d+ %/g)?.join());
+  const percents = [0, 1].map((offset) => bench.runner.failures.errorOf(PID, offset)!.message.match(/\d+ %/g)?.join());
   expect(percents).toEqual(["0 %", "50 %"]);
 });
 

@@ -113,9 +113,11 @@ test("if the node is cut off during a slow decode, the handler does not start", 
   for (const isCutOff of [false, true]) {
     let now = 0;
     const decode = async (): Promise<void> => void (now = 5_000);
-    await using bench = new Bench({ decode }, { now: () => now, isCutOff: () => isCutOff && now > 0 });
+    let started = 0;
+    const execute = (): void => void started++;
+    await using bench = new Bench({ decode, execute }, { now: () => now, isCutOff: () => isCutOff && now > 0 });
     expect(await bench.outcomes([1], { validUntil: 1_500 })).toEqual([isCutOff ? notStarted : success]);
-    expect(bench.runner.counters.started).toBe(isCutOff ? 0 : 1);
+    expect(started).toBe(isCutOff ? 0 : 1);
   }
 });
 
@@ -134,7 +136,7 @@ test("after an error in its callback a handler counts as running until it ends, 
   const [blamed, bank] = [Promise.withResolvers<AbortSignal>(), Promise.withResolvers<void>()];
   let now = 0;
   const execute: TaskDefinition["execute"] = (_task, { signal }) => {
-    setTimeout(() => bench.runner.blame(new Error("in a callback")) && blamed.resolve(signal));
+    setTimeout(() => bench.runner.attempts.blame(new Error("in a callback")) && blamed.resolve(signal));
     return bank.promise;
   };
   await using bench = new Bench({ execute, handlerTimeoutMs: 100, abortGraceMs: 1 }, { now: () => now });
@@ -142,10 +144,10 @@ test("after an error in its callback a handler counts as running until it ends, 
   expect((await blamed.promise).aborted).toBe(true);
   now = 99;
   await Bun.sleep(50);
-  expect([bench.runner.running(), bench.hangs, bench.batches]).toEqual([1, [], []]);
+  expect([bench.runner.attempts.size, bench.hangs, bench.batches]).toEqual([1, [], []]);
   now = 101;
   while (bench.hangs.length === 0) await Bun.sleep(5);
-  expect([bench.runner.running(), bench.batches]).toEqual([1, []]);
+  expect([bench.runner.attempts.size, bench.batches]).toEqual([1, []]);
   bank.resolve();
   while (bench.batches.length === 0) await Bun.sleep(5);
   expect(bench.batches).toMatchObject([{ outcomes: [threw] }]);

@@ -52,7 +52,7 @@ test("R6: a check that takes too long is aborted, and its late answer is ignored
   gate.resolve("executed");
   await Bun.sleep(5);
   expect(bench.checks).toHaveLength(1);
-  expect(bench.runner.counters).toMatchObject({ checks: 1, checksTimedOut: 1, checksUseless: 0 });
+  expect(bench.lines.map(({ message }) => message)).toEqual([expect.stringContaining("it ran longer than")]);
 });
 
 test("a check gets the task, and the token of its adoption", async () => {
@@ -83,7 +83,7 @@ test("without a check the answer is unknown, and without the record there is no 
 test("R12: the watchdog gets a check's time limit before the check starts", async () => {
   const told: number[] = [];
   let inside = 0;
-  const guard = { work: (running: number) => void told.push(running), healthyUntil: () => 1e9 };
+  const guard = { work: (running: number) => void told.push(running), setCurrentTask() {}, healthyUntil: () => 1e9 };
   await using bench = new Bench(
     {
       check: () => {
@@ -111,12 +111,12 @@ test.each([
   bench.runner.check(effect);
   now = 20;
   await bench.runner.idle();
-  expect([bench.overdue, bench.runner.hangingChecks()]).toEqual([[1], []]);
+  expect([bench.overdue, bench.runner.checks.hanging()]).toEqual([[1], []]);
   now = 35;
-  expect(bench.runner.hangingChecks()).toMatchObject([{ task: "payments:3:8", ageMs: 35, hangsForMs: 5 }]);
+  expect(bench.runner.checks.hanging()).toMatchObject([{ task: "payments:3:8", ageMs: 35, hangsForMs: 5 }]);
   gate[end]("executed");
   await Bun.sleep(0);
-  expect([bench.overdue, bench.runner.hangingChecks()]).toEqual([[1, -1], []]);
+  expect([bench.overdue, bench.runner.checks.hanging()]).toEqual([[1, -1], []]);
   await bench.runner.idle();
   expect(bench.checks).toMatchObject([{ answer: "none" }]);
 });

@@ -77,5 +77,8 @@ test("a handler whose time ends while it waits does not compute, and ends in dou
   });
   await using bench = new Bench(definition, { now: () => nowMs });
   expect(await bench.outcomes([0, 1])).toEqual([AttemptResult.success, AttemptResult.threw]);
-  expect([nowMs, bench.runner.errorOf(PID, 1)?.message]).toEqual([1_000, expect.stringContaining("handlerTimeoutMs")]);
+  expect([nowMs, bench.runner.failures.errorOf(PID, 1)?.message]).toEqual([
+    1_000,
+    expect.stringContaining("handlerTimeoutMs"),
+  ]);
 });

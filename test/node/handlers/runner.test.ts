@@ -48,7 +48,7 @@ describe("outcomes", () => {
     test(`a handler that ${name} ${expected === success ? "succeeds" : "fails"}`, async () => {
       await using bench = new Bench({ execute: execute as Execute });
       expect(await bench.outcomes([5])).toEqual([expected]);
-      expect(bench.runner.running()).toBe(0);
+      expect(bench.runner.attempts.size).toBe(0);
       expect(bench.batches).toHaveLength(1);
     });
   }
@@ -68,7 +68,7 @@ describe("outcomes", () => {
       execute: ((task, context) => ends[task.offset]!(context)) as Execute,
     });
     expect(await bench.outcomes([1, 2, 3, 4])).toEqual([threw, threw, threw, failure]);
-    expect(bench.runner.counters.timedOut).toBe(3);
+    expect(bench.runner.attempts.timedOut).toBe(3);
   });
 
   test("R23b: a handler's error can say that the task may have been done, or that no attempt will succeed", async () => {
@@ -84,7 +84,6 @@ describe("outcomes", () => {
     };
     await using bench = new Bench({ handlerTimeoutMs: 1_000, execute: ((task) => ends[task.offset]!()) as Execute });
     expect(await bench.outcomes([1, 2, 3, 4, 5])).toEqual([threw, failedForGood, threw, failure, threw]);
-    expect(bench.runner.counters).toMatchObject({ failed: 5, unknown: 0 });
     expect(bench.lines.map(({ fields }) => String(fields["error"]))).toContainEqual(
       expect.stringContaining("no answer"),
     );
@@ -147,9 +146,9 @@ describe("outcomes", () => {
     const gate = held();
     await using bench = new Bench({ handlerTimeoutMs: 20, execute: () => gate.promise });
     bench.runner.execute(executeEffect([1]));
-    while (bench.runner.counters.timedOut === 0) await Bun.sleep(2);
+    while (bench.runner.attempts.timedOut === 0) await Bun.sleep(2);
     await Bun.sleep(5);
-    expect(bench.runner.running()).toBe(1);
+    expect(bench.runner.attempts.size).toBe(1);
     expect(bench.batches).toEqual([]);
     gate.reject(new Error("at last"));
     await bench.runner.idle();
@@ -172,12 +171,11 @@ describe("the start", () => {
     );
     expect(await bench.outcomes([1, 2, 3, 4], { validUntil: 20 })).toEqual([success, success, notStarted, notStarted]);
     expect(started).toEqual([1, 2]);
-    expect(bench.runner.counters.notStarted).toBe(2);
   });
 
   test("R12: no handler starts without a recent answer of the watchdog", async () => {
     let now = 0;
-    const guard = { work: () => undefined, healthyUntil: () => 15 };
+    const guard = { work: () => undefined, setCurrentTask() {}, healthyUntil: () => 15 };
     await using bench = new Bench(
       {
         execute: () => {
@@ -206,6 +204,7 @@ describe("the start", () => {
     let now = 1_000;
     const guard = {
       work: (running: number, remainingMs: number) => void told.push([running, remainingMs]),
+      setCurrentTask() {},
       healthyUntil: () => 1e9,
     };
     const gate = held();
@@ -236,7 +235,7 @@ describe("the start", () => {
   test("R12: the watchdog gets a handler's time limit even if the task before it could not start", async () => {
     let running = 0;
     let inside = 0;
-    const guard = { work: (count: number) => void (running = count), healthyUntil: () => 1e9 };
+    const guard = { work: (count: number) => void (running = count), setCurrentTask() {}, healthyUntil: () => 1e9 };
     await using bench = new Bench(
       { execute: () => void (inside = running) },
       { guard, now: () => 5, record: (_pid, offset) => (offset === 1 ? null : record(offset)) },
@@ -299,12 +298,12 @@ describe("results", () => {
       },
       { now: () => 1 },
     );
-    await bench.outcomes(Array.from({ length: 500 }, (_, i) => i));
+    const outcomes = await bench.outcomes(Array.from({ length: 500 }, (_, i) => i));
     const failed = bench.lines.filter(({ message }) => message === "an attempt failed");
     expect(failed.map(({ fields }) => fields["error"])).toEqual(["sink down", "card refused"]);
     expect(String(failed[0]!.fields["stack"])).toContain("runner.test.ts");
     expect(bench.lines.filter(({ message }) => message === "no such account")).toHaveLength(500);
-    expect(bench.runner.counters.failed).toBe(500);
+    expect(outcomes).toEqual(Array(500).fill(failure));
   });
 });
 
@@ -363,7 +362,7 @@ test("R23f: a handler that ignores its abort is reported as hanging, once; its r
   for (now = 10; now <= 60; now += 10) await Bun.sleep(10);
   expect(bench.hangs).toEqual([1]);
   expect(bench.batches).toEqual([]);
-  expect(bench.runner.hanging()).toMatchObject([{ task: "payments:3:1" }]);
+  expect(bench.runner.attempts.hanging()).toMatchObject([{ task: "payments:3:1" }]);
   expect(bench.lines.at(-1)!.message).toBe(
     "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it",
   );
@@ -371,5 +370,5 @@ test("R23f: a handler that ignores its abort is reported as hanging, once; its r
   gate.resolve();
   await Bun.sleep(20);
   expect(bench.batches).toMatchObject([{ offsets: [1], outcomes: [AttemptResult.threw] }]);
-  expect(bench.runner.hanging()).toEqual([]);
+  expect(bench.runner.attempts.hanging()).toEqual([]);
 });

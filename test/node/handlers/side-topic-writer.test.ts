@@ -294,14 +294,14 @@ test("a side topic that takes no records is reported, with the reason and for ho
   await write();
   now += 2_000;
   await write();
-  const trouble = bench.runner.describeSideTopicProblems();
+  const trouble = bench.runner.writer.describeProblems();
   expect(trouble).toBe(
     `payments.dead takes no records, for 2 s; ${waits}: the record is too large; to do: raise max.message.bytes`,
   );
   now += 5_001; // after 5 s without a new try, the node has lost the partition
-  expect(bench.runner.describeSideTopicProblems()).toBe("");
+  expect(bench.runner.writer.describeProblems()).toBe("");
   await write();
-  expect(bench.runner.describeSideTopicProblems()).toContain("for 7 s");
+  expect(bench.runner.writer.describeProblems()).toContain("for 7 s");
   expect(bench.lines.map(({ level, fields }) => [level, fields["alarm"]])).toEqual([
     ["error", "set-aside-refused"],
     ["warn", undefined],
@@ -313,13 +313,13 @@ test("a side topic that takes no records is reported, with the reason and for ho
   bench.runner.moveToSideTopic(effect(2, { kind: "parked" }));
   await Bun.sleep(0);
   now += 2_999;
-  expect(bench.runner.describeSideTopicProblems()).not.toContain("parked");
+  expect(bench.runner.writer.describeProblems()).not.toContain("parked");
   now += 1;
-  expect(bench.runner.describeSideTopicProblems()).toContain(`payments.parked: no answer to a write for 3 s; ${waits}`);
+  expect(bench.runner.writer.describeProblems()).toContain(`payments.parked: no answer to a write for 3 s; ${waits}`);
   answer.resolve();
   await bench.runner.idle();
   await write();
-  expect(bench.runner.describeSideTopicProblems()).toBe("");
+  expect(bench.runner.writer.describeProblems()).toBe("");
   expect(bench.lines.map(({ message }) => message)).toContain("payments.dead takes records again");
 });
 

@@ -33,10 +33,10 @@ describe("R12: a signal reads as aborted", () => {
     expect(heard).toBe(1);
     expect(() => signal.throwIfAborted()).toThrow("the handler ran longer than 30 ms");
     expect((signal.reason as Error).name).toBe("TimeoutError");
-    expect(bench.runner.counters.timedOut).toBe(1);
+    expect(bench.runner.attempts.timedOut).toBe(1);
     gate.resolve();
     await bench.runner.close();
-    expect(bench.runner.counters.timedOut).toBe(1);
+    expect(bench.runner.attempts.timedOut).toBe(1);
   });
 
   test("once its node was cut off, also after the node is back", async () => {
@@ -120,7 +120,7 @@ describe("R6: the answer of a check does not count", () => {
     sleepDeeply(40);
     await bench.runner.idle();
     expect(bench.checks.map(({ answer }) => answer)).toEqual(["none"]);
-    expect(bench.runner.counters).toMatchObject({ checksTimedOut: 1, checksUseless: 0 });
+    expect(bench.lines.map(({ message }) => message)).toEqual([expect.stringContaining("it ran longer than")]);
   });
 
   test("when its node was cut off while the check ran", async () => {

@@ -193,7 +193,7 @@ describe("the span of an attempt ends once", () => {
   test("an uncaught error, which is still traced to its task", async () => {
     using sdk = new OtelSdk();
     const execute: TaskDefinition["execute"] = (task, context) => {
-      setTimeout(() => bench.runner.blame(new URIError("in a callback")));
+      setTimeout(() => bench.runner.attempts.blame(new URIError("in a callback")));
       return untilAborted(task, context);
     };
     await using bench: Bench = new Bench({ execute });

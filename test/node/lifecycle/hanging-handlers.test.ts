@@ -14,7 +14,7 @@ const hanging = (count: number, hangsForMs: number, topicSlots = 9) =>
     cellPart: 0,
   }));
 const forHandlers = (list: ReturnType<typeof hanging>, limits: typeof LIMITS) =>
-  findRestartReason({ hanging: () => list, hangingChecks: () => [] }, limits);
+  findRestartReason({ attempts: { hanging: () => list }, checks: { hanging: () => [] } }, limits);
 
 test("a node is restarted when handlers that hang take a quarter of its slots, or one hangs for too long", () => {
   expect(forHandlers([], LIMITS)).toBe("");
@@ -43,7 +43,10 @@ test("a batch that hangs is one hang, and restarts a node only when it has block
 
 test("a node is restarted when checks that hang have taken all their slots for a minute, or one hangs for too long", () => {
   const forChecks = (list: ReturnType<typeof hanging>, concurrency = 100) =>
-    findRestartReason({ hanging: () => [], hangingChecks: () => list }, { ...LIMITS, concurrency, hangMaxMs: 80_000 });
+    findRestartReason(
+      { attempts: { hanging: () => [] }, checks: { hanging: () => list } },
+      { ...LIMITS, concurrency, hangMaxMs: 80_000 },
+    );
   expect(forChecks(hanging(9, 79_999))).toBe("");
   expect(forChecks(hanging(10, 60_000))).toBe("");
   expect(forChecks(hanging(10, 61_000))).toStartWith(

@@ -95,10 +95,10 @@ export class NodeInProcess implements SimulatedNode {
           ...options,
           cellSecrets: dependencies.isSealed ? () => SECRETS : undefined,
           links: { ...options.links, unsentBytesMax, frameBytesMax: limits.frameBytesMax },
-          settings: (...known) => ({ ...options.settings(...known), limits }),
           snapshotLimits: dependencies.snapshotLimits,
           signal: this.#stopping.signal,
-          core: (settings, random, now) => this.#watch(new NodeCore(settings, random, now), dependencies),
+          core: (settings, random, now) =>
+            this.#watch(new NodeCore({ ...settings, limits }, random, now), dependencies),
         },
         (operator) => (this.operator = operator),
       );

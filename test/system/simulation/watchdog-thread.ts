@@ -2,7 +2,6 @@
  * Replaces `new Worker(...)` for the watchdog's thread. The thread goes on while the main thread is blocked, and stands
  * still while the process is stopped.
  */
-import { AwakeClock } from "../../../src/node/handlers/watchdog/awake-clock.ts";
 import { DeadlineMonitor, type Moment } from "../../../src/node/handlers/watchdog/deadline-monitor.ts";
 import { Field, type WatchdogStart } from "../../../src/node/handlers/watchdog/shared-memory.ts";
 import type { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
@@ -34,15 +33,13 @@ export function watchdogThreads(time: VirtualTime, onKill: OnKill): unknown {
       this.#ended = true;
     }
 
-    postMessage({ memory, awakeMs, pollMs }: WatchdogStart): void {
+    postMessage({ memory, pollMs }: WatchdogStart): void {
       const monitor = new DeadlineMonitor(memory, pollMs, this.#moment());
-      const awake = new AwakeClock(awakeMs, pollMs, this.#process.monotonicMs());
       const look = (): void => {
         if (this.#ended || this.#process.state === "dead" || Atomics.load(memory, Field.stop) === 1) return;
         const guards = Atomics.load(memory, Field.running) > 0;
         time.after(guards ? pollMs : pollMs * IDLE_POLL_FACTOR, look);
         if (this.#process.state === "stopped") return;
-        awake.advance(this.#process.monotonicMs());
         const verdict = monitor.poll(this.#moment());
         if (verdict !== "") onKill(this.#process, verdict);
       };

@@ -17,7 +17,7 @@ async function attempt(definition: Partial<TaskDefinition>, value: string) {
   const execute: TaskDefinition["execute"] = ({ payload }) => void payloads.push(payload);
   await using bench = new Bench({ execute, ...definition }, { record: (_, offset) => record(offset, value) });
   const [outcome] = await bench.outcomes([1]);
-  return { outcome, payloads, error: bench.runner.errorOf(PID, 1)?.message };
+  return { outcome, payloads, error: bench.runner.failures.errorOf(PID, 1)?.message };
 }
 
 function schemaOf(validate: () => unknown): StandardSchema {

@@ -230,7 +230,7 @@ test("errors of megabytes with one cause make one short log line that names it",
   await bench.outcomes([0, 1]);
   expect(JSON.stringify(bench.lines).length).toBeLessThan(3_000);
   expect(bench.lines.map(({ fields }) => fields["error"])).toEqual([expect.stringContaining(cause.message)]);
-  expect(bench.runner.errorOf(PID, 1)?.cause).toBe("RangeError: the total is negative");
+  expect(bench.runner.failures.errorOf(PID, 1)?.cause).toBe("RangeError: the total is negative");
 });
 
 test.each<[string, object]>([

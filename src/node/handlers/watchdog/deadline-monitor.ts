@@ -54,11 +54,12 @@ class Countdown {
 
 export class DeadlineMonitor {
   readonly #memory: Int32Array;
-  /** A longer gap between two polls means that the whole process may have been paused. */
+  /** A longer gap between two polls means that the whole process may have been paused, and not just busy. */
   readonly #pauseThresholdMs: number;
   readonly #lease: Countdown;
   readonly #work: Countdown;
   #previous: Moment;
+  #awakeMs = 0;
   #skippedLastPoll = false;
   #question = 0;
   #questionAt: Moment;
@@ -82,6 +83,7 @@ export class DeadlineMonitor {
   poll(at: Moment): KillReason {
     const previous = this.#previous;
     this.#previous = at;
+    this.#countAwakeTime(at.monotonicMs - previous.monotonicMs);
     const leaseOver = this.#lease.hasExpired(previous, at);
     const workOver = this.#work.hasExpired(previous, at);
     const question = Atomics.load(this.#memory, Field.question);
@@ -97,5 +99,21 @@ export class DeadlineMonitor {
     if (skipsThisPoll || Atomics.load(this.#memory, Field.running) === 0) return "";
     if (leaseOver) return "lease";
     return workOver ? "handler" : "";
+  }
+
+  /**
+   * Measures for how long the process was able to run.
+   *
+   * The main thread cannot tell why its event loop has stood still. A handler may have blocked it, by computing or by a
+   * synchronous wait. Or the whole process was paused from outside: by SIGSTOP, by the CPU limit of its cgroup, or with
+   * its virtual machine. Only a pause stops the watchdog's thread too. So this clock runs on while a handler blocks for
+   * 2.5 s, and advances by at most 200 ms in a pause of 2.5 s.
+   *
+   * It counts the time in which the thread ran, and not the pauses, because the main thread can be the first to wake up.
+   * It would then read the clock before the pause was counted.
+   */
+  #countAwakeTime(sincePollMs: number): void {
+    this.#awakeMs += Math.min(sincePollMs, this.#pauseThresholdMs);
+    Atomics.store(this.#memory, Field.awakeMs, this.#awakeMs | 0);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { formatPartition, partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
 
-/** The index of each field. The watchdog's thread writes `answer`, and the main thread all others. */
+/** The index of each field. The watchdog's thread writes `answer` and `awakeMs`, and the main thread all others. */
 export const Field = {
   leaseCounter: 0, // raised after each write of `leaseMs`
   leaseMs: 1, // after this time, other nodes may take over this node's tasks, so no handler may run any more
@@ -19,8 +19,9 @@ export const Field = {
   offsetHigh: 9,
   offsetLow: 10,
   isCheck: 11,
+  awakeMs: 12, // for how long the process was able to run; wraps around after 24 days
 } as const;
-export const FIELDS = 12;
+export const FIELDS = 13;
 
 /** Returns a text such as "the handler of payments:3:17". */
 export function describeCurrentTask(memory: Int32Array, topics: readonly string[]): string {
@@ -40,8 +41,6 @@ export function encodeDuration(remainingMs: number): number {
 /** The one message that the main thread posts to the watchdog's thread. */
 export interface WatchdogStart {
   readonly memory: Int32Array;
-  /** The thread's `AwakeClock` writes here. */
-  readonly awakeMs: Int32Array;
   readonly pollMs: number;
   readonly topics: readonly string[];
   readonly killSignal: number;

@@ -5,7 +5,6 @@
  */
 import { readFileSync, write } from "node:fs";
 import { parentPort } from "node:worker_threads";
-import { AwakeClock } from "./awake-clock.ts";
 import { type KillReason, type Moment, DeadlineMonitor } from "./deadline-monitor.ts";
 import { describeCurrentTask, Field, type WatchdogStart } from "./shared-memory.ts";
 
@@ -68,10 +67,8 @@ function kill(words: () => string, end: () => void): void {
 function watch(start: WatchdogStart): void {
   const end = (): void => void process.kill(process.pid, start.killSignal);
   const monitor = new DeadlineMonitor(start.memory, start.pollMs, now());
-  const awake = new AwakeClock(start.awakeMs, start.pollMs, performance.now());
   // A timer would cost more than twice as much, because each iteration of an event loop has its own overhead.
   while (Atomics.wait(start.memory, Field.stop, 0, start.pollMs) === "timed-out") {
-    awake.advance(performance.now());
     const reason = monitor.poll(now());
     if (reason !== "") return kill(() => buildKillMessage(reason, start, monitor.silentMs(now())), end);
   }

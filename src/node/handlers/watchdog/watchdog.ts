@@ -25,16 +25,6 @@ import threadText from "../../../../lib/watchdog-thread.txt";
 import { prepareKillSignal } from "./kernel-timer.ts";
 import { encodeDuration, describeCurrentTask, Field, FIELDS, type WatchdogStart } from "./shared-memory.ts";
 
-/** The part of the watchdog that `Runner` uses. */
-export interface WorkGuard {
-  /** The process is killed if a task still runs after `remainingMs`. `running`: in how many tasks user code runs. */
-  work(running: number, remainingMs: number): void;
-  /** Stores which task runs, so that log lines can name it. */
-  setCurrentTask?(partitionId: PartitionId, offset: number, isCheck: boolean): void;
-  /** No handler may start after this moment of the monotonic clock. */
-  healthyUntil(): number;
-}
-
 export interface WatchdogOptions {
   readonly now?: () => number;
   readonly topics?: readonly string[];
@@ -57,12 +47,10 @@ const ASK_MS = 250;
 const HEALTHY_MS = 1_500;
 const START_MS = 10_000;
 
-export class Watchdog implements WorkGuard, AsyncDisposable {
+export class Watchdog implements AsyncDisposable {
   readonly #memory = new Int32Array(new SharedArrayBuffer(FIELDS * Int32Array.BYTES_PER_ELEMENT));
-  readonly #awakeMs = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
   readonly #now: () => number;
-  readonly #healthyMs: number;
   readonly #options: WatchdogOptions;
   readonly timer: Periodic;
   #askedAtMs: number;
@@ -74,14 +62,13 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
   constructor(options: WatchdogOptions) {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
-    this.#healthyMs = options.healthyMs ?? HEALTHY_MS;
     this.lease(Number.POSITIVE_INFINITY);
     this.work(0, Number.POSITIVE_INFINITY);
     this.#askedAtMs = this.#now();
     Atomics.add(this.#memory, Field.question, 1);
     const { topics = [], pollMs = POLL_MS } = options;
     const killSignal = prepareKillSignal();
-    const start: WatchdogStart = { memory: this.#memory, awakeMs: this.#awakeMs, pollMs, topics, killSignal };
+    const start: WatchdogStart = { memory: this.#memory, pollMs, topics, killSignal };
     this.#worker = new Worker(THREAD_URL);
     this.#worker.addEventListener("error", (event) => this.#fail(event.message));
     this.#worker.addEventListener("close", () => this.#fail("the thread ended"));
@@ -99,6 +86,7 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
     Atomics.add(this.#memory, Field.leaseCounter, 1);
   }
 
+  /** The process is killed if a task still runs after `remainingMs`. `running`: in how many tasks user code runs. */
   work(running: number, remainingMs: number): void {
     // The order matters: the time limit must be there before the task counts as running.
     Atomics.store(this.#memory, Field.workMs, this.#encodeLimit(remainingMs));
@@ -110,7 +98,7 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
     return encodeDuration(this.#options.kills === false ? Infinity : remainingMs);
   }
 
-  /** Called for each task, so only what changed is written. */
+  /** Stores which task runs, for log lines. Called for each task, so only what changed is written. */
   setCurrentTask(partitionId: PartitionId, offset: number, isCheck: boolean): void {
     const memory = this.#memory;
     const high = Math.floor(offset / 2 ** 32);
@@ -129,14 +117,15 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
     return running === 1 ? name : `${name} and ${running - 1} more`;
   }
 
+  /** No handler may start after this moment of the monotonic clock. */
   healthyUntil(): number {
     this.#readAnswer();
     return this.#healthyUntil;
   }
 
-  /** The time by the thread's `AwakeClock`, which stands still while the whole process is paused. */
+  /** A clock that stands still while the whole process is paused. */
   awakeMs(): number {
-    return Atomics.load(this.#awakeMs, 0);
+    return Atomics.load(this.#memory, Field.awakeMs);
   }
 
   failure(): VouchError | null {
@@ -160,7 +149,7 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
   /** Extends `healthyUntil` if the last question was answered. The time counts from the question, not the answer. */
   #readAnswer(): void {
     if (this.#closed || Atomics.load(this.#memory, Field.answer) !== Atomics.load(this.#memory, Field.question)) return;
-    const until = this.#askedAtMs + this.#healthyMs;
+    const until = this.#askedAtMs + (this.#options.healthyMs ?? HEALTHY_MS);
     if (until <= this.#healthyUntil) return;
     this.#healthyUntil = until;
     this.#options.onHealthy?.(until);

@@ -282,8 +282,8 @@ export class NodeShare {
       ...(isRetrying && { isRetrying }),
     });
     if (state === "running") {
-      const startedAtMs = nowMs - (parts.runner.findRun(partitionId, offset)?.ageMs ?? 0);
-      const progress = parts.runner.activityOf(partitionId, offset)?.progress;
+      const startedAtMs = nowMs - (parts.runner.attempts.findRun(partitionId, offset)?.ageMs ?? 0);
+      const progress = parts.runner.attempts.find(partitionId, offset)?.activity?.progress;
       const stop = this.#stopText(topic, parts.consumption.record(partitionId, offset), partitionOf(partitionId));
       return { ...listed(startedAtMs, `runs on ${options.nodeId}${stop}`), ...(progress && { progress }) };
     }

@@ -77,12 +77,14 @@ export class CellMonitor implements Disposable {
   samples(fromMs: number, status = this.#node.status()): NodeSamples {
     const history = this.#ring.since(fromMs, takeReading(status, cpuMs()));
     const { core, parts, now } = this.#node;
-    const errors = status.topics.flatMap((topic, number) => findCommonErrors(topic, parts.runner.recentErrors(number)));
+    const errors = status.topics.flatMap((topic, number) =>
+      findCommonErrors(topic, parts.runner.failures.recentErrors(number)),
+    );
     const checkErrors = status.topics
-      .map((topic, number) => ({ topic, error: parts.runner.checkError(number) }))
+      .map((topic, number) => ({ topic, error: parts.runner.failures.checkError(number) }))
       .filter(({ error }) => error !== "");
     const failedTasks = parts.settings.topics.flatMap(({ name: topic }) =>
-      parts.runner.lastFailedTasks(status.topics.indexOf(topic)).map((each) => ({ topic, ...each })),
+      parts.runner.failures.lastFailedTasks(status.topics.indexOf(topic)).map((each) => ({ topic, ...each })),
     );
     return {
       incarnation: status.core.incarnation,

@@ -19,7 +19,7 @@ import { retryingInMemory } from "./retrying-shares.ts";
 
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
-  readonly runner: Pick<Runner, "timesOf">;
+  readonly runner: Pick<Runner, "attempts">;
   readonly tasks?: readonly TaskType[];
   readonly schedules?: Pick<ScheduleManager, "statusOf">;
 }
@@ -48,7 +48,7 @@ export class TopicSampler {
   sample(topics: readonly CoreTopic[], sources: TopicSources, now: number): TopicStatus[] {
     const cellMs = this.#cellMs();
     return topics.flatMap(({ firstUnfinished, ...topic }, number) => {
-      const times = sources.runner.timesOf(number);
+      const times = sources.runner.attempts.timesOf(number);
       if (times === undefined) return [];
       const counts = { backlog: topic.backlog, runnable: this.limits.runnable(number, topic) };
       const { backlog, runnable } = this.#backlogOf(number, counts, sources.consumption.joined, now);

@@ -274,10 +274,10 @@ function toPosition({ partitionId, offset }: NonNullable<TaskQuery["record"]>, n
 }
 
 /** Adds what only the runner knows about a handler that runs, such as for how long. */
-export function withRunning(view: TaskView, runner: Pick<Runner, "findRun">): TaskView {
+export function withRunning(view: TaskView, runner: Runner): TaskView {
   const records = view.records.map((record) => {
     const { own, partitionId, offset } = record;
-    const runs = own?.state === "executing" ? runner.findRun(partitionId, offset) : null;
+    const runs = own?.state === "executing" ? runner.attempts.findRun(partitionId, offset) : null;
     return own === null || runs === null ? record : { ...record, own: { ...own, ...runs } };
   });
   return { ...view, records };

@@ -158,7 +158,7 @@ test.each([
     expect(abort()().tasks).toEqual([{ id: "t", outcome: "unconfirmed", text, isRunning: true, mayStillRun: true }]);
     expect(cell.now - askedAt).toBeWithin(30_000, 31_000);
     cell.advance(ms - 33_000);
-    expect(runner.hanging()).toHaveLength(hangs);
+    expect(runner.attempts.hanging()).toHaveLength(hangs);
     cell.until(() => readLetters(cell, "parked").length > 0, 120_000);
     expect([runs.length, readLetters(cell, "parked")]).toEqual([1, [LETTER]]);
   }),

@@ -1,7 +1,8 @@
 /** Asks all nodes which records of some tasks they have in memory. That takes one request to each other node. */
 import type { TaskType } from "../../../../tasks/definition/task-type.ts";
 import type { MemberInfo } from "../../../../backends/coordinator/coordinator.ts";
-import { formatTaskPosition } from "../../../handlers/attempt.ts";
+import { PositionMap } from "../../../../core/collections/position-map.ts";
+import { type Attempt, formatTaskPosition } from "../../../handlers/attempt.ts";
 import { getFromMember } from "../../../../admin/requests/node-request.ts";
 import type { PolledStatus } from "../../../../admin/api/polled-status.ts";
 import type { DoubtStage, TaskInMemory } from "../../../inspect/tasks-by-id.ts";
@@ -76,7 +77,8 @@ export async function findOwnRecords(node: RecordsNode, question: RecordsQuestio
   if (type === undefined) return [];
   const forms = ids.flatMap((id) => candidateTaskIds(id).map((stored) => ({ id, stored })));
   const askedAs = Map.groupBy(forms, ({ stored }) => stored);
-  const attempts = parts.runner.attemptsIn(topicNumber);
+  const attempts = new PositionMap<Attempt>();
+  for (const each of parts.runner.attempts.inTopic(topicNumber)) attempts.set(each.partitionId, each.offset, each);
   const found = core.tasksById(topicNumber, new Set(askedAs.keys())).flatMap((task): LiveRecord[] => {
     const { partitionId, offset, isUnstartedInQueue, doubt } = task;
     if (isBareDecision(parts.consumption.record(partitionId, offset))) return [];
