@@ -46,11 +46,8 @@ export interface NodeRequest<Answer> {
   readonly takesAnyStatus?: boolean;
 }
 
-type NodeSettings = Pick<ClientSettings, "node" | "adminToken"> &
-  Partial<Pick<ClientSettings, "clientToken" | "httpCaFile" | "httpServerName">>;
-
 export class Nodes {
-  readonly #settings: NodeSettings;
+  readonly #settings: ClientSettings;
   readonly #trust: NodeTrust;
   readonly #inFlight = new Set<AbortController>();
   #current: number;
@@ -58,8 +55,8 @@ export class Nodes {
   #hasLostContact = false;
 
   /** @throws ConfigurationError */
-  constructor(settings: NodeSettings) {
-    const { httpCaFile: caFile = "", httpServerName: serverName = "" } = settings;
+  constructor(settings: ClientSettings) {
+    const { httpCaFile: caFile, httpServerName: serverName } = settings;
     this.#trust = new NodeTrust({
       files: new TlsFiles({ prefix: "http", caFile, certFile: "", keyFile: "" }),
       serverName,
@@ -163,7 +160,7 @@ export class Nodes {
   }
 
   #token(): string {
-    const { adminToken, clientToken = "" } = this.#settings;
+    const { adminToken, clientToken } = this.#settings;
     const [name, given] = clientToken === "" ? ["adminToken", adminToken] : ["clientToken", clientToken];
     let token: string | undefined;
     try {

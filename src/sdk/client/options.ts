@@ -26,16 +26,9 @@ export interface ClientOptions extends KafkaOptions {
   readonly queueBytesMax?: number | undefined;
 }
 
-export interface ClientSettings extends KafkaConfig {
-  readonly node: readonly URL[];
-  readonly adminToken: string | (() => string);
-  readonly clientToken: string | (() => string);
-  readonly httpCaFile: string;
-  readonly httpServerName: string;
-  readonly timeoutMs: number;
-  readonly cancelTimeoutMs: number;
-  readonly queueBytesMax: number;
-}
+export type ClientSettings = KafkaConfig & {
+  readonly [Name in keyof typeof OWN]: (typeof OWN)[Name]["default"];
+} & { readonly cancelTimeoutMs: number };
 
 /** The part of a node's option that a client needs. */
 interface Option<T> {
@@ -57,14 +50,12 @@ const TOKEN: Option<string | (() => string)> = {
   secret: true,
 };
 
-const OWN: {
-  readonly [Name in Exclude<keyof ClientSettings, keyof KafkaConfig | "cancelTimeoutMs">]: Option<ClientSettings[Name]>;
-} = {
-  node: option([], "a URL like http://127.0.0.1:7480, or a list of them", parseUrls),
+const OWN = {
+  node: option<readonly URL[]>([], "a URL like http://127.0.0.1:7480, or a list of them", parseUrls),
   adminToken: TOKEN,
   clientToken: TOKEN,
   httpCaFile: option("", "the path of a file", asText),
-  httpServerName: option("", "a host name", parseHost),
+  httpServerName: { default: "", type: hostName },
   timeoutMs: TIMEOUT,
   queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER),
 };
@@ -134,11 +125,6 @@ function wholeNumber(byDefault: number, max: number): Option<number> {
   return option(byDefault, `a whole number from 1 to ${max}`, (given) => (fits(given) ? given : undefined));
 }
 
-function parseHost(given: unknown): string | undefined {
-  const parsed = hostName.parse(given);
-  return parsed.ok ? parsed.value : undefined;
-}
-
 function parseUrls(given: unknown): readonly URL[] | undefined {
   const list: unknown[] = Array.isArray(given) ? given : (asText(given)?.split(",") ?? [given]);
   const urls = list.flatMap((each) => parseUrl(each instanceof URL ? each.href : asText(each)?.trim()) ?? []);
@@ -147,11 +133,9 @@ function parseUrls(given: unknown): readonly URL[] | undefined {
 
 /** Keeps a path, a user and a password, which a node behind a proxy may need. Returns null for an invalid address. */
 function parseUrl(address = ""): URL | null {
-  try {
-    const url = new URL(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
-    if (!/^https?:$/.test(url.protocol) || url.search !== "") return null;
-    return new URL(url.pathname.replace(/\/*$/, "/"), url);
-  } catch {
-    return null;
-  }
+  const text = /^[^/]+:\d+$/.test(address) ? `http://${address}` : address;
+  const url = URL.canParse(text) ? new URL(text) : null;
+  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "") return null;
+  url.pathname = url.pathname.replace(/\/*$/, "/");
+  return url;
 }

@@ -1,14 +1,12 @@
 /** The messages between a test's process and the process of its test cell's node. All of them are JSON. */
 import type { TaskIdRule } from "../../tasks/definition/define.ts";
+import type { JsonOptions } from "../../tasks/sending/tasks-request.ts";
+import type { FollowUpOptions } from "../../tasks/definition/send.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { Judgement } from "../../tasks/errors/outcome-errors.ts";
 import type { OwnRecord } from "../../tasks/definition/own-record.ts";
-import type { Change, ChangeResult } from "../client/task-actions.ts";
+import type { Answers } from "../client/questions.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
-import type { PolledStatus } from "../../admin/api/polled-status.ts";
-import type { TaskResult } from "../../admin/api/task-answer.ts";
-import type { TaskStory } from "../../admin/api/task-story.ts";
-import type { TaskName } from "../../tasks/records/task-id.ts";
 import type { TaskOutcome } from "./outcome.ts";
 
 /** What a test can make the cell lose, to put a task in doubt. See `TestSendOptions.lose`. */
@@ -72,6 +70,8 @@ export interface CallData {
   readonly losesAnswer: boolean;
 }
 
+export type FollowUpData = JsonOptions & Pick<FollowUpOptions, "id" | "name" | "urgent">;
+
 export interface ErrorData {
   readonly name: string;
   readonly message: string;
@@ -101,21 +101,16 @@ export interface TickRequest {
   readonly at?: string;
 }
 
-/** What a test asks of its node. */
-export interface NodeCalls {
+/** What a test asks of its node. The `timeoutMs` of `wait` counts skipped time too. */
+export interface NodeCalls extends Answers {
   start(settings: CellSettings): Promise<void>;
   /** Returns the offset of the first task. */
   send(topic: string, tasks: readonly NewTaskData[]): Promise<number>;
-  /** Returns the id. */
-  followUp(call: number, topic: string, record: RecordData, options: object): Promise<string>;
+  /** Calls `context.send`, and returns the id. */
+  followUp(call: number, topic: string, valueBase64: string, options: FollowUpData): Promise<string>;
   roundTrip(): Promise<void>;
   joinBatch(call: number, batch: number): Promise<void>;
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
-  change(change: Change): Promise<ChangeResult>;
-  status(name: TaskName, withError: boolean): Promise<PolledStatus>;
-  task(name: TaskName): Promise<TaskStory>;
-  /** `timeoutMs` counts skipped time too. */
-  wait(name: TaskName, timeoutMs: number | null, withError: boolean): Promise<TaskResult>;
   /** Waits for the end of the tick. Without `at`, it is an extra tick. */
   trigger(request: TickRequest): Promise<End>;
   endOf(topic: string, offset: number): Promise<End>;

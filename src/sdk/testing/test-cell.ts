@@ -6,14 +6,11 @@ import type { TaskLogger } from "../../tasks/definition/define.ts";
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } from "../../tasks/definition/send.ts";
 import type { Client } from "../client/client.ts";
-import { checkedId, outgoingTask, SEND_OPTIONS } from "../../tasks/sending/outgoing-task.ts";
+import { type Answers, checkedQuestions } from "../client/questions.ts";
+import { outgoingTask, SEND_OPTIONS } from "../../tasks/sending/outgoing-task.ts";
 import { idByRule } from "../../tasks/sending/rule-id.ts";
-import { badInput, checkAll, knownFields } from "../../tasks/sending/send-error.ts";
-import { type Cancellation, readCancelOptions, type Rescheduling } from "../client/task-actions.ts";
+import { badInput, checkAll, checkedBoolean, knownFields } from "../../tasks/sending/send-error.ts";
 import { parseRunAtOption } from "../../tasks/sending/task-fields.ts";
-import { checkedWaitTimeout } from "../client/waits.ts";
-import { checkedWithError, readStatusOptions } from "../client/with-error.ts";
-import type { TaskName } from "../../tasks/records/task-id.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { REMOVED_KEYS } from "../../util/removed-options.ts";
 import { isObject, shown } from "../../util/values.ts";
@@ -148,8 +145,8 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   knownFields("options", options, OPTIONS);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);
-  if (typeof skipWaits !== "boolean") throw badInput("skipWaits", "true or false", shown(skipWaits));
-  if (typeof shiftRunAt !== "boolean") throw badInput("shiftRunAt", "true or false", shown(shiftRunAt));
+  checkedBoolean("skipWaits", skipWaits);
+  checkedBoolean("shiftRunAt", shiftRunAt);
   if ((["info", "warn", "error"] as const).some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
@@ -182,48 +179,26 @@ export async function startTestCell<const Tasks extends AnyTasks>(
     await cell.call("send", topic, tasks);
     return tasks.map(({ id }) => ({ id }));
   };
-  const nameOf = (topic: string, id: unknown): TaskName => ({
-    topic: typeOf(types, topic).topic,
-    id: checkedId(id, "id"),
-  });
+  const answers: Answers = {
+    task: (name) => cell.call("task", name),
+    change: (change) => cell.call("change", change),
+    wait: (...given) => cell.call("wait", ...given),
+    async status(name, withError) {
+      const status = await cell.call("status", name, withError);
+      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    },
+  };
   return {
     async run(topic, payload, more) {
       const offset = await cell.call("send", topic, [newTask(typeOf(types, topic), payload, more)]);
       return outcomeOf(await cell.call("endOf", topic, offset));
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0]!,
-    sendMany: async (topic, list) =>
-      store(
-        topic,
-        checkAll(list, (tasks) => newTasks(typeOf(types, topic), tasks)),
-      ),
-    cancel: async (topic, id, more) =>
-      (await cell.call("change", {
-        action: "cancel",
-        ...nameOf(topic, id),
-        ...readCancelOptions(more),
-      })) as Cancellation,
-    async reschedule(topic, id, time) {
-      const runAt = parseRunAtOption(time, "runAt");
-      return (await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt })) as Rescheduling;
+    async sendMany(topic, list) {
+      const tasks = checkAll(list, TASK_OPTIONS, (...given) => newTask(typeOf(types, topic), ...given));
+      return store(typeOf(types, topic).topic, tasks);
     },
-    async status(topic, id, more) {
-      const name = nameOf(topic, id);
-      const status = await cell.call("status", name, readStatusOptions(more));
-      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
-    },
-    async task(id, more = {}) {
-      const { topic } = knownFields("options", more, ["topic"]);
-      return cell.call(
-        "task",
-        topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic as string, id),
-      );
-    },
-    async wait(topic, id, more = {}) {
-      const { timeoutMs: given, withError } = knownFields("options", more, ["timeoutMs", "withError"]);
-      const waitMs = given === undefined ? null : checkedWaitTimeout(given);
-      return cell.call("wait", nameOf(topic, id), waitMs, checkedWithError(withError));
-    },
+    ...checkedQuestions(answers, (topic) => typeOf(types, topic).topic),
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);
       const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
@@ -241,7 +216,7 @@ function checkDuration(what: string, ms: number): number {
   throw badInput(what, "a number of milliseconds", shown(ms));
 }
 
-function typeOf(all: readonly TaskType[], topic: string): TaskType {
+function typeOf(all: readonly TaskType[], topic: unknown): TaskType {
   const types = all.filter(isUserDefined);
   const type = types.find((each) => each.topic === topic);
   if (type !== undefined) return type;
@@ -252,13 +227,6 @@ function checkSchedule({ topic, schedules = [] }: TaskType, given: string): void
   const names = schedules.map(({ name }) => name);
   if (!names.includes(given))
     throw badInput("schedule", `one of ${topic} (${names.join(", ") || "it has none"})`, shown(given));
-}
-
-function newTasks(type: TaskType, tasks: readonly unknown[]): readonly NewTaskData[] {
-  return Array.from(tasks, (task, index) => {
-    const { payload, ...options } = knownFields(`tasks[${index}]`, task, ["payload", ...TASK_OPTIONS]);
-    return newTask(type, payload, options, `tasks[${index}].`);
-  });
 }
 
 function newTask(type: TaskType, payload: unknown, given: unknown = {}, at = ""): NewTaskData {

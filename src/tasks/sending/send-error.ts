@@ -34,13 +34,21 @@ export class SendError extends VouchError {
 }
 
 /**
- * Returns what `check` makes of the input of a `sendMany`. If it refuses one task, none is sent. So all are unconfirmed,
- * and a caller who keeps only the unconfirmed tasks loses none.
+ * Returns what `check` makes of each task of a `sendMany`. `at` names the task in errors, as `tasks[3].`. If one task
+ * is refused, none is sent. So all are unconfirmed, and a caller who keeps only the unconfirmed tasks loses none.
  */
-export function checkAll<Checked>(tasks: unknown, check: (tasks: readonly unknown[]) => Checked): Checked {
+export function checkAll<Checked>(
+  tasks: unknown,
+  options: readonly string[],
+  check: (payload: unknown, options: object, at: string) => Checked,
+): Checked[] {
   if (!Array.isArray(tasks)) throw badInput("tasks", "a list", shown(tasks));
+  const fields = ["payload", ...options];
   try {
-    return check(tasks);
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...given } = knownFields(`tasks[${index}]`, task, fields);
+      return check(payload, given, `tasks[${index}].`);
+    });
   } catch (error) {
     if (!(error instanceof SendError)) throw error;
     throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
@@ -60,4 +68,9 @@ export function knownFields(what: string, given: unknown, known: readonly string
   for (const name of Object.keys(given))
     if (!known.includes(name)) throw badInput(what, `only ${known.join(", ")}`, shown(name));
   return given;
+}
+
+export function checkedBoolean(what: string, given: unknown = false): boolean {
+  if (typeof given === "boolean") return given;
+  throw badInput(what, "true or false", shown(given));
 }

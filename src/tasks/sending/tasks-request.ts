@@ -5,13 +5,19 @@ import { isJsonObject, shown } from "../../util/values.ts";
 import { RUN_AT } from "../records/headers.ts";
 import { labelAt, type OutgoingTask, RESERVED_HEADER, SEND_OPTIONS, taskWithValue } from "./outgoing-task.ts";
 import { encodeJsonPayload } from "./payload.ts";
-import { badInput, knownFields } from "./send-error.ts";
+import { badInput, checkedBoolean, knownFields } from "./send-error.ts";
 import { type Bytes, type Fields, taskValue, VALUE_FIELDS } from "./task-fields.ts";
 
 export const TASKS_MAX = 10_000;
 const FIELDS = [...VALUE_FIELDS, ...SEND_OPTIONS, "isIdGenerated"];
 
 type JsonBytes = string | { readonly base64: string };
+
+export interface JsonOptions {
+  readonly key: JsonBytes | undefined;
+  readonly runAt: string | undefined;
+  readonly headers: Readonly<Record<string, JsonBytes>> | undefined;
+}
 
 /**
  * The value is sent as a text, not as nested JSON, so that the record has the same bytes as when it is sent to Kafka
@@ -21,26 +27,23 @@ export function tasksRequest(topic: string, tasks: readonly OutgoingTask[]): unk
   return {
     topic,
     tasks: tasks.map((task) => {
-      const { id, isIdGenerated, key, value } = task;
+      const { id, isIdGenerated, value } = task;
       return {
         id,
         isIdGenerated: isIdGenerated || undefined,
         ...(typeof value === "string" ? { text: value } : { base64: Buffer.from(value).toString("base64") }),
-        key: key === null ? undefined : toJson(key),
         ...optionsAsJson(task),
       };
     }),
   };
 }
 
-/** Takes the options `runAt` and `headers` back out of a task's record. The outbox stores them in the same form. */
-export function optionsAsJson({ headers }: OutgoingTask): {
-  readonly runAt: Bytes | undefined;
-  readonly headers: Readonly<Record<string, JsonBytes>> | undefined;
-} {
+/** Takes the options back out of a task's record. The outbox stores `runAt` and `headers` in the same form. */
+export function optionsAsJson({ key, headers }: OutgoingTask): JsonOptions {
   const own = headers.filter(([name]) => !RESERVED_HEADER.test(name));
   return {
-    runAt: headers.find(([name]) => name === RUN_AT)?.[1],
+    key: key === null ? undefined : toJson(key),
+    runAt: headers.find(([name]) => name === RUN_AT)?.[1] as string | undefined,
     headers: own.length === 0 ? undefined : Object.fromEntries(own.map(([name, bytes]) => [name, toJson(bytes)])),
   };
 }
@@ -58,9 +61,7 @@ export function requestedTasks(tasks: unknown, body: Uint8Array, topic = ""): re
     const label = labelAt(`tasks[${index}].`);
     const rounded = knownFields(label(""), each, FIELDS);
     const fields = mayHaveNumbers(rounded) ? (exact ??= withDigits(body))[index]! : rounded;
-    const { isIdGenerated = false } = fields;
-    if (typeof isIdGenerated !== "boolean")
-      throw badInput(label("isIdGenerated"), "true or false", shown(isIdGenerated));
+    const isIdGenerated = checkedBoolean(label("isIdGenerated"), fields["isIdGenerated"]);
     const value = taskValue(fields, label, (json) => encodeJsonPayload(json, label("value")));
     if (value === null) throw badInput(label("text" in fields ? "text" : "base64"), "a text", "null");
     const task = taskWithValue(value, fields, label, topic);

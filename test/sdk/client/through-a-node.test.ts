@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { type ClientOptions, createClient, type SendError } from "../../../src/sdk/client/index.ts";
+import { clientSettings } from "../../../src/sdk/client/options.ts";
 import { Nodes } from "../../../src/sdk/client/nodes.ts";
 import type { Task } from "../../../src/definitions.ts";
 import { runHere } from "../../cli/run-here.ts";
@@ -108,7 +109,7 @@ test("after a gateway's 503 in JSON, the task may be stored", async () => {
     port: 0,
     fetch: () => Response.json({ error: "Service Unavailable" }, { status: 503 }),
   });
-  const nodes = new Nodes({ node: [gateway.url], adminToken });
+  const nodes = new Nodes(clientSettings({ node: gateway.url, adminToken }));
   expect(await failureOf(nodes.requestOnce({ path: "tasks", body: {}, read: () => true }))).toMatchObject({
     mayBeStored: true,
   });

@@ -36,7 +36,7 @@ export async function enqueue<Tasks extends AnyTasks = AnyDefinition>(
     id,
     String(!task.isIdGenerated),
     key === null ? null : toBase64(key),
-    runAt === undefined ? null : String(runAt),
+    runAt ?? null,
     headers === undefined ? null : JSON.stringify(headers),
   ] satisfies InsertValues);
   return { id };

@@ -6,10 +6,8 @@ import { readSync, writeFileSync } from "node:fs";
 import type { InternalContext, TaskContext, Task } from "../../../tasks/definition/define.ts";
 import { TaskIdProblem, type TaskType } from "../../../tasks/definition/task-type.ts";
 import { judgedError, OutcomeUnknown } from "../../../tasks/errors/outcome-errors.ts";
-import { ID_HEADER } from "../../../tasks/sending/outgoing-task.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { decodeJson } from "../../../tasks/decoding/decode-json.ts";
-import { isSentAsUrgent, VOUCH_PREFIX, RUN_AT } from "../../../tasks/records/headers.ts";
 import { taskIdReader } from "../../../tasks/records/task-id.ts";
 import type { Channel } from "../channel.ts";
 import {
@@ -62,15 +60,6 @@ export class RemoteTasks {
 
   contextOf(call: number): InternalContext {
     return this.#contexts.get(call)!;
-  }
-
-  async followUp(call: number, topic: string, record: Omit<TaskRecord, "offset">, names: object): Promise<string> {
-    const { [ID_HEADER]: _id, [RUN_AT]: runAt, ...all } = record.headers;
-    // `send` adds Vouch's own headers again.
-    const headers = Object.fromEntries(Object.entries(all).filter(([name]) => !name.startsWith(VOUCH_PREFIX)));
-    const urgent = isSentAsUrgent({ ...record, offset: 0 });
-    const options = { ...names, headers, key: record.key ?? undefined, runAt: runAt?.toString(), urgent };
-    return (await this.#contexts.get(call)!.send(topic, record.value, options)).id;
   }
 
   async #call(task: Task<unknown>, context: TaskContext, hasDecode: boolean): Promise<unknown> {

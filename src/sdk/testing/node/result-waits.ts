@@ -6,24 +6,32 @@
 import type { CoreEffect } from "../../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../../core/protocol/events.ts";
 import type { TaskResult } from "../../../admin/api/task-answer.ts";
+import { RESULTS_REQUEST_LIMITS } from "../../../admin/api/task-results.ts";
+import { split } from "../../../backends/task-log/split.ts";
+import type { Nodes } from "../../client/nodes.ts";
+import { bytesOf, resultsRequest } from "../../client/waits.ts";
 import type { SkippingClock } from "./clock.ts";
-import type { FoundResult, ResultQuestion } from "./node-client.ts";
 
 /** In real time. A wait also needs an answer without a new row, for example at its timeout. */
 const POLL_MS = 25;
 
-export interface ResultWait extends ResultQuestion {
+export interface ResultWait {
+  readonly topic: string;
+  /** As `idForUrl` writes it. */
+  readonly id: string;
+  readonly withError: boolean;
   /** When it times out, by the cell's clock. */
   readonly atMs: number;
   /** Set when the wait is over: a result, the error of a request, or null after a timeout. */
   answer?: TaskResult | Error | null;
 }
 
-type FetchResults = (names: readonly ResultQuestion[]) => Promise<readonly FoundResult[]>;
+/** The clock must not jump until `ask` has ended. */
+type WithNodes = (ask: (nodes: Nodes) => Promise<void>) => Promise<void>;
 
 export class ResultWaits {
   readonly #clock: SkippingClock;
-  readonly #fetchResults: FetchResults;
+  readonly #withNodes: WithNodes;
   readonly #waits = new Set<ResultWait>();
   #isAsking = false;
   #askAtRealMs = 0;
@@ -32,10 +40,9 @@ export class ResultWaits {
   #writtenTo = 0;
   #readTo = 0;
 
-  /** The clock must not jump from the call of `fetchResults` until its answer. */
-  constructor(clock: SkippingClock, fetchResults: FetchResults) {
+  constructor(clock: SkippingClock, withNodes: WithNodes) {
     this.#clock = clock;
-    this.#fetchResults = fetchResults;
+    this.#withNodes = withNodes;
   }
 
   /** While this is true, a task may have ended of which the route does not know yet. */
@@ -75,10 +82,14 @@ export class ResultWaits {
     const askedAtMs = Date.now();
     this.#isAsking = true;
     try {
-      for (const [index, { result, knownEnd }] of (await this.#fetchResults(waits)).entries()) {
-        const wait = waits[index]!;
-        if (result !== null || askedAtMs >= wait.atMs) wait.answer ??= result ?? knownEnd;
-      }
+      await this.#withNodes(async (nodes) => {
+        for (const [topic, all] of Map.groupBy(waits, (wait) => wait.topic))
+          for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS)) {
+            const { results, knownEnds } = await nodes.requestOnce(resultsRequest(topic, some));
+            for (const [at, wait] of some.entries())
+              if (results[at] || askedAtMs >= wait.atMs) wait.answer ??= results[at] ?? knownEnds?.[at] ?? null;
+          }
+      });
     } catch (error) {
       for (const wait of waits) wait.answer ??= error as Error;
     } finally {
