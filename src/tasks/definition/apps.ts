@@ -4,7 +4,7 @@
  */
 import type { AppSlot, TaskType } from "./task-type.ts";
 import { bunAdvice, describeError, describeSourceLocation, TaskModuleError, VouchError } from "../../util/errors.ts";
-import { endsWithin } from "../../util/waiting.ts";
+import { endsWithin, rejectOnAbort } from "../../util/waiting.ts";
 
 export interface AppsOptions {
   /** Aborts the wait for a `setup`. If that `setup` succeeds afterwards, its result is closed at once. */
@@ -67,25 +67,19 @@ function appViolations({ topic, app, appViolation }: AppOwner, { warn }: AppsOpt
   return violation === null ? [] : [`${ownerName(topic)}: ${violation}`];
 }
 
-function waitForSetup(sharing: readonly WithApp[], options: AppsOptions): Promise<void> {
-  const { signal, warn } = options;
-  const { topic } = sharing[0]!;
-  return new Promise((resolve, reject) => {
-    const timer = setInterval(() => warn?.(`waiting for the setup of ${ownerName(topic)}`), SLOW_SETUP_MS);
-    const stopWaiting = (): void => {
-      clearInterval(timer);
-      signal?.removeEventListener("abort", abort);
-    };
-    const abort = (): void => {
-      stopWaiting();
-      reject(new VouchError("closed", `the node was stopped while it waited for the setup of ${ownerName(topic)}`));
-    };
-    if (signal?.aborted === true) return abort();
-    signal?.addEventListener("abort", abort);
-    void setUp(sharing)
-      .then(() => (signal?.aborted === true ? closeAll(sharing, options) : resolve()), reject)
-      .finally(stopWaiting);
-  });
+async function waitForSetup(sharing: readonly WithApp[], options: AppsOptions): Promise<void> {
+  const { signal = new AbortController().signal, warn } = options;
+  const waiting = `for the setup of ${ownerName(sharing[0]!.topic)}`;
+  const timer = setInterval(() => warn?.(`waiting ${waiting}`), SLOW_SETUP_MS);
+  try {
+    signal.throwIfAborted();
+    const aborted = rejectOnAbort(signal);
+    await Promise.race([aborted, setUp(sharing).then(() => (signal.aborted ? closeAll(sharing, options) : undefined))]);
+  } catch (error) {
+    throw signal.aborted ? new VouchError("closed", `the node was stopped while it waited ${waiting}`) : error;
+  } finally {
+    clearInterval(timer);
+  }
 }
 
 async function setUp(sharing: readonly WithApp[]): Promise<void> {

@@ -1,7 +1,7 @@
 /** Validates the keys `order` and `limits` of a task definition, for `resolveTasks`. */
 import type { Limit, TopicLimits } from "../../core/protocol/settings.ts";
 import { isObject, shownField } from "../../util/values.ts";
-import { choiceViolations, integerViolations, isBetween } from "./violations.ts";
+import { choiceViolations, integerViolations, isBetween, unknownKeyViolations } from "./violations.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -41,8 +41,8 @@ export function copyLimits(given: TopicLimits | undefined): TopicLimits | undefi
 function coalesceViolations(coalesce: unknown): string[] {
   if (coalesce === undefined || typeof coalesce === "boolean") return [];
   if (!isObject(coalesce)) return [`coalesce: expected true, false or { gatherMs }, got ${shownField(coalesce)}`];
-  const unknown = Object.keys(coalesce).filter((key) => key !== "gatherMs");
-  if (unknown.length > 0) return unknown.map((key) => `coalesce: unknown key "${key}"; known is gatherMs`);
+  const unknown = unknownKeyViolations("coalesce: ", coalesce, ["gatherMs"]);
+  if (unknown.length > 0) return unknown;
   if (coalesce["gatherMs"] === undefined) return ["coalesce: expected true, false or { gatherMs }, got no gatherMs"];
   return integerViolations("coalesce.gatherMs", coalesce["gatherMs"], 0, GATHER_MS_MAX);
 }
@@ -62,9 +62,7 @@ function coalesceConflicts({ order, taskId }: Fields, perKeyConcurrency: number)
 function limitViolations(name: string, given: unknown, keys: readonly string[]): string[] {
   const expected = `${name}: expected an object with at least one of ${keys.join(", ")}`;
   if (!isObject(given)) return [`${expected}, got ${shownField(given)}`];
-  const found = Object.keys(given)
-    .filter((key) => !keys.includes(key))
-    .map((key) => `${name}: unknown key "${key}"; known are ${keys.join(", ")}`);
+  const found = unknownKeyViolations(`${name}: `, given, keys);
   if (found.length === 0 && keys.every((key) => given[key] === undefined)) return [`${expected}, got none of them`];
   const { concurrency, perSecond, burst } = given;
   for (const [key, count] of Object.entries({ concurrency, burst }))

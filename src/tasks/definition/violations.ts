@@ -1,6 +1,12 @@
 /** Validates single fields of a task definition. Each function returns its error messages; a missing field has none. */
 import { shownField } from "../../util/values.ts";
 
+export function unknownKeyViolations(prefix: string, given: object, known: readonly string[]): string[] {
+  const advice = `known ${known.length === 1 ? "is" : "are"} ${known.join(", ")}`;
+  const unknown = Object.keys(given).filter((key) => !known.includes(key));
+  return unknown.map((key) => `${prefix}unknown key ${shownField(key)}; ${advice}`);
+}
+
 export function choiceViolations(name: string, given: unknown, words: readonly string[]): string[] {
   if (given === undefined || words.includes(given as string)) return [];
   const expected = words.map((word) => `"${word}"`).join(", ");

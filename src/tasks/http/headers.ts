@@ -56,9 +56,15 @@ export function headerViolations(where: string, given: unknown): string[] {
 }
 
 /** Returns the headers that a POST and a check share. `own` has the user's headers; a `traceparent` there is kept. */
-export function sharedHeaders(task: Task<unknown>, { token }: TaskContext, own: HeaderValues): Headers {
+export function sharedHeaders(
+  task: Task<unknown>,
+  context: TaskContext,
+  own: HeaderValues,
+  nodeKeys: Fingerprints,
+): Headers {
   const headers = new Headers(own);
-  headers.set("vouch-fencing-token", String(token));
+  headers.set("vouch-fencing-token", String(context.token));
+  headers.set("vouch-run", formatRunHeader(task, context, nodeKeys));
   headers.set("accept-encoding", "identity");
   const span = headers.has("traceparent")
     ? null
@@ -69,7 +75,7 @@ export function sharedHeaders(task: Task<unknown>, { token }: TaskContext, own: 
 }
 
 /** The header `Vouch-Run`: what `createHandler` needs beyond the key and the token. */
-export function formatRunHeader(task: Task<unknown>, context: InternalContext, nodeKeys: Fingerprints): string {
+function formatRunHeader(task: Task<unknown>, context: InternalContext, nodeKeys: Fingerprints): string {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
   const reference = toIdempotencyKey(task.reference).includes("/") ? undefined : task.reference;

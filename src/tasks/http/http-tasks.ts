@@ -101,12 +101,8 @@ export function urlViolations(name: string, given: unknown): string[] {
     return [`${expected}, got ${given === undefined ? "nothing" : `a value of type ${typeof given}`}`];
   if (!/^https?:\/\//i.test(String(given)))
     return [`${expected}, got ${given === "" ? "an empty text" : "a text that does not"}`];
-  let url: URL;
-  try {
-    url = new URL(given);
-  } catch {
-    return [`${expected}, got one whose host or port is not valid`];
-  }
+  if (!URL.canParse(String(given))) return [`${expected}, got one whose host or port is not valid`];
+  const url = new URL(given);
   if (url.username === "" && url.password === "") return [];
   return [`${name}: expected a URL without a user and a password; send them in the header Authorization`];
 }

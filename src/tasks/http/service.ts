@@ -22,7 +22,6 @@ import {
   type HeaderValues,
   type HttpHeaders,
   toIdempotencyKey,
-  formatRunHeader,
   sharedHeaders,
 } from "./headers.ts";
 import { directFetch } from "../../util/direct-fetch.ts";
@@ -60,17 +59,13 @@ interface CheckResponse {
 
 export class Service<T> {
   readonly #headers: HttpHeaders<T>;
-  readonly #reusesConnections: boolean;
-  readonly #nodeKeys: Fingerprints;
-  readonly #secondCheckMs: number;
+  readonly #options: ServiceOptions;
   readonly #closing = new ClosingMonitor();
   readonly #lockstep = new Lockstep();
 
-  constructor(headers: HttpHeaders<T>, { reusesConnections, nodeKeys, checkTimeoutMs = Infinity }: ServiceOptions) {
-    this.#secondCheckMs = Math.min(SECOND_CHECK_MS, Math.ceil(checkTimeoutMs / 4));
-    this.#nodeKeys = nodeKeys;
+  constructor(headers: HttpHeaders<T>, options: ServiceOptions) {
     this.#headers = headers;
-    this.#reusesConnections = reusesConnections;
+    this.#options = options;
   }
 
   async execute(url: URL, task: Task<T>, context: TaskContext): Promise<void> {
@@ -98,8 +93,7 @@ export class Service<T> {
       await this.#probe(url, own, context.signal);
       own = await this.#userHeaders(task, context);
     }
-    const headers = sharedHeaders(task, context, own);
-    headers.set("vouch-run", formatRunHeader(task, context, this.#nodeKeys));
+    const headers = sharedHeaders(task, context, own, this.#options.nodeKeys);
     headers.set("idempotency-key", toIdempotencyKey(task.reference));
     if (!headers.has("content-type")) headers.set("content-type", contentTypeOf(task));
     context.noteHttpRequest?.();
@@ -139,13 +133,9 @@ export class Service<T> {
    * merely fails, the first answer stands.
    */
   async #sendSecondCheck(url: URL, task: Task<T>, context: TaskContext): Promise<CheckAnswer | Error> {
-    const controller = new AbortController();
-    const abort = (): void => controller.abort();
-    const timer = setTimeout(abort, this.#secondCheckMs);
-    context.signal.addEventListener("abort", abort);
-    const second = await this.#sendCheck(url, task, context, controller.signal).catch(() => null);
-    clearTimeout(timer);
-    context.signal.removeEventListener("abort", abort);
+    const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(limitMs)]);
+    const second = await this.#sendCheck(url, task, context, signal).catch(() => null);
     // Otherwise a check whose time limit is too short for both requests would never answer.
     if (context.signal.aborted) this.#lockstep.forget(task.reference);
     context.signal.throwIfAborted();
@@ -159,8 +149,7 @@ export class Service<T> {
    */
   async #sendCheck(url: URL, task: Task<T>, context: TaskContext, signal: AbortSignal): Promise<CheckResponse> {
     const own = await this.#userHeaders(task, context);
-    const headers = sharedHeaders(task, context, own);
-    headers.set("vouch-run", formatRunHeader(task, context, this.#nodeKeys));
+    const headers = sharedHeaders(task, context, own, this.#options.nodeKeys);
     headers.set("cache-control", "no-store, no-cache");
     const asked = new URL(url);
     asked.searchParams.set("idempotency_key", toIdempotencyKey(task.reference));
@@ -190,14 +179,14 @@ export class Service<T> {
   }
 
   async #send(url: URL, request: Outgoing): Promise<Response> {
-    if (!this.#reusesConnections) request.headers.set("connection", "close");
+    if (!this.#options.reusesConnections) request.headers.set("connection", "close");
     const options: BunFetchRequestInit = {
       ...request,
       redirect: "manual",
       proxy: false, // the 404 or 407 of a proxy from `HTTP_PROXY` would count as the service's response
       timeout: false, // the signal has the time limit
       decompress: false,
-      ...(!this.#reusesConnections && { keepalive: false }),
+      ...(!this.#options.reusesConnections && { keepalive: false }),
     };
     request.signal.throwIfAborted();
     try {

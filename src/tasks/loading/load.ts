@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { bunAdvice, describeError, describeSourceLocation, TaskModuleError } from "../../util/errors.ts";
+import { bunAdvice, describeError, describeSourceLocation } from "../../util/errors.ts";
 import type { TaskDefaults, TaskType } from "../definition/task-type.ts";
 import { resolveTasks, type TaskSource } from "./resolve.ts";
 import { ownImportAdvice } from "./own-imports.ts";
@@ -13,33 +13,11 @@ import { ownImportAdvice } from "./own-imports.ts";
  */
 export async function loadTaskModules(paths: readonly string[], defaults?: TaskDefaults): Promise<readonly TaskType[]> {
   const sources: TaskSource[] = [];
-  const violations: string[] = [];
-  let cause: unknown;
-  for (const path of paths) {
-    const loaded = await importDefaultExport(path);
-    if ("exported" in loaded) sources.push({ name: path, exported: loaded.exported });
-    else {
-      violations.push(`${path}: ${loaded.violation}`);
-      cause ??= loaded.cause;
-    }
-  }
-  if (violations.length === 0) return resolveTasks(sources, defaults);
-  const more = sources.length === 0 ? [] : catchViolations(() => resolveTasks(sources, defaults));
-  throw new TaskModuleError([...violations, ...more], { cause });
+  for (const path of paths) sources.push({ name: path, ...(await importDefaultExport(path)) });
+  return resolveTasks(sources, defaults);
 }
 
-function catchViolations(run: () => unknown): readonly string[] {
-  try {
-    run();
-    return [];
-  } catch (thrown) {
-    return thrown instanceof TaskModuleError ? thrown.violations : [describeError(thrown)];
-  }
-}
-
-type Loaded = { readonly exported: unknown } | { readonly violation: string; readonly cause?: unknown };
-
-async function importDefaultExport(path: string): Promise<Loaded> {
+async function importDefaultExport(path: string): Promise<Omit<TaskSource, "name">> {
   const file = resolve(path);
   if (!existsSync(file)) return { violation: `no such file (looked for ${file})` };
   let module: Record<string, unknown>;

@@ -137,8 +137,8 @@ export function buildDeadLetter(content: DeadLetterContent): OutgoingRecord {
   const { group, parked } = content;
   // `record.origin` is set only if the record comes from `<topic>.later`. It is the position of the original record.
   const origin = record.origin ?? { partition, offset: record.offset };
-  const addedHeaders: readonly (readonly [name: string, value: string | number | undefined])[] = [
-    [DeadLetterHeader.taskId, taskId ?? undefined],
+  const addedHeaders = presentHeaders([
+    [DeadLetterHeader.taskId, taskId],
     [DeadLetterHeader.reason, reason],
     [DeadLetterHeader.attempts, attempts],
     [DeadLetterHeader.origin, `${topic}:${origin.partition}:${origin.offset}`],
@@ -164,20 +164,24 @@ export function buildDeadLetter(content: DeadLetterContent): OutgoingRecord {
     [`${CONNECT_PREFIX}exception.class.name`, error?.name],
     [`${CONNECT_PREFIX}exception.message`, error?.message],
     [STACK_HEADER, error?.stack || undefined],
-  ];
+    [DeadLetterHeader.checked, content.checked?.[1]],
+  ]);
   return {
     key: record.key,
     value: record.value,
-    headers: [
-      ...listHeaders(record).filter(([name]) => !isBookkeepingHeader(name)),
-      ...addedHeaders.flatMap(([name, value]): OutgoingHeader[] =>
-        value === undefined ? [] : [[name, String(value)]],
-      ),
-      ...(content.checked === undefined ? [] : [content.checked]),
-    ],
+    headers: [...listHeaders(record).filter(([name]) => !isBookkeepingHeader(name)), ...addedHeaders],
     preferredPartition: origin.partition,
     ...(keepsTime ? { timestampMs: record.timestampMs } : {}),
   };
+}
+
+/** Leaves out the headers without a value, and writes numbers as texts. */
+export function presentHeaders(
+  headers: readonly (readonly [name: string, value: OutgoingHeader[1] | number | undefined])[],
+): OutgoingHeader[] {
+  return headers.flatMap(([name, value]): OutgoingHeader[] =>
+    value === undefined || value === null ? [] : [[name, typeof value === "number" ? String(value) : value]],
+  );
 }
 
 /** True if an operator has declared that a run of this record's task "did not happen". */

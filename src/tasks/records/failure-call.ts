@@ -83,15 +83,11 @@ export function readFailureSource({ headers }: TaskRecord): FailureSource {
   };
 }
 
-/** Returns the id of the task that has failed. Like `readFailureSource`, it also takes the dead letter itself. */
-export function readFailedId(record: TaskRecord): string {
+/** Returns the task that has failed. Like `readFailureSource`, it also takes the dead letter itself. */
+export function readFailedTask(record: TaskRecord): TaskName {
   const prefix = isFailureCall(record) ? PREFIX : "";
   const text = (name: string): string => readHeaderText(record.headers, prefix + name);
-  return text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin);
-}
-
-export function readFailedTask(record: TaskRecord): TaskName {
-  return { topic: readFailureSource(record).topic, id: readFailedId(record) };
+  return { topic: readFailureSource(record).topic, id: text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin) };
 }
 
 /** True for a call, and for its copies in `.later` and `.failed`. */
@@ -107,7 +103,8 @@ export function isAboutReplay(call: TaskRecord): boolean {
 export function readFailure(call: OwnRecord): Required<Omit<TaskFailure, "payload">> {
   const reason = letterText(call, DeadLetterHeader.reason) as NonNullable<TaskFailure["reason"]>;
   const { [PARENT_HEADER]: _, ...headers } = readFailedRecord(call).headers;
-  return { id: readFailedId(call), key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
+  const { id } = readFailedTask(call);
+  return { id, key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
 }
 
 /**
@@ -121,7 +118,8 @@ export function readFailure(call: OwnRecord): Required<Omit<TaskFailure, "payloa
 export function findFollowUpSource(call: TaskRecord): TaskName | null {
   const reason = letterText(call, DeadLetterHeader.reason);
   if (letterText(call, DeadLetterHeader.followUps) === "" || reason === "conflict" || reason === "invalid") return null;
-  return { topic: `${readFailureSource(call).topic}:${outcomeOf(reason)}`, id: readFailedId(call) };
+  const { topic, id } = readFailedTask(call);
+  return { topic: `${topic}:${outcomeOf(reason)}`, id };
 }
 
 /** True if the task may be parked because its `decode` has killed a process. A crash leaves no error. */

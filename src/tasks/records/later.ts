@@ -21,6 +21,7 @@
  * task runs only once although it has several records.
  */
 import { type Decision, carriesTask } from "../../core/protocol/decisions.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import { packRuns, type Runs, unpackRuns } from "../../core/protocol/runs.ts";
 import type { UncountedRetryCount, PositionInTopic } from "../../core/protocol/events.ts";
 import { formatPartition, type PartitionId, partitionOf } from "../../core/protocol/identity.ts";
@@ -49,6 +50,7 @@ import {
   isBookkeepingHeader,
   DeadLetterHeader,
   parseTaskError,
+  presentHeaders,
   MOVED_HEADER,
   RENEWAL_HEADER,
   RETRYING_SINCE_HEADER,
@@ -135,26 +137,16 @@ export function batchesByDueTime<Write extends { readonly waiting: WaitingState 
   return batches;
 }
 
+/** `visitsNodes`: each requeue brings the task to another node, even without uncounted retries. */
+type Move = EffectOf<"side-topic-write"> & { readonly visitsNodes: boolean };
+
 /**
  * Turns the core's request to delay a task into wall-clock times. The core gives durations, because its own clock means
  * nothing to other nodes. `nowMs` is the cell's time.
  */
 export function computeWaitingState(
   record: TaskRecord,
-  {
-    waitMs = 0,
-    uncountedRetries,
-    runs,
-    isBacklog,
-    visitsNodes = false,
-    partitionId = 0,
-  }: Pick<WaitingState, "runs" | "isBacklog"> & {
-    readonly partitionId?: PartitionId;
-    readonly waitMs?: number;
-    /** Each requeue brings the task to another node, even without uncounted retries. */
-    readonly visitsNodes?: boolean;
-    readonly uncountedRetries?: UncountedRetryCount;
-  },
+  { waitMs = 0, uncountedRetries, runs, isBacklog, visitsNodes, partitionId }: Move,
   nowMs: number,
   nextTurn: (partitionId: PartitionId, last: number) => number = (_, last) => last + 1,
 ): WaitingState {
@@ -212,28 +204,23 @@ export function toWaitingRecord(
   const userHeaders = listHeaders(record).map(([name, bytes]): OutgoingHeader => {
     return [isBookkeepingHeader(name) || name.startsWith(KEPT_PREFIX) ? KEPT_PREFIX + name : name, bytes];
   });
-  const laterHeaderList: OutgoingHeader[] = [
-    [DeadLetterHeader.format, String(LATER_VERSION)],
-    [DeadLetterHeader.due, new Date(dueAtMs).toISOString()],
-    ...(key === null ? [] : [[DeadLetterHeader.key, key] as const]),
-    ...(value === null ? [[DeadLetterHeader.noValue, "true"] as const] : []),
-  ];
-  if (isBacklog) laterHeaderList.push([DeadLetterHeader.backlog, new Date(dueAtMs).toISOString()]);
-  if (runs !== undefined) laterHeaderList.push([DeadLetterHeader.runs, formatRuns(runs)]);
-  if (uncountedRetries !== undefined) {
-    laterHeaderList.push(
-      [DeadLetterHeader.uncountedRetries, String(uncountedRetries.count)],
-      [DeadLetterHeader.uncountedSince, new Date(uncountedRetries.sinceMs).toISOString()],
-    );
-  }
-  if (turn !== undefined) laterHeaderList.push([DeadLetterHeader.turn, String(turn)]);
-  if (renewal !== undefined) laterHeaderList.push([RENEWAL_HEADER, String(renewal)]);
-  if (retryingSinceMs !== undefined) laterHeaderList.push([RETRYING_SINCE_HEADER, String(Math.floor(retryingSinceMs))]);
-  // A task that waits for its `run-at` moves at once, so its `vouch-checked` is near enough.
-  if (journalEnd !== undefined && dueAtMs !== parseRunAt(record))
-    laterHeaderList.push([MOVED_HEADER, String(journalEnd)]);
-  const trigger = record.laterHeaders && findHeader(record.laterHeaders, DeadLetterHeader.trigger);
-  if (trigger !== undefined) laterHeaderList.push([DeadLetterHeader.trigger, trigger]);
+  const due = new Date(dueAtMs).toISOString();
+  const laterHeaderList = presentHeaders([
+    [DeadLetterHeader.format, LATER_VERSION],
+    [DeadLetterHeader.due, due],
+    [DeadLetterHeader.key, key],
+    [DeadLetterHeader.noValue, value === null ? "true" : undefined],
+    [DeadLetterHeader.backlog, isBacklog ? due : undefined],
+    [DeadLetterHeader.runs, runs && formatRuns(runs)],
+    [DeadLetterHeader.uncountedRetries, uncountedRetries?.count],
+    [DeadLetterHeader.uncountedSince, uncountedRetries && new Date(uncountedRetries.sinceMs).toISOString()],
+    [DeadLetterHeader.turn, turn],
+    [RENEWAL_HEADER, renewal],
+    [RETRYING_SINCE_HEADER, retryingSinceMs && Math.floor(retryingSinceMs)],
+    // A task that waits for its `run-at` moves at once, so its `vouch-checked` is near enough.
+    [MOVED_HEADER, dueAtMs === parseRunAt(record) ? undefined : journalEnd],
+    [DeadLetterHeader.trigger, record.laterHeaders && findHeader(record.laterHeaders, DeadLetterHeader.trigger)],
+  ]);
   // A task can leave a backlog before its due time, so its next waiting record can have the same due time. The prefix
   // keeps the two keys apart.
   const until = isBacklog ? `backlog-${dueAtMs}` : dueAtMs;

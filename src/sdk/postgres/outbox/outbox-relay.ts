@@ -2,6 +2,7 @@
 import type { TaskDefinition } from "../../../tasks/definition/define.ts";
 import type { TaskType } from "../../../tasks/definition/task-type.ts";
 import { START_RELAY, type StartRelay } from "../../../tasks/definition/relay.ts";
+import { unknownKeyViolations } from "../../../tasks/definition/violations.ts";
 import { APP_VIOLATION } from "../../../tasks/loading/resolve.ts";
 import { TaskModuleError } from "../../../util/errors.ts";
 import { isObject, shownField } from "../../../util/values.ts";
@@ -19,8 +20,6 @@ export interface OutboxRelayOptions<App = unknown> {
 
 /** It has the type of a definition without a topic, so that it fits into each list of definitions. It has no handler. */
 export type OutboxRelay = TaskDefinition<unknown, never>;
-
-const KEYS = ["pool", "setup", "close"];
 
 /**
  * Put it into a module's list of definitions. The nodes then move the rows of `enqueue` to Kafka.
@@ -42,10 +41,9 @@ export function outboxRelay<App = unknown>(options: OutboxRelayOptions<App>): Ou
 function findViolations(options: unknown): string[] {
   if (!isObject(options)) return [`expected { pool }, got ${shownField(options)}`];
   if (isPool(options)) return [`expected { pool }, got ${describePool(options)}`];
-  const unknown = Object.keys(options).filter((key) => !KEYS.includes(key));
   const wrong = ["setup", "close"].filter((key) => options[key] !== undefined && typeof options[key] !== "function");
   return [
-    ...unknown.map((key) => `unknown key "${key}"; known are ${KEYS.join(", ")}`),
+    ...unknownKeyViolations("", options, ["pool", "setup", "close"]),
     ...wrong.map((key) => `${key}: expected a function, got ${shownField(options[key])}`),
     ...poolViolations(options["pool"]),
   ];

@@ -56,7 +56,7 @@ export class WorkerProcess implements AsyncDisposable {
     });
   }
 
-  /** `onBegan` is called right before the handler or the check. */
+  /** `onBegan` is called right before the handler. */
   async ask(request: Request, onBegan: () => void = () => undefined): Promise<Reply> {
     const number = ++this.#requests;
     const steps = [] as Step[];

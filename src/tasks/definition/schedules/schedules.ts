@@ -1,8 +1,8 @@
 /** Validates the key `schedules` of a task definition, and fills in its defaults. */
 import { isUint8Array } from "node:util/types";
 import { describeError } from "../../../util/errors.ts";
-import { kindOf, shownField } from "../../../util/values.ts";
-import { choiceViolations } from "../violations.ts";
+import { isJsonObject, kindOf, shownField } from "../../../util/values.ts";
+import { choiceViolations, unknownKeyViolations } from "../violations.ts";
 import { Cron } from "./cron.ts";
 import { fromAws } from "./dialects.ts";
 
@@ -57,18 +57,17 @@ export function resolveSchedules(given: Readonly<Record<string, ScheduleDefiniti
 
 export function scheduleViolations(given: unknown): string[] {
   if (given === undefined) return [];
-  if (!isPlain(given))
+  if (!isJsonObject(given))
     return [`schedules: expected an object like { nightly: { cron: "0 3 * * *" } }, got ${shownField(given)}`];
   const all = Object.entries(given);
   if (all.length > SCHEDULES_MAX) return [`schedules: expected at most ${SCHEDULES_MAX}, got ${all.length}`];
   return all.flatMap(([name, schedule]) => {
     if (!NAME.test(name))
       return `schedules: expected names of 1 to 64 letters, digits, ".", "_" or "-" that begin with a letter or digit, got ${shownField(name)}`;
-    if (!isPlain(schedule))
+    if (!isJsonObject(schedule))
       return `schedules.${name}: expected an object like { cron: "0 3 * * *" }, got ${shownField(schedule)}`;
-    const unknown = Object.keys(schedule).filter((key) => !KEYS.includes(key));
     return [
-      ...unknown.map((key) => `: unknown key ${shownField(key)}; known are ${KEYS.join(", ")}`),
+      ...unknownKeyViolations(": ", schedule, KEYS),
       ...cronViolations(schedule["cron"]),
       ...zoneViolations(schedule["timeZone"]),
       ...payloadViolations(schedule["payload"]),
@@ -76,10 +75,6 @@ export function scheduleViolations(given: unknown): string[] {
       ...choiceViolations(".overlap", schedule["overlap"], ["allow", "skip"]),
     ].map((violation) => `schedules.${name}${violation}`);
   });
-}
-
-function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
-  return kindOf(value) === "Object";
 }
 
 function splitCronFields(cron: string): readonly string[] {
@@ -141,7 +136,7 @@ function encodePayload(payload: unknown = null): Buffer {
       const given = this[name];
       const isLeftOut = value === undefined && !Array.isArray(this);
       const isJson = value === null ? given === null : ["string", "boolean"].includes(typeof value) || isLeftOut;
-      const isNested = (Array.isArray(value) || isPlain(value)) && !ArrayBuffer.isView(given);
+      const isNested = (Array.isArray(value) || kindOf(value) === "Object") && !ArrayBuffer.isView(given);
       if (isJson || isNested || Number.isFinite(value)) return value;
       const kind = typeof given === "number" ? given : kindOf(given);
       throw new Error(`${name === "" ? "it" : JSON.stringify(name)} is ${kind}`);
