@@ -4,8 +4,7 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { PeerMessage } from "../../src/core/protocol/messages.ts";
-import { awaitedBytesMax } from "../../src/node/peers/wire/awaited-frame.ts";
-import { clockBytesMax } from "../../src/node/peers/wire/clock-frame.ts";
+import { sideFrameBytesMax } from "../../src/node/peers/wire/side-frames.ts";
 import { decodeMessage, messageBytesMax } from "../../src/node/peers/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../src/node/peers/wire/frame.ts";
 import { decodeHello, helloBytesMax } from "../../src/node/peers/wire/hello.ts";
@@ -158,7 +157,7 @@ export class PeerProxy implements AsyncDisposable {
 
   #pump(link: ProxyLink, from: Socket, flow: Flow): void {
     const parser = new FrameParser(
-      (kind) => helloBytesMax(kind) || clockBytesMax(kind) || awaitedBytesMax(kind) || messageBytesMax(kind),
+      (kind) => helloBytesMax(kind) || sideFrameBytesMax(kind) || messageBytesMax(kind),
       BULK_BYTES_MAX,
     );
     from.setNoDelay(true);
@@ -181,7 +180,7 @@ export class PeerProxy implements AsyncDisposable {
     const bytes = new Uint8Array(LENGTH_BYTES + body.length);
     writeLength(bytes, 0, body.length);
     bytes.set(body, LENGTH_BYTES);
-    if (clockBytesMax(kind) > 0 || awaitedBytesMax(kind) > 0) {
+    if (sideFrameBytesMax(kind) > 0) {
       // Tests do not look at these frames, but a hold keeps them in their place.
       if (flow.hold === null) flow.to.write(bytes);
       else flow.waiting.push({ frame: null, bytes });

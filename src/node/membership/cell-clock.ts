@@ -7,7 +7,7 @@
  * relative to this node's monotonic clock. So a jump of its own wall clock is outvoted at once.
  */
 import { ageText } from "../../admin/text/words.ts";
-import { type ClockReading, READINGS_MAX } from "../peers/wire/clock-frame.ts";
+import { type ClockReading, READINGS_MAX } from "../peers/wire/side-frames.ts";
 
 /** Clocks that differ by no more than this count as equal. */
 const TOLERANCE_MS = 3_000;

@@ -1,8 +1,7 @@
 /** Fuzz targets for the messages between nodes. An accepted message must survive another encoding and decoding. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { decodeAwaited, encodeAwaited } from "../../../src/node/peers/wire/awaited-frame.ts";
-import { decodeClock, encodeClock } from "../../../src/node/peers/wire/clock-frame.ts";
+import { decodeSideFrame, encodeSideFrame } from "../../../src/node/peers/wire/side-frames.ts";
 import { decodeMessage, messageBytesMax, MessageEncoder } from "../../../src/node/peers/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../../src/node/peers/wire/frame.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../../../src/node/peers/wire/hello.ts";
@@ -78,26 +77,29 @@ export const hello: Target = {
 
 export const awaitedIds: Target = {
   samples: () => [
-    encodeAwaited({ type: "awaited", hashes: Uint32Array.of(7, 2 ** 32 - 1) }),
-    encodeAwaited({ type: "written", hashes: new Uint32Array(2_000) }),
+    encodeSideFrame({ type: "awaited", hashes: Uint32Array.of(7, 2 ** 32 - 1) }),
+    encodeSideFrame({ type: "written", hashes: new Uint32Array(2_000) }),
   ],
   mutate: mutateMsgpack,
   run(input) {
-    const found = unlessProtocolError(() => decodeAwaited(input));
-    if (found !== null) assert(Bun.deepEquals(decodeAwaited(encodeAwaited(found)), found));
+    const found = unlessProtocolError(() => decodeSideFrame(input));
+    if (found !== null) assert(Bun.deepEquals(decodeSideFrame(encodeSideFrame(found)), found));
     return found !== null;
   },
 };
 
 export const clocks: Target = {
   samples: () => [
-    encodeClock({ type: "ask" }),
-    encodeClock({ type: "answer", readings: [{ node: "n1", lowMs: 1_766_500_000_000, highMs: 1_766_500_000_020 }] }),
+    encodeSideFrame({ type: "ask", readings: [] }),
+    encodeSideFrame({
+      type: "answer",
+      readings: [{ node: "n1", lowMs: 1_766_500_000_000, highMs: 1_766_500_000_020 }],
+    }),
   ],
   mutate: mutateMsgpack,
   run(input) {
-    const found = unlessProtocolError(() => decodeClock(input));
-    if (found !== null) assert(Bun.deepEquals(decodeClock(encodeClock(found)), found));
+    const found = unlessProtocolError(() => decodeSideFrame(input));
+    if (found !== null) assert(Bun.deepEquals(decodeSideFrame(encodeSideFrame(found)), found));
     return found !== null;
   },
 };

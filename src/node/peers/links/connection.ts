@@ -13,16 +13,15 @@
 import type { Socket } from "bun";
 import assert from "node:assert/strict";
 import { describeError, VouchError } from "../../../util/errors.ts";
-import { awaitedBytesMax } from "../wire/awaited-frame.ts";
-import { clockBytesMax } from "../wire/clock-frame.ts";
 import { messageBytesMax } from "../wire/codec.ts";
 import { FrameParser } from "../wire/frame.ts";
 import { helloBytesMax } from "../wire/hello.ts";
+import { sideFrameBytesMax } from "../wire/side-frames.ts";
 import type { CellSecrets } from "./cell-secrets.ts";
 import type { LinkCounters, LinkSettings } from "./link-settings.ts";
 import { MAGIC } from "./proof.ts";
 import { SealedStream } from "./sealed-stream.ts";
-import { type Flushed, WriteQueue } from "./write-queue.ts";
+import { WriteQueue } from "./write-queue.ts";
 
 export interface ConnectionOwner {
   /** `onHello` and `onFrame` throw VouchError to refuse a frame. Then the connection closes. */
@@ -247,11 +246,7 @@ export class Connection {
   };
 
   #limitOf(kind: number): number {
-    if (this.#state === "hello") return helloBytesMax(kind);
-    return Math.min(
-      messageBytesMax(kind) || clockBytesMax(kind) || awaitedBytesMax(kind),
-      this.#settings.frameBytesMax,
-    );
+    return this.#state === "hello" ? helloBytesMax(kind) : messageBytesMax(kind) || sideFrameBytesMax(kind);
   }
 
   #write(bytes: Uint8Array): number {
@@ -260,14 +255,10 @@ export class Connection {
     return taken;
   }
 
-  #flushBoth(): Flushed {
-    const result = this.#queue.flush();
-    return result === "empty" && this.#sealed !== null ? this.#sealed.flush() : result;
-  }
-
   #flush(): void {
     if (this.#blocked || this.#state === "closed") return;
-    const result = this.#flushBoth();
+    let result = this.#queue.flush();
+    if (result === "empty" && this.#sealed !== null) result = this.#sealed.flush();
     if (result === "blocked") {
       this.#blocked = true;
     } else if (result === "empty") {

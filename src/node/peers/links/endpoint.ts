@@ -13,14 +13,13 @@ import { codeOf, describeError, listenError, VouchError } from "../../../util/er
 import { Periodic } from "../../../util/waiting.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
-import { awaitedBytesMax, type AwaitedFrame, decodeAwaited } from "../wire/awaited-frame.ts";
-import { clockBytesMax, type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";
+import { type AwaitedFrame, type ClockFrame, decodeSideFrame, sideFrameBytesMax } from "../wire/side-frames.ts";
 import { parseAddress, requireSafeBind } from "./address.ts";
 import type { CellSecrets } from "./cell-secrets.ts";
 import { Connection, type ConnectionContext, type ConnectionOwner, type Origin } from "./connection.ts";
-import { helloTo, judgeHello, type ExpectedPeer, type Judgement, type PeerIdentity } from "./handshake.ts";
+import { helloTo, judgeHello, type ExpectedPeer, type PeerIdentity } from "./handshake.ts";
 import { Link } from "./link.ts";
 import { type LinkCounters, type LinkSettings, newLinkCounters } from "./link-settings.ts";
 
@@ -212,8 +211,7 @@ export class PeerEndpoint {
   }
 
   #add(socket: Socket<Connection>, origin: Origin): Connection {
-    const number = ++this.#lastNumber;
-    const connection = new Connection(number, socket, origin, this.#context);
+    const connection = new Connection(++this.#lastNumber, socket, origin, this.#context);
     socket.data = connection;
     socket.setNoDelay(true);
     this.#connections.add(connection);
@@ -228,22 +226,13 @@ export class PeerEndpoint {
     if (frame.type !== (dial === undefined ? "hello" : "accepted")) {
       throw new VouchError("protocol", `unexpected handshake frame "${frame.type}"`);
     }
-    const judgement: Judgement =
-      self === null
-        ? { accepted: false, reason: STARTING, peerReason: STARTING }
-        : judgeHello(self, frame, dial?.expected ?? null);
-    if (!judgement.accepted) {
-      connection.send(encodeRefusal(judgement.peerReason));
-      throw new VouchError("refused", judgement.reason);
-    }
+    if (self === null) refuse(connection, STARTING);
+    const judgement = judgeHello(self, frame, dial?.expected ?? null);
+    if (!judgement.accepted) refuse(connection, judgement.reason, judgement.peerReason);
     const { nodeId, bootId } = judgement.hello;
     const peer = toIncarnation(nodeId, bootId);
     const unwanted = this.#handlers.whyUnwanted?.(peer) ?? null;
-    if (unwanted !== null) {
-      connection.send(encodeRefusal(unwanted));
-      throw new VouchError("refused", unwanted);
-    }
-    assert(self !== null);
+    if (unwanted !== null) refuse(connection, unwanted);
     if (dial === undefined) connection.send(encodeHello("accepted", helloTo(self, { nodeId, bootId })));
     connection.open();
     const link = new Link(connection, peer);
@@ -257,12 +246,10 @@ export class PeerEndpoint {
   #onFrame(connection: Connection, kind: number, body: Uint8Array): void {
     const link = this.#links.get(connection);
     assert(link !== undefined);
-    if (clockBytesMax(kind) > 0) {
-      const frame = decodeClock(body);
-      this.#handlers.onClock?.(link, frame);
-    } else if (awaitedBytesMax(kind) > 0) {
-      const frame = decodeAwaited(body);
-      this.#handlers.onAwaited?.(link, frame);
+    if (sideFrameBytesMax(kind) > 0) {
+      const frame = decodeSideFrame(body);
+      if ("readings" in frame) this.#handlers.onClock?.(link, frame);
+      else this.#handlers.onAwaited?.(link, frame);
     } else {
       const { receiverBootId, message } = decodeMessage(body);
       this.#handlers.onMessage(link, receiverBootId, message);
@@ -332,6 +319,11 @@ export class PeerEndpoint {
     this.sweeper.stop();
     this.#disposed.resolve();
   }
+}
+
+function refuse(connection: Connection, reason: string, peerReason: string = reason): never {
+  connection.send(encodeRefusal(peerReason));
+  throw new VouchError("refused", reason);
 }
 
 /**

@@ -6,7 +6,7 @@
  * knew the cell, the cluster and this node's boot id. The handshake does not prove who the other end is. On a sealed
  * link it follows the proof of a secret, so only a node of the cell gets this far.
  */
-import { type Hello, type HelloFrame, type HelloParameter, REMEMBERED_IDS } from "../wire/hello.ts";
+import { type Hello, type HelloFrame, REMEMBERED_IDS } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
 import { parameterAdvice } from "./parameter-advice.ts";
 import { DIFFERENT_PARAMETERS } from "../../../util/released-texts.ts";
@@ -52,11 +52,10 @@ export function judgeHello(
     return refuse(reason, `it speaks protocol version ${PROTOCOL_VERSION}, not ${version}; ${ONE_VERSION}`);
   }
   if (hello === null) return refuse("an unreadable hello");
-  const names = { mine: self.nodeId, theirs: hello.nodeId };
-  if (hello.cell !== self.cell) return refuse(describeDifference("cell", names, self.cell, hello.cell));
-  if (hello.clusterUuid !== self.clusterUuid) {
-    return refuse(describeDifference("cluster", names, self.clusterUuid, hello.clusterUuid));
-  }
+  const differs = (what: string, mine?: string, theirs?: string): string =>
+    `${what}: ${self.nodeId} has ${shown(mine)}, ${hello.nodeId} has ${shown(theirs)}`;
+  if (hello.cell !== self.cell) return refuse(differs("cell", self.cell, hello.cell));
+  if (hello.clusterUuid !== self.clusterUuid) return refuse(differs("cluster", self.clusterUuid, hello.clusterUuid));
   if (hello.expectedNodeId !== self.nodeId || hello.expectedBootId !== self.bootId) {
     const meant = `${hello.expectedNodeId}/${hello.expectedBootId}`;
     return refuse(`another node was meant: this is ${self.nodeId}/${self.bootId}, not ${meant}`);
@@ -69,44 +68,22 @@ export function judgeHello(
     const reason = hello.bootId === self.bootId ? "this is myself" : `node id "${hello.nodeId}" is used twice`;
     return refuse(reason, reason);
   }
-  const differing = differingParameters(self.parameters, hello.parameters, names);
-  if (differing.size === 0) return { accepted: true, hello };
-  const peerReason = `${DIFFERENT_PARAMETERS}: ${[...differing.keys()].join(", ")}; the log of ${self.nodeId} has both values`;
-  const advice = parameterAdvice([...differing.keys()], [self, hello]);
-  return refuse([...differing.values(), ...advice].join("; "), [peerReason, ...advice].join("; "));
+  const [mine, theirs] = [parametersOf(self), parametersOf(hello)];
+  const names = new Set([...mine.keys(), ...theirs.keys()]);
+  const differing = [...names].filter((name) => name !== REMEMBERED_IDS && mine.get(name) !== theirs.get(name));
+  if (differing.length === 0) return { accepted: true, hello };
+  const reasons = differing.map((name) => differs(`parameter ${name}`, mine.get(name), theirs.get(name)));
+  const peerReason = `${DIFFERENT_PARAMETERS}: ${differing.join(", ")}; the log of ${self.nodeId} has both values`;
+  const advice = parameterAdvice(differing, [self, hello]);
+  return refuse([...reasons, ...advice].join("; "), [peerReason, ...advice].join("; "));
 }
 
-interface Names {
-  readonly mine: string;
-  readonly theirs: string;
+function parametersOf({ parameters }: PeerIdentity): ReadonlyMap<string, string> {
+  return new Map(parameters.map(({ name, value }) => [name, value]));
 }
 
-function differingParameters(
-  mine: readonly HelloParameter[],
-  theirs: readonly HelloParameter[],
-  names: Names,
-): ReadonlyMap<string, string> {
-  const unmatched = new Map(theirs.map((parameter) => [parameter.name, parameter.value]));
-  const found = new Map<string, string>();
-  for (const { name, value } of mine) {
-    const other = unmatched.get(name);
-    unmatched.delete(name);
-    if (other !== value) found.set(name, describeDifference(`parameter ${name}`, names, value, other));
-  }
-  for (const [name, value] of unmatched)
-    found.set(name, describeDifference(`parameter ${name}`, names, undefined, value));
-  found.delete(REMEMBERED_IDS);
-  return found;
-}
-
-function describeDifference(
-  what: string,
-  { mine, theirs }: Names,
-  my: string | undefined,
-  their: string | undefined,
-): string {
-  const shown = (value: string | undefined): string => (value === undefined ? "none" : JSON.stringify(value));
-  return `${what}: ${mine} has ${shown(my)}, ${theirs} has ${shown(their)}`;
+function shown(value: string | undefined): string {
+  return value === undefined ? "none" : JSON.stringify(value);
 }
 
 function refuse(reason: string, peerReason: string = NOT_MEANT): Refusal {

@@ -4,9 +4,8 @@
  */
 import type { Incarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
-import { type AwaitedFrame, encodeAwaited } from "../wire/awaited-frame.ts";
-import { type ClockFrame, encodeClock } from "../wire/clock-frame.ts";
 import { MessageEncoder } from "../wire/codec.ts";
+import { encodeSideFrame, type SideFrame } from "../wire/side-frames.ts";
 import type { Connection } from "./connection.ts";
 
 /** All links share this encoder. This is safe because a link copies each message before the next one is encoded. */
@@ -34,12 +33,8 @@ export class Link {
     this.#connection.send(encoder.encode(receiverBootId, message));
   }
 
-  sendClock(frame: ClockFrame): void {
-    if (this.#connection.state === "open") this.#connection.send(encodeClock(frame));
-  }
-
-  sendAwaited(frame: AwaitedFrame): void {
-    if (this.#connection.state === "open") this.#connection.send(encodeAwaited(frame));
+  sendSideFrame(frame: SideFrame): void {
+    if (this.#connection.state === "open") this.#connection.send(encodeSideFrame(frame));
   }
 
   get unsentBytes(): number {

@@ -6,7 +6,7 @@
  * Guarantees: no byte is handed on before its tag was checked. An `Opener` holds at most one segment.
  */
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
-import { LENGTH_BYTES, writeLength } from "../wire/frame.ts";
+import { LENGTH_BYTES, LengthPrefixedParser, writeLength } from "../wire/frame.ts";
 import { protocolError } from "../wire/protocol-error.ts";
 
 export const KEY_BYTES = 32;
@@ -60,58 +60,25 @@ export class Sealer {
   }
 }
 
-/** The callee may keep `plain`. Return false to get no more of this chunk. */
+/** The callee may keep `plain`. Return false to end the opener. */
 export type OnPlain = (plain: Uint8Array) => boolean;
 
-export class Opener {
+export class Opener extends LengthPrefixedParser {
   readonly #schedule: KeySchedule;
-  readonly #length = Buffer.alloc(LENGTH_BYTES);
-  /** The rest of a segment that comes in several chunks. */
-  #held: Uint8Array | null = null;
-  /** How many bytes of `#held` have come. While `#held` is null: how many bytes of `#length`. */
-  #filled = 0;
 
   constructor(key: Uint8Array, segmentsPerKey: number = SEGMENTS_PER_KEY) {
+    super();
     this.#schedule = new KeySchedule(key, segmentsPerKey);
   }
 
-  get midSegment(): boolean {
-    return this.#filled > 0 || this.#held !== null;
-  }
-
-  get heldBytes(): number {
-    return this.#held?.length ?? 0;
-  }
-
-  /** @throws VouchError "protocol". Push nothing more after that, or after `onPlain` has returned false. */
+  /** @throws VouchError "protocol" */
   push(chunk: Uint8Array, onPlain: OnPlain): void {
-    for (let at = 0; at < chunk.length;) {
-      const target = this.#held ?? this.#length;
-      const taken = Math.min(target.length - this.#filled, chunk.length - at);
-      target.set(chunk.subarray(at, at + taken), this.#filled);
-      this.#filled += taken;
-      at += taken;
-      if (this.#filled < target.length) return;
-      this.#filled = 0;
-      let sealed = this.#held;
-      this.#held = null;
-      if (sealed === null) {
-        const end = at + this.#plainBytes() + TAG_BYTES;
-        if (end > chunk.length) {
-          this.#held = new Uint8Array(end - at);
-          continue;
-        }
-        sealed = chunk.subarray(at, end);
-        at = end;
-      }
-      if (!onPlain(this.#open(sealed))) return;
-    }
+    this.split(chunk, (sealed, bytes) => sealed.length < bytes || onPlain(this.#open(sealed)));
   }
 
-  #plainBytes(): number {
-    const bytes = this.#length.readUInt32BE(0);
-    if (bytes >= 1 && bytes <= SEGMENT_BYTES_MAX) return bytes;
-    throw protocolError(`a sealed segment of ${bytes} bytes, accepted are 1 to ${SEGMENT_BYTES_MAX}`);
+  protected bodyBytesFor(length: number): number {
+    if (length >= 1 && length <= SEGMENT_BYTES_MAX) return length + TAG_BYTES;
+    throw protocolError(`a sealed segment of ${length} bytes, accepted are 1 to ${SEGMENT_BYTES_MAX}`);
   }
 
   #open(sealed: Uint8Array): Uint8Array {

@@ -32,7 +32,7 @@ export class SealedStream {
   }
 
   get midSegment(): boolean {
-    return this.#opener?.midSegment === true;
+    return this.#opener?.midFrame === true;
   }
 
   /** During the proof, call `flush` afterwards. @throws VouchError "protocol" or "refused" */

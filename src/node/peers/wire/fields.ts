@@ -41,13 +41,14 @@ export function integer(minimum: number, maximum: number): Field<number> {
   };
 }
 
-export function duration(maximumMs: number): Field<number> {
+/** `expected` describes a valid number for the error message. */
+export function numberThat(isValid: (value: number) => boolean, expected: string): Field<number> {
   return {
     pack: packNumber,
     unpack(reader, name) {
       const raw = reader.number(name);
-      if (raw >= 0 && raw <= maximumMs) return raw;
-      throw refused(name, `milliseconds from 0 to ${maximumMs}`, raw);
+      if (isValid(raw)) return raw;
+      throw refused(name, expected, raw);
     },
   };
 }
@@ -125,19 +126,6 @@ export function oneOf<T extends string>(numbers: Readonly<Record<T, number>>): F
       const known = byNumber.get(raw);
       if (known !== undefined) return known;
       throw refused(name, `one of ${[...byNumber.keys()].join(", ")}`, raw);
-    },
-  };
-}
-
-/** One of the values of a numeric enum. */
-export function code<T extends number>(known: Readonly<Record<string, T>>): Field<T> {
-  const values = new Set<unknown>(Object.values(known));
-  return {
-    pack: packNumber,
-    unpack(reader, name) {
-      const raw = reader.number(name);
-      if (values.has(raw)) return raw as T;
-      throw refused(name, `one of ${[...values].join(", ")}`, raw);
     },
   };
 }

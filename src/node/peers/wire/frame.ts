@@ -5,13 +5,11 @@
  *
  * Guarantee: memory grows with the bytes that arrived, never with a declared length.
  */
-import assert from "node:assert/strict";
 import { protocolError } from "./protocol-error.ts";
 
 export const LENGTH_BYTES = 4;
-/** The length, the header of the array (1 or 3 bytes), and the kind. */
-const HEAD_BYTES_MAX = LENGTH_BYTES + 4;
 const FIRST_BUFFER_BYTES = 16 * 1024;
+const NO_BYTES = new Uint8Array(0);
 
 /** Returns the most bytes that a body of this kind may have; 0 if the kind is not accepted. */
 export type KindLimit = (kind: number) => number;
@@ -26,133 +24,103 @@ export function writeLength(target: Uint8Array, at: number, bodyBytes: number): 
   target[at + 3] = bodyBytes;
 }
 
-interface Head {
-  readonly kind: number;
-  readonly bodyBytes: number;
-}
-
-export class FrameParser {
-  readonly #limitOf: KindLimit;
-  readonly #bytesMax: number;
-  readonly #head = new Uint8Array(HEAD_BYTES_MAX);
-  #headBytes = 0;
-  /** The frame whose head is parsed and whose body is still incomplete. */
-  #partial: Head | null = null;
-  #body = new Uint8Array(0);
-  #bodyBytes = 0;
-  /** True after an error, or after `onFrame` has returned false. All further bytes are ignored. */
+/** Splits a stream in which each body follows its length: the frames of a link, or its sealed segments. */
+export abstract class LengthPrefixedParser {
+  /** The length of the present body, of which `#lengthBytes` bytes have come. */
+  #length = 0;
+  #lengthBytes = 0;
+  /** The beginning of a body that comes in several chunks, in the first `#filled` bytes. */
+  #held = NO_BYTES;
+  #filled = 0;
+  /** True after an error, or after the callback has returned false. All further bytes are ignored. */
   #isEnded = false;
 
-  constructor(limitOf: KindLimit, bytesMax: number) {
-    this.#limitOf = limitOf;
-    this.#bytesMax = bytesMax;
-  }
-
   get midFrame(): boolean {
-    return this.#headBytes > 0 || this.#partial !== null;
+    return this.#lengthBytes > 0;
   }
 
   get heldBytes(): number {
-    return this.#body.length;
+    return this.#held.length;
   }
 
-  /** @throws VouchError "protocol" if a length or a kind is not accepted. */
-  push(chunk: Uint8Array, onFrame: OnFrame): void {
-    let at = 0;
-    while (at < chunk.length && !this.#isEnded) {
-      at = this.#partial === null ? this.#begin(chunk, at, onFrame) : this.#fill(chunk, at, onFrame);
-    }
-  }
+  /** Returns how many bytes follow this length. @throws VouchError "protocol" if it is not accepted */
+  protected abstract bodyBytesFor(length: number): number;
 
-  /** Reads the head of a frame, and its body if that is in the same chunk. Returns the next index in `chunk`. */
-  #begin(chunk: Uint8Array, at: number, onFrame: OnFrame): number {
-    const before = this.#headBytes;
-    const taken = Math.min(HEAD_BYTES_MAX - before, chunk.length - at);
-    for (let index = 0; index < taken; index++) this.#head[before + index] = chunk[at + index]!;
-    this.#headBytes += taken;
-    const head = this.#parseHead();
-    if (head === null) return at + taken;
-    const bodyStart = at + LENGTH_BYTES - before;
-    if (bodyStart >= at && chunk.length - bodyStart >= head.bodyBytes) {
-      this.#headBytes = 0;
-      this.#emit(head.kind, new Uint8Array(chunk.buffer, chunk.byteOffset + bodyStart, head.bodyBytes), onFrame);
-      return bodyStart + head.bodyBytes;
-    }
-    // The head may already have the first bytes of the body. If the body is tiny, the head also has bytes of the next
-    // frame.
-    const early = Math.min(this.#headBytes - LENGTH_BYTES, head.bodyBytes);
-    this.#body = new Uint8Array(Math.min(head.bodyBytes, FIRST_BUFFER_BYTES));
-    this.#body.set(this.#head.subarray(LENGTH_BYTES, LENGTH_BYTES + early));
-    this.#bodyBytes = early;
-    this.#partial = head;
-    this.#headBytes = 0;
-    if (early === head.bodyBytes) this.#complete(onFrame);
-    return at + LENGTH_BYTES + early - before;
-  }
-
-  #fill(chunk: Uint8Array, at: number, onFrame: OnFrame): number {
-    const open = this.#partial;
-    assert(open !== null);
-    const taken = Math.min(open.bodyBytes - this.#bodyBytes, chunk.length - at);
-    const needed = this.#bodyBytes + taken;
-    if (needed > this.#body.length) {
-      const grown = new Uint8Array(Math.min(open.bodyBytes, Math.max(needed, this.#body.length * 2)));
-      grown.set(this.#body.subarray(0, this.#bodyBytes));
-      this.#body = grown;
-    }
-    this.#body.set(chunk.subarray(at, at + taken), this.#bodyBytes);
-    this.#bodyBytes = needed;
-    if (needed === open.bodyBytes) this.#complete(onFrame);
-    return at + taken;
-  }
-
-  #complete(onFrame: OnFrame): void {
-    const open = this.#partial;
-    assert(open !== null && this.#bodyBytes === open.bodyBytes);
-    const body = this.#body;
-    // The decoder may keep the body, so the next frame gets a new buffer.
-    this.#body = new Uint8Array(0);
-    this.#bodyBytes = 0;
-    this.#partial = null;
-    this.#emit(open.kind, body, onFrame);
-  }
-
-  #emit(kind: number, body: Uint8Array, onFrame: OnFrame): void {
-    let goOn = false;
+  /** Calls `onBody` whenever more of a body has come, with all of it so far. It is whole if it has `bodyBytes`. */
+  protected split(chunk: Uint8Array, onBody: (body: Uint8Array, bodyBytes: number) => boolean): void {
     try {
-      goOn = onFrame(kind, body);
-    } finally {
-      this.#isEnded = !goOn;
-    }
-  }
-
-  /** Returns null if more bytes are needed. */
-  #parseHead(): Head | null {
-    try {
-      return this.#readHead(this.#head, this.#headBytes);
+      for (let at = 0; at < chunk.length && !this.#isEnded;) {
+        for (; this.#lengthBytes < LENGTH_BYTES; this.#lengthBytes++) {
+          if (at === chunk.length) return;
+          this.#length = 256 * this.#length + chunk[at++]!;
+        }
+        const bodyBytes = this.bodyBytesFor(this.#length);
+        const taken = Math.min(bodyBytes - this.#filled, chunk.length - at);
+        const part = new Uint8Array(chunk.buffer, chunk.byteOffset + at, taken);
+        at += taken;
+        const body = taken === bodyBytes ? part : this.#hold(part, bodyBytes);
+        if (body.length === bodyBytes) {
+          this.#length = this.#lengthBytes = this.#filled = 0;
+          this.#held = NO_BYTES; // the callback may keep the body
+        }
+        this.#isEnded = !onBody(body, bodyBytes);
+      }
     } catch (error) {
       this.#isEnded = true;
       throw error;
     }
   }
 
-  #readHead(head: Uint8Array, known: number): Head | null {
-    if (known < LENGTH_BYTES) return null;
-    const bodyBytes = ((head[0]! << 24) | (head[1]! << 16) | (head[2]! << 8) | head[3]!) >>> 0;
-    if (bodyBytes < 2 || bodyBytes > this.#bytesMax) {
-      throw protocolError(`a frame of ${bodyBytes} bytes, accepted are 2 to ${this.#bytesMax}`);
+  /** Returns what has come of the body. */
+  #hold(part: Uint8Array, bodyBytes: number): Uint8Array {
+    const filled = this.#filled + part.length;
+    if (filled > this.#held.length) {
+      const grown = new Uint8Array(Math.min(bodyBytes, Math.max(FIRST_BUFFER_BYTES, 2 * filled)));
+      grown.set(this.#held);
+      this.#held = grown;
     }
-    if (known < LENGTH_BYTES + 1) return null;
-    const first = head[LENGTH_BYTES]!;
+    this.#held.set(part, this.#filled);
+    this.#filled = filled;
+    return this.#held.subarray(0, filled);
+  }
+}
+
+export class FrameParser extends LengthPrefixedParser {
+  readonly #limitOf: KindLimit;
+  readonly #bytesMax: number;
+
+  constructor(limitOf: KindLimit, bytesMax: number) {
+    super();
+    this.#limitOf = limitOf;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** @throws VouchError "protocol" if a length or a kind is not accepted. */
+  push(chunk: Uint8Array, onFrame: OnFrame): void {
+    this.split(chunk, (body, bodyBytes) => {
+      const kind = this.#readKind(body, bodyBytes);
+      return body.length < bodyBytes || onFrame(kind!, body);
+    });
+  }
+
+  protected bodyBytesFor(length: number): number {
+    if (length >= 2 && length <= this.#bytesMax) return length;
+    throw protocolError(`a frame of ${length} bytes, accepted are 2 to ${this.#bytesMax}`);
+  }
+
+  /** Returns undefined if more bytes are needed. */
+  #readKind(body: Uint8Array, bodyBytes: number): number | undefined {
+    const first = body[0];
+    if (first === undefined) return undefined;
     // In msgpack, 0x91 to 0x9f begin an array of 1 to 15 elements, and 0xdc one with a 16-bit length.
-    const kindAt = LENGTH_BYTES + (first === 0xdc ? 3 : 1);
     if (first !== 0xdc && !(first >= 0x91 && first <= 0x9f)) throw protocolError("the frame is not an array");
-    if (kindAt - LENGTH_BYTES >= bodyBytes) throw protocolError("the frame is too short for its kind");
-    if (known <= kindAt) return null;
-    const kind = head[kindAt]!;
+    const kindAt = first === 0xdc ? 3 : 1;
+    if (kindAt >= bodyBytes) throw protocolError("the frame is too short for its kind");
+    const kind = body[kindAt];
+    if (kind === undefined) return undefined;
     const limit = kind <= 0x7f ? this.#limitOf(kind) : 0;
     if (limit === 0) throw protocolError(`a frame of kind ${kind}, which is not accepted here`);
     if (bodyBytes > limit) throw protocolError(`a frame of kind ${kind} with ${bodyBytes} bytes, more than ${limit}`);
-    return { kind, bodyBytes };
+    return kind;
   }
 }

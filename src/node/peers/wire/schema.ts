@@ -35,8 +35,8 @@ import {
 } from "../../../core/protocol/messages.ts";
 import { ASKED_ACTIONS } from "../../../core/protocol/decisions.ts";
 import { FIRST_RUN_WORDS, type RowsEnd } from "../../../core/protocol/rows.ts";
+import type { Share, Usage } from "../../../core/protocol/shares.ts";
 import { RESERVED_RANGES_MAX } from "../../../core/member/partition/metadata.ts";
-import { share, usage } from "./share-fields.ts";
 import * as field from "./fields.ts";
 import type { Fields } from "./fields.ts";
 import { BULK_BYTES_MAX, CONTROL_BYTES_MAX, LEASE_MS_MAX, OFFSET_MAX } from "./limits.ts";
@@ -131,9 +131,11 @@ const doubts = field.record<DoubtPage>(
 
 // On the wire, a delayed task has the phase `dead` with a flag.
 const DELAYED = GrantPhase.dead | DELAYED_FLAG;
+const PHASES: readonly number[] = [...Object.values(GrantPhase), DELAYED];
+const packedPhase = field.numberThat((each) => PHASES.includes(each), `one of ${PHASES.join(", ")}`);
 
 const packedOutcomes = field.record<Omit<OutcomeBatch, "phase" | "delayed"> & { readonly phase: number }>(
-  { partitionId, phase: field.code<number>({ ...GrantPhase, DELAYED }), offsets, hashes },
+  { partitionId, phase: packedPhase, offsets, hashes },
   (value) =>
     emptyOr(value.hashes.length, 2 * value.offsets.count)
       ? null
@@ -147,6 +149,8 @@ const outcomes: field.Field<OutcomeBatch> = {
     return value.phase === DELAYED ? { ...value, phase: GrantPhase.dead, delayed: true } : (value as OutcomeBatch);
   },
 };
+
+const leaseMs = field.numberThat((ms) => ms >= 0 && ms <= LEASE_MS_MAX, `milliseconds from 0 to ${LEASE_MS_MAX}`);
 
 const rowsEnd = field.record<RowsEnd>({ end: offset, atMs: counter });
 
@@ -332,6 +336,24 @@ const rows = field.record<TableRows>(
   },
 );
 
+// A topic's cell-wide limits. A node reports its `Usage`, and the leader responds with the node's `Share` (R27).
+const perSecond = field.numberThat((rate) => rate >= 0 && Number.isFinite(rate), "a rate of 0 or more");
+const limits = { topic: field.integer(0, 0xffff), number: counter, concurrency: u32, perSecond };
+
+const usage = field.record<Usage>({
+  ...limits,
+  isActive: field.flag,
+  slots: counter,
+  used: counter,
+  slotsWanted: counter,
+  tokensWanted: counter,
+  started: counter,
+  burst: field.addition(u32),
+  limitNumber: field.addition(counter),
+});
+
+const share = field.record<Share>({ ...limits, slots: counter, tokens: counter, isWithheld: field.flag });
+
 export type Kind = PeerMessage["kind"];
 export type MessageOf<K extends Kind> = Extract<PeerMessage, { readonly kind: K }>;
 
@@ -373,7 +395,7 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
   ack: {
     number: 17,
     bytesMax: CONTROL_BYTES_MAX,
-    fields: { epoch, number: counter, leaseMs: field.duration(LEASE_MS_MAX) },
+    fields: { epoch, number: counter, leaseMs },
   },
   verdicts: { number: 18, bytesMax: BULK_BYTES_MAX, fields: { epoch, batches: field.list(verdictBatch) } },
   delta: { number: 19, bytesMax: BULK_BYTES_MAX, fields: { epoch, delta } },
