@@ -62,6 +62,21 @@ export class OffsetTable<Name extends string> {
     if (++this.#removed > Math.max(ROWS_MIN, this.size)) this.#compact();
   }
 
+  includes(offset: number): boolean {
+    return this.rowOf(offset) >= 0;
+  }
+
+  /** Removes the row of this offset, if there is one. */
+  delete(offset: number): void {
+    const row = this.rowOf(offset);
+    if (row >= 0) this.remove(row);
+  }
+
+  clear(): void {
+    this.#length = this.#removed = this.#first = 0;
+    this.#compact();
+  }
+
   has(row: number): boolean {
     return Number.isInteger(this.#offsets[row]);
   }

@@ -41,7 +41,7 @@ export class DelayedTasks {
   }
 
   has(offset: number): boolean {
-    return this.#table.rowOf(offset) >= 0;
+    return this.#table.includes(offset);
   }
 
   /** True if the record is in its key's backlog: it waits until the key's node has room, and asks for it (a pull). */

@@ -13,11 +13,11 @@ import { OffsetTable } from "../../util/offset-table.ts";
 const COLUMNS = { sinceMs: Float64Array, dueAtMs: Float64Array, cause: Uint8Array };
 const CAUSES = ["service-down", "outage"] as const;
 
-export class FailedWaits {
+export class FailedWaits extends OffsetTable<keyof typeof COLUMNS> {
   readonly #delays: RetryDelays;
-  #table = new OffsetTable(COLUMNS);
 
   constructor(delays: RetryDelays) {
+    super(COLUMNS);
     this.#delays = delays;
   }
 
@@ -32,45 +32,23 @@ export class FailedWaits {
     const attempts = Number(peekHeaderText(record, DeadLetterHeader.attempts)) || 0;
     const isRescheduled = dueAtMs === parseRunAt(record);
     if (isRescheduled || (uncounted === null && isOwnDelay(this.#delays, attempts, dueAtMs - sinceMs))) return;
-    const row = this.#table.add(record.offset);
-    const { columns } = this.#table;
+    const row = this.add(record.offset);
+    const { columns } = this;
     columns.sinceMs[row] = sinceMs;
     columns.dueAtMs[row] = dueAtMs;
     columns.cause[row] = CAUSES.indexOf(uncounted === 0 ? "outage" : "service-down");
   }
 
-  has(offset: number): boolean {
-    return this.#table.rowOf(offset) >= 0;
-  }
-
-  delete(offset: number): void {
-    const row = this.#table.rowOf(offset);
-    if (row >= 0) this.#table.remove(row);
-  }
-
-  save(): ArrayBuffer[] {
-    return this.#table.save();
-  }
-
-  load(saved: Uint8Array<ArrayBuffer>[]): void {
-    this.#table.load(saved);
-  }
-
-  clear(): void {
-    this.#table = new OffsetTable(COLUMNS);
-  }
-
   /** Each status calls this, and an outage can leave a million rows. So the loop only compares local numbers. */
   longWaits(topic: string, nowMs: number): LongWait[] {
-    const table = this.#table;
-    const { length } = table;
-    const { sinceMs, dueAtMs, cause: causes } = table.columns;
+    const { length } = this;
+    const { sinceMs, dueAtMs, cause: causes } = this.columns;
     return CAUSES.flatMap((cause, index): LongWait[] => {
       let count = 0;
       let oldestMs = Infinity;
       let nextDueMs = Infinity;
       for (let row = 0; row < length; row++) {
-        if (causes[row] !== index || nowMs - sinceMs[row]! < LONG_WAIT_MS || !table.has(row)) continue;
+        if (causes[row] !== index || nowMs - sinceMs[row]! < LONG_WAIT_MS || !this.has(row)) continue;
         count++;
         if (sinceMs[row]! < oldestMs) oldestMs = sinceMs[row]!;
         if (dueAtMs[row]! < nextDueMs) nextDueMs = dueAtMs[row]!;

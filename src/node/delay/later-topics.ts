@@ -120,7 +120,7 @@ export class LaterTopics {
     });
   }
 
-  retryingIn(laterTopic: string): Pick<RetryingWaits, "has" | "isComplete"> | undefined {
+  retryingIn(laterTopic: string): Pick<RetryingWaits, "includes" | "isComplete"> | undefined {
     return this.#open.get(laterTopic)?.retrying;
   }
 

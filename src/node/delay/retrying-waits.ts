@@ -23,13 +23,13 @@ const UNREAD = -1;
 const READ_RECORDS_MAX = 500;
 const READ_BYTES_MAX = 1024 * 1024;
 
-export class RetryingWaits {
+export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   readonly #delays: RetryDelays;
-  #table = new OffsetTable(COLUMNS);
   /** No row below this offset is unread. Infinity if none is. */
   #unreadFrom = Infinity;
 
   constructor(delays: RetryDelays) {
+    super(COLUMNS);
     this.#delays = delays;
   }
 
@@ -45,21 +45,20 @@ export class RetryingWaits {
   /** Call this for each waiting record, in the order of their offsets. */
   take(record: TaskRecord, nowMs: number): void {
     const sinceMs = parseRetryingSince(record);
-    if (sinceMs !== null) this.#fill(this.#table.add(record.offset), record, Math.min(sinceMs, nowMs));
+    if (sinceMs !== null) this.#fill(this.add(record.offset), record, Math.min(sinceMs, nowMs));
   }
 
   /** Offsets must rise. */
   addUnread(offset: number): void {
-    const row = this.#table.add(offset);
-    this.#table.columns.sinceMs[row] = UNREAD;
+    const row = this.add(offset);
+    this.columns.sinceMs[row] = UNREAD;
     this.#unreadFrom = Math.min(this.#unreadFrom, offset);
   }
 
   async readSome(reader: Pick<ScatteredReader, "read">, nowMs: number): Promise<void> {
-    const table = this.#table;
     const offsets: number[] = [];
-    for (let row = table.from(this.#unreadFrom); row >= 0 && offsets.length < READ_RECORDS_MAX; row = table.after(row))
-      if (table.columns.sinceMs[row] === UNREAD) offsets.push(table.offsetAt(row));
+    for (let row = this.from(this.#unreadFrom); row >= 0 && offsets.length < READ_RECORDS_MAX; row = this.after(row))
+      if (this.columns.sinceMs[row] === UNREAD) offsets.push(this.offsetAt(row));
     this.#unreadFrom = offsets[0] ?? Infinity;
     if (offsets.length === 0) return;
     const { records, missing } = await reader.read(offsets, READ_BYTES_MAX);
@@ -67,50 +66,36 @@ export class RetryingWaits {
     for (const record of records) {
       const sinceMs = parseRetryingSince(record);
       if (sinceMs === null) this.delete(record.offset);
-      else this.#fill(table.rowOf(record.offset), record, Math.min(sinceMs, nowMs));
+      else this.#fill(this.rowOf(record.offset), record, Math.min(sinceMs, nowMs));
     }
   }
 
-  has(offset: number): boolean {
-    return this.#table.rowOf(offset) >= 0;
+  override load(saved: Uint8Array<ArrayBuffer>[]): void {
+    super.load(saved);
+    if (this.columns.sinceMs.includes(UNREAD)) this.#unreadFrom = 0;
   }
 
-  delete(offset: number): void {
-    const row = this.#table.rowOf(offset);
-    if (row >= 0) this.#table.remove(row);
-  }
-
-  save(): ArrayBuffer[] {
-    return this.#table.save();
-  }
-
-  load(saved: Uint8Array<ArrayBuffer>[]): void {
-    this.#table.load(saved);
-    if (this.#table.columns.sinceMs.includes(UNREAD)) this.#unreadFrom = 0;
-  }
-
-  clear(): void {
-    this.#table = new OffsetTable(COLUMNS);
+  override clear(): void {
+    super.clear();
     this.#unreadFrom = Infinity;
   }
 
   /** Only for a complete table. An outage can leave a million rows, so the loop only compares local numbers. */
   shares(topic: string, nowMs: number): RetryingShare[] {
-    const table = this.#table;
-    const { sinceMs, isInBacklog: inBacklog } = table.columns;
+    const { sinceMs, isInBacklog: inBacklog } = this.columns;
     let firstMs = nowMs;
     let due = 0;
-    for (let row = 0, { length } = table; row < length; row++) {
-      if (sinceMs[row]! < firstMs && table.has(row)) firstMs = sinceMs[row]!;
-      if (inBacklog[row] === 1 && table.has(row)) due++;
+    for (let row = 0, { length } = this; row < length; row++) {
+      if (sinceMs[row]! < firstMs && this.has(row)) firstMs = sinceMs[row]!;
+      if (inBacklog[row] === 1 && this.has(row)) due++;
     }
     const oldestMs = Math.round(nowMs - firstMs);
-    const delayed = { topic, isDelayed: true, count: table.size - due, oldestMs };
+    const delayed = { topic, isDelayed: true, count: this.size - due, oldestMs };
     return due === 0 ? [delayed] : [delayed, { topic, isDelayed: false, count: due, oldestMs }];
   }
 
   #fill(row: number, record: TaskRecord, sinceMs: number): void {
-    const { columns } = this.#table;
+    const { columns } = this;
     columns.sinceMs[row] = sinceMs;
     columns.isInBacklog[row] = Number(
       peekHeaderText(record, DeadLetterHeader.backlog) !== "" && isInBacklog(record.headers),

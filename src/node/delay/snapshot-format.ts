@@ -63,7 +63,7 @@ export const isSnapshotPointer = isShaped<SnapshotPointer>({
   endAt: isCount,
   lengths: areCounts,
   digest: isText,
-}) as (value: unknown) => value is SnapshotPointer;
+});
 
 /** `circumstances`: everything besides the records that the columns depend on. A reader must have the same. */
 export function computeLabel(circumstances: readonly unknown[]): string {

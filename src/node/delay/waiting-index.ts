@@ -210,7 +210,7 @@ export class WaitingIndex {
     const { failed, retrying, nowMs } = this.#options;
     const latestMs = nowMs() + retrying!.horizonMs;
     this.delayed.forEach((offset, dueAtMs) => {
-      if (dueAtMs <= latestMs || failed?.has(offset) === true || ((table.at(offset)?.flags ?? 0) & UNKNOWN) !== 0)
+      if (dueAtMs <= latestMs || failed?.includes(offset) === true || ((table.at(offset)?.flags ?? 0) & UNKNOWN) !== 0)
         retrying!.addUnread(offset);
     });
   }

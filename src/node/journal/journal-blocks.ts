@@ -160,8 +160,7 @@ export class JournalBlocks {
   }
 
   #widen(partition: string, lowest: number, highest: number): void {
-    let offsets = this.#offsets.get(partition);
-    if (offsets === undefined) this.#offsets.set(partition, (offsets = noOffsets()));
+    const offsets = this.#offsets.getOrInsertComputed(partition, noOffsets);
     const at = 2 * (this.#blocks.length - 1);
     offsets[at] = Math.min(offsets[at]!, lowest);
     offsets[at + 1] = Math.max(offsets[at + 1]!, highest);

@@ -4,6 +4,7 @@
  * that node is gone, the others do it.
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
+import { bisect } from "../../util/bisect.ts";
 import type { DirectTopic, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { type DecodedRecord, withFormerOffset } from "./format/journal-record.ts";
 
@@ -102,23 +103,17 @@ export class JournalRepair {
    * Returns the offset after the newest kept record that the journal still has. Returns null if the journal has none of
    * the kept records. Then the node must read the journal from its beginning.
    */
-  async findLoss(isThere: (record: RecordStamp) => Promise<boolean>): Promise<number | null> {
+  async findLoss(): Promise<number | null> {
     const kept = this.#read.entries().map(([, record]) => record);
-    // Bisect: the journal has the kept records up to some index, and has lost all after it.
-    let there = -1;
-    let gone = kept.length;
-    while (gone - there > 1) {
-      const middle = Math.floor((there + gone) / 2);
-      if (await isThere(kept[middle]!)) there = middle;
-      else gone = middle;
-    }
+    // The journal has the kept records up to some index, and has lost all after it.
+    const there = await bisect(-1, kept.length, (index) => this.stillHas(kept[index]!));
     this.#read.clear();
     if (there < 0) {
       this.#unread.clear();
       return null;
     }
-    for (const record of kept.slice(0, gone)) this.#read.set(record.offset, record, record.value.length);
-    this.#markLost(kept.slice(gone));
+    for (const record of kept.slice(0, there + 1)) this.#read.set(record.offset, record, record.value.length);
+    this.#markLost(kept.slice(there + 1));
     return kept[there]!.offset + 1;
   }
 

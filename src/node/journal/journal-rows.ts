@@ -9,7 +9,7 @@ import { toIncarnation, type PartitionId, partitionOf, topicIndexOf } from "../.
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { hashedTaskId } from "../../tasks/records/task-id.ts";
-import type { NamedRows } from "./format/journal-columns.ts";
+import { LazyRows, type NamedRows } from "./format/journal-columns.ts";
 import type { DecodedRecord } from "./format/journal-record.ts";
 import type { BatchHasher } from "../hashing/batch-hasher.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
@@ -91,52 +91,20 @@ export class RowTranslator {
     const partitionId = names.idOf(rows.topic, rows.partition);
     if (partitionId === null) this.skipped.add(rows.topic);
     if (partitionId === null || rows.hashes.length === 0) return [];
-    if (hashing === head.hashing) return [new CoreRows(partitionId, rows, rows)];
+    if (hashing === head.hashing) return [new CoreRows(partitionId, rows)];
     // The writer hashed in another way than this node, so hash the ids again.
     const ids = head.hashing.endsWith(HASHED_SUFFIX) ? rows.ids.map(hashedTaskId) : rows.ids;
     const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(partitionId), id)]));
-    return [new CoreRows(partitionId, rows, { hashes, ids })];
+    return [new CoreRows(partitionId, { ...rows, hashes, ids })];
   }
 }
 
-/** Reads `ids` only on demand, because that splits their text, and most readers need only the hashes. */
-class CoreRows implements JournalRows {
+class CoreRows extends LazyRows implements JournalRows {
   readonly partitionId: PartitionId;
-  readonly offsets: JournalRows["offsets"];
-  readonly ends: Uint8Array;
-  readonly attempts: Uint8Array;
-  readonly runMs: Uint32Array;
-  readonly agoMs: Uint32Array;
-  readonly hashes: Uint32Array;
-  readonly payloads: Uint32Array;
-  readonly firsts: Float64Array;
-  readonly runs: Uint32Array | undefined;
-  readonly aborted: Uint8Array | undefined;
-  readonly reranAfterUnknown: Uint32Array | undefined;
-  readonly decision: JournalRows["decision"];
-  readonly notes: Uint8Array | undefined;
-  readonly #tasks: Pick<NamedRows, "ids">;
 
-  constructor(partitionId: PartitionId, rows: NamedRows, tasks: Pick<NamedRows, "hashes" | "ids">) {
+  constructor(partitionId: PartitionId, rows: NamedRows) {
+    super(rows, () => rows.ids);
     this.partitionId = partitionId;
-    this.offsets = rows.offsets;
-    this.ends = rows.ends;
-    this.attempts = rows.attempts;
-    this.runMs = rows.runMs;
-    this.agoMs = rows.agoMs;
-    this.hashes = tasks.hashes;
-    this.payloads = rows.payloads;
-    this.firsts = rows.firsts;
-    this.runs = rows.runs;
-    this.aborted = rows.aborted;
-    this.reranAfterUnknown = rows.reranAfterUnknown;
-    this.decision = rows.decision;
-    this.notes = rows.notes;
-    this.#tasks = tasks;
-  }
-
-  get ids(): readonly string[] {
-    return this.#tasks.ids;
   }
 }
 

@@ -7,19 +7,16 @@ import type { RecentMap } from "../../core/collections/recent-map.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import { dedupClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
+import { bisect } from "../../util/bisect.ts";
 import type { LogEnds, DirectTopic } from "../../backends/task-log/task-log.ts";
 import { type DecodedRecord, decodeJournal } from "./format/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { CellRecordReader } from "./journal-snapshot.ts";
 
-interface Cell {
-  readonly group: string;
-  /** An operator raises it to make the cell forget all task ids. Rows of earlier dedup epochs do not count. */
-  readonly dedupEpoch: number;
-}
-
-interface Sources {
+interface JournalScanOptions {
   readonly topic: DirectTopic;
+  /** An operator raises the dedup epoch to make the cell forget all task ids. Rows of earlier ones do not count. */
+  readonly head: Pick<DecodedRecord, "group" | "dedupEpoch">;
   readonly records: CellRecordReader;
   readonly rows: RowTranslator;
   /** See `JournalSearch.justRead`. */
@@ -27,40 +24,33 @@ interface Sources {
 }
 
 export class JournalScan {
-  readonly #topic: DirectTopic;
-  readonly #records: CellRecordReader;
-  readonly #rows: RowTranslator;
-  readonly #justRead: Sources["justRead"];
-  readonly #cell: Cell;
+  readonly #options: JournalScanOptions;
 
-  constructor({ topic, records, rows, justRead }: Sources, cell: Cell) {
-    this.#justRead = justRead;
-    this.#cell = cell;
-    this.#topic = topic;
-    this.#records = records;
-    this.#rows = rows;
+  constructor(options: JournalScanOptions) {
+    this.#options = options;
   }
 
   /** The journal's first and end offset. (The `ends` of rows are something else: the outcomes of their tasks.) */
   ends(): Promise<LogEnds> {
-    return this.#topic.ends();
+    return this.#options.topic.ends();
   }
 
   /** On Kafka this takes one request, and `ends` three. */
   async end(): Promise<number> {
-    return this.#topic.end?.() ?? (await this.ends()).logEnd;
+    return this.#options.topic.end?.() ?? (await this.ends()).logEnd;
   }
 
   /** Leaves out what the retention has deleted. To know whether it has, call `ends` afterwards. */
   async *between(from: number, to: number): AsyncIterable<JournalEntry> {
+    const { justRead, rows } = this.#options;
     let offset = from;
-    for (let record; offset < to && (record = this.#justRead.get(offset)); offset++)
-      yield this.#rows.toEntry(offset, record);
+    for (let record; offset < to && (record = justRead.get(offset)); offset++) yield rows.toEntry(offset, record);
     yield* this.#read(offset, to);
   }
 
   async *#read(from: number, to: number): AsyncIterable<JournalEntry> {
-    for await (const { offset, record } of this.#records.between(from, to)) yield this.#rows.toEntry(offset, record);
+    const { records, rows } = this.#options;
+    for await (const { offset, record } of records.between(from, to)) yield rows.toEntry(offset, record);
   }
 
   /**
@@ -85,19 +75,15 @@ export class JournalScan {
    * proves that: another group that shares the journal has epochs of its own.
    */
   async #findEpochStart(): Promise<number> {
-    const { group, dedupEpoch } = this.#cell;
+    const { group, dedupEpoch } = this.#options.head;
     if (dedupEpoch === 0) return 0;
     const { logStart, logEnd } = await this.ends();
-    let low = logStart;
-    let high = logEnd;
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      const [first] = (await this.#topic.read(middle, 0)).records;
-      const record = first === undefined ? null : decodeJournal(first.value);
-      if (record?.group === group && record.dedupEpoch < dedupEpoch) low = middle + 1;
-      else high = middle;
-    }
-    return low > logStart ? low : 0;
+    const lastOld = await bisect(logStart - 1, logEnd, async (offset) => {
+      const [first] = (await this.#options.topic.read(offset, 0)).records;
+      const record = decodeJournal(first?.value ?? null);
+      return record?.group === group && record.dedupEpoch < dedupEpoch;
+    });
+    return lastOld < logStart ? 0 : lastOld + 1;
   }
 }
 

@@ -257,11 +257,6 @@ export class JournalSearch {
     return { first, hasLostOlder: logStart > 0 || (first?.named ?? 0) > 0 };
   }
 
-  /** The offset of the next record that will be written. */
-  async end(): Promise<number> {
-    return (await this.#options.topic.ends()).logEnd;
-  }
-
   /** Returns one page of finished tasks, and where the next page begins. */
   async page(question: HistoryQuery): Promise<Page> {
     // `page` is the cursor. `newest` asks for that many of the newest tasks; with 0, the pages go forwards in time.

@@ -100,7 +100,7 @@ export class JournalTimes {
 }
 
 /** Returns a range of a few records around the offset where `isBefore` changes from true to false. */
-export async function bisect<Sample extends OffsetRange>(
+async function bisect<Sample extends OffsetRange>(
   part: OffsetRange,
   sampleAt: (offset: number) => Promise<Sample>,
   isBefore: (sample: Sample) => boolean,

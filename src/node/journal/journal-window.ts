@@ -15,7 +15,7 @@
 import { describeError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { LogEnds, DirectTopic, TaskRecord } from "../../backends/task-log/task-log.ts";
-import { type DecodedRecord, encodeSnapshot, type JournalHead, type WindowStart } from "./format/journal-record.ts";
+import { type DecodedRecord, encodeSpecial, type JournalHead, type WindowStart } from "./format/journal-record.ts";
 import type { SnapshotEnd, SnapshotPart } from "./format/journal-snapshot.ts";
 import { garbage } from "../../util/garbage.ts";
 import { type Age, JournalAges } from "./journal-ages.ts";
@@ -256,7 +256,7 @@ export class JournalWindow {
     const losses = this.#losses;
     const append = async (snapshot: SnapshotPart | SnapshotEnd): Promise<number> => {
       if (this.#isStopped || this.#losses !== losses) throw new VouchError("unavailable", "the journal lost records");
-      const appended = topic.append([encodeSnapshot(head(), snapshot)]);
+      const appended = topic.append([encodeSpecial(head(), { snapshot })]);
       this.#appending = appended.catch(() => undefined);
       return (await appended) - 1;
     };

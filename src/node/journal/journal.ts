@@ -23,16 +23,14 @@ import { RecentMap } from "../../core/collections/recent-map.ts";
 import { describeError, NewerFormatError, RecordRefusedError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { partBefore } from "../../backends/task-log/partition-reader.ts";
-import type { LogPart, DirectTopic } from "../../backends/task-log/task-log.ts";
+import type { DirectTopic, TaskRecord } from "../../backends/task-log/task-log.ts";
 import type { NamedRows } from "./format/journal-columns.ts";
 import {
-  type ShutdownMarker,
-  encodeShutdownMarker,
-  encodeCheckpoint,
-  encodeErrors,
-  encodePause,
   type DecodedRecord,
+  encodeCheckpoint,
+  encodeSpecial,
   type JournalHead,
+  type ShutdownMarker,
 } from "./format/journal-record.ts";
 import type { JournalPause } from "./format/journal-pause.ts";
 import type { Tally } from "./format/journal-throughput.ts";
@@ -50,7 +48,6 @@ import { CellRecordReader } from "./journal-snapshot.ts";
 import { JournalStart } from "./journal-start.ts";
 import type { Remembered } from "../../core/journal/id-memory.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
-import type { JournalBlocks } from "./journal-blocks.ts";
 import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
 import { RecordCodec } from "./record-codec.ts";
 import { TailReadPacer } from "./tail-read-pacer.ts";
@@ -141,12 +138,12 @@ export class Journal {
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.start = new JournalStart({ window: this.window, checkpoints: this.#checkpoints, rows, post: options.post });
-    this.scan = new JournalScan({ topic: options.topic, records, rows, justRead: this.search.justRead }, options.head);
+    this.scan = new JournalScan({ ...options, records, rows, justRead: this.search.justRead });
     this.throughput = new ThroughputReader(options.remember);
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     this.taskErrors = new ErrorHandOver({
-      write: (errors) => this.#appendUnlessClosing(encodeErrors(this.#head(), errors)),
+      write: (errors) => this.#appendUnlessClosing(encodeSpecial(this.#head(), { errors })),
       hashesIds: options.head.hashing.endsWith(HASHED_SUFFIX),
       log: options.log,
     });
@@ -241,7 +238,7 @@ export class Journal {
   }
 
   writePause(pause: JournalPause): Promise<void> {
-    return this.#appendUnlessClosing(encodePause(this.#head(), pause));
+    return this.#appendUnlessClosing(encodeSpecial(this.#head(), { pause }));
   }
 
   async #appendUnlessClosing(record: Uint8Array): Promise<void> {
@@ -262,9 +259,9 @@ export class Journal {
     await this.window.stop();
     const head = { ...this.#head(), identity: this.#stamps.stamp() };
     const { topic } = this.#options;
-    await topic.append([encodeShutdownMarker(head, closing, tally)]).catch((error: unknown) => {
+    await topic.append([encodeSpecial(head, { closing, tally })]).catch((error: unknown) => {
       if (tally === undefined || !(error instanceof RecordRefusedError)) throw error;
-      return topic.append([encodeShutdownMarker(head, closing)]); // the tally may have made it too large
+      return topic.append([encodeSpecial(head, { closing })]); // the tally may have made it too large
     });
     return head.atMs;
   }
@@ -282,18 +279,15 @@ export class Journal {
     // While the core waits, it asks again. Only the newest call continues.
     while (!this.#closed && this.#options.lost === "" && number === this.#findEndCalls) {
       try {
-        if (!this.#repair.isDone) {
-          await Bun.sleep(AGAIN_MS);
-          continue;
+        if (this.#repair.isDone) {
+          const { logEnd: end } = await this.#options.topic.ends();
+          this.pace.hurry();
+          return this.#options.post({ type: "journal-end", epoch, end });
         }
-        const { logEnd: end } = await this.#options.topic.ends();
-        this.pace.hurry();
-        this.#options.post({ type: "journal-end", epoch, end });
-        return;
       } catch (error) {
         this.#reportReadError(error);
-        await Bun.sleep(AGAIN_MS);
       }
+      await Bun.sleep(AGAIN_MS);
     }
   }
 
@@ -308,7 +302,11 @@ export class Journal {
         const record = await this.window.readDeletedRecord(offset);
         post({ type: "rows-found", offset, entries: record === null ? [] : [this.#rows.toEntry(offset, record)] });
       } else if (part.records.length > 0 || offset >= logEnd) {
-        post({ type: "rows-found", offset, entries: this.#decodeEntries(part) });
+        const entries = part.records.flatMap(({ offset: at, value }) => {
+          const record = this.#codec.decode(value);
+          return record !== null && this.#isOurs(record) ? this.#rows.toEntry(at, record) : [];
+        });
+        post({ type: "rows-found", offset, entries });
       } // else the core asks again
     } catch (error) {
       this.#reportReadError(error);
@@ -316,7 +314,7 @@ export class Journal {
   }
 
   async #follow(): Promise<void> {
-    const { topic, post } = this.#options;
+    const { topic, post, name } = this.#options;
     let position = await this.#findReplayStart();
     // The last record that was read. It is null if there is none yet, or if the loop has just jumped.
     let last: RecordStamp | null = null;
@@ -367,11 +365,7 @@ export class Journal {
         }
         const newest = part.records.at(-1);
         if (newest !== undefined) last = { offset: newest.offset, timestampMs: newest.timestampMs };
-        this.#readError = this.#logTransition(
-          this.#readError,
-          "",
-          `the journal ${this.#options.name} can be read again`,
-        );
+        this.#readError = this.#logTransition(this.#readError, "", `the journal ${name} can be read again`);
         const next = Math.max(part.next, part.logStart);
         this.window.logStart = part.logStart;
         this.unread = part.logEnd - next;
@@ -379,7 +373,7 @@ export class Journal {
         this.pace.recordEnd(this.end);
         if (this.#closed) break;
         if (part.logStart > position) this.throughput.skip();
-        const entries = this.#decodeEntries(part, this.search.blocks);
+        const entries = part.records.flatMap((stored) => this.#take(stored));
         if (next !== position) post({ type: "journal-read", entries, next, skipped: part.logStart > position });
         position = next;
         this.start.advance(position);
@@ -398,7 +392,7 @@ export class Journal {
   /** The journal lost records that this node has read (J10). Returns where to read on. */
   async #rewindAfterLoss(): Promise<number> {
     const { name, log } = this.#options;
-    const from = await this.#repair.findLoss((record) => this.#repair.stillHas(record));
+    const from = await this.#repair.findLoss();
     if (from === null) {
       this.#lacksRows = true;
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
@@ -446,36 +440,29 @@ export class Journal {
     this.#readError = this.#logTransition(this.#readError, message, "");
   }
 
-  /**
-   * Converts this cell's records for the core. Only `#follow` passes `blocks`. Then each record is also fed to the
-   * blocks, the window, the repair and the checkpoints, which must see it once and in order.
-   */
-  #decodeEntries({ records }: LogPart, blocks?: JournalBlocks): JournalEntry[] {
-    const entries: JournalEntry[] = [];
-    for (const each of records) {
-      const { offset } = each;
-      const record = this.#codec.decode(each.value);
-      if (record?.group === this.#options.head.group && blocks !== undefined) {
-        blocks.add(offset, record);
-        this.#countIds(offset, record);
-        this.throughput.read(offset, record);
-      }
-      const isOurs = record !== null && this.#isOurs(record);
-      if (blocks !== undefined) this.window.read(each, isOurs ? record : null);
-      if (!isOurs) continue;
-      if (blocks !== undefined && record.errors !== undefined) this.taskErrors.recordRead(record.errors);
-      // `closing` is a shutdown marker.
-      if (record.closing !== null) this.stopped.set(record.closing.incarnation, true);
-      if (blocks !== undefined && record.list === null && record.snapshot === undefined)
-        this.#repair.recordRead(each, record);
-      const due = blocks === undefined ? null : this.#checkpoints.add(offset, record, storedBytesOf(each));
-      // A checkpoint must have the ids of all topics, because starting nodes read it instead of the rows.
-      if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
-      entries.push(this.#rows.toEntry(offset, record));
-      if (blocks !== undefined && (this.onRecord(entries.at(-1)!) || record.rows.some(({ decision }) => decision)))
-        this.search.justRead.set(offset, record, storedBytesOf(each));
+  /** Feeds a record to all parts that must see it once and in order. Returns it for the core, if it is of this cell. */
+  #take(stored: TaskRecord): JournalEntry[] {
+    const { offset } = stored;
+    const record = this.#codec.decode(stored.value);
+    if (record?.group === this.#options.head.group) {
+      this.search.blocks.add(offset, record);
+      this.#countIds(offset, record);
+      this.throughput.read(offset, record);
     }
-    return entries;
+    const isOurs = record !== null && this.#isOurs(record);
+    this.window.read(stored, isOurs ? record : null);
+    if (!isOurs) return [];
+    if (record.errors !== undefined) this.taskErrors.recordRead(record.errors);
+    // `closing` is a shutdown marker.
+    if (record.closing !== null) this.stopped.set(record.closing.incarnation, true);
+    if (record.list === null && record.snapshot === undefined) this.#repair.recordRead(stored, record);
+    const due = this.#checkpoints.add(offset, record, storedBytesOf(stored));
+    // A checkpoint must have the ids of all topics, because starting nodes read it instead of the rows.
+    if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
+    const entry = this.#rows.toEntry(offset, record);
+    if (this.onRecord(entry) || record.rows.some(({ decision }) => decision))
+      this.search.justRead.set(offset, record, storedBytesOf(stored));
+    return [entry];
   }
 
   /** True if this node did not know the topic when it read rows about it. */

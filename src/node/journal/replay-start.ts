@@ -5,6 +5,7 @@
  */
 import { endedElsewhere } from "../../core/protocol/outcomes.ts";
 import { hasFirstRun, countTaskIds } from "../../core/protocol/rows.ts";
+import { bisect } from "../../util/bisect.ts";
 import type { LogEnds, DirectTopic } from "../../backends/task-log/task-log.ts";
 import type { NamedRows } from "./format/journal-columns.ts";
 import { noteAt } from "./format/journal-notes.ts";
@@ -23,15 +24,12 @@ export async function findReplayStart(topic: DirectTopic, group: string, remembe
   const ends = await topic.ends();
   const kept = READ_FACTOR * remember;
   const idCount = await readIdCountBefore(topic, group, ends.logEnd - 1);
-  let low = ends.logStart;
-  let high = ends.logEnd;
-  while (idCount > kept && high - low > 1) {
-    const middle = Math.floor((low + high) / 2);
-    const before = await readIdCountBefore(topic, group, middle);
-    if (before === 0 || before > idCount - kept) high = middle;
-    else low = middle;
-  }
-  return { offset: low, ends, idCount };
+  if (idCount <= kept) return { offset: ends.logStart, ends, idCount };
+  const offset = await bisect(ends.logStart, ends.logEnd, async (at) => {
+    const before = await readIdCountBefore(topic, group, at);
+    return before > 0 && before <= idCount - kept;
+  });
+  return { offset, ends, idCount };
 }
 
 /**

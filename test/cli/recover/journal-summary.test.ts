@@ -7,7 +7,7 @@ import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import { IdentityStamps } from "../../../src/node/journal/identity-stamps.ts";
 import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/embedded-task-log.ts";
 import type { NamedLog } from "../../../src/backends/task-log/partition-reader.ts";
-import { encodeJournal, encodeSnapshot, type JournalHead } from "../../../src/node/journal/format/journal-record.ts";
+import { encodeJournal, encodeSpecial, type JournalHead } from "../../../src/node/journal/format/journal-record.ts";
 import { packRecords } from "../../../src/node/journal/format/journal-snapshot.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { definitions, topic, UUID } from "./facts.ts";
@@ -75,7 +75,7 @@ test("the read of a long journal reports its progress", async () => {
 
 const OWN = naming("orders", "o");
 const snapshotOf = (record: Uint8Array) =>
-  encodeSnapshot(HEAD, { id: "s", number: 0, records: packRecords([[0, record]]) });
+  encodeSpecial(HEAD, { snapshot: { id: "s", number: 0, records: packRecords([[0, record]]) } });
 
 test("the summary has the cell's identity, and each topic and call with a row, also in a snapshot", async () => {
   const summary = await summaryOf(

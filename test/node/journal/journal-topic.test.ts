@@ -4,12 +4,7 @@ import { openEmbeddedTaskLog } from "../../../src/backends/task-log/embedded/emb
 import { openJournalTopic, recordShutdown, recordLoss, recordMove } from "../../../src/node/journal/journal-topic.ts";
 import type { DirectTopic } from "../../../src/backends/task-log/task-log.ts";
 import type { NamedRows } from "../../../src/node/journal/format/journal-columns.ts";
-import {
-  encodeShutdownMarker,
-  encodeJournal,
-  encodeThroughput,
-  withFormerOffset,
-} from "../../../src/node/journal/format/journal-record.ts";
+import { encodeSpecial, encodeJournal, withFormerOffset } from "../../../src/node/journal/format/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
 
 const NAME = "vouch.journal";
@@ -71,7 +66,7 @@ class Cluster implements AsyncDisposable {
   }
 
   async stops(coordinator: Records, node: string, atMs: number, others: readonly string[] = []): Promise<void> {
-    await this.topic.append([encodeShutdownMarker({ ...HEAD, atMs }, { incarnation: node, others })]);
+    await this.topic.append([encodeSpecial({ ...HEAD, atMs }, { closing: { incarnation: node, others } })]);
     await recordShutdown(coordinator, atMs);
   }
 
@@ -211,9 +206,7 @@ test("J11: a tally after the last shutdown marker does not spoil a copy, and hid
   await using before = await Cluster.start("A");
   await before.open(coordinator);
   await before.stops(coordinator, "n1/1", 7);
-  await before.topic.append([
-    encodeThroughput({ ...HEAD, atMs: 6 }, { tally: { startedMs: 1, toMs: 6, batches: [] } }),
-  ]);
+  await before.topic.append([encodeSpecial({ ...HEAD, atMs: 6 }, { tally: { startedMs: 1, toMs: 6, batches: [] } })]);
   await using complete = await Cluster.start("B");
   await before.copyTo(complete);
   expect((await complete.open(coordinator)).lost).toBe("");

@@ -251,5 +251,5 @@ export function decodeState(text: string): CellState {
   const stored = parseObjectOrEmpty(text);
   if (!isState(stored))
     throw new VouchError("protocol", `the coordinator's snapshot is unreadable: ${text.slice(0, 200)}`);
-  return { ...stored, records: new Map(stored["records"] as [string, Versioned<string>][]) } as CellState;
+  return { ...stored, records: new Map(stored.records) };
 }

@@ -12,6 +12,7 @@
  * Invariants: the cluster has accepted the result as a whole. `min.insync.replicas` is never set without a number of
  * replicas, because nobody could write to a topic that gets fewer.
  */
+import { bisect } from "../../../util/bisect.ts";
 import { describeError } from "../../../util/errors.ts";
 import { SETTING } from "./topic-durability.ts";
 
@@ -127,14 +128,7 @@ async function highestAllowed(
   if (guess === undefined) return null;
   if (!(await isAllowed(guess))) return highestAllowed(guesses, guess, isAllowed);
   if (refused === Infinity || !(await isAllowed(guess + 1))) return guess;
-  let allowed = guess + 1;
-  let tooHigh = refused;
-  while (tooHigh - allowed > 1) {
-    const middle = Math.floor((allowed + tooHigh) / 2);
-    if (await isAllowed(middle)) allowed = middle;
-    else tooHigh = middle;
-  }
-  return allowed;
+  return bisect(guess + 1, refused, isAllowed);
 }
 
 async function findAllowedRequest({ validate, settings, refusal }: RefusedTopic): Promise<readonly Setting[]> {

@@ -12,14 +12,8 @@
 import { type Decision, parseDecision } from "../../../core/protocol/decisions.ts";
 import type { JournalRows } from "../../../core/protocol/rows.ts";
 import { RUNS_WORDS } from "../../../core/protocol/runs.ts";
-import {
-  isCount,
-  readByteColumn,
-  readFirstsColumn,
-  readSparseColumn,
-  readWordColumn,
-  writeColumn,
-} from "./stored-value.ts";
+import { isCount } from "../../../backends/coordinator/shapes.ts";
+import { readByteColumn, readFirstsColumn, readSparseColumn, readWordColumn, writeColumn } from "./stored-value.ts";
 
 const ID_END = "\0";
 
@@ -87,15 +81,11 @@ export function unpackRows(packed: unknown): NamedRows | null {
   const firsts = readFirstsColumn(columns["firsts"]);
   if (plus === null || ends === null || attempts === null || runMs === null || agoMs === null) return null;
   if (hashes === null || payloads === null || firsts === null) return null;
-  const offsets = { base: first, count, deltas: plus };
-  const decision = columns["decision"] === undefined ? undefined : (parseDecision(columns["decision"]) ?? undefined);
-  const runs = readSparseColumn(columns["runs"], RUNS_WORDS);
-  const aborted = columns["aborted"] instanceof Uint8Array ? columns["aborted"] : undefined;
-  const notes = columns["notes"] instanceof Uint8Array ? columns["notes"] : undefined;
+  const { decision, aborted, notes } = columns;
   const rows = {
     topic,
     partition,
-    offsets,
+    offsets: { base: first, count, deltas: plus },
     ends,
     attempts,
     runMs,
@@ -103,20 +93,21 @@ export function unpackRows(packed: unknown): NamedRows | null {
     hashes,
     payloads,
     firsts,
-    runs,
-    aborted,
+    runs: readSparseColumn(columns["runs"], RUNS_WORDS),
+    aborted: aborted instanceof Uint8Array ? aborted : undefined,
     reranAfterUnknown: readSparseColumn(columns["reranAfterUnknown"], 1),
-    decision,
-    notes,
+    decision: decision === undefined ? undefined : (parseDecision(decision) ?? undefined),
+    notes: notes instanceof Uint8Array ? notes : undefined,
     topicGeneration: isCount(topicGeneration) ? topicGeneration : undefined,
   };
-  return new LazyRows(rows, ids instanceof Uint8Array ? ids : null);
+  return new StoredRows(rows, () => (ids instanceof Uint8Array ? text.decode(ids).split(ID_END) : []));
 }
 
-/** Splits the task ids only when they are used. A node that follows the journal needs only their hashes. */
-class LazyRows implements NamedRows {
-  readonly topic: string;
-  readonly partition: number;
+/**
+ * Splits the task ids only when they are used. A node that follows the journal needs only their hashes. The columns are
+ * copied one by one, because a spread or `Object.assign` makes the decoding of small records three times as slow.
+ */
+export class LazyRows {
   readonly offsets: NamedRows["offsets"];
   readonly ends: Uint8Array;
   readonly attempts: Uint8Array;
@@ -130,13 +121,10 @@ class LazyRows implements NamedRows {
   readonly reranAfterUnknown: Uint32Array | undefined;
   readonly decision: Decision | undefined;
   readonly notes: Uint8Array | undefined;
-  readonly topicGeneration: number | undefined;
-  readonly #packedIds: Uint8Array | null;
+  readonly #readIds: () => readonly string[];
   #ids: readonly string[] | null = null;
 
-  constructor(rows: Omit<NamedRows, "ids">, packedIds: Uint8Array | null) {
-    this.topic = rows.topic;
-    this.partition = rows.partition;
+  constructor(rows: Omit<NamedRows, "ids">, readIds: () => readonly string[]) {
     this.offsets = rows.offsets;
     this.ends = rows.ends;
     this.attempts = rows.attempts;
@@ -150,12 +138,23 @@ class LazyRows implements NamedRows {
     this.reranAfterUnknown = rows.reranAfterUnknown;
     this.decision = rows.decision;
     this.notes = rows.notes;
-    this.topicGeneration = rows.topicGeneration;
-    this.#packedIds = packedIds;
+    this.#readIds = readIds;
   }
 
   get ids(): readonly string[] {
-    this.#ids ??= this.#packedIds === null ? [] : text.decode(this.#packedIds).split(ID_END);
-    return this.#ids;
+    return (this.#ids ??= this.#readIds());
+  }
+}
+
+class StoredRows extends LazyRows implements NamedRows {
+  readonly topic: string;
+  readonly partition: number;
+  readonly topicGeneration: number | undefined;
+
+  constructor(rows: Omit<NamedRows, "ids">, readIds: () => readonly string[]) {
+    super(rows, readIds);
+    this.topic = rows.topic;
+    this.partition = rows.partition;
+    this.topicGeneration = rows.topicGeneration;
   }
 }

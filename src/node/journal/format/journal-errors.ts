@@ -3,7 +3,7 @@
  * owner puts them into dead letters. With hashed ids, only the name is the error's, and its message goes to the log.
  */
 import type { Operator } from "../../../core/protocol/operator.ts";
-import { isCount } from "./stored-value.ts";
+import { isCount, isShaped, isText, listOf, orAbsent, tupleOf } from "../../../backends/coordinator/shapes.ts";
 
 export type TaskPosition = readonly [topic: string, partition: number, offset: number];
 
@@ -16,18 +16,16 @@ export interface JournalError {
   readonly tasks: readonly TaskPosition[];
 }
 
+const isError = isShaped<JournalError>({
+  name: isText,
+  message: isText,
+  cause: orAbsent(isText),
+  stack: orAbsent(isText),
+  abort: orAbsent(isShaped<Operator>({ by: isText, why: orAbsent(isText) })),
+  tasks: listOf(tupleOf(isText, isCount, isCount)),
+});
+
 /** Leaves out what does not have this shape. */
 export function parseErrors(value: unknown): JournalError[] {
   return Array.isArray(value) ? value.filter(isError) : [];
-}
-
-function isError(value: unknown): value is JournalError {
-  const { name, message, cause = "", stack = "", abort, tasks } = (value ?? {}) as Partial<JournalError>;
-  const { by, why = "" }: Operator = abort ?? { by: "" };
-  const areTexts = [name, message, cause, stack, by, why].every((text) => typeof text === "string");
-  return areTexts && Array.isArray(tasks) && tasks.every(isPosition);
-}
-
-function isPosition(value: unknown): boolean {
-  return Array.isArray(value) && typeof value[0] === "string" && isCount(value[1]) && isCount(value[2]);
 }

@@ -3,15 +3,10 @@
  * failed attempts. No decision about a task depends on it. So it is decoded only when an operator looks at a task, or
  * a task has died. A note that is damaged or does not fit into the record is left out.
  */
-import {
-  MOVE_REASONS,
-  namesOperator,
-  type NotedCall,
-  type NotedMove,
-  type RowNote,
-} from "../../../core/protocol/runs.ts";
+import { MOVE_REASONS, namesOperator, type RowNote } from "../../../core/protocol/runs.ts";
 import { parseTrigger } from "../../../core/protocol/operator.ts";
-import { isCount, TIME_MAX } from "./stored-value.ts";
+import { isCount, isOneOf, isText, listOf, orAbsent, tupleOf } from "../../../backends/coordinator/shapes.ts";
+import { isTime } from "./stored-value.ts";
 
 interface Line extends RowNote {
   /** The indexes of the rows that have this note: the first and the last of each range. */
@@ -74,6 +69,11 @@ function linesOf(column: Uint8Array | undefined): readonly Line[] {
   return parsed.getOrInsertComputed(column, () => new TextDecoder().decode(column).split("\n").flatMap(parseLine));
 }
 
+const isMove = tupleOf(isOneOf(...MOVE_REASONS), orAbsent(isTime));
+const areRanges = listOf(tupleOf(isCount, isCount));
+const areCalls = listOf(tupleOf(isTime, isCount, isCount, isText, isText));
+const areSends = listOf(tupleOf(isText, isText, orAbsent(isText)));
+
 /** Returns the line as a list of one, or an empty list if it is damaged. */
 function parseLine(text: string): Line[] {
   try {
@@ -81,34 +81,16 @@ function parseLine(text: string): Line[] {
     // A later release may have a reason that this one does not know.
     const line: Line = {
       ...rest,
-      ...(isMove(moved) && { moved }),
+      ...(moved && isMove(moved) && { moved }),
       ...(trigger && { trigger: parseTrigger(trigger) }),
       ...(Array.isArray(letter) && letter.length === 3 && letter.every(isCount) && { letter }),
     };
-    const { rows, calls = [], sent = [], abortedBy = "", abortedWhy = "" } = line;
-    if (!areStrings(abortedBy, abortedWhy)) return [];
+    const { rows, calls = [], sent = [], abortedBy = "", abortedWhy = "", heldBack } = line;
     const operators = [line.takenBack, line.stopped, line.cancelled];
-    if (operators.some((each) => each && !areStrings(each.by, each.why ?? "")) || !isCount(line.heldBack ?? 0))
-      return [];
-    const hasRows = rows.every(([first, last]) => isCount(first) && isCount(last));
-    return hasRows && calls.every(isCall) && sent.every(([to, id, name = ""]) => areStrings(to, id, name))
-      ? [line]
-      : [];
+    const texts = [abortedBy, abortedWhy, ...operators.flatMap((each) => (each ? [each.by, each.why ?? ""] : []))];
+    const isWhole = areRanges(rows) && areCalls(calls) && areSends(sent) && texts.every(isText);
+    return isWhole && isCount(heldBack ?? 0) ? [line] : [];
   } catch {
     return [];
   }
-}
-
-function isCall([atMs, tookMs, attempt, result, error]: NotedCall): boolean {
-  return [atMs, tookMs, attempt].every(isCount) && atMs <= TIME_MAX && areStrings(result, error);
-}
-
-function isMove(moved: NotedMove | undefined): moved is NotedMove {
-  if (!Array.isArray(moved)) return false;
-  const [reason, dueAtMs = 0] = moved as NotedMove;
-  return MOVE_REASONS.includes(reason) && isCount(dueAtMs) && dueAtMs <= TIME_MAX;
-}
-
-function areStrings(...values: readonly unknown[]): boolean {
-  return values.every((value) => typeof value === "string");
 }

@@ -13,6 +13,15 @@
  *   `readJournalRecord`, which throws for one, and not `decodeJournal`.
  */
 import { Encoder } from "@msgpack/msgpack";
+import {
+  areCounts,
+  areTexts,
+  isCount,
+  isShaped,
+  isText,
+  listOf,
+  tupleOf,
+} from "../../../backends/coordinator/shapes.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { isRowKind } from "../../../core/protocol/row-kinds.ts";
 import { NewerFormatError } from "../../../util/errors.ts";
@@ -21,7 +30,7 @@ import { type JournalError, parseErrors } from "./journal-errors.ts";
 import { type JournalPause, parsePause } from "./journal-pause.ts";
 import { type SnapshotEnd, parseSnapshot, type SnapshotPart } from "./journal-snapshot.ts";
 import { type DaySum, isDaySum, isTally, type Tally } from "./journal-throughput.ts";
-import { decodeStored, isCount, readByteColumn, readWordColumn, writeColumn } from "./stored-value.ts";
+import { decodeStored, readByteColumn, readWordColumn, writeColumn } from "./stored-value.ts";
 import { truncateNotes } from "./journal-notes.ts";
 
 const JOURNAL_VERSION = 1;
@@ -136,6 +145,10 @@ export interface DecodedRecord extends JournalHead {
   readonly day?: DaySum;
 }
 
+export type SpecialFields = {
+  readonly [Name in "closing" | "snapshot" | "pause" | "errors" | "tally" | "day"]?: DecodedRecord[Name];
+};
+
 /** The msgpack map of a record. */
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -198,8 +211,9 @@ function estimateDecisionBytes({ topic, decision }: NamedRows): number {
   return DECISION_BYTES + topic.length + 3 * (id.length + by.length + why.length);
 }
 
-function encodeRecord(head: JournalHead, tasks: readonly PackedRows[], more: Fields): Uint8Array {
-  return encoder.encode(toFields(head, tasks, more));
+/** Encodes a record without rows. A tally can stand beside a shutdown marker (`closing`). */
+export function encodeSpecial(head: JournalHead, fields: SpecialFields): Uint8Array {
+  return encoder.encode(toFields(head, [], fields));
 }
 
 function toFields(
@@ -207,7 +221,6 @@ function toFields(
   tasks: readonly PackedRows[],
   more: Fields,
 ): Fields {
-  const start = window && packStart(window);
   return {
     vouch: JOURNAL_VERSION,
     group,
@@ -218,7 +231,7 @@ function toFields(
     revision,
     named,
     newestList,
-    window: start,
+    window: window && packStart(window),
     identity,
     tasks,
     ...more,
@@ -235,27 +248,15 @@ function parseWindowStart(value: unknown): WindowStart | null {
   return snapshot === undefined ? { from, readOffset, readMs } : { from, readOffset, readMs, snapshot };
 }
 
-export function encodeSnapshot(head: JournalHead, snapshot: SnapshotPart | SnapshotEnd): Uint8Array {
-  return encodeRecord(head, [], { snapshot });
-}
-
 /** Encodes an old record again with only these rows, for a snapshot. */
 export function encodeOldRecord(record: JournalHead, rows: readonly NamedRows[]): Uint8Array {
   const { group, dedupEpoch, node, atMs, hashing, boot, formerOffset } = record;
-  const more = { boot, formerOffset };
-  return encodeRecord({ group, dedupEpoch, node, atMs, hashing, named: 0 }, rows.map(packRows), more);
+  const head = { group, dedupEpoch, node, atMs, hashing, named: 0 };
+  return encoder.encode(toFields(head, rows.map(packRows), { boot, formerOffset }));
 }
 
 export function withFormerOffset(record: Uint8Array, formerOffset: number): Uint8Array {
   return encoder.encode({ formerOffset, ...decodeFields(record) });
-}
-
-export function encodeShutdownMarker(head: JournalHead, closing: ShutdownMarker, tally?: Tally): Uint8Array {
-  return encodeRecord(head, [], { closing, tally });
-}
-
-export function encodeThroughput(head: JournalHead, field: Pick<DecodedRecord, "tally" | "day">): Uint8Array {
-  return encodeRecord(head, [], field);
 }
 
 /** True for a record that exists only for the dashboard's chart. */
@@ -263,18 +264,9 @@ export function isOnlyThroughput({ tally, day, closing, rows }: DecodedRecord): 
   return (tally ?? day) !== undefined && closing === null && rows.length === 0;
 }
 
-export function encodePause(head: JournalHead, pause: JournalPause): Uint8Array {
-  return encodeRecord(head, [], { pause });
-}
-
-export function encodeErrors(head: JournalHead, errors: readonly JournalError[]): Uint8Array {
-  return encodeRecord(head, [], { errors });
-}
-
 export function encodeCheckpoint(head: JournalHead, { hashes, rows, contents, ...list }: Checkpoint): Uint8Array {
-  return encodeRecord(head, [], {
-    list: { ...list, ...contents, hashes: writeColumn(hashes), rows: writeColumn(rows) },
-  });
+  const packed = { ...list, ...contents, hashes: writeColumn(hashes), rows: writeColumn(rows) };
+  return encoder.encode(toFields(head, [], { list: packed }));
 }
 
 type PackedCheckpoint = Omit<Checkpoint, "hashes" | "rows" | "contents"> & Contents;
@@ -282,9 +274,8 @@ type PackedCheckpoint = Omit<Checkpoint, "hashes" | "rows" | "contents"> & Conte
 function areDetails(value: unknown, count: number): value is CheckpointDetails {
   const { topics, hangs, fromMs, bytes, kinds } = (value ?? {}) as Partial<CheckpointDetails>;
   if ((readByteColumn(kinds, count) ?? readByteColumn(kinds, 0))?.every(isRowKind) !== true) return false;
-  if (!isCount(fromMs) || !isCount(bytes) || !Array.isArray(hangs) || !hangs.every(isCount)) return false;
-  const isTopic = (each: unknown): boolean => Array.isArray(each) && typeof each[0] === "string" && isCount(each[1]);
-  return Array.isArray(topics) && topics.every(isTopic) && topics.reduce((sum, [, ids]) => sum + ids, 0) === count;
+  if (!isCount(fromMs) || !isCount(bytes) || !areCounts(hangs)) return false;
+  return listOf(tupleOf(isText, isCount))(topics) && topics!.reduce((sum, [, ids]) => sum + ids, 0) === count;
 }
 
 function parseCheckpoint(value: unknown): Checkpoint | null {
@@ -292,9 +283,7 @@ function parseCheckpoint(value: unknown): Checkpoint | null {
   const { topicId, from, to, toMs, ends, firstMs, lastMs, offsets, earlier, details } = value as PackedCheckpoint;
   if (typeof topicId !== "string" || ![from, to, toMs].every(isCount)) return null;
   if (![ends, firstMs, lastMs].every((each) => typeof each === "number")) return null;
-  if (!Array.isArray(earlier) || !earlier.every(isCount) || !Array.isArray(offsets)) return null;
-  if (!offsets.every((each) => Array.isArray(each) && typeof each[0] === "string" && each.slice(1).every(isCount)))
-    return null;
+  if (!areCounts(earlier) || !listOf(tupleOf(isText, isCount, isCount))(offsets)) return null;
   const columns = value as { readonly hashes?: unknown; readonly rows?: unknown };
   const count = columns.rows instanceof Uint8Array ? Math.floor(columns.rows.length / 4) : 0;
   const hashes = readWordColumn(columns.hashes, 2 * count);
@@ -364,18 +353,9 @@ function parseRecord(record: Fields): DecodedRecord | null {
   if (isCount(newestList)) decoded.newestList = newestList;
   if (typeof boot === "string") decoded.boot = boot;
   if (isCount(formerOffset)) decoded.formerOffset = formerOffset;
-  if (isIdentity(identity)) decoded.identity = identity;
+  if (hasIdentityShape(identity)) decoded.identity = identity as JournalIdentity;
   return decoded;
 }
 
-function isIdentity(value: unknown): value is JournalIdentity {
-  const isPair = (each: unknown): each is unknown[] =>
-    Array.isArray(each) && typeof each[0] === "string" && typeof each[1] === "string";
-  return isPair(value) && Array.isArray(value[2]) && value[2].every(isPair) && typeof value[3] === "string";
-}
-
-function isShutdownMarker(value: unknown): value is ShutdownMarker {
-  if (typeof value !== "object" || value === null) return false;
-  const { incarnation, others } = value as Partial<ShutdownMarker>;
-  return typeof incarnation === "string" && Array.isArray(others) && others.every((other) => typeof other === "string");
-}
+const hasIdentityShape = tupleOf(isText, isText, listOf(tupleOf(isText, isText)), isText);
+const isShutdownMarker = isShaped<ShutdownMarker>({ incarnation: isText, others: areTexts });

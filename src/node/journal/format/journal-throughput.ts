@@ -4,7 +4,16 @@
  *
  * A step is five minutes. Its number is the time since 1970, divided by that.
  */
-import { isCount, TIME_MAX } from "./stored-value.ts";
+import {
+  areCounts,
+  isCount,
+  isShaped,
+  isText,
+  listOf,
+  orAbsent,
+  tupleOf,
+} from "../../../backends/coordinator/shapes.ts";
+import { isTime } from "./stored-value.ts";
 
 /** In place of a topic's name: all topics together. */
 export const ALL_TOPICS = "";
@@ -41,38 +50,18 @@ export interface DaySum {
   readonly gaps: readonly TimeSpan[];
 }
 
-type Check = (value: unknown) => boolean;
-
-const isText: Check = (value) => typeof value === "string";
-const isTime: Check = (value) => isCount(value) && value <= TIME_MAX;
-
-function listOf(isItem: Check): Check {
-  return (value) => Array.isArray(value) && value.every(isItem);
-}
-
-/** A later release may add items at the end. */
-function tupleOf(...checks: readonly Check[]): Check {
-  return (value) => Array.isArray(value) && checks.every((isItem, i) => isItem(value[i]));
-}
-
-function mapOf<Shape>(checks: Readonly<Record<keyof Shape, Check>>): (value: unknown) => value is Shape {
-  const entries = Object.entries<Check>(checks);
-  return (value): value is Shape =>
-    typeof value === "object" && value !== null && entries.every(([key, isValid]) => isValid(Reflect.get(value, key)));
-}
-
-export const isTally: (value: unknown) => value is Tally = mapOf<Tally>({
+export const isTally = isShaped<Tally>({
   startedMs: isTime,
   toMs: isTime,
   batches: listOf(tupleOf(isCount, isCount, listOf(tupleOf(isText, isCount, isCount)))),
 });
 
-export const isDaySum: (value: unknown) => value is DaySum = mapOf<DaySum>({
+export const isDaySum = isShaped<DaySum>({
   sinceMs: isTime,
-  lastOffset: (value) => value === undefined || isCount(value),
+  lastOffset: orAbsent(isCount),
   firstStep: isCount,
-  topics: listOf(tupleOf(isText, listOf(isCount))),
-  processes: listOf(tupleOf(isText, isTime, isCount, (value) => value === undefined || isTime(value))),
+  topics: listOf(tupleOf(isText, areCounts)),
+  processes: listOf(tupleOf(isText, isTime, isCount, orAbsent(isTime))),
   uncounted: listOf(tupleOf(isText, isTime, isTime)),
   gaps: listOf(tupleOf(isTime, isTime)),
 });

@@ -4,6 +4,7 @@
  * memory. Therefore the bytes are first scanned to verify that they contain all that their headers declare.
  */
 import { Decoder } from "@msgpack/msgpack";
+import { type Check, isCount } from "../../../backends/coordinator/shapes.ts";
 import { FIRST_RUN_WORDS } from "../../../core/protocol/rows.ts";
 
 /** Far deeper than any record, so that those of later releases pass too. */
@@ -56,9 +57,7 @@ function hasWhatItDeclares(bytes: Uint8Array): boolean {
 /** The last millisecond that a `Date` can hold. */
 export const TIME_MAX = 8.64e15;
 
-export function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
-}
+export const isTime: Check = (value) => isCount(value) && value <= TIME_MAX;
 
 /** For this few words a loop is faster, because in Bun the first use of `buffer` in a small array is slow. */
 const FEW_WORDS = 8;

@@ -8,7 +8,7 @@
 import type { TaskProducer } from "../../../backends/task-log/task-log.ts";
 import { describeError, RecordRefusedError } from "../../../util/errors.ts";
 import type { RuntimeLog } from "../../../util/log.ts";
-import { encodeThroughput, type JournalHead } from "../format/journal-record.ts";
+import { encodeSpecial, type JournalHead } from "../format/journal-record.ts";
 import { ALL_TOPICS, type Batch, type Tally, type TopicCount } from "../format/journal-throughput.ts";
 import { packedBytes, stepAt } from "./step-counts.ts";
 import type { ThroughputReader } from "./throughput-reader.ts";
@@ -117,13 +117,13 @@ export class ThroughputWriter {
 
   async #writeTally(head: JournalHead): Promise<void> {
     const [tally, neededToMs] = [this.#tally(), this.#neededToMs];
-    await this.#send(encodeThroughput(head, { tally }));
+    await this.#send(encodeSpecial(head, { tally }));
     this.#unwritten = this.#unwritten.slice(tally.batches.length);
     this.#writtenToMs = neededToMs;
   }
 
   async #writeSum(head: JournalHead, now: number): Promise<void> {
-    await this.#send(encodeThroughput(head, { day: this.#options.reader.sum(head.atMs) }));
+    await this.#send(encodeSpecial(head, { day: this.#options.reader.sum(head.atMs) }));
     this.#sumDueSince = now + AGAIN_MS; // it stays due until this node has read it back
   }
 

@@ -18,8 +18,7 @@ export class DelayedKeys {
   }
 
   delete(offset: number): void {
-    const row = this.#table.rowOf(offset);
-    if (row >= 0) this.#table.remove(row);
+    this.#table.delete(offset);
   }
 
   /** Returns the offsets of the tasks with these keys, ascending, and perhaps of some others. */

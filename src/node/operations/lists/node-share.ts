@@ -259,7 +259,7 @@ export class NodeShare {
         cursor[2] = offset;
         if (compare(cursor, bound) > 0 || compare(cursor, this.#after) <= 0) return;
         // Until the table is complete, only the records tell.
-        if (retrying?.isComplete === true && !this.#admits(retrying.has(offset))) return;
+        if (retrying?.isComplete === true && !this.#admits(retrying.includes(offset))) return;
         // Whenever twice the needed number is collected, keep the lower half, and ignore higher cursors from then on.
         if (found.push([...cursor]) === 2 * most) bound = found.sort(compare).splice(most)[0]!;
       });

@@ -20,7 +20,7 @@ import { RecordRefusedError } from "../../../../src/util/errors.ts";
 import {
   decodeJournal,
   encodeJournal,
-  encodeThroughput,
+  encodeSpecial,
   withFormerOffset,
 } from "../../../../src/node/journal/format/journal-record.ts";
 import type { TopicCount } from "../../../../src/node/journal/format/journal-throughput.ts";
@@ -360,7 +360,7 @@ test("a stop is known to a node that has read only a sum", async () => {
   await stopped.stop();
   await stays.catchUp();
   const { throughput } = new Node("n3").journal;
-  const sum = encodeThroughput(stays.journal.headIfSettled!, { day: stays.journal.throughput.sum(Date.now()) });
+  const sum = encodeSpecial(stays.journal.headIfSettled!, { day: stays.journal.throughput.sum(Date.now()) });
   throughput.read(9, decodeJournal(sum)!);
   expect(throughput.day.report("", Date.now()).stops).toEqual([{ node: "n1", atMs: BEGIN_MS + 5_000 }]);
 });
@@ -496,7 +496,7 @@ test("a sum that arrives after later rows and a later tally loses none of them, 
   pass(MINUTE_MS);
   await n1.poll();
   await n1.catchUp();
-  const sum = encodeThroughput(n1.journal.headIfSettled!, { day: n1.journal.throughput.sum(Date.now()) });
+  const sum = encodeSpecial(n1.journal.headIfSettled!, { day: n1.journal.throughput.sum(Date.now()) });
   const late = await Node.start("n3");
   await late.catchUp();
   await n2.work(1);
@@ -530,7 +530,7 @@ test.each([
   const batches = Array.from({ length: 288 }, (_, i) => [i + 1, stepAt(BEGIN_MS) - i, counts] as const);
   day.addTally("n1", { startedMs: 0, toMs: BEGIN_MS, batches }, BEGIN_MS);
   for (const [, step] of batches) for (const name of names) day.addEnds(name, step, 50_000, BEGIN_MS);
-  const record = encodeThroughput({ ...HEAD, node: "n1", atMs: BEGIN_MS, named: 0 }, { day: day.sum(BEGIN_MS) });
+  const record = encodeSpecial({ ...HEAD, node: "n1", atMs: BEGIN_MS, named: 0 }, { day: day.sum(BEGIN_MS) });
   expect(record.length).toBeLessThan(201_000);
   const read = Day.of(decodeJournal(record)!.day!, BEGIN_MS);
   expect(read.report("", BEGIN_MS)).toEqual(day.report("", BEGIN_MS));
