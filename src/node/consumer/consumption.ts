@@ -27,7 +27,6 @@ import type {
   Assignment,
   ConsumerHandlers,
   PartitionPosition,
-  PartitionProblem,
   RecordBatch,
   TaskConsumer,
   TaskRecord,
@@ -71,12 +70,6 @@ export interface ConsumptionOptions {
   readonly isPaused?: (topic: string) => boolean;
   /** Whether a node has treated this record as a task before, perhaps under another filter. */
   readonly wasTask?: (partitionId: PartitionId, offset: number) => boolean;
-}
-
-interface Problem {
-  readonly problem: PartitionProblem;
-  readonly detail: string;
-  readonly logStart?: number | undefined;
 }
 
 const RECORDS_PER_EVENT_MAX = 4_096;
@@ -298,11 +291,12 @@ export class Consumption {
       onProblem: (topic, partition, problem, detail = "", logStart) => {
         if (logStart !== undefined && this.#options.failureTopics?.has(topic) === true)
           return this.#skipDeletedCalls(topic, partition, logStart);
-        if (problem === "replaced")
-          return this.#postPartitionProblem(topic, partition, { problem, detail: this.#replacedText(topic, detail) });
+        if (problem === "replaced") detail = this.#replacedText(topic, detail);
         // The core logs the problem of a partition if there is a detail. Log every other problem here.
-        if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
-        this.#postPartitionProblem(topic, partition, { problem, detail, logStart });
+        else if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
+        const partitionId = names.idOf(topic, partition);
+        const known = { ...(detail !== "" && { detail }), ...(logStart !== undefined && { logStart }) };
+        if (partitionId !== null) this.#options.post({ type: "partition-problem", partitionId, problem, ...known });
       },
       onRecreated: (topic) => this.lostCalls.recreated(topic),
       onReadError: (topic, partition, what) => this.#unreadable.set(`${topic}/${partition}`, what),
@@ -371,13 +365,6 @@ export class Consumption {
 
   #replacedText(topic: string, what: string): string {
     return replacedText(topic, this.#options.groupId ?? "", what);
-  }
-
-  #postPartitionProblem(topic: string, partition: number, { problem, detail, logStart }: Problem): void {
-    const partitionId = this.#options.names.idOf(topic, partition);
-    if (partitionId === null) return;
-    const known = { ...(detail !== "" && { detail }), ...(logStart !== undefined && { logStart }) };
-    this.#options.post({ type: "partition-problem", partitionId, problem, ...known });
   }
 
   /** The core gets the deleted dead letters as offsets without records, as in a compacted topic, and reads on (R7). */

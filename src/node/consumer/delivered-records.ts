@@ -23,7 +23,7 @@ export class DeliveredRecords {
   #batches: Batch[] = [];
   #position: number;
   /** The batch of the last `get`, which usually has the next wanted record too. */
-  #current: Batch | null = null;
+  #current: Batch | undefined;
 
   constructor(ownership: number, position: number) {
     this.ownership = ownership;
@@ -72,7 +72,7 @@ export class DeliveredRecords {
   /** Records from `position` on will be delivered again. */
   seek(position: number): void {
     this.#position = position;
-    this.#current = null;
+    this.#current = undefined;
     while (this.#batches.length > 0 && this.#batches.at(-1)!.fetchedFrom >= position)
       this.bytes -= this.#batches.pop()!.bytes;
     const last = this.#batches.at(-1);
@@ -82,7 +82,7 @@ export class DeliveredRecords {
 
   /** Forgets and returns the batches whose records all lie below this offset. */
   release(below: number): readonly Pick<Batch, "records">[] {
-    this.#current = null;
+    this.#current = undefined;
     let gone = 0;
     while (gone < this.#batches.length && this.#batches[gone]!.nextPosition <= below)
       this.bytes -= this.#batches[gone++]!.bytes;
@@ -91,41 +91,28 @@ export class DeliveredRecords {
 
   get(offset: number): TaskRecord | null {
     let batch = this.#current;
-    if (batch === null || offset < batch.fetchedFrom || offset >= batch.nextPosition) {
-      batch = this.#findBatch(offset);
-      if (batch === null) return null;
-      this.#current = batch;
-    }
-    return findRecord(batch.records, offset);
-  }
-
-  #findBatch(offset: number): Batch | null {
-    const batches = this.#batches;
-    let low = 0;
-    let high = batches.length - 1;
-    while (low <= high) {
-      const middle = (low + high) >> 1;
-      const batch = batches[middle]!;
-      if (offset < batch.fetchedFrom) high = middle - 1;
-      else if (offset >= batch.nextPosition) low = middle + 1;
-      else return batch;
-    }
-    return null;
+    if (batch === undefined || offset < batch.fetchedFrom || offset >= batch.nextPosition)
+      batch = this.#current = findLastUpTo(this.#batches, offset, fetchedFromOf);
+    if (batch === undefined || offset >= batch.nextPosition) return null;
+    const { records } = batch;
+    // Most batches have no gaps between offsets. Then the index can be computed.
+    const guess = records[offset - records[0]!.offset];
+    const found = guess?.offset === offset ? guess : findLastUpTo(records, offset, offsetOf);
+    return found?.offset === offset ? found : null;
   }
 }
 
-function findRecord(records: readonly TaskRecord[], offset: number): TaskRecord | null {
-  // Most batches have no gaps between offsets. Then the index can be computed.
-  const guess = records[offset - (records[0]?.offset ?? offset)];
-  if (guess?.offset === offset) return guess;
+const fetchedFromOf = ({ fetchedFrom }: Batch): number => fetchedFrom;
+const offsetOf = ({ offset }: TaskRecord): number => offset;
+
+/** Returns the last of the ascending `items` whose key is at most `wanted`. */
+function findLastUpTo<Item>(items: readonly Item[], wanted: number, keyOf: (item: Item) => number): Item | undefined {
   let low = 0;
-  let high = records.length - 1;
-  while (low <= high) {
-    const middle = (low + high) >> 1;
-    const found = records[middle]!;
-    if (found.offset === offset) return found;
-    if (found.offset < offset) low = middle + 1;
-    else high = middle - 1;
+  let high = items.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (keyOf(items[middle]!) <= wanted) low = middle + 1;
+    else high = middle;
   }
-  return null;
+  return items[low - 1];
 }

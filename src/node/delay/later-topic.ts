@@ -20,7 +20,6 @@
  */
 import { describeError, mayBeOneRecord, NewerFormatError } from "../../util/errors.ts";
 import { PartitionFollower } from "../../backends/task-log/partition-follower.ts";
-import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
 import { ScatteredReader } from "../../backends/task-log/scattered-reader.ts";
 import {
   buildTombstone,
@@ -47,7 +46,7 @@ import { type DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
 import type { FailedWaits } from "./failed-waits.ts";
 import { MoveErrorLog } from "./move-errors.ts";
 import type { RetryingWaits } from "./retrying-waits.ts";
-import { SNAPSHOT_READ_BYTES_MAX } from "./snapshot-loader.ts";
+import { SNAPSHOT_READ_BYTES_MAX, waitingReader } from "./snapshot-loader.ts";
 import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
 import { WaitingIndex, type WaitingIndexOptions } from "./waiting-index.ts";
 
@@ -133,7 +132,7 @@ export class LaterTopic {
     this.#errorLog = options.errorLog ?? new MoveErrorLog(options.log);
     this.#follower = new PartitionFollower(options.topic, -1);
     this.#unconfirmed = new UnconfirmedMoves(options, options.group, (offset) => this.#index.delayed.has(offset));
-    this.#dueReader = new ScatteredReader(new PartitionReader(options, WAITING_PARTITION, { mayEndEarly: true }));
+    this.#dueReader = new ScatteredReader(waitingReader(options));
     this.#pacer = options.producer.pacer?.(options.name);
     this.#index = new WaitingIndex(options, this.#pacer);
     this.#running = this.#run();
@@ -229,10 +228,6 @@ export class LaterTopic {
     return this.#ownership === ownership && !this.#isPaused;
   }
 
-  #isTopicPaused(): boolean {
-    return this.#options.isTopicPaused?.() ?? false;
-  }
-
   /** Returns whether the end of the log is reached. */
   async #readOn(): Promise<boolean> {
     const { name, topic, producer, nowMs, unresolved } = this.#options;
@@ -248,7 +243,9 @@ export class LaterTopic {
     }
     const hasWork = this.#index.backlogs?.hasWork === true || this.retrying?.isComplete === false;
     const dueInMs = hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
-    const pollMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
+    const pollMs = this.#options.isTopicPaused?.()
+      ? POLL_MS
+      : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
     // The snapshot's load may have fetched everything. Then this read only confirms the log's end, and must not wait.
     const waitMs = this.#index.followsSnapshot ? 1 : pollMs;
     const { position } = this.#follower;
@@ -319,7 +316,7 @@ export class LaterTopic {
     const nowMs = this.#options.nowMs();
     const bytesMax = Math.min(BYTES_MAX, this.#pacer?.bytesMax ?? Infinity);
     const most = Math.min(RECORDS_MAX, Math.ceil(bytesMax / RECORD_BYTES_MIN));
-    const mustWait = this.#isTopicPaused() || (this.#pacer?.waitMs ?? 0) > 0;
+    const mustWait = this.#options.isTopicPaused?.() || (this.#pacer?.waitMs ?? 0) > 0;
     const offsets = mustWait ? [] : this.#index.delayed.due(nowMs, most);
     if (!mustWait) offsets.push(...(this.#index.backlogs?.next(most - (offsets.length >> 1)) ?? []));
     if (offsets.length > 0) {
@@ -335,7 +332,7 @@ export class LaterTopic {
       const indexes = new Map(offsets.map((offset, index) => [offset, index]));
       records.sort((a, b) => indexes.get(a.offset)! - indexes.get(b.offset)!);
       await this.#unconfirmed.search(records.map((record) => this.#chooseDuePartition(record)));
-      if (this.#owns(ownership) && !this.#isTopicPaused()) await this.#move(records);
+      if (this.#owns(ownership) && !this.#options.isTopicPaused?.()) await this.#move(records);
       for (const offset of missing) this.#forget(offset);
     }
     if (this.#tombstones.length === 0) return;

@@ -12,6 +12,7 @@ import type { EffectOf } from "../../core/protocol/effects.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
 import { describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { CANCELLABLE_HEADER, isPlainRecord, isSentAsUrgent, readHeaderText } from "../../tasks/records/headers.ts";
 import { buildTombstone, DueRecord, isInBacklog, isUrgent, parseRunAt } from "../../tasks/records/later.ts";
 import type {
@@ -82,19 +83,18 @@ export class LaterTopics {
 
   /** By the name of the `<topic>.later`. */
   get errors(): ReadonlyMap<string, string> {
-    return new Map(this.#owned().flatMap(([name, { lastError }]) => (lastError === "" ? [] : [[name, lastError]])));
+    const failing = this.#owned().filter(([, { lastError }]) => lastError !== "");
+    return new Map(failing.map(([{ laterTopic }, { lastError }]) => [laterTopic, lastError]));
   }
 
   /** How many tasks wait in each `<topic>.later` whose records this node moves. */
   get counts(): Readonly<Record<string, number>> {
-    return Object.fromEntries(this.#owned().map(([name, { count }]) => [name, count]));
+    return Object.fromEntries(this.#owned().map(([{ laterTopic }, { count }]) => [laterTopic, count]));
   }
 
   /** How many of the waiting tasks are in the backlogs of keys, by the name of the user's topic. */
   get keyBacklogs(): Readonly<Record<string, number>> {
-    return Object.fromEntries(
-      this.#owned().map(([name, { waiting }]) => [this.#findByLaterTopic(name).task.topic, waiting.keyBacklog]),
-    );
+    return Object.fromEntries(this.#owned().map(([{ topic }, { waiting }]) => [topic, waiting.keyBacklog]));
   }
 
   /** By the name of the user's topic: how often this node has read partition 0 from its start, without a snapshot. */
@@ -104,20 +104,14 @@ export class LaterTopics {
 
   get longWaits(): readonly LongWait[] {
     const nowMs = this.#options.clock.nowMs();
-    return this.topics.flatMap(({ task }) => {
-      const open = this.#open.get(task.laterTopic);
-      return open?.isOwned === true ? open.failed!.longWaits(task.topic, nowMs) : [];
-    });
+    return this.#owned().flatMap(([{ topic }, { failed }]) => failed!.longWaits(topic, nowMs));
   }
 
   get retrying(): readonly RetryingShare[] {
     const nowMs = this.#options.clock.nowMs();
-    return this.#owned().flatMap(([name, { retrying }]) => {
-      const { topic } = this.#findByLaterTopic(name).task;
-      return retrying?.isComplete
-        ? retrying.shares(topic, nowMs)
-        : { topic, isDelayed: true, count: null, oldestMs: 0 };
-    });
+    return this.#owned().flatMap(([{ topic }, { retrying }]) =>
+      retrying?.isComplete ? retrying.shares(topic, nowMs) : { topic, isDelayed: true, count: null, oldestMs: 0 },
+    );
   }
 
   retryingIn(laterTopic: string): Pick<RetryingWaits, "includes" | "isComplete"> | undefined {
@@ -134,8 +128,9 @@ export class LaterTopics {
     return offset === undefined ? null : { laterTopic, offset };
   }
 
-  #owned(): (readonly [name: string, LaterTopic])[] {
-    return [...this.#open].filter(([, { isOwned }]) => isOwned);
+  #owned(): (readonly [TaskType, LaterTopic])[] {
+    const owned = [...this.#open].filter(([, { isOwned }]) => isOwned);
+    return owned.map(([name, open]) => [this.#findByLaterTopic(name).task, open]);
   }
 
   forEachWaiting(laterTopic: string, visit: (offset: number, dueAtMs: number) => void): void {

@@ -20,7 +20,7 @@ export interface LoadedSnapshot {
 
 /** False if the snapshot has expired, or the log has lost it. */
 export async function isSnapshotStored(log: NamedLog, { id, beginAt }: SnapshotPointer): Promise<boolean> {
-  const [record] = (await readerOf(log).read(beginAt, 1)).records;
+  const [record] = (await waitingReader(log).read(beginAt, 1)).records;
   return record?.offset === beginAt && nameInSnapshot(record, id) === "begin";
 }
 
@@ -38,7 +38,7 @@ export async function readSnapshot(
   // No column takes more than 8 bytes for an offset.
   if (lengths.some((length) => length > 8 * from)) return "it is damaged";
   const readAhead = (position: number): Promise<LogPart> => {
-    const part = readerOf(log).read(position, SNAPSHOT_READ_BYTES_MAX);
+    const part = waitingReader(log).read(position, SNAPSHOT_READ_BYTES_MAX);
     part.catch(() => undefined); // nobody awaits it if the snapshot turns out to be useless
     return part;
   };
@@ -66,6 +66,6 @@ export async function readSnapshot(
   return computeDigest(columns, from) === digest ? { columns, responses } : "it is damaged or incomplete";
 }
 
-function readerOf(log: NamedLog): PartitionReader {
+export function waitingReader(log: NamedLog): PartitionReader {
   return new PartitionReader(log, WAITING_PARTITION, { mayEndEarly: true });
 }

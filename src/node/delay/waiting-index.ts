@@ -5,8 +5,8 @@
  * Invariant: at the log's end, the tables have the entries that a read of the whole partition would find, whether they
  * began with a snapshot or not. Only those that this owner has just moved can be missing.
  */
-import { deletedOffset, parseDueTime, roundUpToMoveTime, WAITING_PARTITION } from "../../tasks/records/later.ts";
-import { type NamedLog, PartitionReader } from "../../backends/task-log/partition-reader.ts";
+import { deletedOffset, parseDueTime, roundUpToMoveTime } from "../../tasks/records/later.ts";
+import type { NamedLog } from "../../backends/task-log/partition-reader.ts";
 import type { LogEnds, LogPart, TaskProducer, TaskRecord, WritePacer } from "../../backends/task-log/task-log.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { UNKNOWN } from "../unresolved/entry-table.ts";
@@ -17,7 +17,7 @@ import type { FailedWaits } from "./failed-waits.ts";
 import { HiddenDeletions } from "./hidden-deletions.ts";
 import type { RetryingWaits } from "./retrying-waits.ts";
 import { computeLabel, isSnapshotPointer, nameInSnapshot, type SnapshotPointer } from "./snapshot-format.ts";
-import { isSnapshotStored, readSnapshot } from "./snapshot-loader.ts";
+import { isSnapshotStored, readSnapshot, waitingReader } from "./snapshot-loader.ts";
 import { type SnapshotLimits, SnapshotWriter } from "./snapshot-writer.ts";
 
 export interface WaitingIndexOptions extends NamedLog {
@@ -95,8 +95,7 @@ export class WaitingIndex {
       pacer: this.#pacer,
       unreadDeletions: this.#unreadDeletions,
     });
-    const reader = new PartitionReader(this.#options, WAITING_PARTITION, { mayEndEarly: true });
-    this.#hiddenDeletions = new HiddenDeletions(reader, index.table, from ?? ends.logStart);
+    this.#hiddenDeletions = new HiddenDeletions(waitingReader(this.#options), index.table, from ?? ends.logStart);
     if (from !== null) return from;
     index.snapshot = undefined;
     onWholeRead?.();

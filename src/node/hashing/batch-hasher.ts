@@ -55,15 +55,8 @@ export function hashedTopic(
   const task = here?.own.find((each) => each.task.topic === name)?.task;
   if (here === undefined || task === undefined) return { name, generation, taskId: () => null };
   const { taskId, filter, hints } = task;
-  return {
-    name,
-    generation,
-    taskId,
-    filter,
-    hints,
-    usesKeys: usesKeys(task),
-    redriveReader: new RedriveReader(task, here.cell),
-  };
+  const redriveReader = new RedriveReader(task, here.cell);
+  return { name, generation, taskId, filter, hints, usesKeys: usesKeys(task), redriveReader };
 }
 
 export type HashedBatch = Pick<
@@ -227,12 +220,10 @@ export class BatchHasher {
 
   /** Returns the hash function for the positions in this partition. It has nothing to do with a record's Kafka key. */
   #keyHash(topicIndex: number, partition: number): KeyHash {
-    const known = this.#deliveryKeys[topicIndex]!.get(partition);
-    if (known !== undefined) return known;
     const { name, generation } = this.#topics[topicIndex]!;
-    const made = this.#deliveryKey.withPrefix(KeyTag.deliveryKey, `${name}@${generation}:${partition}`);
-    this.#deliveryKeys[topicIndex]!.set(partition, made);
-    return made;
+    return this.#deliveryKeys[topicIndex]!.getOrInsertComputed(partition, () =>
+      this.#deliveryKey.withPrefix(KeyTag.deliveryKey, `${name}@${generation}:${partition}`),
+    );
   }
 }
 

@@ -91,13 +91,8 @@ export class RedriveReader {
       // The decision is from an earlier dedup epoch, and no longer counts. But a rerun or a rescheduled task may have
       // begun in that epoch, so it is in doubt.
       if (!carriesTask(decision.action)) return "skipped";
-      return {
-        id,
-        secondId,
-        decided: null,
-        earlier: { origin: null, older: "dead-letter", ...earlier, isUnknown: true },
-        dueRecord,
-      };
+      const inDoubt: EarlierDeadLetter = { origin: null, older: "dead-letter", ...earlier, isUnknown: true };
+      return { id, secondId, earlier: inDoubt, decided: null, dueRecord };
     }
     if (deadLetter === null) return null;
     if (mustSkipRedrive(deadLetter, cell)) return "skipped";

@@ -168,12 +168,8 @@ export async function refuseForeignJournal(
   const tail = (
     await Array.fromAsync(last, ({ records }) => records.map(({ value }) => readJournalRecord(value)))
   ).flat();
-  refuseForeign(tail, owner);
-  return { ends, tail };
-}
-
-function refuseForeign(tail: readonly TailRecord[], { name, group, dedupEpoch, journalIds }: Owner): void {
-  if (tail.length === 0) return;
+  if (tail.length === 0) return { ends, tail };
+  const { name, group, dedupEpoch, journalIds } = owner;
   const own = tail.findLast((record) => record?.group === group);
   if (own == null) {
     const other = tail.find((record) => record !== null)?.group;
@@ -188,6 +184,7 @@ function refuseForeign(tail: readonly TailRecord[], { name, group, dedupEpoch, j
         `To change it, stop all nodes and start them with a higher --dedup-epoch, which forgets all task ids`,
     ]);
   }
+  return { ends, tail };
 }
 
 /**

@@ -7,10 +7,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { CellTopic, TopicList } from "../../backends/coordinator/coordinator.ts";
-import { toIncarnation, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
+import { nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
 import { FAILED_CALLS_SUFFIX } from "../../tasks/loading/on-failed.ts";
 import { ConfigurationError, describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import { nameOf } from "../pauses/acks.ts";
 import { smallLaterWarning } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { type SettleCoordinator, SettleTimes, highestVersion } from "./settle-times.ts";
@@ -169,7 +170,7 @@ export class CellTopics {
     const wanted = own.filter(({ startAt }) => startAt !== "wait");
     if (wanted.length === this.#begun.length) return;
     const { members } = await coordinator.observe();
-    const present = new Set(members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId)));
+    const present = new Set(members.map(nameOf));
     const lacking = (name: string): string[] => {
       const { version = 0 } = list.topics.find(({ topic }) => topic === name) ?? {};
       return list.known.filter(([node, known]) => present.has(node) && known < version).map(([node]) => nodeIdOf(node));

@@ -8,7 +8,8 @@
  * that it needs, by topic number. A check is the user's function that finds out whether a task was done.
  */
 import type { CellTopic, Coordinator, TopicList } from "../../backends/coordinator/coordinator.ts";
-import { toIncarnation, type Incarnation } from "../../core/protocol/identity.ts";
+import type { Incarnation } from "../../core/protocol/identity.ts";
+import { readNodes } from "../pauses/acks.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
 export type SettleCoordinator = Pick<Coordinator, "changeTopicList" | "observe" | "readInSync">;
@@ -48,7 +49,9 @@ export class SettleTimes {
     const before = this.#waiting;
     this.#waiting = null;
     if (list.topics.every(({ topic, effectSettleMs }) => effectSettleMs <= (this.#own.get(topic) ?? Infinity))) return;
-    const active = await this.#activeNodes();
+    // An evicted node may not have stopped yet (R15d).
+    const { present, evicted } = await readNodes(this.#coordinator);
+    const active = present.union(new Set(evicted));
     const values = this.#neededBy(active, list);
     const falling = list.topics.filter(({ effectSettleMs }, at) => values[at]! < effectSettleMs);
     if (falling.length === 0) return;
@@ -63,20 +66,6 @@ export class SettleTimes {
       const known = latest.known.map((row) => (active.has(row[0]) ? row : ([row[0], row[1]] as const)));
       return withValues({ ...latest, known }, values);
     });
-  }
-
-  /**
-   * The nodes that may run a task: those that are registered, in the in-sync set, or were evicted from that set and may
-   * not have stopped yet (R15d).
-   */
-  async #activeNodes(): Promise<ReadonlySet<Incarnation>> {
-    const { members } = await this.#coordinator.observe();
-    const { incarnations, evicted = [] } = (await this.#coordinator.readInSync()).value;
-    return new Set([
-      ...members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId)),
-      ...incarnations,
-      ...evicted,
-    ]);
   }
 
   /** A node whose needs are not in the list may need the present value. */

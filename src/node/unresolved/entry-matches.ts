@@ -33,8 +33,6 @@ interface Match {
   readonly entryOffset: number;
   readonly taskId: string;
   readonly update: JournalUpdate;
-  /** True if the row comes from a cancel marker (J16). Such a cancel has no row that announces it. */
-  readonly isFromMarker: boolean;
   readonly decision: Decision | undefined;
   /** Set only for the row of an operator's decision: the `origin` of the entries that the decision is about. */
   readonly origin: string | undefined;
@@ -102,7 +100,6 @@ export class EntryMatches {
           entryOffset,
           taskId: rows.ids[i] ?? "",
           update,
-          isFromMarker: rows.decision?.isMark === true,
           decision: rows.decision,
           origin: update === "executed" ? undefined : origin,
           row: { offset: row.offset, atMs: row.atMs },

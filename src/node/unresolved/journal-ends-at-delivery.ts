@@ -22,8 +22,7 @@ export class JournalEndsAtDelivery {
 
   /** `journalEnd`: -1 if it is not known yet. */
   delivered(partitionId: PartitionId, below: number, journalEnd: number): void {
-    let ranges = this.#ranges.get(partitionId);
-    if (ranges === undefined) this.#ranges.set(partitionId, (ranges = []));
+    const ranges = this.#ranges.getOrInsertComputed(partitionId, () => []);
     const last = ranges.at(-1);
     if (last !== undefined && below <= last.below) return;
     if (last?.journalEnd === journalEnd) last.below = below;

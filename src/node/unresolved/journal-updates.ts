@@ -76,16 +76,16 @@ export function changesEntry(
 /**
  * Leaves out the results of a cancel that do not count: all but the first after its announcement. `rows` are in the
  * order of the journal. `flags` are the entry's, and show whether an earlier round has seen the announcement. A row
- * that comes from a cancel marker (`isFromMarker`), a cancel that the coordinator stores, needs no announcement.
+ * that comes from a cancel marker (`isMark`, J16), a cancel that the coordinator stores, needs no announcement.
  */
-export function effectiveRows<Row extends { readonly update: JournalUpdate; readonly isFromMarker?: boolean }>(
+export function effectiveRows<Row extends { readonly update: JournalUpdate; readonly decision?: Decision | undefined }>(
   rows: readonly Row[],
   flags: number,
 ): Row[] {
   let isAnnounced = (flags & KEEPS_CHECKED) !== 0;
   let hasResult = false;
-  return rows.filter(({ update, isFromMarker = false }) => {
-    isAnnounced ||= update === "cancelling" || isFromMarker;
+  return rows.filter(({ update, decision }) => {
+    isAnnounced ||= update === "cancelling" || decision?.isMark === true;
     if (update !== "cancelled" && update !== "tooLate") return true;
     if (!isAnnounced || hasResult) return false;
     hasResult = true;

@@ -25,7 +25,7 @@ export class OldestUnresolvedTasks {
 
   async refresh(): Promise<void> {
     for (const kind of KINDS) {
-      const first = this.#index.firstOffsetOf(kind);
+      const [first = null] = this.#index.count(kind) === 0 ? [] : this.#index.table.list(kind, 0, 1);
       if (first === this.#oldest.get(kind)?.offset) continue;
       const [entry] = first === null ? [] : await this.#index.list(kind, { from: first, limit: 1 });
       if (entry === undefined) this.#oldest.delete(kind);

@@ -137,12 +137,7 @@ export class UnresolvedTaskReconciler {
 
   /** By topic: how many dead and parked tasks are unresolved. */
   get openLetters(): Readonly<Record<string, { readonly dead: number; readonly parked: number }>> {
-    return Object.fromEntries(
-      this.#fullyCountedIndexes().map(([topic, taskIndex]) => [
-        topic,
-        { dead: taskIndex.count("dead"), parked: taskIndex.count("parked") },
-      ]),
-    );
+    return this.#mapFullyCounted(({ index }) => ({ dead: index.count("dead"), parked: index.count("parked") }));
   }
 
   get delayedTasks(): Readonly<Record<string, number>> {
@@ -151,18 +146,17 @@ export class UnresolvedTaskReconciler {
 
   /** By topic: the ages of the oldest delayed, dead and parked task. */
   get oldestOpenMs(): Readonly<Record<string, OpenAges>> {
-    return Object.fromEntries(
-      this.#fullyCountedIndexes().map(([topic]) => [topic, this.#owned.get(topic)!.oldest.agesAt(Date.now())]),
-    );
+    return this.#mapFullyCounted(({ oldest }) => oldest.agesAt(Date.now()));
   }
 
-  /** The indexes that also have all dead and parked tasks from before this node took them over. */
-  #fullyCountedIndexes(): (readonly [topic: string, set: UnresolvedTaskIndex])[] {
-    return [...this.indexes].filter(([topic, taskIndex]) => {
+  /** Only for the indexes that also have all dead and parked tasks from before this node took them over. */
+  #mapFullyCounted<Value>(valueOf: (kept: OwnedIndex) => Value): Record<string, Value> {
+    const values = [...this.indexes.keys()].flatMap((topic) => {
       const kept = this.#owned.get(topic)!;
-      if (kept.firstRound === "written" && !taskIndex.hasUnread) kept.firstRound = "read";
-      return kept.firstRound === "read";
+      if (kept.firstRound === "written" && !kept.index.hasUnread) kept.firstRound = "read";
+      return kept.firstRound === "read" ? [[topic, valueOf(kept)] as const] : [];
     });
+    return Object.fromEntries(values);
   }
 
   open(topic: string, where: LaterTopicAccess, isOwned: () => boolean): UnresolvedTaskIndex {

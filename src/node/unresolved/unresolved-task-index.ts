@@ -186,7 +186,7 @@ export class UnresolvedTaskIndex {
     return { ...this.#stored!, end: this.#position, first, waiting: this.count("later"), snapshot: this.snapshot };
   }
 
-  get table(): Pick<EntryTable, "size" | "at" | "deletedBy" | "withKeys" | "save" | "load"> {
+  get table(): Pick<EntryTable, "size" | "at" | "list" | "deletedBy" | "withKeys" | "save" | "load"> {
     return this.#table;
   }
 
@@ -204,10 +204,6 @@ export class UnresolvedTaskIndex {
 
   count(kind: EntryKind): number {
     return this.#table.count(kind);
-  }
-
-  firstOffsetOf(kind: EntryKind): number | null {
-    return this.count(kind) === 0 ? null : this.#table.list(kind, 0, 1)[0]!;
   }
 
   /**
