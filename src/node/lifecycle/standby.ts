@@ -7,18 +7,16 @@
 import type { CoreStatus } from "../../admin/api/core-status.ts";
 import type { Coordination } from "../membership/coordination.ts";
 import type { Peers } from "../membership/peers.ts";
-import { DIFFERENT_PARAMETERS } from "../../util/released-texts.ts";
 
 interface Membership {
   readonly coordination: Pick<Coordination, "registered">;
-  readonly peers: Pick<Peers, "failureOf">;
+  readonly peers: Pick<Peers, "failureOf" | "hasOtherParameters">;
 }
 
 /** Whether the node is registered, and has tried in vain to link to the leader. A node that gets a link joins as usual. */
 export function waitsBehindLeader(core: CoreStatus, { coordination, peers }: Membership): boolean {
   if (core.role !== "observer" && core.role !== "isolated") return false;
-  const failure = peers.failureOf(core.leader);
   // A deploy must not hand the cell to a node with a mistyped group or journal, which could run finished tasks again.
-  if (failure.includes(DIFFERENT_PARAMETERS)) return false;
-  return coordination.registered?.includes(core.incarnation) === true && failure !== "";
+  if (peers.hasOtherParameters(core.leader)) return false;
+  return coordination.registered?.includes(core.incarnation) === true && peers.failureOf(core.leader) !== "";
 }

@@ -8,7 +8,10 @@ const FAILURES: Record<string, string> = {
   "old/1": "cannot be reached",
   "strict/1": "no link to strict: the other end refused: different parameters: group, journal",
 };
-const peers = { failureOf: (peer: string): string => FAILURES[peer] ?? "" };
+const peers = {
+  failureOf: (peer: string): string => FAILURES[peer] ?? "",
+  hasOtherParameters: (peer: string) => peer === "strict/1",
+};
 
 test.each<[string, boolean, Partial<CoreStatus>, string[] | null]>([
   ["cannot reach the leader", true, {}, BOTH],

@@ -14,7 +14,7 @@ import { Periodic } from "../../../util/waiting.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../../core/protocol/messages.ts";
 import { decodeMessage } from "../wire/codec.ts";
-import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";
+import { decodeHello, DIFFERENT_PARAMETERS, encodeHello, encodeRefusal } from "../wire/hello.ts";
 import { type AwaitedFrame, type ClockFrame, decodeSideFrame, sideFrameBytesMax } from "../wire/side-frames.ts";
 import { parseAddress, requireSafeBind } from "./address.ts";
 import type { CellSecrets } from "./cell-secrets.ts";
@@ -45,7 +45,11 @@ interface Dial {
   readonly isSealed: boolean;
   readonly resolve: (link: Link) => void;
   readonly reject: (error: Error) => void;
+  hasOtherParameters?: boolean;
 }
+
+/** The dialled node has refused, because its parameters differ (R19). */
+export class OtherParametersError extends VouchError {}
 
 export interface EndpointOptions {
   readonly listen: string; // host:port; port 0 takes any free port
@@ -222,7 +226,10 @@ export class PeerEndpoint {
     const self = this.#identity;
     const dial = this.#dials.get(connection);
     const frame = decodeHello(body);
-    if (frame.type === "refused") throw new VouchError("refused", `the other end refused: ${frame.reason}`);
+    if (frame.type === "refused") {
+      if (dial !== undefined) dial.hasOtherParameters = frame.reason.startsWith(DIFFERENT_PARAMETERS);
+      throw new VouchError("refused", `the other end refused: ${frame.reason}`);
+    }
     if (frame.type !== (dial === undefined ? "hello" : "accepted")) {
       throw new VouchError("protocol", `unexpected handshake frame "${frame.type}"`);
     }
@@ -266,8 +273,9 @@ export class PeerEndpoint {
     const dial = this.#dials.get(connection);
     this.#dials.delete(connection);
     this.counters.handshakesRefused++;
-    if (dial === undefined) this.#handlers.onRefused(connection.remoteAddress, reason);
-    else dial.reject(new VouchError("refused", `no link to ${dial.expected.nodeId}: ${reason}`));
+    if (dial === undefined) return this.#handlers.onRefused(connection.remoteAddress, reason);
+    const Refusal = dial.hasOtherParameters ? OtherParametersError : VouchError;
+    dial.reject(new Refusal("refused", `no link to ${dial.expected.nodeId}: ${reason}`));
   }
 
   #onEnded(connection: Connection): void {

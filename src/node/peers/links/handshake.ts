@@ -6,10 +6,9 @@
  * knew the cell, the cluster and this node's boot id. The handshake does not prove who the other end is. On a sealed
  * link it follows the proof of a secret, so only a node of the cell gets this far.
  */
-import { type Hello, type HelloFrame, REMEMBERED_IDS } from "../wire/hello.ts";
+import { DIFFERENT_PARAMETERS, type Hello, type HelloFrame, REMEMBERED_IDS } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
 import { parameterAdvice } from "./parameter-advice.ts";
-import { DIFFERENT_PARAMETERS } from "../../../util/released-texts.ts";
 
 export type PeerIdentity = Omit<Hello, "expectedNodeId" | "expectedBootId">;
 

@@ -25,6 +25,9 @@ export interface HelloParameter {
  */
 export const REMEMBERED_IDS = "remembered ids";
 
+/** The code of a refusal for other parameters, and part of the protocol: the reason begins with it. */
+export const DIFFERENT_PARAMETERS = "different parameters";
+
 export interface Hello {
   readonly cell: string;
   readonly clusterUuid: string;
