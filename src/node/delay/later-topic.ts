@@ -205,7 +205,7 @@ export class LaterTopic {
           void this.#commit(ownership);
           if (this.#options.unresolved?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
           else await this.#moveDue(ownership);
-          if (this.#owns(ownership) && this.#tombstones.length === 0) await this.#index.advanceSnapshot();
+          if (this.#owns(ownership) && this.#tombstones.length === 0) await this.#index.writer?.step();
           if (this.retrying?.isComplete === false) await this.retrying.readSome(this.#dueReader, this.#options.nowMs());
         }
         const [why] = this.#refused.values();
@@ -272,7 +272,7 @@ export class LaterTopic {
   }
 
   get #readBytesMax(): number {
-    if (this.#index.followsSnapshot || this.#index.isWritingSnapshot) return SNAPSHOT_READ_BYTES_MAX;
+    if (this.#index.followsSnapshot || this.#index.writer?.isBusy) return SNAPSHOT_READ_BYTES_MAX;
     return this.#hasCaughtUp && this.#index.delayed.keyBacklog > 0 ? KEEP_UP_BYTES_MAX : READ_BYTES_MAX;
   }
 
@@ -373,7 +373,7 @@ export class LaterTopic {
       this.#tombstones.push(buildTombstone(key!, WAITING_PARTITION, offset));
       this.#forget(offset);
     }
-    if (records.length > 0) this.#index.expectDeletion(records.at(-1)!.offset);
+    if (records.length > 0) this.#index.writer?.expectDeletion(records.at(-1)!.offset);
   }
 
   #chooseDuePartition(record: TaskRecord): number {

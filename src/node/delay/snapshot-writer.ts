@@ -65,8 +65,6 @@ export interface SnapshotWriterOptions extends NamedLog {
   readonly index: Pick<UnresolvedTaskIndex, "record" | "table" | "snapshot" | "hasCompared" | "requestRound">;
   /** Returns copies of the columns of all tables. */
   readonly copyColumns: () => ArrayBuffer[];
-  /** The offsets of moved records whose tombstones are written, but not read back yet. */
-  readonly unreadDeletions: ReadonlySet<number>;
   readonly producer: Pick<TaskProducer, "send">;
   readonly pacer: WritePacer | undefined;
   readonly limits: SnapshotLimits | undefined;
@@ -94,6 +92,8 @@ interface Cursor {
 export class SnapshotWriter {
   readonly #options: SnapshotWriterOptions;
   readonly #limits: SnapshotLimits;
+  /** The offsets of moved records whose tombstones are written, but not read back yet. */
+  readonly #unreadDeletions = new Set<number>();
   #running: { readonly draft: Draft; readonly steps: AsyncGenerator<void, void> } | null = null;
   /** About how much the next owner would have to read. Infinity if the snapshot has expired. */
   #unsavedBytes = 0;
@@ -118,8 +118,14 @@ export class SnapshotWriter {
     return Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * this.#options.index.table.size);
   }
 
-  /** Call this with each record of the partition. */
-  take(record: TaskRecord): void {
+  /** Call this with the last record of each move, before its tombstone is written. */
+  expectDeletion(offset: number): void {
+    this.#unreadDeletions.add(offset);
+  }
+
+  /** Call this with each record of the partition. `deleted`: the offset that a tombstone names, or -1. */
+  take(record: TaskRecord, deleted: number): void {
+    if (deleted >= 0) this.#unreadDeletions.delete(deleted);
     const draft = this.#running?.draft;
     const { value } = record;
     const name = draft === undefined || value !== null ? "" : nameInSnapshot(record, draft.id);
@@ -229,14 +235,14 @@ export class SnapshotWriter {
    * Otherwise the log has lost them, and has waiting records that the tables lack.
    */
   async *#append(draft: Draft, contents: readonly SnapshotRecordContent[]): AsyncGenerator<void, number> {
-    const { name, producer, pacer, unreadDeletions } = this.#options;
-    const earlier = new Set(unreadDeletions);
+    const { name, producer, pacer } = this.#options;
+    const earlier = new Set(this.#unreadDeletions);
     const records = contents.map((content) => buildSnapshotRecord(draft, draft.written++, content));
     for (const content of contents) draft.unread.add(content.name);
     await (pacer?.send(records) ?? producer.send(name, records));
     for (let steps = 0; steps < READ_BACK_STEPS_MAX; steps++) {
       yield;
-      if (draft.unread.size === 0 && earlier.isDisjointFrom(unreadDeletions)) return draft.lastOffset;
+      if (draft.unread.size === 0 && earlier.isDisjointFrom(this.#unreadDeletions)) return draft.lastOffset;
     }
     throw new VouchError("unavailable", `${name} has lost records that this node wrote`);
   }

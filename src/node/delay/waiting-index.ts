@@ -49,6 +49,8 @@ interface SavedTable {
 
 export class WaitingIndex {
   delayed = new DelayedTasks();
+  /** Null until `begin` has succeeded. */
+  writer: SnapshotWriter | null = null;
   readonly backlogs: Backlogs | undefined;
   readonly #options: WaitingIndexOptions;
   readonly #pacer: WritePacer | undefined;
@@ -61,8 +63,6 @@ export class WaitingIndex {
     hasReadEnd: boolean;
   } | null = null;
   #hiddenDeletions: HiddenDeletions | null = null;
-  #writer: SnapshotWriter | null = null;
-  readonly #unreadDeletions = new Set<number>();
 
   constructor(options: WaitingIndexOptions, pacer: WritePacer | undefined) {
     const { group, hashKey } = options;
@@ -86,15 +86,7 @@ export class WaitingIndex {
     const label = labelOf(group, ends, index.hashing, hashKey);
     const from = await this.#loadSnapshot(index, label, ends);
     const copyColumns = (): ArrayBuffer[] => this.#tables.flatMap((table) => table.save());
-    this.#writer = new SnapshotWriter({
-      ...this.#options,
-      index,
-      label,
-      limits,
-      copyColumns,
-      pacer: this.#pacer,
-      unreadDeletions: this.#unreadDeletions,
-    });
+    this.writer = new SnapshotWriter({ ...this.#options, index, label, limits, copyColumns, pacer: this.#pacer });
     this.#hiddenDeletions = new HiddenDeletions(waitingReader(this.#options), index.table, from ?? ends.logStart);
     if (from !== null) return from;
     index.snapshot = undefined;
@@ -121,8 +113,7 @@ export class WaitingIndex {
     if (record.offset === unconfirmed?.pointer.endAt)
       unconfirmed.hasReadEnd = nameInSnapshot(record, unconfirmed.pointer.id) === "end";
     this.#hiddenDeletions?.take(record, deleted);
-    this.#writer?.take(record);
-    if (deleted >= 0) this.#unreadDeletions.delete(deleted);
+    this.writer?.take(record, deleted);
     // The offset of an older record with the same key, or -1.
     const replaced = unresolved?.take(record, dueAtMs) ?? -1;
     if (replaced >= 0) this.forget(replaced);
@@ -143,11 +134,6 @@ export class WaitingIndex {
     this.#options.unresolved?.forget(offset);
   }
 
-  /** Call this with the last record of each move, before its tombstone is written. */
-  expectDeletion(offset: number): void {
-    this.#unreadDeletions.add(offset);
-  }
-
   /** Call this after each read, before the tables are used. If it returns false, the caller must start over. */
   async checkRead(position: number, isAtEnd: boolean): Promise<boolean> {
     const deleted = await this.#hiddenDeletions?.afterRead(position, isAtEnd);
@@ -162,24 +148,14 @@ export class WaitingIndex {
     return isConfirmed;
   }
 
-  /** See `SnapshotWriter.step`. */
-  async advanceSnapshot(): Promise<void> {
-    await this.#writer?.step();
-  }
-
-  get isWritingSnapshot(): boolean {
-    return this.#writer?.isBusy === true;
-  }
-
   /** The next `begin` returns the log's start. */
   clear(): void {
     this.delayed = new DelayedTasks();
     this.backlogs?.clear();
     this.#options.failed?.clear();
     this.#options.retrying?.clear();
-    this.#unreadDeletions.clear();
     this.#trustsSnapshot = false;
-    this.#unconfirmed = this.#hiddenDeletions = this.#writer = null;
+    this.#unconfirmed = this.#hiddenDeletions = this.writer = null;
   }
 
   get #tables(): SavedTable[] {

@@ -1,6 +1,6 @@
 /** Helpers of network.isolated.test.ts: processes with peer links or plain sockets on a simulated network. */
 import { describeError } from "../../../src/util/errors.ts";
-import type { Link } from "../../../src/node/peers/links/link.ts";
+import type { Link } from "../../../src/node/peers/links/connection.ts";
 import type { LinkSettings } from "../../../src/node/peers/links/link-settings.ts";
 import { identity, Recorder } from "../../node/peers/links/support.ts";
 import { withMachine } from "./globals.ts";

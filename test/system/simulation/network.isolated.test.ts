@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import type { Link } from "../../../src/node/peers/links/link.ts";
+import type { Link } from "../../../src/node/peers/links/connection.ts";
 import { identity, Recorder } from "../../node/peers/links/support.ts";
 import { epochs, simulate, upTo, type Bench, type Node } from "./network-support.ts";
 import { Random } from "./random.ts";

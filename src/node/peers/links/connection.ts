@@ -12,11 +12,13 @@
  */
 import type { Socket } from "bun";
 import assert from "node:assert/strict";
+import type { Incarnation } from "../../../core/protocol/identity.ts";
+import type { PeerMessage } from "../../../core/protocol/messages.ts";
 import { describeError, VouchError } from "../../../util/errors.ts";
-import { messageBytesMax } from "../wire/codec.ts";
+import { messageBytesMax, MessageEncoder } from "../wire/codec.ts";
 import { FrameParser } from "../wire/frame.ts";
 import { helloBytesMax } from "../wire/hello.ts";
-import { sideFrameBytesMax } from "../wire/side-frames.ts";
+import { encodeSideFrame, type SideFrame, sideFrameBytesMax } from "../wire/side-frames.ts";
 import type { CellSecrets } from "./cell-secrets.ts";
 import type { LinkCounters, LinkSettings } from "./link-settings.ts";
 import { MAGIC } from "./proof.ts";
@@ -50,7 +52,18 @@ const PROOF_NOT_ANSWERED =
 
 type State = "hello" | "open" | "closing" | "closed";
 
+/** All connections share this encoder. This is safe because each message is copied before the next one is encoded. */
+const encoder = new MessageEncoder();
+
+/** A connection after its handshake, as the runtime gets it. Once it has closed, what is sent is silently dropped. */
+export type Link = Pick<
+  Connection,
+  "number" | "peer" | "outgoing" | "remoteAddress" | "isSealed" | "unsentBytes" | "send" | "sendSideFrame" | "close"
+>;
+
 export class Connection {
+  /** "" until the handshake is complete. */
+  peer: Incarnation = "";
   readonly number: number;
   readonly outgoing: boolean;
   readonly remoteAddress: string;
@@ -101,17 +114,30 @@ export class Connection {
     return this.#sealed?.secret ?? null;
   }
 
+  get isSealed(): boolean {
+    return this.secret !== null;
+  }
+
   get unsentBytes(): number {
     return this.#queue.unsentBytes;
   }
 
-  open(): void {
+  open(peer: Incarnation): void {
     assert(this.#state === "hello");
     this.#state = "open";
+    this.peer = peer;
+  }
+
+  send(receiverBootId: string, message: PeerMessage): void {
+    if (this.#state === "open") this.sendFrame(encoder.encode(receiverBootId, message));
+  }
+
+  sendSideFrame(frame: SideFrame): void {
+    this.sendFrame(encodeSideFrame(frame));
   }
 
   /** The frame is sent at the end of this turn of the event loop. The caller may reuse `body` at once. */
-  send(body: Uint8Array): void {
+  sendFrame(body: Uint8Array): void {
     if (!this.#isInUse) return;
     if (body.length > this.#settings.frameBytesMax)
       assert.fail(`a message of ${body.length} bytes: its sender must split it`);

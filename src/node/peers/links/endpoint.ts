@@ -7,7 +7,6 @@
  * the address. After disposal no socket, port or timer is left.
  */
 import type { Socket, TCPSocketListener } from "bun";
-import assert from "node:assert/strict";
 import { formatAddress, whenListening } from "../../../util/address.ts";
 import { codeOf, describeError, listenError, VouchError } from "../../../util/errors.ts";
 import { Periodic } from "../../../util/waiting.ts";
@@ -18,9 +17,8 @@ import { decodeHello, DIFFERENT_PARAMETERS, encodeHello, encodeRefusal } from ".
 import { type AwaitedFrame, type ClockFrame, decodeSideFrame, sideFrameBytesMax } from "../wire/side-frames.ts";
 import { parseAddress, requireSafeBind } from "./address.ts";
 import type { CellSecrets } from "./cell-secrets.ts";
-import { Connection, type ConnectionContext, type ConnectionOwner, type Origin } from "./connection.ts";
+import { Connection, type ConnectionContext, type ConnectionOwner, type Link, type Origin } from "./connection.ts";
 import { helloTo, judgeHello, type ExpectedPeer, type PeerIdentity } from "./handshake.ts";
-import { Link } from "./link.ts";
 import { type LinkCounters, type LinkSettings, newLinkCounters } from "./link-settings.ts";
 
 const SWEEP_INTERVAL_MS = 210; // a little more than two timer intervals of an idle node
@@ -67,7 +65,6 @@ export class PeerEndpoint {
   readonly #listener: TCPSocketListener<Connection>;
   readonly #host: string;
   readonly #connections = new Set<Connection>();
-  readonly #links = new Map<Connection, Link>();
   /** Dials that have neither succeeded nor failed yet. */
   readonly #dialling = new Set<Dial>();
   /** Dials whose socket is open and whose handshake is not complete. */
@@ -128,7 +125,7 @@ export class PeerEndpoint {
   }
 
   get linkCount(): number {
-    return this.#links.size;
+    return [...this.#connections].filter(({ state }) => state === "open").length;
   }
 
   get hasSecret(): boolean {
@@ -211,7 +208,7 @@ export class PeerEndpoint {
     const connection = this.#add(socket, dial.isSealed ? "dialled-sealed" : "dialled");
     this.#dials.set(connection, dial);
     if (this.#identity === null) connection.close(STARTING);
-    else connection.send(encodeHello("hello", helloTo(this.#identity, dial.expected)));
+    else connection.sendFrame(encodeHello("hello", helloTo(this.#identity, dial.expected)));
   }
 
   #add(socket: Socket<Connection>, origin: Origin): Connection {
@@ -240,19 +237,15 @@ export class PeerEndpoint {
     const peer = toIncarnation(nodeId, bootId);
     const unwanted = this.#handlers.whyUnwanted?.(peer) ?? null;
     if (unwanted !== null) refuse(connection, unwanted);
-    if (dial === undefined) connection.send(encodeHello("accepted", helloTo(self, { nodeId, bootId })));
-    connection.open();
-    const link = new Link(connection, peer);
-    if (!link.isSealed) this.counters.unsealedLinks++;
-    this.#links.set(connection, link);
+    if (dial === undefined) connection.sendFrame(encodeHello("accepted", helloTo(self, { nodeId, bootId })));
+    connection.open(peer);
+    if (!connection.isSealed) this.counters.unsealedLinks++;
     this.#dials.delete(connection);
-    this.#handlers.onLink(link);
-    dial?.resolve(link);
+    this.#handlers.onLink(connection);
+    dial?.resolve(connection);
   }
 
-  #onFrame(connection: Connection, kind: number, body: Uint8Array): void {
-    const link = this.#links.get(connection);
-    assert(link !== undefined);
+  #onFrame(link: Link, kind: number, body: Uint8Array): void {
     if (sideFrameBytesMax(kind) > 0) {
       const frame = decodeSideFrame(body);
       if ("readings" in frame) this.#handlers.onClock?.(link, frame);
@@ -264,12 +257,7 @@ export class PeerEndpoint {
   }
 
   #onClosed(connection: Connection, reason: string): void {
-    const link = this.#links.get(connection);
-    this.#links.delete(connection);
-    if (link !== undefined) {
-      this.#handlers.onClosed(link, reason);
-      return;
-    }
+    if (connection.peer !== "") return this.#handlers.onClosed(connection, reason);
     const dial = this.#dials.get(connection);
     this.#dials.delete(connection);
     this.counters.handshakesRefused++;
@@ -330,7 +318,7 @@ export class PeerEndpoint {
 }
 
 function refuse(connection: Connection, reason: string, peerReason: string = reason): never {
-  connection.send(encodeRefusal(peerReason));
+  connection.sendFrame(encodeRefusal(peerReason));
   throw new VouchError("refused", reason);
 }
 

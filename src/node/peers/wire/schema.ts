@@ -9,6 +9,11 @@
 import { EPOCH_MAX } from "../../../core/protocol/identity.ts";
 import {
   DELAYED_FLAG,
+  EarlierDeadLetterKind,
+  LastRunEnd,
+  OriginalRecordMatch,
+  PHASE_FLAGS,
+  PHASE_MASK,
   givesTask,
   OTHER_CELLS,
   GrantPhase,
@@ -33,38 +38,62 @@ import {
   type VerdictBatch,
   type WatermarkRow,
 } from "../../../core/protocol/messages.ts";
+import type { Offsets } from "../../../core/protocol/offsets.ts";
 import { ASKED_ACTIONS } from "../../../core/protocol/decisions.ts";
 import { FIRST_RUN_WORDS, type RowsEnd } from "../../../core/protocol/rows.ts";
 import type { Share, Usage } from "../../../core/protocol/shares.ts";
 import { RESERVED_RANGES_MAX } from "../../../core/member/partition/metadata.ts";
 import * as field from "./fields.ts";
 import type { Fields } from "./fields.ts";
-import { BULK_BYTES_MAX, CONTROL_BYTES_MAX, LEASE_MS_MAX, OFFSET_MAX } from "./limits.ts";
 import {
-  byte,
-  counter,
-  counts,
-  earlierDeadLetters,
-  firstRecords,
-  emptyOr,
-  epoch,
-  flags,
-  generation,
-  hashes,
-  incarnation,
-  logEpoch,
-  offset,
-  offsetOrNone,
-  offsets,
-  openRuns,
-  partitionId,
-  phases,
-  taskId,
+  BATCH_TASKS_MAX,
+  BULK_BYTES_MAX,
+  CONTROL_BYTES_MAX,
+  LEASE_MS_MAX,
+  NODE_ID_LENGTH_MAX,
+  OFFSET_MAX,
+  TASK_ID_BYTES_MAX,
+} from "./limits.ts";
+
+const tasksMax = BATCH_TASKS_MAX;
+const U32_MAX = 0xffff_ffff;
+const PHASE_MAX = Math.max(...Object.values(GrantPhase));
+const VERDICT_MAX = Math.max(...Object.values(ClaimVerdict));
+
+const partitionId = field.integer(0, U32_MAX);
+const epoch = field.integer(0, EPOCH_MAX);
+const counter = field.integer(0, OFFSET_MAX);
+const offset = field.integer(0, OFFSET_MAX);
+const offsetOrNone = field.integer(-1, OFFSET_MAX);
+const generation = field.integer(-1, U32_MAX);
+const logEpoch = field.integer(-1, U32_MAX);
+const u32 = field.integer(0, U32_MAX);
+const byte = field.integer(0, 255);
+const incarnation = field.text(NODE_ID_LENGTH_MAX + 1 + 64);
+const taskId = field.exactText(TASK_ID_BYTES_MAX);
+const shortText = field.text(1024);
+const flags = field.bytes(tasksMax, (each) => each <= 1, "0 or 1");
+const earlierDeadLetters = field.bytes(tasksMax, (each) => each <= EarlierDeadLetterKind.unclearInThisEpoch, "0 to 3");
+const firstRecords = field.bytes(tasksMax, (each) => each <= OriginalRecordMatch.same, "0, 1 or 2");
+const openRuns = field.bytes(tasksMax, (each) => each <= LastRunEnd.aborted, "0 to 3");
+const hashes = field.words32(2 * tasksMax);
+const counts = field.bytes(tasksMax);
+const phases = field.bytes(
   tasksMax,
-  u32,
-  VERDICT_MAX,
-  shortText,
-} from "./values.ts";
+  (each) => (each & PHASE_MASK) <= PHASE_MAX && (each & ~(PHASE_MASK | PHASE_FLAGS)) === 0,
+  "a phase with its flags",
+);
+
+const offsets = field.record<Offsets>(
+  { base: offset, count: field.integer(0, tasksMax), deltas: field.words32(tasksMax) },
+  (value) =>
+    emptyOr(value.deltas.length, value.count) ? null : `${value.deltas.length} deltas for ${value.count} offsets`,
+);
+
+/** True if a column has the wanted length, or is empty because it was left out. */
+function emptyOr(length: number, wanted: number): boolean {
+  return length === 0 || length === wanted;
+}
 
 function requeuedColumnsFit({ origins, actions, answers }: RequeuedColumns, count: number): boolean {
   return emptyOr(origins.length, 2 * count) && emptyOr(actions.length, count) && emptyOr(answers.length, 2 * count);

@@ -4,7 +4,7 @@ import { VouchError } from "../../../../src/util/errors.ts";
 import { parseAddress } from "../../../../src/node/peers/links/address.ts";
 import { isLoopback } from "../../../../src/util/address.ts";
 import { PeerEndpoint } from "../../../../src/node/peers/links/endpoint.ts";
-import type { Link } from "../../../../src/node/peers/links/link.ts";
+import type { Link } from "../../../../src/node/peers/links/connection.ts";
 import { defaultLinkSettings } from "../../../../src/node/peers/links/link-settings.ts";
 import { MessageEncoder } from "../../../../src/node/peers/wire/codec.ts";
 import { encodeHello, type Hello } from "../../../../src/node/peers/wire/hello.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { PeerMessage } from "../../../../src/core/protocol/messages.ts";
 import { selectSurplus } from "../../../../src/node/peers/links/endpoint.ts";
-import type { Link } from "../../../../src/node/peers/links/link.ts";
+import type { Link } from "../../../../src/node/peers/links/connection.ts";
 import type { LinkSettings } from "../../../../src/node/peers/links/link-settings.ts";
 import { CHALLENGE_BYTES, MAGIC } from "../../../../src/node/peers/links/proof.ts";
 import { claimOf, doubtsOf, reportOf } from "../../../core/support.ts";

@@ -2,7 +2,7 @@ import type { Socket } from "bun";
 import type { PeerMessage } from "../../../../src/core/protocol/messages.ts";
 import { PeerEndpoint } from "../../../../src/node/peers/links/endpoint.ts";
 import type { PeerIdentity } from "../../../../src/node/peers/links/handshake.ts";
-import type { Link } from "../../../../src/node/peers/links/link.ts";
+import type { Link } from "../../../../src/node/peers/links/connection.ts";
 import { defaultLinkSettings, type LinkSettings } from "../../../../src/node/peers/links/link-settings.ts";
 
 export function identity(nodeId: string, changes: Partial<PeerIdentity> = {}): PeerIdentity {
