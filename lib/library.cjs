@@ -1465,6 +1465,11 @@ var init_refused_keys = __esm(() => {
 });
 
 // src/tasks/definition/violations.ts
+function unknownKeyViolations(prefix, given, known) {
+  const advice = `known ${known.length === 1 ? "is" : "are"} ${known.join(", ")}`;
+  const unknown = Object.keys(given).filter((key) => !known.includes(key));
+  return unknown.map((key) => `${prefix}unknown key ${shownField(key)}; ${advice}`);
+}
 function choiceViolations(name, given, words) {
   if (given === undefined || words.includes(given))
     return [];
@@ -1538,7 +1543,7 @@ class Batcher {
   #quota = new QuotaDetector;
   #failingKeys = new FailingKeys;
   #pauseError = null;
-  #warnings = new Set;
+  #hasWarned = false;
   constructor(handler, { size = 100, waitMs = 10 }) {
     this.#handler = handler;
     this.#size = size;
@@ -1552,8 +1557,10 @@ class Batcher {
     if (signal.aborted)
       return rejectAsAborted(run);
     signal.addEventListener("abort", () => this.#onAbort(run), { once: true });
-    if (attempt === 1 && isLastAttempt)
-      this.#warnOnce(run, ONE_ATTEMPT);
+    if (attempt === 1 && isLastAttempt && !this.#hasWarned) {
+      this.#hasWarned = true;
+      run.context.log.warn(ONE_ATTEMPT);
+    }
     const isAlone = this.#mustRunAlone(run);
     if (this.#refused.has(task.id) && (hasCheck === true || isAlone))
       return this.#addReturning(run);
@@ -1697,12 +1704,6 @@ class Batcher {
     await paused;
     if (this.#pauseError === error)
       this.#pauseError = null;
-  }
-  #warnOnce({ context }, message) {
-    if (this.#warnings.has(message))
-      return;
-    this.#warnings.add(message);
-    context.log.warn(message);
   }
 }
 function refusalPauseMs(thrown) {
@@ -1903,9 +1904,10 @@ function headerViolations(where, given) {
     return VALUE.test(value) ? [] : [`${where}: ${name}: expected printable ASCII, got a line break or another character`];
   });
 }
-function sharedHeaders(task, { token }, own) {
+function sharedHeaders(task, context, own, nodeKeys) {
   const headers = new Headers(own);
-  headers.set("vouch-fencing-token", String(token));
+  headers.set("vouch-fencing-token", String(context.token));
+  headers.set("vouch-run", formatRunHeader(task, context, nodeKeys));
   headers.set("accept-encoding", "identity");
   const span = headers.has("traceparent") ? null : activeSpan() ?? parseTraceParent((name) => recordHeader(task, name));
   for (const [name, value] of span === null ? [] : formatTraceHeaders(span))
@@ -2276,16 +2278,12 @@ var TASKS_MAX2 = 1e4;
 // src/tasks/http/service.ts
 class Service {
   #headers;
-  #reusesConnections;
-  #nodeKeys;
-  #secondCheckMs;
+  #options;
   #closing = new ClosingMonitor;
   #lockstep = new Lockstep;
-  constructor(headers, { reusesConnections, nodeKeys, checkTimeoutMs = Infinity }) {
-    this.#secondCheckMs = Math.min(SECOND_CHECK_MS, Math.ceil(checkTimeoutMs / 4));
-    this.#nodeKeys = nodeKeys;
+  constructor(headers, options) {
     this.#headers = headers;
-    this.#reusesConnections = reusesConnections;
+    this.#options = options;
   }
   async execute(url, task, context) {
     try {
@@ -2313,8 +2311,7 @@ class Service {
       await this.#probe(url, own, context.signal);
       own = await this.#userHeaders(task, context);
     }
-    const headers = sharedHeaders(task, context, own);
-    headers.set("vouch-run", formatRunHeader(task, context, this.#nodeKeys));
+    const headers = sharedHeaders(task, context, own, this.#options.nodeKeys);
     headers.set("idempotency-key", toIdempotencyKey(task.reference));
     if (!headers.has("content-type"))
       headers.set("content-type", contentTypeOf(task));
@@ -2345,13 +2342,9 @@ class Service {
     throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
   async#sendSecondCheck(url, task, context) {
-    const controller = new AbortController;
-    const abort = () => controller.abort();
-    const timer = setTimeout(abort, this.#secondCheckMs);
-    context.signal.addEventListener("abort", abort);
-    const second = await this.#sendCheck(url, task, context, controller.signal).catch(() => null);
-    clearTimeout(timer);
-    context.signal.removeEventListener("abort", abort);
+    const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(limitMs)]);
+    const second = await this.#sendCheck(url, task, context, signal).catch(() => null);
     if (context.signal.aborted)
       this.#lockstep.forget(task.reference);
     context.signal.throwIfAborted();
@@ -2361,8 +2354,7 @@ class Service {
   }
   async#sendCheck(url, task, context, signal) {
     const own = await this.#userHeaders(task, context);
-    const headers = sharedHeaders(task, context, own);
-    headers.set("vouch-run", formatRunHeader(task, context, this.#nodeKeys));
+    const headers = sharedHeaders(task, context, own, this.#options.nodeKeys);
     headers.set("cache-control", "no-store, no-cache");
     const asked = new URL(url);
     asked.searchParams.set("idempotency_key", toIdempotencyKey(task.reference));
@@ -2394,7 +2386,7 @@ class Service {
     return headers;
   }
   async#send(url, request) {
-    if (!this.#reusesConnections)
+    if (!this.#options.reusesConnections)
       request.headers.set("connection", "close");
     const options = {
       ...request,
@@ -2402,7 +2394,7 @@ class Service {
       proxy: false,
       timeout: false,
       decompress: false,
-      ...!this.#reusesConnections && { keepalive: false }
+      ...!this.#options.reusesConnections && { keepalive: false }
     };
     request.signal.throwIfAborted();
     try {
@@ -2484,12 +2476,9 @@ function urlViolations(name, given) {
     return [`${expected}, got ${given === undefined ? "nothing" : `a value of type ${typeof given}`}`];
   if (!/^https?:\/\//i.test(String(given)))
     return [`${expected}, got ${given === "" ? "an empty text" : "a text that does not"}`];
-  let url;
-  try {
-    url = new URL(given);
-  } catch {
+  if (!URL.canParse(String(given)))
     return [`${expected}, got one whose host or port is not valid`];
-  }
+  const url = new URL(given);
   if (url.username === "" && url.password === "")
     return [];
   return [`${name}: expected a URL without a user and a password; send them in the header Authorization`];
@@ -2550,13 +2539,18 @@ __export(exports_send_error, {
   SendError: () => SendError,
   badInput: () => badInput,
   checkAll: () => checkAll,
+  checkedBoolean: () => checkedBoolean,
   knownFields: () => knownFields
 });
-function checkAll(tasks, check) {
+function checkAll(tasks, options, check) {
   if (!Array.isArray(tasks))
     throw badInput("tasks", "a list", shown(tasks));
+  const fields = ["payload", ...options];
   try {
-    return check(tasks);
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...given } = knownFields(`tasks[${index}]`, task, fields);
+      return check(payload, given, `tasks[${index}].`);
+    });
   } catch (error) {
     if (!(error instanceof SendError))
       throw error;
@@ -2573,6 +2567,11 @@ function knownFields(what, given, known) {
     if (!known.includes(name))
       throw badInput(what, `only ${known.join(", ")}`, shown(name));
   return given;
+}
+function checkedBoolean(what, given = false) {
+  if (typeof given === "boolean")
+    return given;
+  throw badInput(what, "true or false", shown(given));
 }
 var SendError;
 var init_send_error = __esm(() => {
@@ -2722,6 +2721,9 @@ function isSameName(one, other) {
 }
 function isPlainRecord(record) {
   return record.laterHeaders === undefined && !hasSpecialHeader(record);
+}
+function isSentAsUrgent(record) {
+  return hasRunFirst(record) && readHeaderText(record.headers, RUN_FIRST).toLowerCase() === "true";
 }
 function findHeader(headers, name) {
   if (headers === NO_HEADERS)
@@ -3890,20 +3892,20 @@ function tasksRequest(topic, tasks) {
   return {
     topic,
     tasks: tasks.map((task) => {
-      const { id, isIdGenerated, key, value } = task;
+      const { id, isIdGenerated, value } = task;
       return {
         id,
         isIdGenerated: isIdGenerated || undefined,
         ...typeof value === "string" ? { text: value } : { base64: Buffer.from(value).toString("base64") },
-        key: key === null ? undefined : toJson(key),
         ...optionsAsJson(task)
       };
     })
   };
 }
-function optionsAsJson({ headers }) {
+function optionsAsJson({ key, headers }) {
   const own = headers.filter(([name]) => !RESERVED_HEADER.test(name));
   return {
+    key: key === null ? undefined : toJson(key),
     runAt: headers.find(([name]) => name === RUN_AT)?.[1],
     headers: own.length === 0 ? undefined : Object.fromEntries(own.map(([name, bytes]) => [name, toJson(bytes)]))
   };
@@ -4114,9 +4116,7 @@ var init_broker_health = __esm(() => {
   QUOTAS = {
     Fetch: "consumer_byte_rate",
     Produce: "producer_byte_rate",
-    CreateTopics: "controller_mutation_rate",
-    CreatePartitions: "controller_mutation_rate",
-    DeleteTopics: "controller_mutation_rate"
+    CreateTopics: "controller_mutation_rate"
   };
 });
 
@@ -4253,10 +4253,10 @@ var init_kafka_errors = __esm(() => {
 });
 
 // src/backends/task-log/kafka/client/kafkajs-hooks.ts
-function request(broker, apiKey, definition, fields, parse = (answer) => answer) {
+function request(broker, apiKey, definition, fields) {
   const protocol = broker.lookupRequest(apiKey, definition)(fields);
   const decode = protocol.response.decode.bind(protocol.response);
-  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => parse(answer) } });
+  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => answer } });
 }
 function sendTo(broker, protocol) {
   return broker.connectionPool.send(protocol).catch((error) => rethrowAfterDisconnect(broker, error));
@@ -4266,27 +4266,22 @@ async function rethrowAfterDisconnect(broker, error) {
     await broker.disconnect();
   throw error;
 }
-function newCluster(kafka) {
-  return new Promise((resolve) => {
-    kafka.consumer({
-      groupId: "never joined",
-      allowAutoTopicCreation: false,
-      partitionAssigners: [
-        (config) => {
-          resolve(config.cluster);
-          return import_kafkajs.PartitionAssigners.roundRobin(config);
-        }
-      ]
-    });
-  });
+function privateKey(object, name) {
+  const key = Object.getOwnPropertySymbols(object).find(({ description }) => description === name);
+  if (key === undefined)
+    throw new Error(`expected kafkajs 2.2.4, but the installed version has no ${name}`);
+  return key;
 }
-var import_kafkajs, import_errors19, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
+function newCluster(kafka) {
+  const create = Reflect.get(kafka, privateKey(kafka, CREATE_CLUSTER));
+  return create({ metadataMaxAge: METADATA_MAX_AGE_MS, allowAutoTopicCreation: false });
+}
+var import_errors19, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
   init_partition_positions();
   init_broker_health();
   init_direct_request();
   init_kafka_errors();
-  import_kafkajs = require("kafkajs");
   import_errors19 = require("kafkajs/src/errors");
   import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
@@ -4332,12 +4327,12 @@ function recordsByPartition(topic, records, partitionMetadata) {
     return partition;
   });
 }
-var import_kafkajs2, roundRobin;
+var import_kafkajs, roundRobin;
 var init_outgoing_records = __esm(() => {
   init_direct_request();
   init_kafkajs_hooks();
-  import_kafkajs2 = require("kafkajs");
-  roundRobin = import_kafkajs2.Partitioners.DefaultPartitioner();
+  import_kafkajs = require("kafkajs");
+  roundRobin = import_kafkajs.Partitioners.DefaultPartitioner();
 });
 
 // src/backends/task-log/split.ts
@@ -4745,7 +4740,7 @@ function getOrInitProducerId(session, broker) {
     throw error;
   });
 }
-var import_promises, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, METADATA_MAX_AGE_MS = 300000, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
+var import_promises, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
 var init_topic_writer = __esm(() => {
   init_errors();
   init_split();
@@ -4759,6 +4754,39 @@ var init_topic_writer = __esm(() => {
   REQUEST_LIMITS = { countMax: 1000, bytesMax: 512 * 1024 };
   SEQUENCES = 2 ** 31;
   PRODUCER_EPOCH_MAX = 2 ** 15 - 2;
+});
+
+// src/util/log-throttle.ts
+class LogThrottle {
+  #now;
+  #everyMs;
+  #logged = new Map;
+  constructor(now, everyMs = EVERY_MS) {
+    this.#now = now;
+    this.#everyMs = everyMs;
+  }
+  pass(text) {
+    const key = text.replace(TRY, "").replace(AMOUNT, "#");
+    const now = this.#now();
+    const logged = this.#logged.get(key);
+    if (logged !== undefined && now - logged.at < this.#everyMs) {
+      logged.held++;
+      return null;
+    }
+    this.#logged.delete(key);
+    this.#logged.set(key, { at: now, held: 0 });
+    for (const [oldest] of this.#logged) {
+      if (this.#logged.size <= TEXTS_MAX)
+        break;
+      this.#logged.delete(oldest);
+    }
+    return logged?.held ?? 0;
+  }
+}
+var EVERY_MS = 1e4, TEXTS_MAX = 200, TRY, AMOUNT;
+var init_log_throttle = __esm(() => {
+  TRY = / \(try \d+[^)]*\)$/;
+  AMOUNT = /(?<![\w.:-])\d+(?![\w.:-])/g;
 });
 
 // src/util/address.ts
@@ -4951,36 +4979,26 @@ var init_kafkajs_login = __esm(() => {
   isOtherMechanism = withCode("UNSUPPORTED_SASL_MECHANISM");
 });
 
-// src/backends/task-log/kafka/client/partial-metadata.ts
-async function fetchPartialMetadata(broker, topics, health) {
-  const { allowAutoTopicCreation } = broker;
-  const response = await request(broker, API_KEY.metadata, import_metadata.default, { topics, allowAutoTopicCreation }, keepUsableTopics);
-  health.setAdvertised(response.brokers.map(formatAddress));
-  return response;
+// src/backends/task-log/kafka/client/metadata-requests.ts
+function requestMetadata(broker, topics) {
+  return request(broker, API_KEY.metadata, import_metadata.default, { topics, allowAutoTopicCreation: false });
 }
-function keepUsableTopics(response) {
-  const topicMetadata = response.topicMetadata.map((topic) => {
-    const { topicErrorCode } = topic;
-    if (topicErrorCode === ERROR.topicForbidden && response.topicMetadata.length > 1)
-      return { ...topic, topicErrorCode: 0, partitionMetadata: [] };
-    if (topicErrorCode !== 0)
-      throw import_error2.createErrorFromCode(topicErrorCode);
-    return topic;
-  });
-  return { ...response, topicMetadata };
-}
-var import_error2, import_metadata;
-var init_partial_metadata = __esm(() => {
-  init_address();
+var import_decoder, import_encoder, import_error2, import_metadata, METADATA, ID_BYTES = 16, NO_ID;
+var init_metadata_requests = __esm(() => {
+  init_direct_request();
   init_kafkajs_hooks();
+  import_decoder = __toESM(require("kafkajs/src/protocol/decoder"), 1);
+  import_encoder = __toESM(require("kafkajs/src/protocol/encoder"), 1);
   import_error2 = require("kafkajs/src/protocol/error");
   import_metadata = __toESM(require("kafkajs/src/protocol/requests/metadata"), 1);
+  METADATA = { apiKey: API_KEY.metadata, apiVersion: 10, apiName: "Metadata" };
+  NO_ID = "0".repeat(2 * ID_BYTES);
 });
 
 // src/backends/task-log/kafka/client/kafkajs-connections.ts
 function patchClient(kafka, access, health) {
   const bootstrapBrokers = health.bootstrapList;
-  wrapPrivate(kafka, "private:Kafka:createCluster", (createCluster) => (options) => {
+  wrapPrivate(kafka, CREATE_CLUSTER, (createCluster) => (options) => {
     const cluster = createCluster(options);
     const { createBroker } = cluster.brokerPool;
     cluster.brokerPool.createBroker = (brokerOptions) => patchBroker(createBroker(brokerOptions), access, health);
@@ -4991,16 +5009,18 @@ function patchClient(kafka, access, health) {
   });
 }
 function wrapPrivate(object, name, wrap) {
-  const key = Object.getOwnPropertySymbols(object).find(({ description }) => description === name);
-  if (key === undefined)
-    throw new Error(`expected kafkajs 2.2.4, but the installed version has no ${name}`);
+  const key = privateKey(object, name);
   Reflect.set(object, key, wrap(Reflect.get(object, key)));
 }
 function patchBroker(broker, access, health) {
   const address = formatAddress(broker.connectionPool);
   for (const connection of broker.connectionPool.pool)
     patchConnection(broker, connection, access, health);
-  broker.metadata = (topics = []) => fetchPartialMetadata(broker, topics, health);
+  broker.metadata = async (topics = []) => {
+    const response = keepUsableTopics(await requestMetadata(broker, topics));
+    health.setAdvertised(response.brokers.map(formatAddress));
+    return response;
+  };
   const connect = broker.connect.bind(broker);
   broker.connect = async () => {
     try {
@@ -5015,6 +5035,17 @@ function patchBroker(broker, access, health) {
     }
   };
   return broker;
+}
+function keepUsableTopics(response) {
+  const topicMetadata = response.topicMetadata.map((topic) => {
+    const { topicErrorCode } = topic;
+    if (topicErrorCode === ERROR.topicForbidden && response.topicMetadata.length > 1)
+      return { ...topic, topicErrorCode: 0, partitionMetadata: [] };
+    if (topicErrorCode !== 0)
+      throw import_error3.createErrorFromCode(topicErrorCode);
+    return topic;
+  });
+  return { ...response, topicMetadata };
 }
 function patchConnection(broker, connection, access, health) {
   const address = formatAddress(connection);
@@ -5166,7 +5197,7 @@ function scheduleCheckIfPending() {
     this.checkPendingRequests();
   }, delayMs);
 }
-var import_errors23, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
+var import_errors23, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
   init_address();
   init_errors();
@@ -5175,9 +5206,10 @@ var init_kafkajs_connections = __esm(() => {
   init_kafka_errors();
   init_kafkajs_hooks();
   init_kafkajs_login();
-  init_partial_metadata();
+  init_metadata_requests();
   init_direct_request();
   import_errors23 = require("kafkajs/src/errors");
+  import_error3 = require("kafkajs/src/protocol/error");
   BEFORE_LOGIN = new Set(["ApiVersions", "SaslHandshake", "SaslAuthenticate"]);
 });
 
@@ -5198,7 +5230,7 @@ function createClient(connection, onWarning) {
     return socket;
   };
   const { health = new BrokerHealth(connection.brokers) } = connection;
-  const kafka = new import_kafkajs3.Kafka({
+  const kafka = new import_kafkajs2.Kafka({
     brokers: health.bootstrapList,
     clientId: connection.clientId,
     sasl: connection.login && { mechanism: "plain", username: "", password: "" },
@@ -5207,13 +5239,14 @@ function createClient(connection, onWarning) {
     requestTimeout: connection.timeoutMs ?? REQUEST_TIMEOUT_MS,
     enforceRequestTimeout: true,
     retry: CLIENT_RETRY,
-    logLevel: import_kafkajs3.logLevel.ERROR,
+    logLevel: import_kafkajs2.logLevel.ERROR,
     logCreator: () => warningLog((message) => closed ? undefined : onWarning(message)),
     socketFactory
   });
   patchClient(kafka, connection, health);
   return {
     kafka,
+    cluster: newCluster(kafka),
     closeSockets() {
       closed = true;
       for (const socket of sockets)
@@ -5231,24 +5264,21 @@ function warningLog(onWarning) {
   };
 }
 function withoutRepeats(onWarning) {
-  const lastMs = new Map;
+  const throttle = new LogThrottle(() => performance.now(), SAME_WARNING_EVERY_MS);
   return (message) => {
-    const nowMs = performance.now();
-    if (nowMs - (lastMs.get(message) ?? Number.NEGATIVE_INFINITY) < SAME_WARNING_EVERY_MS)
-      return;
-    if (lastMs.size >= WARNINGS_REMEMBERED_MAX)
-      lastMs.clear();
-    lastMs.set(message, nowMs);
-    onWarning(message);
+    if (throttle.pass(message) !== null)
+      onWarning(message);
   };
 }
-var import_node_net2, import_node_tls, import_kafkajs3, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, WARNINGS_REMEMBERED_MAX = 100, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
+var import_node_net2, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
 var init_client = __esm(() => {
+  init_log_throttle();
   init_broker_health();
   init_kafkajs_connections();
+  init_kafkajs_hooks();
   import_node_net2 = require("node:net");
   import_node_tls = require("node:tls");
-  import_kafkajs3 = require("kafkajs");
+  import_kafkajs2 = require("kafkajs");
   CLIENT_RETRY = {
     initialRetryTime: 100,
     maxRetryTime: 1000,
@@ -5274,7 +5304,7 @@ class WritePool {
   borrow() {
     const idle = this.#idle.pop();
     if (idle !== undefined)
-      return this.#lend(idle);
+      return this.#lend(idle.client);
     if (this.#all.size === 0 && this.#waiting.length === 0)
       return this.#open();
     return new Promise((resolve) => {
@@ -5287,8 +5317,7 @@ class WritePool {
     if (next !== undefined)
       return next(this.#lend(client));
     this.#borrowedAtMs.delete(client);
-    client.idleSinceMs = performance.now();
-    this.#idle.push(client);
+    this.#idle.push({ client, sinceMs: performance.now() });
     this.#trimLater();
   }
   discard(client) {
@@ -5323,11 +5352,10 @@ class WritePool {
     const stuck = [...this.#borrowedAtMs.values()].filter((atMs) => atMs <= stuckBeforeMs);
     return CLIENTS_USUAL + CLIENTS_PER_STUCK_SEND * stuck.length;
   }
-  async#open() {
+  #open() {
     const client = createClient(this.#options, this.#options.onWarning);
     this.#all.add(client);
-    this.#lend(client);
-    return Object.assign(client, { cluster: await newCluster(client.kafka), idleSinceMs: 0 });
+    return this.#lend(client);
   }
   #trimLater() {
     if (this.#idle.length < 2 || this.#trimming !== undefined)
@@ -5341,16 +5369,15 @@ class WritePool {
   #trim() {
     while (this.#idle.length > 1) {
       const idleMsMax = this.#idle.length > CLIENTS_USUAL ? EXTRA_IDLE_MS : IDLE_MS;
-      if (performance.now() - this.#idle[0].idleSinceMs < idleMsMax)
+      if (performance.now() - this.#idle[0].sinceMs < idleMsMax)
         return;
-      this.discard(this.#idle.shift());
+      this.discard(this.#idle.shift().client);
     }
   }
 }
 var GROW_EVERY_MS = 20, CLIENTS_USUAL = 3, STUCK_MS = 1000, CLIENTS_PER_STUCK_SEND = 2, IDLE_MS = 300000, EXTRA_IDLE_MS = 5000;
 var init_write_pool = __esm(() => {
   init_client();
-  init_kafkajs_hooks();
 });
 
 // src/backends/task-log/kafka/producer.ts
@@ -6163,24 +6190,18 @@ function wholeNumber(byDefault, max) {
   const fits = (given) => Number.isInteger(given) && Number(given) >= 1 && Number(given) <= max;
   return option(byDefault, `a whole number from 1 to ${max}`, (given) => fits(given) ? given : undefined);
 }
-function parseHost(given) {
-  const parsed = hostName.parse(given);
-  return parsed.ok ? parsed.value : undefined;
-}
 function parseUrls(given) {
   const list = Array.isArray(given) ? given : asText(given)?.split(",") ?? [given];
   const urls = list.flatMap((each) => parseUrl(each instanceof URL ? each.href : asText(each)?.trim()) ?? []);
   return urls.length === list.length ? urls : undefined;
 }
 function parseUrl(address = "") {
-  try {
-    const url = new URL(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
-    if (!/^https?:$/.test(url.protocol) || url.search !== "")
-      return null;
-    return new URL(url.pathname.replace(/\/*$/, "/"), url);
-  } catch {
+  const text = /^[^/]+:\d+$/.test(address) ? `http://${address}` : address;
+  const url = URL.canParse(text) ? new URL(text) : null;
+  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "")
     return null;
-  }
+  url.pathname = url.pathname.replace(/\/*$/, "/");
+  return url;
 }
 var TIMEOUT, CANCEL_TIMEOUT_MS = 60000, TOKEN, OWN2, OPTIONS;
 var init_options = __esm(() => {
@@ -6199,7 +6220,7 @@ var init_options = __esm(() => {
     adminToken: TOKEN,
     clientToken: TOKEN,
     httpCaFile: option("", "the path of a file", asText),
-    httpServerName: option("", "a host name", parseHost),
+    httpServerName: { default: "", type: hostName },
     timeoutMs: TIMEOUT,
     queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER)
   };
@@ -6214,7 +6235,7 @@ class Nodes {
   #current;
   #hasLostContact = false;
   constructor(settings) {
-    const { httpCaFile: caFile = "", httpServerName: serverName = "" } = settings;
+    const { httpCaFile: caFile, httpServerName: serverName } = settings;
     this.#trust = new NodeTrust({
       files: new TlsFiles({ prefix: "http", caFile, certFile: "", keyFile: "" }),
       serverName
@@ -6303,7 +6324,7 @@ class Nodes {
       controller.abort(new Error("the client was closed"));
   }
   #token() {
-    const { adminToken, clientToken = "" } = this.#settings;
+    const { adminToken, clientToken } = this.#settings;
     const [name, given] = clientToken === "" ? ["adminToken", adminToken] : ["clientToken", clientToken];
     let token;
     try {
@@ -6374,10 +6395,6 @@ var init_nodes = __esm(() => {
   };
 });
 
-// src/admin/api/actions.ts
-var WHY_LENGTH_MAX = 1000;
-var init_actions = () => {};
-
 // src/admin/requests/id-for-url.ts
 function idForUrl(id) {
   const bytes = new TextEncoder().encode(id);
@@ -6422,21 +6439,6 @@ function rotateRight(word, bits) {
 var PLAIN_ID_BYTES_MAX = 512;
 
 // src/sdk/client/task-actions.ts
-function readCancelOptions(options) {
-  const given = typeof options === "number" ? {} : knownFields("options", options ?? {}, ["force", "closeDead", "why"]);
-  const { force = false, closeDead = false, why } = given;
-  if (typeof force !== "boolean")
-    throw badInput("force", "true or false", shown(force));
-  if (typeof closeDead !== "boolean")
-    throw badInput("closeDead", "true or false", shown(closeDead));
-  if (closeDead && !force)
-    throw badInput("force", "true with closeDead", shown(given["force"]));
-  if (why === undefined)
-    return { force, closeDead };
-  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
-    throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
-  return { force, closeDead, why };
-}
 function fetchStory(nodes, { topic, id }, deadlineMs) {
   const path = `task/story?${new URLSearchParams({ id: idForUrl(id), topic }).toString()}`;
   return nodes.request({ path, read: (story) => ("timeline" in story) ? { ...story, id } : undefined }, deadlineMs);
@@ -6580,10 +6582,7 @@ function timeIsOver() {
 }
 var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
-  init_actions();
   init_errors();
-  init_values();
-  init_send_error();
   import_node_os = require("node:os");
   import_promises5 = require("node:timers/promises");
   UNSETTLED_STATES = new Set([
@@ -6600,23 +6599,17 @@ var init_task_actions = __esm(() => {
   };
 });
 
-// src/admin/api/polled-status.ts
-var STATUS_REQUEST_LIMITS;
-var init_polled_status = __esm(() => {
-  STATUS_REQUEST_LIMITS = { countMax: 1000, bytesMax: 262144 };
+// src/admin/api/actions.ts
+var WHY_LENGTH_MAX = 1000;
+var init_actions = () => {};
+
+// src/admin/api/task-results.ts
+var RESULTS_REQUEST_LIMITS;
+var init_task_results = __esm(() => {
+  RESULTS_REQUEST_LIMITS = { countMax: 2000, bytesMax: 900000 };
 });
 
 // src/sdk/client/with-error.ts
-function checkedWithError(given = false) {
-  if (typeof given !== "boolean")
-    throw badInput("withError", "true or false", shown(given));
-  return given;
-}
-function readStatusOptions(options) {
-  if (typeof options === "number")
-    return false;
-  return checkedWithError(knownFields("options", options ?? {}, ["withError"])["withError"]);
-}
 function asAsked(answer, withError) {
   if (withError || answer.error === undefined)
     return answer;
@@ -6626,106 +6619,6 @@ function asAsked(answer, withError) {
 function errorRequest(calls) {
   return calls.some(({ withError }) => withError) ? { withError: true } : {};
 }
-var init_with_error = __esm(() => {
-  init_values();
-  init_send_error();
-});
-
-// src/sdk/client/status-calls.ts
-class StatusCalls {
-  #settings;
-  #nodes;
-  #topics = new Map;
-  constructor(settings) {
-    this.#settings = settings;
-    this.#nodes = new Nodes(settings);
-  }
-  ask({ topic, id }, withError) {
-    const { timeoutMs } = this.#settings;
-    const open = this.#topics.get(topic) ?? { calls: new Set, error: null };
-    if (!this.#topics.has(topic))
-      this.#serve(topic, open);
-    return new Promise((resolve, reject) => {
-      const end = (how) => {
-        clearTimeout(timer);
-        open.calls.delete(call);
-        if (how instanceof Error)
-          reject(how);
-        else
-          resolve(asAsked(how, withError));
-      };
-      const timer = setTimeout(() => {
-        const why = open.error?.message ?? "no answer yet";
-        end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
-      }, timeoutMs);
-      const call = { id: idForUrl(id), withError, end };
-      open.calls.add(call);
-    });
-  }
-  abort() {
-    this.#nodes.abort();
-  }
-  async#serve(topic, open) {
-    this.#topics.set(topic, open);
-    let pauseMs = PAUSE_MIN_MS2;
-    await import_promises6.setImmediate();
-    while (open.calls.size > 0) {
-      for (const calls of split([...open.calls], ({ id }) => Buffer.byteLength(JSON.stringify(id)) + 1, LIMITS2)) {
-        await this.#request(topic, calls, open);
-        if (open.error !== null)
-          break;
-      }
-      pauseMs = open.error === null ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
-      await (open.error === null ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
-    }
-    this.#topics.delete(topic);
-  }
-  async#request(topic, calls, open) {
-    try {
-      const found = await this.#nodes.requestHedged({
-        path: "tasks/status",
-        body: { topic, ids: calls.map(({ id }) => id), ...errorRequest(calls) },
-        read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
-      });
-      open.error = null;
-      for (const [index, status] of found.entries())
-        calls[index].end(status);
-    } catch (thrown) {
-      const { code, message, retriable } = thrown;
-      open.error = thrown;
-      if (!retriable)
-        for (const { end } of calls)
-          end(new VouchError(code, message));
-    }
-  }
-}
-var import_promises6, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
-var init_status_calls = __esm(() => {
-  init_polled_status();
-  init_split();
-  init_errors();
-  init_nodes();
-  init_with_error();
-  import_promises6 = require("node:timers/promises");
-  LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
-});
-
-// src/tasks/sending/trace-headers.ts
-function withTrace(task, fallback = null) {
-  const span = activeSpan() ?? fallback;
-  if (span === null || task.headers.some(([name]) => name.toLowerCase() === "traceparent"))
-    return task;
-  return { ...task, headers: [...task.headers, ...formatTraceHeaders(span)] };
-}
-var init_trace_headers = __esm(() => {
-  init_trace_context();
-});
-
-// src/admin/api/task-results.ts
-var RESULTS_REQUEST_LIMITS;
-var init_task_results = __esm(() => {
-  RESULTS_REQUEST_LIMITS = { countMax: 2000, bytesMax: 900000 };
-});
 
 // src/sdk/client/waits.ts
 class Waits {
@@ -6890,8 +6783,150 @@ var init_waits = __esm(() => {
   init_split();
   init_options();
   init_send_error();
-  init_with_error();
   HOLD_MS = { first: 1000, later: 4000 };
+});
+
+// src/sdk/client/questions.ts
+function checkedQuestions(answers, checkedTopic) {
+  const nameOf = (topic, id) => ({ topic: checkedTopic(topic), id: checkedId(id, "id") });
+  return {
+    async task(id, options = {}) {
+      const { topic } = knownFields("options", options, ["topic"]);
+      return answers.task(topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic, id));
+    },
+    async status(topic, id, options) {
+      const { withError } = fieldsUnlessIndex(options, ["withError"]);
+      return answers.status(nameOf(topic, id), checkedBoolean("withError", withError));
+    },
+    async reschedule(topic, id, time) {
+      const runAt = parseRunAtOption(time, "runAt");
+      return await answers.change({ action: "reschedule", ...nameOf(topic, id), runAt });
+    },
+    cancel: async (topic, id, options) => await answers.change({ action: "cancel", ...nameOf(topic, id), ...readCancelOptions(options) }),
+    async wait(topic, id, options = {}) {
+      const { timeoutMs, withError } = knownFields("options", options, ["timeoutMs", "withError"]);
+      const waitMs = timeoutMs === undefined ? null : checkedWaitTimeout(timeoutMs);
+      return answers.wait(nameOf(topic, id), waitMs, checkedBoolean("withError", withError));
+    }
+  };
+}
+function fieldsUnlessIndex(options, known) {
+  return typeof options === "number" ? {} : knownFields("options", options ?? {}, known);
+}
+function readCancelOptions(options) {
+  const { why, ...given } = fieldsUnlessIndex(options, ["force", "closeDead", "why"]);
+  const force = checkedBoolean("force", given["force"]);
+  const closeDead = checkedBoolean("closeDead", given["closeDead"]);
+  if (closeDead && !force)
+    throw badInput("force", "true with closeDead", shown(given["force"]));
+  if (why === undefined)
+    return { force, closeDead };
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
+    throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
+  return { force, closeDead, why };
+}
+var init_questions = __esm(() => {
+  init_actions();
+  init_outgoing_task();
+  init_send_error();
+  init_task_fields();
+  init_values();
+  init_waits();
+});
+
+// src/admin/api/polled-status.ts
+var STATUS_REQUEST_LIMITS;
+var init_polled_status = __esm(() => {
+  STATUS_REQUEST_LIMITS = { countMax: 1000, bytesMax: 262144 };
+});
+
+// src/sdk/client/status-calls.ts
+class StatusCalls {
+  #settings;
+  #nodes;
+  #topics = new Map;
+  constructor(settings) {
+    this.#settings = settings;
+    this.#nodes = new Nodes(settings);
+  }
+  ask({ topic, id }, withError) {
+    const { timeoutMs } = this.#settings;
+    const open = this.#topics.get(topic) ?? { calls: new Set, error: null };
+    if (!this.#topics.has(topic))
+      this.#serve(topic, open);
+    return new Promise((resolve, reject) => {
+      const end = (how) => {
+        clearTimeout(timer);
+        open.calls.delete(call);
+        if (how instanceof Error)
+          reject(how);
+        else
+          resolve(asAsked(how, withError));
+      };
+      const timer = setTimeout(() => {
+        const why = open.error?.message ?? "no answer yet";
+        end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
+      }, timeoutMs);
+      const call = { id: idForUrl(id), withError, end };
+      open.calls.add(call);
+    });
+  }
+  abort() {
+    this.#nodes.abort();
+  }
+  async#serve(topic, open) {
+    this.#topics.set(topic, open);
+    let pauseMs = PAUSE_MIN_MS2;
+    await import_promises6.setImmediate();
+    while (open.calls.size > 0) {
+      for (const calls of split([...open.calls], ({ id }) => Buffer.byteLength(JSON.stringify(id)) + 1, LIMITS2)) {
+        await this.#request(topic, calls, open);
+        if (open.error !== null)
+          break;
+      }
+      pauseMs = open.error === null ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
+      await (open.error === null ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
+    }
+    this.#topics.delete(topic);
+  }
+  async#request(topic, calls, open) {
+    try {
+      const found = await this.#nodes.requestHedged({
+        path: "tasks/status",
+        body: { topic, ids: calls.map(({ id }) => id), ...errorRequest(calls) },
+        read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
+      });
+      open.error = null;
+      for (const [index, status] of found.entries())
+        calls[index].end(status);
+    } catch (thrown) {
+      const { code, message, retriable } = thrown;
+      open.error = thrown;
+      if (!retriable)
+        for (const { end } of calls)
+          end(new VouchError(code, message));
+    }
+  }
+}
+var import_promises6, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
+var init_status_calls = __esm(() => {
+  init_polled_status();
+  init_split();
+  init_errors();
+  init_nodes();
+  import_promises6 = require("node:timers/promises");
+  LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
+});
+
+// src/tasks/sending/trace-headers.ts
+function withTrace(task, fallback = null) {
+  const span = activeSpan() ?? fallback;
+  if (span === null || task.headers.some(([name]) => name.toLowerCase() === "traceparent"))
+    return task;
+  return { ...task, headers: [...task.headers, ...formatTraceHeaders(span)] };
+}
+var init_trace_headers = __esm(() => {
+  init_trace_context();
 });
 
 // src/sdk/client/client.ts
@@ -6899,39 +6934,17 @@ function createClient2(options) {
   const sender = new ClientState(clientSettings(options));
   return {
     send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0],
-    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
-    task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
-    status: async (topic, id, more) => sender.status(checkedTaskName(topic, id), readStatusOptions(more)),
-    reschedule: async (topic, id, runAt) => sender.change({
-      action: "reschedule",
-      ...checkedTaskName(topic, id),
-      runAt: parseRunAtOption(runAt, "runAt")
-    }),
-    cancel: async (topic, id, more) => sender.change({
-      action: "cancel",
-      ...checkedTaskName(topic, id),
-      ...readCancelOptions(more)
-    }),
-    wait: async (topic, id, more = {}) => sender.wait(topic, id, knownFields("options", more, ["timeoutMs", "withError"])),
+    async sendMany(topic, tasks) {
+      const check = (payload, more, at) => outgoingTask(payload, more, at, checkedTopic(topic));
+      return sender.send(topic, checkAll(tasks, SEND_OPTIONS, check), "sendBulk");
+    },
+    ...checkedQuestions(sender, checkedTopic),
     close: () => sender.close()
   };
 }
-function checkedTaskName(topic, id) {
-  return { topic: checkedTopic(topic), id: checkedId(id, "id") };
-}
-function outgoingTasks(topic, given) {
-  return checkAll(given, (tasks) => {
-    const name = checkedTopic(topic);
-    return Array.from(tasks, (task, index) => {
-      const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
-      return outgoingTask(payload, options, `tasks[${index}].`, name);
-    });
-  });
-}
 
 class ClientState {
-  #timeoutMs;
-  #cancelTimeoutMs;
+  #settings;
   #nodes;
   #waits;
   #statuses;
@@ -6942,19 +6955,18 @@ class ClientState {
   #changes = null;
   #isClosed = false;
   constructor(settings) {
-    this.#timeoutMs = settings.timeoutMs;
-    this.#cancelTimeoutMs = settings.cancelTimeoutMs;
+    this.#settings = settings;
     this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
     this.#waits = this.#nodes && new Waits(new Nodes(settings));
     this.#statuses = this.#nodes && new StatusCalls(settings);
     let warning = { text: "", atMs: 0 };
     const destination = settings.kafkaBrokers.length === 0 ? throughNodes(new Nodes(settings)) : throughKafka(settings, (text) => warning = { text, atMs: performance.now() });
-    const describeProblem = () => performance.now() - warning.atMs < 2 * this.#timeoutMs ? warning.text : "";
+    const describeProblem = () => performance.now() - warning.atMs < 2 * settings.timeoutMs ? warning.text : "";
     this.#sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax, describeProblem });
   }
   async send(topic, tasks, method) {
     const traced = tasks.map((task) => withTrace(task));
-    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#timeoutMs);
+    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#settings.timeoutMs);
     return ids.map((id, index) => {
       if (tasks[index].headers.some(([name]) => name === RUN_AT))
         this.#remember(`${topic}/${id}`);
@@ -6962,8 +6974,7 @@ class ClientState {
       return { id };
     });
   }
-  task(id, topic) {
-    const name = { id: checkedId(id, "id"), topic: topic === undefined ? "" : checkedTopic(topic) };
+  task(name) {
     return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
   }
   status(name, withError) {
@@ -6971,13 +6982,10 @@ class ClientState {
   }
   change(change) {
     const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
-    return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs), change.action === "cancel" ? this.#cancelTimeoutMs : this.#timeoutMs);
+    return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs), change.action === "cancel" ? this.#settings.cancelTimeoutMs : this.#settings.timeoutMs);
   }
-  wait(topic, id, options) {
-    const { timeoutMs: given = this.#timeoutMs } = options;
-    const timeoutMs = checkedWaitTimeout(given);
-    const withError = checkedWithError(options["withError"]);
-    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs, withError));
+  wait({ topic, id }, timeoutMs, withError) {
+    return this.#ask("wait", () => this.#waits.wait(topic, id, timeoutMs ?? this.#settings.timeoutMs, withError));
   }
   async close() {
     this.#waits?.close();
@@ -6985,7 +6993,7 @@ class ClientState {
     await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
     this.#statuses?.abort();
   }
-  async#ask(what, ask, timeoutMs = this.#timeoutMs) {
+  async#ask(what, ask, timeoutMs = this.#settings.timeoutMs) {
     if (this.#isClosed)
       throw new VouchError("closed", "the client is closed");
     if (this.#nodes === null) {
@@ -7004,7 +7012,7 @@ class ClientState {
     this.#delayed.add(name);
   }
 }
-var DELAYED_REMEMBERED_MAX = 1e4, NEW_TASK_FIELDS;
+var DELAYED_REMEMBERED_MAX = 1e4;
 var init_client2 = __esm(() => {
   init_errors();
   init_headers2();
@@ -7015,12 +7023,10 @@ var init_client2 = __esm(() => {
   init_outgoing_task();
   init_task_actions();
   init_send_error();
+  init_questions();
   init_status_calls();
-  init_task_fields();
   init_trace_headers();
   init_waits();
-  init_with_error();
-  NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
 });
 
 // src/sdk/client/index.ts
@@ -7071,24 +7077,19 @@ function appViolations({ topic, app, appViolation }, { warn }) {
   const violation = appViolation?.(app?.value, (message) => warn?.(`${ownerName(topic)}: ${message}`)) ?? null;
   return violation === null ? [] : [`${ownerName(topic)}: ${violation}`];
 }
-function waitForSetup(sharing, options) {
-  const { signal, warn } = options;
-  const { topic } = sharing[0];
-  return new Promise((resolve, reject) => {
-    const timer = setInterval(() => warn?.(`waiting for the setup of ${ownerName(topic)}`), SLOW_SETUP_MS);
-    const stopWaiting = () => {
-      clearInterval(timer);
-      signal?.removeEventListener("abort", abort);
-    };
-    const abort = () => {
-      stopWaiting();
-      reject(new VouchError("closed", `the node was stopped while it waited for the setup of ${ownerName(topic)}`));
-    };
-    if (signal?.aborted === true)
-      return abort();
-    signal?.addEventListener("abort", abort);
-    setUp(sharing).then(() => signal?.aborted === true ? closeAll(sharing, options) : resolve(), reject).finally(stopWaiting);
-  });
+async function waitForSetup(sharing, options) {
+  const { signal = new AbortController().signal, warn } = options;
+  const waiting = `for the setup of ${ownerName(sharing[0].topic)}`;
+  const timer = setInterval(() => warn?.(`waiting ${waiting}`), SLOW_SETUP_MS);
+  try {
+    signal.throwIfAborted();
+    const aborted = rejectOnAbort(signal);
+    await Promise.race([aborted, setUp(sharing).then(() => signal.aborted ? closeAll(sharing, options) : undefined)]);
+  } catch (error) {
+    throw signal.aborted ? new VouchError("closed", `the node was stopped while it waited ${waiting}`) : error;
+  } finally {
+    clearInterval(timer);
+  }
 }
 async function setUp(sharing) {
   const first = sharing[0];
@@ -7630,9 +7631,9 @@ function coalesceViolations(coalesce) {
     return [];
   if (!isObject(coalesce))
     return [`coalesce: expected true, false or { gatherMs }, got ${shownField(coalesce)}`];
-  const unknown = Object.keys(coalesce).filter((key) => key !== "gatherMs");
+  const unknown = unknownKeyViolations("coalesce: ", coalesce, ["gatherMs"]);
   if (unknown.length > 0)
-    return unknown.map((key) => `coalesce: unknown key "${key}"; known is gatherMs`);
+    return unknown;
   if (coalesce["gatherMs"] === undefined)
     return ["coalesce: expected true, false or { gatherMs }, got no gatherMs"];
   return integerViolations("coalesce.gatherMs", coalesce["gatherMs"], 0, GATHER_MS_MAX);
@@ -7651,7 +7652,7 @@ function limitViolations(name, given, keys) {
   const expected = `${name}: expected an object with at least one of ${keys.join(", ")}`;
   if (!isObject(given))
     return [`${expected}, got ${shownField(given)}`];
-  const found = Object.keys(given).filter((key) => !keys.includes(key)).map((key) => `${name}: unknown key "${key}"; known are ${keys.join(", ")}`);
+  const found = unknownKeyViolations(`${name}: `, given, keys);
   if (found.length === 0 && keys.every((key) => given[key] === undefined))
     return [`${expected}, got none of them`];
   const { concurrency, perSecond, burst } = given;
@@ -7790,7 +7791,7 @@ function resolveSchedules(given = {}) {
 function scheduleViolations(given) {
   if (given === undefined)
     return [];
-  if (!isPlain(given))
+  if (!isJsonObject(given))
     return [`schedules: expected an object like { nightly: { cron: "0 3 * * *" } }, got ${shownField(given)}`];
   const all = Object.entries(given);
   if (all.length > SCHEDULES_MAX)
@@ -7798,11 +7799,10 @@ function scheduleViolations(given) {
   return all.flatMap(([name, schedule]) => {
     if (!NAME3.test(name))
       return `schedules: expected names of 1 to 64 letters, digits, ".", "_" or "-" that begin with a letter or digit, got ${shownField(name)}`;
-    if (!isPlain(schedule))
+    if (!isJsonObject(schedule))
       return `schedules.${name}: expected an object like { cron: "0 3 * * *" }, got ${shownField(schedule)}`;
-    const unknown = Object.keys(schedule).filter((key) => !KEYS.includes(key));
     return [
-      ...unknown.map((key) => `: unknown key ${shownField(key)}; known are ${KEYS.join(", ")}`),
+      ...unknownKeyViolations(": ", schedule, KEYS),
       ...cronViolations(schedule["cron"]),
       ...zoneViolations(schedule["timeZone"]),
       ...payloadViolations(schedule["payload"]),
@@ -7810,9 +7810,6 @@ function scheduleViolations(given) {
       ...choiceViolations(".overlap", schedule["overlap"], ["allow", "skip"])
     ].map((violation) => `schedules.${name}${violation}`);
   });
-}
-function isPlain(value) {
-  return kindOf(value) === "Object";
 }
 function splitCronFields(cron) {
   return cron.trim().split(/\s+/);
@@ -7871,7 +7868,7 @@ function encodePayload(payload = null) {
     const given = this[name];
     const isLeftOut = value === undefined && !Array.isArray(this);
     const isJson = value === null ? given === null : ["string", "boolean"].includes(typeof value) || isLeftOut;
-    const isNested = (Array.isArray(value) || isPlain(value)) && !ArrayBuffer.isView(given);
+    const isNested = (Array.isArray(value) || kindOf(value) === "Object") && !ArrayBuffer.isView(given);
     if (isJson || isNested || Number.isFinite(value))
       return value;
     const kind = typeof given === "number" ? given : kindOf(given);
@@ -8723,10 +8720,10 @@ function readFailureSource({ headers }) {
     expectsCall: text(DeadLetterHeader.onFailed) !== ""
   };
 }
-function readFailedId(record) {
+function readFailedTask(record) {
   const prefix = isFailureCall(record) ? PREFIX : "";
   const text = (name) => readHeaderText(record.headers, prefix + name);
-  return text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin);
+  return { topic: readFailureSource(record).topic, id: text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin) };
 }
 function isFailureCall(record) {
   return letterText(record, DeadLetterHeader.origin) !== "";
@@ -8734,7 +8731,8 @@ function isFailureCall(record) {
 function readFailure(call) {
   const reason = letterText(call, DeadLetterHeader.reason);
   const { [PARENT_HEADER]: _, ...headers } = readFailedRecord(call).headers;
-  return { id: readFailedId(call), key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
+  const { id } = readFailedTask(call);
+  return { id, key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
 }
 function mayHaveCrashed(call) {
   const reason = letterText(call, DeadLetterHeader.reason);
@@ -8827,7 +8825,7 @@ async function readPayload(source, call, { signal, isLastAttempt }, guard) {
   };
   const isSuspect = guard !== undefined && source.decodedBy !== "json" && mayHaveCrashed(call);
   try {
-    return await (isSuspect ? guard(`${source.topic}/${readFailedId(call)}`, decode) : decode());
+    return await (isSuspect ? guard(`${source.topic}/${readFailedTask(call).id}`, decode) : decode());
   } catch (cause) {
     if (isLastAttempt || !(signal.aborted || isTemporaryFailure(cause)))
       return;
@@ -8869,8 +8867,8 @@ function missingRetryViolations(definition) {
 function shapeViolations(retry) {
   if (!isObject(retry))
     return [`retry: expected an object like { delaysMs: [1000, 60000] }, got ${shownField(retry)}`];
-  const { attempts, delaysMs, ...others } = retry;
-  const found = Object.keys(others).map((key) => `retry: unknown key "${key}"; known are delaysMs, attempts`);
+  const { attempts, delaysMs } = retry;
+  const found = unknownKeyViolations("retry: ", retry, ["delaysMs", "attempts"]);
   found.push(...integerViolations("retry.attempts", attempts, 1, ATTEMPTS_MAX));
   if (!Array.isArray(delaysMs))
     return [...found, `retry.delaysMs: expected a list of milliseconds, got ${shownField(delaysMs)}`];
@@ -8971,6 +8969,10 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
   const relays = [];
   const sourceOfTopic = new Map;
   for (const source of sources) {
+    if (source.violation !== undefined) {
+      violations.push(`${source.name}: ${source.violation}`);
+      continue;
+    }
     for (const [where, value] of listDefinitions(source)) {
       const rank = types.length + relays.length;
       if (isObject(value) && START_RELAY in value) {
@@ -9004,8 +9006,9 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
     violations.push("no task module was given");
   if (violations.length === 0 && types.length === 0)
     violations.push("outboxRelay: expected the definitions of its topics too, to check each row, got only the relay");
+  const cause = sources.find((source) => source.cause !== undefined)?.cause;
   if (violations.length > 0)
-    throw new TaskModuleError(violations);
+    throw new TaskModuleError(violations, { cause });
   types.sort((a, b) => a.topic < b.topic ? -1 : 1);
   return relays.length === 0 ? types : types.map((type) => ({ ...type, relays }));
 }
@@ -9038,11 +9041,9 @@ function listDefinitions(source) {
     return [[source.name, undefined]];
   return source.exported.map((value, index) => [`${source.name}[${index}]`, value]);
 }
-function definitionViolations(value) {
-  if (!isObject(value)) {
-    return [`expected a task definition (an object with topic, execute and onUnknown), got ${shownField(value)}`];
-  }
-  const definition = value;
+function definitionViolations(definition) {
+  if (!isObject(definition))
+    return [`expected a task definition (an object with topic, execute and onUnknown), got ${shownField(definition)}`];
   const found = Object.keys(definition).filter((key) => !KEYS2.has(key) && !REMOVED_KEYS.has(key)).map((key) => `unknown key "${key}"; known are ${[...KEYS2].join(", ")}`);
   for (const [key, refusal] of REMOVED_KEYS)
     if (definition[key] !== undefined)
@@ -9074,9 +9075,14 @@ function definitionViolations(value) {
     found.push(`allowCompaction: expected true or false, got ${shownField(allowCompaction)}`);
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
-  found.push(...retryViolations(definition), ...policyViolations(definition), ...scheduleViolations(definition["schedules"]));
-  found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition));
-  return found;
+  return [
+    ...found,
+    ...retryViolations(definition),
+    ...policyViolations(definition),
+    ...scheduleViolations(definition["schedules"]),
+    ...taskIdViolations(definition["taskId"]),
+    ...Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range))
+  ];
 }
 function onErrorViolations({ check, onError, onUnknown }) {
   if (check !== undefined || onError !== undefined || onUnknown !== "park" && onUnknown !== "drop")
@@ -9111,16 +9117,10 @@ function taskIdViolations(rule) {
     return ["taskId: expected a function that returns the id, got an async one"];
   if (rule === undefined || rule === "key" || typeof rule === "function")
     return [];
-  if (typeof rule === "object" && rule !== null) {
-    const keys = Object.keys(rule);
-    const header = rule.header;
-    if (keys.length === 1 && typeof header === "string" && header !== "")
-      return [];
-  }
+  const { header, ...others } = fieldsOf(rule);
+  if (typeof header === "string" && header !== "" && Object.keys(others).length === 0)
+    return [];
   return [`taskId: expected "key", { header: "name" } or a function, got ${shownField(rule)}`];
-}
-function numberViolations(definition) {
-  return Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range));
 }
 function buildTaskType(definition, defaults, rank) {
   const { schema, topic, coalesce, limits } = definition;
@@ -10169,7 +10169,7 @@ async function enqueue2(tx, topic, payload, options) {
     id,
     String(!task.isIdGenerated),
     key === null ? null : toBase64(key),
-    runAt === undefined ? null : String(runAt),
+    runAt ?? null,
     headers === undefined ? null : JSON.stringify(headers)
   ]);
   return { id };
@@ -10943,23 +10943,21 @@ function findViolations(options) {
     return [`expected { pool }, got ${shownField(options)}`];
   if (isPool(options))
     return [`expected { pool }, got ${describePool(options)}`];
-  const unknown = Object.keys(options).filter((key) => !KEYS3.includes(key));
   const wrong = ["setup", "close"].filter((key) => options[key] !== undefined && typeof options[key] !== "function");
   return [
-    ...unknown.map((key) => `unknown key "${key}"; known are ${KEYS3.join(", ")}`),
+    ...unknownKeyViolations("", options, ["pool", "setup", "close"]),
     ...wrong.map((key) => `${key}: expected a function, got ${shownField(options[key])}`),
     ...poolViolations(options["pool"])
   ];
 }
-var KEYS3;
 var init_outbox_relay = __esm(() => {
   init_relay();
+  init_violations();
   init_resolve();
   init_errors();
   init_values();
   init_pool();
   init_relay2();
-  KEYS3 = ["pool", "setup", "close"];
 });
 
 // src/sdk/postgres/index.ts
@@ -11565,33 +11563,10 @@ class Handlers {
       hasCheck: type.check !== null
     }));
   }
-  outcomeOf({
-    topic,
-    id,
-    offset,
-    result,
-    reason,
-    closed,
-    coalesced,
-    error: deadLetterError,
-    elapsedMs
-  }) {
-    const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
+  outcomeOf({ offset, reason, error: deadLetterError, ...end }) {
+    const { attempts, checks, error: thrown, followUps } = this.#observationsFor(end.topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
-    const sent = [...followUps.values()];
-    return {
-      topic,
-      id,
-      result,
-      reason,
-      ...closed && { closed },
-      ...coalesced && { coalesced },
-      attempts,
-      checks,
-      error,
-      followUps: sent,
-      elapsedMs
-    };
+    return { ...end, reason, attempts, checks, error, followUps: [...followUps.values()] };
   }
   progressOf({ topic, id }) {
     for (const [call, { progress }] of this.#activities)
@@ -11644,7 +11619,7 @@ class Handlers {
         throw failure;
       if (call.losesAnswer)
         throw answerLost();
-      return { value: isPlain2(value) ? value : {}, wasSkipped };
+      return { value: isPlain(value) ? value : {}, wasSkipped };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;
@@ -11718,14 +11693,16 @@ class Handlers {
     try {
       const { name, ...rest } = knownFields("options", options, ["name", ...SEND_OPTIONS]);
       const task = buildFollowUp(fromRecordData(call.record), payload, rest);
-      runAt = task.headers.find(([header]) => header === RUN_AT)?.[1];
+      const json = optionsAsJson(task);
+      runAt = json.runAt;
       if (typeof task.value === "string")
         payload = parseJson(task.value);
-      const names = {
+      sending = this.#node.call("followUp", call.number, topic, Buffer.from(task.value).toString("base64"), {
         ..."name" in options && { name: parseIdentifier(name, "name") },
-        ...!task.isIdGenerated && { id: task.id }
-      };
-      sending = this.#node.call("followUp", call.number, topic, toRecordData(task, task.headers), names);
+        ...!task.isIdGenerated && { id: task.id },
+        urgent: isSentAsUrgent(asRecord(task)),
+        ...json
+      });
     } catch (cause) {
       throw new OutcomeUnknown(`context.send failed: ${describeError(cause)}`, { cause });
     }
@@ -11746,7 +11723,7 @@ class Handlers {
 function answerLost() {
   return new OutcomeUnknown(ANSWER_LOST);
 }
-function isPlain2(value) {
+function isPlain(value) {
   return ["undefined", "string", "number", "boolean"].includes(typeof value);
 }
 function endAfter(thrown, mayHaveActed) {
@@ -11764,6 +11741,8 @@ var init_handlers = __esm(() => {
   init_outgoing_task();
   init_send_error();
   init_task_fields();
+  init_rule_id();
+  init_tasks_request();
   init_activity();
   init_follow_ups();
   init_log_line();
@@ -11787,10 +11766,8 @@ async function startTestCell(tasks, options = {}) {
   knownFields("options", options, OPTIONS3);
   const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);
-  if (typeof skipWaits !== "boolean")
-    throw badInput("skipWaits", "true or false", shown(skipWaits));
-  if (typeof shiftRunAt !== "boolean")
-    throw badInput("shiftRunAt", "true or false", shown(shiftRunAt));
+  checkedBoolean("skipWaits", skipWaits);
+  checkedBoolean("shiftRunAt", shiftRunAt);
   if (["info", "warn", "error"].some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
@@ -11826,40 +11803,26 @@ async function startTestCell(tasks, options = {}) {
     await cell.call("send", topic, tasks);
     return tasks.map(({ id }) => ({ id }));
   };
-  const nameOf = (topic, id) => ({
-    topic: typeOf(types, topic).topic,
-    id: checkedId(id, "id")
-  });
+  const answers = {
+    task: (name) => cell.call("task", name),
+    change: (change) => cell.call("change", change),
+    wait: (...given) => cell.call("wait", ...given),
+    async status(name, withError) {
+      const status = await cell.call("status", name, withError);
+      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    }
+  };
   return {
     async run(topic, payload, more) {
       const offset = await cell.call("send", topic, [newTask(typeOf(types, topic), payload, more)]);
       return outcomeOf(await cell.call("endOf", topic, offset));
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0],
-    sendMany: async (topic, list) => store(topic, checkAll(list, (tasks) => newTasks(typeOf(types, topic), tasks))),
-    cancel: async (topic, id, more) => await cell.call("change", {
-      action: "cancel",
-      ...nameOf(topic, id),
-      ...readCancelOptions(more)
-    }),
-    async reschedule(topic, id, time) {
-      const runAt = parseRunAtOption(time, "runAt");
-      return await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt });
+    async sendMany(topic, list) {
+      const tasks = checkAll(list, TASK_OPTIONS, (...given) => newTask(typeOf(types, topic), ...given));
+      return store(typeOf(types, topic).topic, tasks);
     },
-    async status(topic, id, more) {
-      const name = nameOf(topic, id);
-      const status = await cell.call("status", name, readStatusOptions(more));
-      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
-    },
-    async task(id, more = {}) {
-      const { topic } = knownFields("options", more, ["topic"]);
-      return cell.call("task", topic === undefined ? { topic: "", id: checkedId(id, "id") } : nameOf(topic, id));
-    },
-    async wait(topic, id, more = {}) {
-      const { timeoutMs: given, withError } = knownFields("options", more, ["timeoutMs", "withError"]);
-      const waitMs = given === undefined ? null : checkedWaitTimeout(given);
-      return cell.call("wait", nameOf(topic, id), waitMs, checkedWithError(withError));
-    },
+    ...checkedQuestions(answers, (topic) => typeOf(types, topic).topic),
     async trigger(topic, schedule, at) {
       checkSchedule(typeOf(types, topic), schedule);
       const time = at === undefined ? {} : { at: parseRunAtOption(at, "at") };
@@ -11888,12 +11851,6 @@ function checkSchedule({ topic, schedules = [] }, given) {
   if (!names.includes(given))
     throw badInput("schedule", `one of ${topic} (${names.join(", ") || "it has none"})`, shown(given));
 }
-function newTasks(type, tasks) {
-  return Array.from(tasks, (task, index) => {
-    const { payload, ...options } = knownFields(`tasks[${index}]`, task, ["payload", ...TASK_OPTIONS]);
-    return newTask(type, payload, options, `tasks[${index}].`);
-  });
-}
 function newTask(type, payload, given = {}, at = "") {
   const { lose, ...options } = knownFields("options", given, TASK_OPTIONS);
   if (lose !== undefined && lose !== "answer" && lose !== "request")
@@ -11903,13 +11860,11 @@ function newTask(type, payload, given = {}, at = "") {
 }
 var OPTIONS3, TASK_OPTIONS, TIMEOUT_MS = 4000, TIMEOUT_MS_MAX = 60000, SILENT;
 var init_test_cell = __esm(() => {
+  init_questions();
   init_outgoing_task();
   init_rule_id();
   init_send_error();
-  init_task_actions();
   init_task_fields();
-  init_waits();
-  init_with_error();
   init_errors();
   init_removed_options();
   init_values();

@@ -14,13 +14,27 @@ export declare interface Address {
     readonly port: number;
 }
 
-/**
- * The names of all alarms that a node can raise. Each is a series of the metric `vouch_alarm`, and a heading in
- * docs/reference/alarms.md. `src/node/operations/alarms` raises them.
- */
-export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "coalesce", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "retention", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "topic-settings", "truncated", "twins-apart", "unreadable", "verdicts"];
+/** These fields are Markdown, and only the manual has them. */
+export declare interface AlarmDescription extends AlarmSummary {
+    readonly cause: string;
+    /** Each begins with a quoted log line. */
+    readonly messages?: readonly string[];
+    /** Continues `advice`. */
+    readonly moreAdvice?: string;
+}
 
-export declare type AlarmName = (typeof ALARM_NAMES)[number];
+export declare type AlarmName = keyof typeof ALARMS;
+
+/** The most serious alarm is first. */
+export declare const ALARMS: Readonly<Record<"calls-lost" | "clock" | "coalesce" | "commit-fatal" | "copies-gone" | "dedup-window" | "event-loop" | "file" | "foreign-commit" | "handler-hangs" | "ids-deleted" | "journal" | "kafka-login" | "later" | "no-handler" | "offsets-lost" | "order" | "out-of-range" | "outbox" | "partition-unavailable" | "position-below-from" | "quota" | "retention" | "rights" | "schedule" | "set-aside-refused" | "stalled" | "start-at" | "takeover-refused" | "ticks-skipped" | "too-few-nodes" | "topic-fails" | "topic-settings" | "truncated" | "twins-apart" | "unreadable" | "verdicts", AlarmDescription>>;
+
+export declare interface AlarmSummary {
+    readonly level: Problem["level"];
+    /** `{nodes}` is replaced by the nodes that have raised the alarm, and `{subjects}` by its subjects. */
+    readonly headline: string;
+    /** `{errors}` is replaced by advice for the errors of the subjects. */
+    readonly advice: string;
+}
 
 /** What the types of sending need of a task definition. */
 export declare interface AnyDefinition {
@@ -149,7 +163,7 @@ export declare const ClaimVerdict: {
 export declare type ClaimVerdict = (typeof ClaimVerdict)[keyof typeof ClaimVerdict];
 
 /** The functions do not use `this`, so they can be destructured. */
-export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
+export declare interface Client<Tasks extends AnyTasks = AnyDefinition> extends Questions<Tasks> {
     /**
      * Resolves when the task is stored. The payload is sent as JSON, unless it is bytes.
      * @throws SendError
@@ -161,24 +175,6 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
      * @throws SendError
      */
     readonly sendMany: <Topic extends TopicOf<Tasks>>(topic: Topic, tasks: readonly NewTask<PayloadOf<Tasks, Topic>>[]) => Promise<Sent[]>;
-    /** What the cell knows of a task. Needs `node`. */
-    readonly task: (id: TextOrInteger, options?: {
-        readonly topic?: TopicOf<Tasks>;
-    }) => Promise<TaskStory>;
-    /** The task's state and progress, for a page that polls. Needs `node`. */
-    readonly status: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
-    /** Gives a delayed task another time, in one step. Needs `node`. */
-    readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
-    /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
-    readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: CancelOptions & OrIndex) => Promise<Cancellation>;
-    /**
-     * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
-     * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
-     * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
-     */
-    readonly wait: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & {
-        readonly timeoutMs?: number | undefined;
-    }) => Promise<TaskResult>;
     /** Rejects each open `wait`, waits for the other calls that have begun, and disconnects. */
     readonly close: () => Promise<void>;
 }
@@ -1749,12 +1745,9 @@ export declare interface Pause {
 }
 
 /** An operator has paused or resumed a topic. */
-export declare interface PauseEntry {
+export declare interface PauseEntry extends Pause {
     readonly topic: string;
     readonly action: "pause" | "resume";
-    readonly by: string;
-    readonly why: string;
-    readonly at: string;
     /** The sequence number of this change among all pauses and resumes of the cell. */
     readonly number: number;
 }
@@ -1861,6 +1854,22 @@ export declare function postgresTasks<Schema extends StandardSchema, Topic exten
  */
 export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App>): TaskDefinition<T, Topic, App>;
 
+export declare interface Problem {
+    /** A cell that has only notices counts as well. */
+    readonly level: "error" | "warning" | "notice";
+    readonly text: string;
+    /** The original message of a node, such as that of an alarm; "" if there is none. */
+    readonly detail: string;
+    /** What to do; "" if `text` says it. */
+    readonly advice: string;
+    /** Only for the notices that a view leaves out, or shows in a place of their own. */
+    readonly code?: "backlog" | "parked" | undefined;
+    /** Only if the problem is that tasks fail: their topics. */
+    readonly failing?: readonly string[];
+    /** Only if the problem is one task that is retrying: its topic. */
+    readonly retryingIn?: string | undefined;
+}
+
 /** How far a node has come in one partition. It serves only for `status`. */
 export declare interface ProgressRow {
     readonly partitionId: PartitionId;
@@ -1882,6 +1891,27 @@ export declare function pruneTasks(pool: Pick<PostgresClient, "query">, options:
 
 /** JSON says "dropped" for the core's state "alreadyDone". */
 export declare type PublicName<Name extends string> = Name extends "alreadyDone" ? "dropped" : Name;
+
+export declare interface Questions<Tasks extends AnyTasks> {
+    /** What the cell knows of a task. Needs `node`. */
+    readonly task: (id: TextOrInteger, options?: {
+        readonly topic?: TopicOf<Tasks>;
+    }) => Promise<TaskStory>;
+    /** The task's state and progress, for a page that polls. Needs `node`. */
+    readonly status: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & OrIndex) => Promise<PolledStatus>;
+    /** Gives a delayed task another time, in one step. Needs `node`. */
+    readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
+    /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
+    readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: CancelOptions & OrIndex) => Promise<Cancellation>;
+    /**
+     * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
+     * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
+     * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
+     */
+    readonly wait: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: ErrorOption & {
+        readonly timeoutMs?: number | undefined;
+    }) => Promise<TaskResult>;
+}
 
 export declare interface RaisedAlarm {
     readonly alarm: AlarmName;
