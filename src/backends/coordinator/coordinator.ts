@@ -1,5 +1,5 @@
 /**
- * The interface of the coordinator, and the types of its records. The coordinator elects the cell's leader, lists the
+ * The interface of the coordinator, and the shapes of its records. The coordinator elects the cell's leader, lists the
  * registered nodes, and keeps the few records that must outlive all nodes. It is never asked about a single task.
  * `zookeeper/` implements it on ZooKeeper, `kafka/` on a topic, and `embedded/` on a SQLite file.
  *
@@ -12,49 +12,79 @@
  * raises to make the cell forget all task ids. The journal is the Kafka topic that records how each task ended.
  */
 import type { PausesRecord } from "./pauses-record.ts";
+import {
+  areCounts,
+  areTexts,
+  type Checked,
+  type Guard,
+  isCount,
+  isName,
+  isOneOf,
+  isText,
+  listOf,
+  namedRows,
+  objectOf,
+  orAbsent,
+  valuesOf,
+} from "./shapes.ts";
 
 /** Where a process runs, so that another process on the same machine can prove its death (R12). */
-export interface ProcessIdentity {
-  readonly kernelBootId: string;
-  readonly pidNamespace: string;
-  readonly pid: number;
-  readonly startTime: string; // field 22 of /proc/<pid>/stat, "" if unknown
-}
+export type ProcessIdentity = Checked<typeof isProcessIdentity>;
+const isProcessIdentity = objectOf({
+  kernelBootId: isText,
+  pidNamespace: isText,
+  pid: isCount,
+  startTime: isText, // field 22 of /proc/<pid>/stat, "" if unknown
+});
 
 /** A registered node. Its record disappears when the node's session ends. */
-export interface MemberInfo {
-  readonly nodeId: string;
+export type MemberInfo = Omit<MemberRecord, "suspects">;
+/** A member's record as it is stored. */
+export type MemberRecord = Checked<typeof isMemberRecord>;
+export const isMemberRecord = objectOf({
+  nodeId: isName,
   /** A random id of this process. With `nodeId` it makes an incarnation: one life of the node. */
-  readonly bootId: string;
-  readonly peerAddress: string;
-  readonly httpAddress: string;
-  readonly httpTls?: boolean; // false if missing
-  readonly protocolVersion: number;
+  bootId: isText,
+  peerAddress: isText,
+  httpAddress: isText,
+  httpTls: orAbsent(isOneOf(true, false)), // false if missing
+  protocolVersion: isCount,
   /** Counts the compatible additions within one `protocolVersion`. */
-  readonly protocolRevision?: number; // 0 if missing
+  protocolRevision: orAbsent(isCount), // 0 if missing
   /** A promise: the node's isolation grace while it meets no partner (R12). */
-  readonly aloneGraceMs?: number;
+  aloneGraceMs: orAbsent(isCount),
   /** Missing if the node has no cell secret. "if-possible": it also accepts peers without one. */
-  readonly seals?: "always" | "if-possible";
-  readonly process: ProcessIdentity;
+  seals: orAbsent(isText as Guard<"always" | "if-possible">),
+  process: isProcessIdentity,
   /** The boot id of an earlier process of this node, which is proven dead (R12). */
-  readonly predecessor?: string;
-}
+  predecessor: orAbsent(isName),
+  /** The epoch of a leader that this node has lost contact with. A majority of such nodes replaces it (R4). */
+  suspects: orAbsent(isCount),
+});
+
+const isHex = (value: unknown): value is string => isText(value) && /^([0-9a-f]{2})+$/.test(value);
 
 /** The credentials of a ZooKeeper session. With them, any process can resume or end that session. */
-export interface SessionTicket {
-  readonly id: string;
-  readonly password: string;
-  readonly timeoutMs: number;
-}
+export type SessionTicket = Checked<typeof isSessionTicket>;
+const isSessionTicket = objectOf({
+  id: isHex,
+  password: isHex,
+  timeoutMs: isCount,
+});
 
 /** An earlier process of this node, which is proven dead. */
-export interface Predecessor {
-  readonly bootId: string;
+export type Predecessor = Omit<LockRecord, "kernelBootId" | "file">;
+/** What a node writes into its lock file. A later process that gets the lock knows that this one is dead (R12). */
+export type LockRecord = Checked<typeof isLockRecord>;
+export const isLockRecord = objectOf({
+  bootId: isName,
+  kernelBootId: isName,
+  /** The device and the inode of the file that was locked. */
+  file: isName,
   /** The longest lease that this process can have granted as leader. */
-  readonly leaseMs: number;
-  readonly sessions: readonly SessionTicket[];
-}
+  leaseMs: isCount,
+  sessions: listOf(isSessionTicket),
+});
 
 /**
  * Passes a node's ZooKeeper sessions from one process to the next, so that a restart need not wait for their expiry.
@@ -65,62 +95,58 @@ export interface Succession {
   onSession(ticket: SessionTicket): void;
 }
 
-/** A member's record as it is stored. */
-export interface MemberRecord extends MemberInfo {
-  /** The epoch of a leader that this node has lost contact with. A majority of such nodes replaces it (R4). */
-  readonly suspects?: number;
-}
-
 /** This record disappears when the leader's session ends, or when another node replaces it. */
-export interface LeaderInfo {
-  readonly nodeId: string;
-  readonly bootId: string;
-  readonly epoch: number;
-}
-
+export type LeaderInfo = Pick<LeaderRecord, "nodeId" | "bootId" | "epoch">;
 /** The leader's record as it is stored. */
-export interface LeaderRecord extends LeaderInfo {
+export type LeaderRecord = Checked<typeof isLeaderRecord>;
+export const isLeaderRecord = objectOf({
+  nodeId: isName,
+  bootId: isText,
+  epoch: (value): value is number => isCount(value) && value !== 0,
   /** The leader stops within `leaseMs` of a later election (R17). Without this promise, no node may replace it. */
-  readonly replaceable?: { readonly leaseMs: number };
+  replaceable: orAbsent(objectOf({ leaseMs: isCount })),
   /** In ZooKeeper, for a leader that is not replaceable: the session that it was granted. */
-  readonly sessionMs?: number;
-}
+  sessionMs: orAbsent(isCount),
+});
 
 /**
  * The in-sync set: the nodes that must acknowledge every decision (R3). Each incarnation is written as `nodeId/bootId`.
  */
-export interface InSyncRecord {
-  readonly epoch: number;
-  readonly incarnations: readonly string[];
-  readonly evicted?: readonly string[]; // nodes that were removed from the set and may still run a task
+export type InSyncRecord = Checked<typeof isInSyncRecord>;
+export const isInSyncRecord = objectOf({
+  epoch: isCount,
+  incarnations: areTexts,
+  evicted: orAbsent(areTexts), // nodes that were removed from the set and may still run a task
   /** The `epoch` of the grant ends that this leader took over, and erases before it grants. 0.4.0 leaves it out. */
-  readonly keepsEndsOf?: number | undefined;
-}
+  keepsEndsOf: orAbsent(isCount),
+});
+
+/** For each partition, the offset from which no task can have had an effect (R15f). */
+export type GrantEndsRecord = Checked<typeof isGrantEndsRecord>;
+const isGrantEndsRecord = objectOf({
+  /** The epoch of the leader that wrote this. */
+  epoch: isCount,
+  /** Keyed by `topic#partition`. */
+  offsets: valuesOf(isCount),
+});
 
 /** The watermarks that the leader stores, so that they survive the loss of all nodes (R15b). */
-export interface WatermarksRecord {
+export type WatermarksRecord = Checked<typeof isWatermarksRecord>;
+export const isWatermarksRecord = objectOf({
   /**
    * True would mean that all nodes have drained. Only early 0.1.0 wrote that; now it is always false.
    */
-  readonly clean: boolean;
+  clean: isOneOf(true, false),
   /**
    * The epoch in which all nodes drained, with nothing left running in the topics with limits. The next leader then
    * need not wait for the old leases before it hands out these limits (R27).
    */
-  readonly idleEpoch?: number | undefined;
+  idleEpoch: orAbsent(isCount),
   /** Keyed by `topic#partition`. */
-  readonly partitions: Readonly<Record<string, WatermarkRecord>>;
+  partitions: valuesOf(isWatermark),
   /** Stored beside the rows, not in them. */
-  readonly grantEnds?: GrantEndsRecord | undefined;
-}
-
-/** For each partition, the offset from which no task can have had an effect (R15f). */
-export interface GrantEndsRecord {
-  /** The epoch of the leader that wrote this. */
-  readonly epoch: number;
-  /** Keyed by `topic#partition`. */
-  readonly offsets: Readonly<Record<string, number>>;
-}
+  grantEnds: orAbsent(isGrantEndsRecord),
+});
 
 /**
  * All offsets in [from, watermark) are committed. `logEpoch` is the highest leader epoch of Kafka below the watermark,
@@ -134,83 +160,172 @@ export type WatermarkRecord = readonly [
   generation?: number,
 ];
 
-/** What the cell remembers about one topic. The same shape also stores the journal's state and `<topic>@copies`. */
-export interface TopicRecord {
-  readonly generation: number; // distinguishes a recreated topic from the earlier one with the same name
-  /**
-   * The generation that `vouch recover` gave the topic last, if it ever has. Requeued records and cancel markers carry
-   * it, because a task of the earlier topic can still wait with the same origin as a new one (J6).
-   */
-  readonly renewal?: number;
-  readonly dedupEpoch: number;
-  /**
-   * Where the cell begins to read. "wait": the topic had records when the cell first saw it, and no operator has chosen
-   * yet where to begin.
-   */
-  readonly startAt: "earliest" | "latest" | "committed" | "wait";
-  /** Only with "latest": the end of each partition when the cell decided to begin there. Older records lack it. */
-  readonly startOffsets?: readonly number[];
-  /** Kafka's id of the topic, and its number of partitions, when a node first read it. */
-  readonly topicId?: string;
-  readonly partitions?: number;
-  /** Only in the journal's record: when the newest shutdown marker was written (J11). */
-  readonly closedAtMs?: number;
-  /** Only in the journal's record: the journal lost the record before this offset, and no node has it (J10). */
-  readonly lacks?: { readonly end: number; readonly atMs: number };
-  /**
-   * What the cell stores about the topic's unresolved tasks. Only the record `<topic>@copies` has it. The key is stored
-   * in the coordinator, so it keeps its name.
-   */
-  readonly copies?: UnresolvedTasksRecord;
+function isWatermark(row: unknown): row is WatermarkRecord {
+  if (!Array.isArray(row) || row.length < 2 || row.length > 5) return false;
+  const [from, watermark, dedupEpoch = 0, logEpoch = -1, generation = 1] = row;
+  if (!isCount(from) || !isCount(watermark) || watermark < from) return false;
+  return isCount(dedupEpoch) && (isCount(logEpoch) || logEpoch === -1) && isCount(generation);
 }
+
+const isStartAt = isOneOf("earliest", "latest", "committed", "wait");
 
 /**
  * The saved progress of the node that owns partition 0 of `<topic>.later`. That partition holds a requeued record for
  * each delayed task, and an entry for each dead or parked one. The owner compares the requeued records with the
  * journal, so that a task that has ended meanwhile does not run again (J13). The next owner continues from here.
  */
-export interface UnresolvedTasksRecord {
-  readonly topicId?: string;
+export type UnresolvedTasksRecord = Checked<typeof isUnresolvedTasksRecord>;
+const isUnresolvedTasksRecord = objectOf({
+  topicId: orAbsent(isText),
   /** `waiting` tasks had their records in the offsets [first, end). Fewer on the next read means a loss. */
-  readonly end: number;
-  readonly first: number;
-  readonly waiting: number;
+  end: isCount,
+  first: isCount,
+  waiting: isCount,
   /** The requeued records below `checkedBelow` were compared with the journal's rows below `checkedTo`. */
-  readonly checkedBelow: number;
-  readonly checkedTo: number;
+  checkedBelow: isCount,
+  checkedTo: isCount,
   /** An exception: for the records in [from, to), the journal had already deleted its rows below `logStart`. */
-  readonly unchecked?: readonly [from: number, to: number, logStart: number];
+  unchecked: orAbsent(
+    (value): value is readonly [from: number, to: number, logStart: number] => areCounts(value) && value.length === 3,
+  ),
   /** Another exception: a row has changed the tasks at these offsets, but Kafka refused their rewritten records. */
-  readonly refused?: readonly number[];
+  refused: orAbsent(areCounts),
   /** Each dead or parked task in the journal's rows below this offset has its entry in the partition. */
-  readonly listedTo: number;
+  listedTo: isCount,
   /** How many waiting tasks were lost so far, and when the last loss was noticed. */
-  readonly gone?: { readonly count: number; readonly atMs: number };
+  gone: orAbsent(objectOf({ count: isCount, atMs: isCount })),
   /**
    * Points to a snapshot of the owner's index (`node/delay/snapshot-format.ts`). Its reader checks its shape, so that
    * a damaged pointer, or one of another release, does not make this record unreadable.
    */
-  readonly snapshot?: unknown;
-}
+  snapshot: () => true,
+});
+
+/** What the cell remembers about one topic. The same shape also stores the journal's state and `<topic>@copies`. */
+export type TopicRecord = Checked<typeof isTopicRecord>;
+export const isTopicRecord = objectOf({
+  generation: isCount, // distinguishes a recreated topic from the earlier one with the same name
+  /**
+   * The generation that `vouch recover` gave the topic last, if it ever has. Requeued records and cancel markers carry
+   * it, because a task of the earlier topic can still wait with the same origin as a new one (J6).
+   */
+  renewal: orAbsent(isCount),
+  dedupEpoch: isCount,
+  /**
+   * Where the cell begins to read. "wait": the topic had records when the cell first saw it, and no operator has chosen
+   * yet where to begin.
+   */
+  startAt: isStartAt,
+  /** Only with "latest": the end of each partition when the cell decided to begin there. Older records lack it. */
+  startOffsets: orAbsent(areCounts),
+  /** Kafka's id of the topic, and its number of partitions, when a node first read it. */
+  topicId: orAbsent(isText),
+  partitions: orAbsent(isCount),
+  /** Only in the journal's record: when the newest shutdown marker was written (J11). */
+  closedAtMs: orAbsent(isCount),
+  /** Only in the journal's record: the journal lost the record before this offset, and no node has it (J10). */
+  lacks: orAbsent(objectOf({ end: isCount, atMs: isCount })),
+  /**
+   * What the cell stores about the topic's unresolved tasks. Only the record `<topic>@copies` has it. The key is stored
+   * in the coordinator, so it keeps its name.
+   */
+  copies: orAbsent(isUnresolvedTasksRecord),
+});
 
 /** What every node knows about each topic of the cell, even if the node has no handler for the topic. */
-export interface CellTopic {
+export type CellTopic = Checked<typeof isCellTopic>;
+const isCellTopic = objectOf({
   /** The user's topic. `laterTopic` is the topic in which its delayed tasks wait, usually `<topic>.later`. */
-  readonly topic: string;
-  readonly laterTopic: string;
-  readonly generation: number;
+  topic: isName,
+  laterTopic: isName,
+  generation: isCount,
   /** Rises when `laterTopic` is created again, because its new records have the offsets of old ones. */
-  readonly laterGeneration: number;
-  readonly startAt: TopicRecord["startAt"];
-  readonly partitions: number;
-  readonly laterPartitions: number;
+  laterGeneration: isCount,
+  startAt: isStartAt,
+  partitions: isCount,
+  laterPartitions: isCount,
   /** How long an effect can still arrive after its handler has stopped. A check of the task waits this long. */
-  readonly effectSettleMs: number;
+  effectSettleMs: isCount,
   /** What happens to a record that has a known task id, but another payload. */
-  readonly onConflict: "park" | "drop";
+  onConflict: isOneOf("park", "drop"),
   /** The version of the list in which this entry is new or has changed. */
-  readonly version: number;
-}
+  version: isCount,
+});
+
+/** A node's process that has started, and has not stopped cleanly. */
+export type ProcessRecord = Checked<typeof isProcessRecord>;
+const isProcessRecord = objectOf({
+  incarnation: isName,
+  /** By the cell's clock: when a node found that the process is no longer registered. */
+  lostAtMs: orAbsent(isCount),
+  /** The process that has started in its place. */
+  successor: orAbsent(isName),
+});
+
+/**
+ * From `sinceMs` on, a node wrote the dead letters of `topic` to the topic `name`. This is remembered because a deploy
+ * can configure another topic, and the older dead letters stay where they are.
+ */
+export type DeadLetterTopicRecord = Checked<typeof isDeadLetterTopicRecord>;
+const isDeadLetterTopicRecord = objectOf({
+  topic: isName,
+  kind: isName as Guard<"dead" | "parked">,
+  name: isName,
+  sinceMs: isCount,
+});
+
+/**
+ * The progress of a schedule (R29). Times are by the cell's clock, in milliseconds since 1970. A tick is the task that
+ * the schedule creates at one of its times.
+ */
+export type ScheduleRecord = Checked<typeof isScheduleRecord>;
+const isScheduleRecord = objectOf({
+  topic: isName,
+  name: isName,
+  cron: isName,
+  timeZone: isName,
+  /** A hash of the key and the payload. */
+  content: isText,
+  /** The incarnation that sends the ticks. The fields above are from its definition. */
+  node: isName,
+  /** No tick that is scheduled up to this time will be begun any more. This value never falls. */
+  throughMs: isCount,
+  /** The scheduled time of the last tick that a node has begun to send. */
+  lastMs: orAbsent(isCount),
+  /** Since when the schedule has this cron text and zone. Releases before 0.10.0 did not write it. */
+  sinceMs: orAbsent(isCount),
+  /** The times of the last ticks that were not sent: after an outage or a pause, and for `overlap: "skip"`. */
+  missedMs: orAbsent(areCounts),
+  skippedMs: orAbsent(areCounts),
+  /** The last outages and pauses, the oldest first: all ticks from `fromMs` to `toMs` were missed. */
+  outages: orAbsent(listOf(objectOf({ fromMs: isCount, toMs: isCount }))),
+  /** The times of the last ticks that an operator has triggered, in the order of the commands. */
+  triggeredMs: orAbsent(areCounts),
+  /** Absent in dedup epoch 0. No tick that is scheduled after `atMs` was sent in an earlier epoch than this one. */
+  epochStart: orAbsent(objectOf({ dedupEpoch: isCount, atMs: isCount })),
+  /**
+   * With `overlap: "skip"`: `count` ticks in a row were skipped, because the tick at `openMs` is unfinished. It holds
+   * only while `lastMs` equals `afterMs`, so a tick that is sent voids it.
+   */
+  skipped: orAbsent(objectOf({ count: isCount, openMs: isCount, afterMs: isCount })),
+  /**
+   * Present until Kafka has acknowledged the tick at `lastMs`: where the journal ended before any node sent that tick.
+   * If the tick is sent again, the search for an earlier run of it begins there (J13).
+   */
+  sending: orAbsent(objectOf({ dedupEpoch: isCount, end: isCount })),
+});
+
+/**
+ * After an upgrade from early 0.1.0: the records of a topic that it may have started, because its last commits reserved
+ * them. They keep the task ids that they had in that release.
+ */
+export type OldIds = Checked<typeof isOldIds>;
+const isOldIds = objectOf({
+  below: areCounts, // an offset for each partition
+  epoch: isCount, // the highest epoch in these commits
+  dedupEpoch: isCount,
+  generation: isCount,
+});
 
 /**
  * The topics of the cell, with some other cell-wide state. A topic's index in `topics` is its number on all nodes, so a
@@ -220,98 +335,36 @@ export interface CellTopic {
  * read the list before it does anything else with the topics. `settleMs` is the node's own `effectSettleMs`, by topic
  * number. `handled` has the numbers of the topics for which it has a handler. Release 0.1.0 writes neither.
  */
-export interface TopicList {
-  readonly topics: readonly CellTopic[];
-  readonly known: readonly (readonly [
-    incarnation: string,
-    version: number,
-    settleMs?: readonly number[],
-    handled?: readonly number[],
-  ])[];
-  readonly oldIds?: readonly (readonly [topic: string, ids: OldIds])[];
-  readonly schedules?: readonly ScheduleRecord[];
+export type TopicList = Checked<typeof isTopicList>;
+export const isTopicList = objectOf({
+  topics: listOf(isCellTopic),
+  known: listOf(isKnownRow),
+  oldIds: orAbsent(namedRows(isOldIds)), // by topic
+  schedules: orAbsent(listOf(isScheduleRecord)),
   /**
    * The topics that have taken each topic's dead and parked tasks, the oldest first. The key is stored in the
    * coordinator, so it keeps its name.
    */
-  readonly letterTopics?: readonly DeadLetterTopicRecord[];
+  letterTopics: orAbsent(listOf(isDeadLetterTopicRecord)),
   /** In the order of their starts. */
-  readonly processes?: readonly ProcessRecord[];
+  processes: orAbsent(listOf(isProcessRecord)),
   /** The dead-letter topics with calls of `onFailed` that were created again: Kafka's ids of each, the oldest first. */
-  readonly recreated?: readonly (readonly [topic: string, ids: readonly string[]])[];
+  recreated: orAbsent(namedRows(listOf(isName))),
   /** The parked task whose payload a process decodes for `onFailed`, or was decoding when it died. */
-  readonly decoding?: readonly (readonly [bootId: string, taskHash: string])[];
-}
+  decoding: orAbsent(namedRows(isName)), // the hash of the task, by boot id
+});
 
-/** A node's process that has started, and has not stopped cleanly. */
-export interface ProcessRecord {
-  readonly incarnation: string;
-  /** By the cell's clock: when a node found that the process is no longer registered. */
-  readonly lostAtMs?: number;
-  /** The process that has started in its place. */
-  readonly successor?: string;
-}
+type KnownRow = readonly [
+  incarnation: string,
+  version: number,
+  settleMs?: readonly number[],
+  handled?: readonly number[],
+];
 
-/**
- * From `sinceMs` on, a node wrote the dead letters of `topic` to the topic `name`. This is remembered because a deploy
- * can configure another topic, and the older dead letters stay where they are.
- */
-export interface DeadLetterTopicRecord {
-  readonly topic: string;
-  readonly kind: "dead" | "parked";
-  readonly name: string;
-  readonly sinceMs: number;
-}
-
-/**
- * The progress of a schedule (R29). Times are by the cell's clock, in milliseconds since 1970. A tick is the task that
- * the schedule creates at one of its times.
- */
-export interface ScheduleRecord {
-  readonly topic: string;
-  readonly name: string;
-  readonly cron: string;
-  readonly timeZone: string;
-  /** A hash of the key and the payload. */
-  readonly content: string;
-  /** The incarnation that sends the ticks. The fields above are from its definition. */
-  readonly node: string;
-  /** No tick that is scheduled up to this time will be begun any more. This value never falls. */
-  readonly throughMs: number;
-  /** The scheduled time of the last tick that a node has begun to send. */
-  readonly lastMs?: number;
-  /** Since when the schedule has this cron text and zone. Releases before 0.10.0 did not write it. */
-  readonly sinceMs?: number;
-  /** The times of the last ticks that were not sent: after an outage or a pause, and for `overlap: "skip"`. */
-  readonly missedMs?: readonly number[];
-  readonly skippedMs?: readonly number[];
-  /** The last outages and pauses, the oldest first: all ticks from `fromMs` to `toMs` were missed. */
-  readonly outages?: readonly { readonly fromMs: number; readonly toMs: number }[];
-  /** The times of the last ticks that an operator has triggered, in the order of the commands. */
-  readonly triggeredMs?: readonly number[];
-  /** Absent in dedup epoch 0. No tick that is scheduled after `atMs` was sent in an earlier epoch than this one. */
-  readonly epochStart?: { readonly dedupEpoch: number; readonly atMs: number };
-  /**
-   * With `overlap: "skip"`: `count` ticks in a row were skipped, because the tick at `openMs` is unfinished. It holds
-   * only while `lastMs` equals `afterMs`, so a tick that is sent voids it.
-   */
-  readonly skipped?: { readonly count: number; readonly openMs: number; readonly afterMs: number };
-  /**
-   * Present until Kafka has acknowledged the tick at `lastMs`: where the journal ended before any node sent that tick.
-   * If the tick is sent again, the search for an earlier run of it begins there (J13).
-   */
-  readonly sending?: { readonly dedupEpoch: number; readonly end: number };
-}
-
-/**
- * After an upgrade from early 0.1.0: the records of a topic that it may have started, because its last commits reserved
- * them. They keep the task ids that they had in that release.
- */
-export interface OldIds {
-  readonly below: readonly number[]; // an offset for each partition
-  readonly epoch: number; // the highest epoch in these commits
-  readonly dedupEpoch: number;
-  readonly generation: number;
+function isKnownRow(row: unknown): row is KnownRow {
+  if (!Array.isArray(row)) return false;
+  const [incarnation, version, settleMs = [], handled = []] = row;
+  return isName(incarnation) && isCount(version) && areCounts(settleMs) && areCounts(handled);
 }
 
 export interface CellView {

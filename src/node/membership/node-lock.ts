@@ -7,8 +7,8 @@
  * this very file. A copy has no lock, although the process that it names may live: a volume is cloned, or a disk is
  * attached to a second machine. That is why the file also names its kernel, its device and its inode.
  */
-import type { Predecessor, SessionTicket, Succession } from "../../backends/coordinator/coordinator.ts";
-import { decodeLockRecord, encodeRecord, type LockRecord } from "../../backends/coordinator/records.ts";
+import type { LockRecord, Predecessor, SessionTicket, Succession } from "../../backends/coordinator/coordinator.ts";
+import { decodeLockRecord, encodeRecord } from "../../backends/coordinator/records.ts";
 import { describeError } from "../../util/errors.ts";
 import type { LockedFile } from "../../util/files/locked-file.ts";
 import type { RuntimeLog } from "../../util/log.ts";

@@ -5,92 +5,26 @@
  */
 import { NewerFormatError, VouchError } from "../../../util/errors.ts";
 import { parseObjectOrEmpty } from "../../../util/values.ts";
-import { type Check, isCount, isName, isOneOf, isShaped, isText, namedRows, orAbsent } from "../shapes.ts";
+import { type Check, isCount, isName, isOneOf, isShaped, isText, namedRows, orAbsent, type Shape } from "../shapes.ts";
 
 const STEP_VERSION = 1;
 /** A character takes at most 3 bytes, so a part stays far below Kafka's default limit of 1 MB for a record. */
 const PART_CHARACTERS_MAX = 64 * 1024;
 export const RECORD_BYTES_MAX = 4 * PART_CHARACTERS_MAX;
 
-/** What a process asks for. `member` and the values of records are the texts of `records.ts`. */
-export type Request =
-  | {
-      readonly type: "create";
-      readonly cell?: string | undefined;
-      readonly uuid: string;
-      readonly epoch: number;
-      readonly records?: readonly (readonly [name: string, value: string])[];
-    }
-  | {
-      readonly type: "join";
-      readonly nodeId: string;
-      readonly bootId: string;
-      readonly sessionMs: number;
-      readonly member: string;
-      /** The writer of a session with this node id, whose process is proven dead. */
-      readonly replaces?: string | undefined;
-    }
-  /** Changes nothing. A writer that has read it back knows all that happened before. */
-  | { readonly type: "read" }
-  /** Like "read", but only from a node that has started. With `epoch`, it checks that the writer leads. */
-  | { readonly type: "beat"; readonly epoch?: number }
-  | { readonly type: "update"; readonly member: string }
-  | { readonly type: "leave" }
-  | { readonly type: "expire"; readonly session: string; readonly lastOffset: number }
-  | {
-      readonly type: "elect";
-      readonly known: number;
-      readonly replaces?: number | undefined;
-      readonly leaseMs: number;
-      readonly isReplaceable: boolean;
-    }
-  | { readonly type: "resign"; readonly epoch: number }
-  | {
-      readonly type: "put";
-      readonly name: string;
-      readonly value: string;
-      readonly version?: number | undefined;
-      readonly epoch?: number;
-      /** From a command, which has no session. */
-      readonly isVisitor?: true;
-    };
-
-export interface Header {
-  /** A random id of the process that wrote the step. It numbers its steps with `seq`, from 1. */
-  readonly writer: string;
-  readonly seq: number;
-  /** The writer had applied all records below this offset, and they had this running hash. */
-  readonly after: readonly [offset: number, hash: string];
-}
-
-/** One of the `count` pieces of a long text. */
-export interface Piece {
-  readonly index: number;
-  readonly count: number;
-  readonly text: string;
-}
-
-/**
- * The pieces of "part" make up the JSON of a large step. Those of "snapshot" make up the state as of `after`, when the
- * log had taken `bytes`.
- */
-export type Step = Header &
-  (Request | (Piece & { readonly type: "part" }) | (Piece & { readonly type: "snapshot"; readonly bytes: number }));
-
-export type StepOf<Type extends Step["type"]> = Extract<Step, { readonly type: Type }>;
-
-type Fields<Type extends Step["type"]> = Exclude<keyof StepOf<Type>, keyof Header | "type">;
-
-const PIECE = { index: isCount, count: isCount, text: isText };
-const FIELDS: { readonly [Type in Step["type"]]: Record<Fields<Type>, Check> } = {
+/** The fields of each request, by its type. `member` and the values of records are the texts of `records.ts`. */
+const REQUESTS = {
   create: {
     cell: orAbsent(isName),
-    uuid: (value) => typeof value === "string" && /^[0-9a-f]{32}$/.test(value),
+    uuid: (value: unknown): value is string => isText(value) && /^[0-9a-f]{32}$/.test(value),
     epoch: isCount,
     records: orAbsent(namedRows(isText)),
   },
+  /** `replaces`: the writer of a session with this node id, whose process is proven dead. */
   join: { nodeId: isName, bootId: isText, sessionMs: isCount, member: isText, replaces: orAbsent(isName) },
+  /** Changes nothing. A writer that has read it back knows all that happened before. */
   read: {},
+  /** Like "read", but only from a node that has started. With `epoch`, it checks that the writer leads. */
   beat: { epoch: orAbsent(isCount) },
   update: { member: isText },
   leave: {},
@@ -102,18 +36,38 @@ const FIELDS: { readonly [Type in Step["type"]]: Record<Fields<Type>, Check> } =
     value: isText,
     version: orAbsent(isCount),
     epoch: orAbsent(isCount),
+    /** From a command, which has no session. */
     isVisitor: orAbsent(isOneOf(true)),
   },
-  part: PIECE,
-  snapshot: { ...PIECE, bytes: isCount },
 };
+
+/** One of the `count` pieces of a long text. */
+export type Piece = Shape<typeof PIECE>;
+const PIECE = { index: isCount, count: isCount, text: isText };
+
+/**
+ * The pieces of "part" make up the JSON of a large step. Those of "snapshot" make up the state as of `after`, when the
+ * log had taken `bytes`.
+ */
+const STEPS = { ...REQUESTS, part: PIECE, snapshot: { ...PIECE, bytes: isCount } };
+
+type OneOf<Table> = { [Type in keyof Table]: { readonly type: Type } & Shape<Table[Type]> }[keyof Table];
+/** What a process asks for. */
+export type Request = OneOf<typeof REQUESTS>;
+export type Step = Header & OneOf<typeof STEPS>;
+export type StepOf<Type extends Step["type"]> = Extract<Step, { readonly type: Type }>;
+
+export type Header = Shape<typeof HEADER>;
 const HEADER = {
+  /** A random id of the process that wrote the step. It numbers its steps with `seq`, from 1. */
   writer: isText,
   seq: isCount,
-  after: (value: unknown) => Array.isArray(value) && isCount(value[0]) && isText(value[1]),
+  /** The writer had applied all records below this offset, and they had this running hash. */
+  after: (value: unknown): value is readonly [offset: number, hash: string] =>
+    Array.isArray(value) && isCount(value[0]) && isText(value[1]),
 };
 const SHAPES = new Map<unknown, Check>(
-  Object.entries(FIELDS).map(([type, fields]) => [type, isShaped({ ...HEADER, ...fields })]),
+  Object.entries(STEPS).map(([type, fields]) => [type, isShaped({ ...HEADER, ...fields })]),
 );
 /** An operator who restores a cell types a "create" without a header. */
 const NO_HEADER: Header = { writer: "", seq: 0, after: [0, ""] };
