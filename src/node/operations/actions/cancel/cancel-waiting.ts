@@ -29,12 +29,10 @@ import {
 } from "../markers/cancel-marker-store.ts";
 import { isSettled } from "../markers/marker-cleaner.ts";
 import type { Commits, RecordStatus } from "../lookup/unfinished-records.ts";
-import { type DecisionRequest, Tally } from "../progress/tally.ts";
+import { type RequestOf, Tally } from "../progress/tally.ts";
 import { WaitingPreview } from "./cancel-preview.ts";
 import { PositionSet } from "./position-set.ts";
 import { SparedTasks } from "./spared-tasks.ts";
-
-type Request = Extract<DecisionRequest, { action: "cancel-waiting" }>;
 
 const POLL_MS = 100;
 const QUIET_MS = 500;
@@ -61,14 +59,14 @@ class RenewalTasks {
 
 export class CancelWaiting {
   readonly #context: ActionContext;
-  readonly #request: Request;
+  readonly #request: RequestOf<"cancel-waiting">;
   readonly #byRenewal = new Map<number | undefined, RenewalTasks>();
   /** The journal offset from which rows are read next. */
   #position: number;
   /** When a task last got its result. */
   #lastResultAtMs = 0;
 
-  constructor(context: ActionContext, request: Request) {
+  constructor(context: ActionContext, request: RequestOf<"cancel-waiting">) {
     this.#context = context;
     this.#request = request;
     this.#position = Math.max(0, context.view.node.parts.journal.end);

@@ -29,11 +29,8 @@ export function toLateCancelDecision(
   { id, storedId, position, closesDead = false }: LateCancel,
 ): SelectedTask {
   const { topic, cell, node } = view;
-  const target = {
-    taskId: storedId,
-    origin: view.positionText(position),
-    checkedTo: Math.max(0, node.parts.journal.end),
-  };
+  const checkedTo = Math.max(0, node.parts.journal.end);
+  const target = { taskId: storedId, origin: view.positionText(position), checkedTo };
   const sender = { ...cell, topic, ...operatorOf({ by: request.by, why: whyOf(id) }), closesDead };
   return { id, entry: -1, decide: (due) => lateCancelRecord(target, { ...sender, partition: due }) };
 }

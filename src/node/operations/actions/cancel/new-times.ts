@@ -2,24 +2,18 @@
 import type { DueRecord } from "../../../../tasks/records/later.ts";
 import type { CancelMarkers } from "../../../pauses/cancel-markers.ts";
 import { parseZonedTime } from "../../../../util/iso-time.ts";
-import type { DecisionRequest } from "../progress/tally.ts";
+import type { RequestOf } from "../progress/tally.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 
 /** A node's idea of the cell's time can be this far behind the clock from which a caller has read "now". */
 const CLOCK_SLACK_MS = 3_000;
 
 /** In milliseconds, with 0 for "now". Of an id that is named twice, the last time counts. */
-export function newTimesById(
-  request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>,
-): ReadonlyMap<string, number> {
+export function newTimesById(request: RequestOf<"cancel" | "reschedule">): ReadonlyMap<string, number> {
   if (request.action === "cancel") return new Map();
   const { ids, runAt } = request;
-  return new Map(
-    ids.map((id, index) => {
-      const time = typeof runAt === "string" ? runAt : runAt[index]!;
-      return [id, time === "now" ? 0 : parseZonedTime(time)];
-    }),
-  );
+  const times = typeof runAt === "string" ? ids.map(() => runAt) : runAt;
+  return new Map(times.map((time, index) => [ids[index]!, time === "now" ? 0 : parseZonedTime(time)]));
 }
 
 /** Only for a task that gets no further attempt: the slack can bring its check forward, but never its handler. */

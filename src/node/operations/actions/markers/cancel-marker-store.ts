@@ -25,7 +25,7 @@ import { endsWithin } from "../../../../util/waiting.ts";
 import { isPassed, isSettled, type MarkerCleaner } from "./marker-cleaner.ts";
 import { jsonBytes, withReasonsThatFit } from "./marker-reasons.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
-import type { Patience, SelectedTask } from "../progress/decision-run.ts";
+import type { DecisionRunOptions, Patience, SelectedTask } from "../progress/decision-run.ts";
 import type { Commits, TopicReaders } from "../lookup/unfinished-records.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { Tally } from "../progress/tally.ts";
@@ -39,7 +39,7 @@ export interface ActionContext extends TopicReaders {
   readonly decide: (
     tasks: AsyncIterable<SelectedTask> | Iterable<SelectedTask>,
     tally: Tally,
-    options?: { readonly patience?: Patience; readonly beforeSend?: () => Promise<void> },
+    options?: Partial<Pick<DecisionRunOptions, "patience" | "beforeSend" | "index">>,
   ) => Promise<void>;
   readonly signal: AbortSignal;
   /** Only for a forced cancel. */

@@ -41,18 +41,12 @@ export interface SelectedTask {
   readonly entry: number;
   /** Builds the decision's record for this partition of `<topic>.later`. */
   readonly decide: (partition: number) => DecisionRecord;
-  /** What the response reports about the task if the decision is too late. */
-  readonly tooLateText?: string | undefined;
-  /** The same if the check of a cancel answers "executed". */
-  readonly foundEffectText?: string | undefined;
-  /** Replaces the usual sentence about a task that is rescheduled. */
-  readonly rescheduledText?: string | undefined;
   /** The decision is a cancel of a task in doubt, so it may have to wait for a slot, and for the check's answer. */
   readonly needsCheck?: boolean | undefined;
   /** Replaces the usual words of a dry run. */
   readonly preview?: Preview | undefined;
-  /** Replaces the usual sentences about these outcomes. */
-  readonly texts?: Partial<Record<ActionOutcome, string>> | undefined;
+  /** Replaces the usual sentences about these outcomes. `foundEffect`: the check of a cancel answers "executed". */
+  readonly texts?: Partial<Record<ActionOutcome | "foundEffect", string>> | undefined;
   /** Takes over the counting of the task if another decision came first. */
   readonly onStale?: (() => void) | undefined;
   /** Is asked right before the write. Returns what has happened since the selection that forbids it, or null. */
@@ -292,10 +286,10 @@ export class DecisionRun {
     this.#inFlight.delete(id);
     const note = sent.onNote && noteAt(notes, index);
     if (note) sent.onNote(note);
-    if (outcome === "rescheduled") tally.count(sent.id, outcome, sent.rescheduledText);
-    else if (foundEffect) tally.count(sent.id, outcome, sent.foundEffectText, { foundEffect });
+    if (foundEffect && outcome !== "rescheduled")
+      tally.count(sent.id, outcome, sent.texts?.foundEffect, { foundEffect });
     else if (outcome === "stale" && sent.onStale) sent.onStale();
-    else tally.count(sent.id, outcome, outcome === "too-late" ? sent.tooLateText : sent.texts?.[outcome]);
+    else tally.count(sent.id, outcome, sent.texts?.[outcome]);
     // "stale": another decision came first, or the task has ended in another way since.
     // An entry of -1: the task had left partition 0 already, so there is nothing to forget.
     if (outcome === "too-late" || outcome === "stale" || sent.entry < 0) return;
@@ -334,9 +328,8 @@ export class DecisionRun {
       await this.#readResults();
     }
     if (this.#inFlight.size === 0) return;
-    const later = this.#inFlight.values().some(({ needsCheck }) => needsCheck)
-      ? "if their checks find no effect"
-      : "later";
+    const hasChecks = this.#inFlight.values().some(({ needsCheck }) => needsCheck);
+    const later = hasChecks ? "if their checks find no effect" : "later";
     const when = this.#isPaused ? `when ${request.topic} is resumed` : later;
     tally.activity = `the pending decisions are stored, and take effect ${when}`;
   }

@@ -15,6 +15,7 @@ import { idText } from "../../../../util/escape.ts";
 import { NOTHING_CHANGED_TEXT, SAFE_TO_REPEAT } from "../../../../util/released-texts.ts";
 
 export type DecisionRequest = Exclude<ActionRequest, { action: "pause" | "resume" | "limit" }>;
+export type RequestOf<Action> = Extract<ActionRequest, { action: Action }>;
 
 /** What an operator would not expect of some tasks: as an addition to one task's text, and before a list of ids. */
 export interface Warning {
@@ -245,12 +246,8 @@ export class Tally {
 
   #progress(state: ActionProgress["state"], parts: readonly string[]): ActionProgress {
     const { action, topic, dryRun = false } = this.#request;
-    const tasks =
-      state === "running"
-        ? []
-        : [...this.#others, ...this.#asAsked]
-            .slice(0, TASKS_MAX)
-            .map((each) => this.#addWarning(this.#mentionOtherRecords(each)));
+    const listed = state === "running" ? [] : [...this.#others, ...this.#asAsked].slice(0, TASKS_MAX);
+    const tasks = listed.map((each) => this.#addWarning(this.#mentionOtherRecords(each)));
     const text = parts.filter((part) => part !== "").join("; ");
     const { total, sent } = this;
     return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };

@@ -22,8 +22,6 @@ interface Followed {
   readonly newestId?: string;
 }
 
-/** The action waits for so many replays of other commands before it selects more tasks. */
-const FOLLOWED_MAX = 5_000;
 const POLL_MS = 250;
 const UNFINISHED = "another command has asked for its replay, which has not ended";
 
@@ -92,22 +90,13 @@ export class EarlierReplays {
     else this.#unfinished.push(task);
   }
 
-  /** Bounds the memory. */
-  makeRoom(): Promise<void> {
-    return this.#settle(FOLLOWED_MAX);
-  }
-
-  /** Waits for the outcomes, as long as some come. */
-  finish(): Promise<void> {
-    return this.#settle(0);
-  }
-
   /** Counts the tasks without an outcome as pending. */
   giveUp(): void {
     for (const { name } of this.#unfinished.splice(0)) this.#context.tally.count(name, "pending", UNFINISHED);
   }
 
-  async #settle(leftMax: number): Promise<void> {
+  /** Waits for outcomes until at most `leftMax` are missing, as long as some come. */
+  async settle(leftMax: number): Promise<void> {
     const { view } = this.#context;
     for (let lastResultMs = performance.now(); this.#unfinished.length > leftMax; await Bun.sleep(POLL_MS)) {
       await catchUp(this.#context);

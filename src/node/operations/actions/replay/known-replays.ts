@@ -19,12 +19,6 @@ const HAS_FAILED: Warning = {
   ofOne: "its replay has failed, and has an id of its own: see `vouch failed`",
   ofAll: "the replays of these tasks have failed, and have ids of their own (see `vouch failed`)",
 };
-const WARNINGS: Readonly<Record<"cancel" | "reschedule" | "rerun" | "close", Partial<Record<ReplayState, Warning>>>> = {
-  cancel: { unfinished: STILL_RUNS, delayed: STILL_RUNS },
-  reschedule: { unfinished: STILL_RUNS, delayed: STILL_RUNS },
-  rerun: { failed: HAS_FAILED },
-  close: { failed: HAS_FAILED },
-};
 
 /**
  * Returns the stored ids of the first few replays of one task that the dedup window has. A task can have several stored
@@ -74,21 +68,21 @@ export async function findOpenReplays(context: ActionContext, storedIds: Readonl
 /** Only a forced cancel of a task's id reaches its replay, although the operator may mean that by any action. */
 export async function warnOfReplays(
   context: ActionContext,
-  action: keyof typeof WARNINGS,
+  action: "cancel" | "reschedule" | "rerun" | "close",
   names: readonly string[] = [],
 ): Promise<void> {
   const { view, tally, signal } = context;
   const { index } = view.lazyIndex;
-  const warnings = WARNINGS[action];
   const replays = [...new Set(names)].map((name) => [name, findReplayIds(view, index.storedIdsOf(name))] as const);
   // The action is done, so it must not fail for want of a warning.
   const rows = await new JournalRows(view, signal).remembered(replays.flatMap(([, ids]) => ids)).catch(() => null);
   if (rows === null) return;
-  const withUnread = warnings.unfinished && (await findWithUnreadReplay(context, names).catch(() => null));
+  const isAboutWaiting = action === "cancel" || action === "reschedule";
+  const withUnread = isAboutWaiting ? await findWithUnreadReplay(context, names).catch(() => null) : null;
   for (const [name, ids] of replays) {
-    const states = withUnread?.has(name) ? ["unfinished" as const] : ids.map((id) => deriveReplayState(rows.get(id)!));
-    const warning = states.map((state) => warnings[state]).find(Boolean);
-    if (warning !== undefined) tally.warn(name, warning);
+    const has = (state: ReplayState): boolean => ids.some((id) => deriveReplayState(rows.get(id)!) === state);
+    if (!isAboutWaiting && has("failed")) tally.warn(name, HAS_FAILED);
+    if (isAboutWaiting && (withUnread?.has(name) || has("unfinished") || has("delayed"))) tally.warn(name, STILL_RUNS);
   }
 }
 

@@ -47,6 +47,8 @@ import { findBestSuccess, periodOf, type ReplayRequest, requirePeriod, type Succ
 
 /** So many tasks are read at a time, partition by partition. With more, one node would get them all for a while. */
 const READ_TASKS = 500;
+/** The action waits for so many replays of other commands before it selects more tasks. That bounds the memory. */
+const FOLLOWED_MAX = 5_000;
 const POLL_MS = 250;
 /** A response lists 100 tasks. The refused ones beyond these go to the node's log, so many in a line. */
 const NAMED_MAX = 100;
@@ -137,7 +139,7 @@ export class Replay {
     this.#cancels = new LateCancels(this.#context, this.#journal, this.#period);
     try {
       await decide(this.#select(), tally, { beforeSend: async () => void (await this.#cancels.update()) });
-      await this.#earlier.finish();
+      await this.#earlier.settle(0);
     } finally {
       this.#earlier.giveUp();
       this.#logRefused();
@@ -175,7 +177,7 @@ export class Replay {
     const runs = await findFirstRuns(view, this.#journal, successes);
     tally.activity = "";
     if (runs.length === 0) return;
-    await this.#earlier.makeRoom();
+    await this.#earlier.settle(FOLLOWED_MAX);
     const { logStart } = await view.node.parts.journal.scan.ends();
     // The journal grows during the search. The cancels from `checkedTo` on are found before the write, or by the leader.
     const checkedTo = await this.#cancels.update();
@@ -316,12 +318,10 @@ export class Replay {
           signal.throwIfAborted();
           if (record === null) continue;
           for (const run of left.get(offset)!) {
+            const other = isRenewed && !run.row.topicGeneration ? REFUSALS.otherTopic : REFUSALS.otherRecord;
             if (!view.isTask(record)) this.#refuse(run.name, REFUSALS.filtered);
             else if (view.idOf(record, partition) !== view.lazyIndex.index.storedId(run.firstId))
-              this.#refuse(
-                run.name,
-                isRenewed && !run.row.topicGeneration ? REFUSALS.otherTopic : REFUSALS.otherRecord,
-              );
+              this.#refuse(run.name, other);
             else yield [run, record];
           }
           left.delete(offset);

@@ -33,7 +33,7 @@ import { DEAD_LETTER_UNREAD, type FailureIndex, type LoadedEntry } from "../../f
 import { originOf } from "../../failed/shown-tasks.ts";
 import { createListing } from "../../failed/listing-lag.ts";
 import { RERUN_TAKEN_BACK, type SelectedTask } from "../progress/decision-run.ts";
-import type { DecisionRequest } from "../progress/tally.ts";
+import type { RequestOf } from "../progress/tally.ts";
 import { adviceForDelayed } from "../lookup/too-late.ts";
 import { CANCELLED_SINCE, isMarkedCancelled, wasCancelledSince } from "./open-dead-letters.ts";
 import { PendingDeadLetters } from "./pending-dead-letters.ts";
@@ -49,7 +49,7 @@ export interface TaskSelectorOptions extends Pick<ActionContext, "view" | "recor
   readonly entryWaits?: typeof ENTRY_WAITS;
 }
 
-type SelectionRequest = Extract<DecisionRequest, { action: "rerun" | "close" }>;
+type SelectionRequest = RequestOf<"rerun" | "close">;
 
 const LOADED_MAX = 500;
 /**
@@ -296,7 +296,7 @@ export class TaskSelector {
   /** Returns why the task cannot be rerun with this request, or null if it can. */
   #whyRerunRefused(
     { unresolved, deadLetter, group }: LoadedEntry,
-    { didNotHappen = false, asOf }: Extract<SelectionRequest, { action: "rerun" }>,
+    { didNotHappen = false, asOf }: RequestOf<"rerun">,
   ): string | null {
     const { view, index } = this.#options;
     // `rerunNeeds` is what a rerun requires: "nothing", a "new-id", or the operator's word that the task did not

@@ -14,7 +14,6 @@
 import { isClearedByCancel, isOverruledByOperator, putsInDoubt } from "../../../../core/leader/dedup/task-rows.ts";
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../../../../core/protocol/outcomes.ts";
-import type { ActionRequest } from "../../../../admin/api/actions.ts";
 import type { TaskEnd } from "../../../../admin/api/task-end.ts";
 import { tickId } from "../../../../tasks/records/tick.ts";
 import { findRowsByLowHash } from "../../../journal/journal-scan.ts";
@@ -31,12 +30,11 @@ import { parseZonedTime } from "../../../../util/iso-time.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
-
-type TriggerRequest = Extract<ActionRequest, { action: "trigger" }>;
+import type { RequestOf } from "../progress/tally.ts";
 
 const IN_DOUBT = "an earlier run may have had its effect, so the check or onUnknown decides whether it runs";
 
-export async function runTrigger(context: ActionContext, request: TriggerRequest): Promise<void> {
+export async function runTrigger(context: ActionContext, request: RequestOf<"trigger">): Promise<void> {
   const { view, tally } = context;
   const { parts, core } = view.node;
   const { own, record } = await parts.schedules.read(request.topic, request.schedule);
@@ -76,7 +74,11 @@ export async function runTrigger(context: ActionContext, request: TriggerRequest
   return send(context, request, { tickMs, checkedTo: Math.min(readTo, doubtOffset) });
 }
 
-async function send({ view, tally, signal }: ActionContext, request: TriggerRequest, past?: PastTick): Promise<void> {
+async function send(
+  { view, tally, signal }: ActionContext,
+  request: RequestOf<"trigger">,
+  past?: PastTick,
+): Promise<void> {
   const { topic, schedule } = request;
   const { options, parts, cellClock } = view.node;
   signal.throwIfAborted();
