@@ -6,7 +6,7 @@ import { type Incarnation, nodeIdOf, toIncarnation } from "../../core/protocol/i
 /** A record has no list for limits until a node has acknowledged one. */
 export type Acks = PausesRecord["confirmed"] | undefined;
 
-interface CellNodes {
+export interface CellNodes {
   readonly members: readonly MemberRecord[];
   /** The nodes that are registered, or in the in-sync set. */
   readonly present: ReadonlySet<Incarnation>;

@@ -1,9 +1,10 @@
 /** What a pause and a limit share: a change is stored in the coordinator, and polled until the nodes confirm it. */
 import type { Coordinator } from "../../../../backends/coordinator/coordinator.ts";
+import type { PausesRecord } from "../../../../backends/coordinator/pauses-record.ts";
 import { ANYBODY } from "../../../../core/leader/quarantine/evicted.ts";
 import { type Incarnation, nodeIdOf, toIncarnation } from "../../../../core/protocol/identity.ts";
 import type { ActionProgress, ActionRequest } from "../../../../admin/api/actions.ts";
-import { type Acks, confirmedBy } from "../../../pauses/acks.ts";
+import { type Acks, type CellNodes, confirmedBy, nameOf, readNodes } from "../../../pauses/acks.ts";
 import type { PauseManager } from "../../../pauses/pause-manager.ts";
 import { describeError, VouchError } from "../../../../util/errors.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
@@ -34,18 +35,22 @@ const PROGRESS_MS = 1_000;
 export abstract class ConfirmedChange<Request extends ActionRequest> {
   protected readonly options: ChangeOptions;
   protected readonly request: Request;
-  protected readonly requiredAcks: RequiredAcks;
+  /** Whether the change holds tasks back. Then it also waits for nodes that have left, until their leases are over. */
+  protected abstract readonly restricts: boolean;
+  /** The record after this action's write; null before it. */
+  protected stored: PausesRecord | null = null;
   protected total = 0;
   /** The ids of the nodes whose confirmation is missing. */
   protected missing: readonly string[] = [];
+  readonly #requiredAcks: RequiredAcks;
   #confirmed = 0;
-  /** That of the last step; "" if it had none. */
+  /** That of the last poll; "" if it had none. */
   #error = "";
 
   constructor(options: ChangeOptions, request: Request) {
     this.options = options;
     this.request = request;
-    this.requiredAcks = new RequiredAcks(options.leaseMs);
+    this.#requiredAcks = new RequiredAcks(options.leaseMs);
   }
 
   async *run(signal: AbortSignal): AsyncGenerator<ActionProgress, void> {
@@ -57,12 +62,24 @@ export abstract class ConfirmedChange<Request extends ActionRequest> {
     yield await end;
   }
 
-  /** Stores the change if that is still needed, and looks at the confirmations. Returns the last line, or null. */
-  protected abstract step(elapsedMs: number): Promise<ActionProgress | null>;
+  /**
+   * Returns the record with the change. This can be called several times: after a conflict with another writer, and
+   * after a write whose response was lost.
+   */
+  protected abstract changed(record: PausesRecord): PausesRecord;
+  /** Looks at the confirmations. Returns the last line, or null. */
+  protected abstract judge(record: PausesRecord, nodes: CellNodes, elapsedMs: number): ActionProgress | null;
   protected abstract failureText(error: string): string;
 
-  /** The lines count the nodes of `needed`. The change waits for those of `awaited`, which may have left the cell. */
-  protected count(acks: Acks, number: number, needed: readonly Incarnation[], awaited: readonly Incarnation[]): void {
+  /** The nodes that the lines count. */
+  protected needed({ members, present }: CellNodes): Incarnation[] {
+    return this.restricts ? [...present] : members.map(nameOf);
+  }
+
+  protected count(acks: Acks, number: number, nodes: CellNodes): void {
+    const needed = this.needed(nodes);
+    const { present, evicted } = nodes;
+    const awaited = this.restricts ? this.#requiredAcks.requiredNodes(this.options.now(), present, evicted) : needed;
     const lacks = (node: Incarnation): boolean => confirmedBy(acks, node) < number;
     this.total = needed.length;
     this.#confirmed = needed.filter((node) => !lacks(node)).length;
@@ -77,11 +94,17 @@ export abstract class ConfirmedChange<Request extends ActionRequest> {
   }
 
   async #poll(signal: AbortSignal): Promise<ActionProgress> {
-    const { now, waitMs = WAIT_MS } = this.options;
+    const { coordinator, pauseManager, now, waitMs = WAIT_MS } = this.options;
     const beganAt = now();
     while (!signal.aborted && now() < beganAt + waitMs) {
       try {
-        const last = await this.step(now() - beganAt);
+        const elapsedMs = now() - beganAt;
+        if (this.request.dryRun !== true && this.stored === null) {
+          this.stored = await coordinator.changePauses((record) => this.changed(record));
+          pauseManager?.readNow();
+        }
+        const nodes = await readNodes(coordinator);
+        const last = this.judge(await coordinator.readPauses(), nodes, elapsedMs);
         if (last !== null) return last;
         this.#error = "";
       } catch (error) {
