@@ -177,10 +177,8 @@ export class FailedTasks {
       const attemptsMax = plannedAttempts(this.#options.tasks, name);
       try {
         const found = await Array.fromAsync(index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)));
-        const ended = await this.#options.findEnded?.(
-          name,
-          found.map(({ unresolved }) => unresolved),
-        );
+        const entries = found.map(({ unresolved }) => unresolved);
+        const ended = await this.#options.findEnded?.(name, entries);
         for (const loaded of found)
           if (index.isTask(loaded.unresolved, id) && !ended?.has(loaded.unresolved))
             tasks.push({ ...toOpenTask(loaded, { topic: name, group, withRecord }), attemptsMax });

@@ -68,14 +68,10 @@ export class FailureGroups {
   identify(end: number, pattern: string, lacksId: boolean = false): GroupIdentity {
     const topic = this.#topic;
     const reason = reasonForOutcome(end);
-    const kind = kindOf(end);
     const rerunNeeds = this.#needsOf(end, lacksId);
-    const key = Bun.hash
-      .xxHash3(`${topic} ${reason} ${rerunNeeds} ${pattern}`)
-      .toString(16)
-      .padStart(16, "0")
-      .slice(0, 12);
-    return { key, topic, kind, reason, error: pattern, rerunNeeds };
+    const hash = Bun.hash.xxHash3(`${topic} ${reason} ${rerunNeeds} ${pattern}`);
+    const key = hash.toString(16).padStart(16, "0").slice(0, 12);
+    return { key, topic, kind: kindOf(end), reason, error: pattern, rerunNeeds };
   }
 
   /** What a rerun of such a task requires, such as a new task id, or the operator's word that it did not happen. */

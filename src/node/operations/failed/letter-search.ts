@@ -171,26 +171,17 @@ export class LetterSearch {
   async #seek(letters: LetterLog): Promise<void> {
     const longest = Math.max(0, ...letters.ends.map(({ logStart, logEnd }) => logEnd - logStart));
     if (Math.max(1, this.#byKey.size) * RECORDS_PER_SEEK > longest) return;
-    const wanted = await this.#listWanted();
+    const keys = new Map(this.#byKey.entries().map(([key, entry]) => [entry, key]));
+    const parks = new Map(this.firstParks.values().map((park) => [park.entry, park]));
+    const wanted: Omit<WantedLetter, "distanceMax">[] = [];
+    for await (const entry of this.#options.readEntries([...new Set([...keys.keys(), ...parks.keys()])])) {
+      const [key, park, atMs] = [keys.get(entry.record.offset), parks.get(entry.record.offset), readSinceMs(entry)];
+      if (key !== undefined) wanted.push({ position: entry.origin, atMs, isFound: () => !this.#byKey.has(key) });
+      if (park) wanted.push({ position: park.position, atMs, isFound: () => !this.firstParks.has(park.key) });
+    }
     // If all of them miss, they have together read less than the last step will.
     const distanceMax = longest / (4 * wanted.length);
     for (const each of wanted) if (!each.isFound()) await seekLetter(letters, { ...each, distanceMax });
-  }
-
-  /** Reads the entries of the lacking dead letters. */
-  async #listWanted(): Promise<Omit<WantedLetter, "distanceMax">[]> {
-    const keys = new Map(this.#byKey.entries().map(([key, entry]) => [entry, key]));
-    const parks = new Map(this.firstParks.values().map((park) => [park.entry, park]));
-    const entries = await Array.fromAsync(this.#options.readEntries([...new Set([...keys.keys(), ...parks.keys()])]));
-    return entries.flatMap((entry) => {
-      const [key, park, atMs] = [keys.get(entry.record.offset), parks.get(entry.record.offset), readSinceMs(entry)];
-      return [
-        ...(key === undefined ? [] : [{ position: entry.origin, atMs, isFound: () => !this.#byKey.has(key) }]),
-        ...(park === undefined
-          ? []
-          : [{ position: park.position, atMs, isFound: () => !this.firstParks.has(park.key) }]),
-      ];
-    });
   }
 
   /** The partitions take turns, so that the records come roughly the newest first. */

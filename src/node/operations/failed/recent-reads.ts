@@ -10,17 +10,10 @@ const PARTS_MAX = 4;
 const KEPT_MS = 2_000;
 
 export function withRecentReads({ name, topic }: NamedLog): NamedLog {
-  const recent: { readonly partition: number; readonly from: number; readonly part: LogPart; readonly atMs: number }[] =
-    [];
+  const recent: { partition: number; from: number; part: LogPart; atMs: number }[] = [];
   const read: NamedLog["topic"]["read"] = async (position, maxWaitMs, bytesMax, partition = 0, recordsWanted) => {
-    const { part: known } =
-      recent.find(
-        ({ from, part, atMs, ...each }) =>
-          each.partition === partition &&
-          from <= position &&
-          position < part.next &&
-          performance.now() < atMs + KEPT_MS,
-      ) ?? {};
+    const fresh = recent.filter((each) => each.partition === partition && performance.now() < each.atMs + KEPT_MS);
+    const known = fresh.find(({ from, part }) => from <= position && position < part.next)?.part;
     if (known !== undefined) return { ...known, records: known.records.filter(({ offset }) => offset >= position) };
     const part = await topic.read(position, maxWaitMs, bytesMax, partition, recordsWanted);
     if (recent.push({ partition, from: position, part, atMs: performance.now() }) > PARTS_MAX) recent.shift();

@@ -15,19 +15,17 @@ export interface NodeState {
   readonly dead?: () => string;
 }
 
-export function nodeRoutes(node: NodeState): readonly Route[] {
-  const startingOn = (): string => node.startingOn?.() ?? "";
+export function nodeRoutes({ status, metrics, startingOn = () => "", dead = () => "" }: NodeState): readonly Route[] {
+  const scrape = (): Response => new Response(metrics.scrape(status()), { headers: { "content-type": CONTENT_TYPE } });
+  const showStatus = (): Response => {
+    const node = status();
+    return node === null ? json({ error: startingText(startingOn()), isStarting: true }, 503) : json(node);
+  };
   return [
-    { path: "/livez", usage: "/livez", access: "open", respond: () => livez(node.dead?.() ?? "") },
-    { path: "/readyz", usage: "/readyz", access: "open", respond: () => readyz(node.status(), startingOn()) },
-    { path: "/metrics", usage: "/metrics", access: "open", respond: () => metrics(node) },
-    {
-      path: "/status",
-      usage: "/status",
-      access: "read",
-      unlimited: true,
-      respond: () => status(node.status(), startingOn()),
-    },
+    { path: "/livez", usage: "/livez", access: "open", respond: () => livez(dead()) },
+    { path: "/readyz", usage: "/readyz", access: "open", respond: () => readyz(status(), startingOn()) },
+    { path: "/metrics", usage: "/metrics", access: "open", respond: scrape },
+    { path: "/status", usage: "/status", access: "read", unlimited: true, respond: showStatus },
     { path: "/access", usage: "/access", access: "read", respond: ({ access }) => json(access) },
   ];
 }
@@ -42,12 +40,4 @@ function readyz(node: NodeStatus | null, startingOn: string): Response {
   const role = node?.core.role ?? "starting";
   const waitingFor = node?.core.waitingFor ?? startingOn;
   return json({ ok, role, waitingFor, checks, notes: readinessNotes(node) }, ok ? 200 : 503);
-}
-
-function status(node: NodeStatus | null, startingOn: string): Response {
-  return node === null ? json({ error: startingText(startingOn), isStarting: true }, 503) : json(node);
-}
-
-function metrics(node: NodeState): Response {
-  return new Response(node.metrics.scrape(node.status()), { headers: { "content-type": CONTENT_TYPE } });
 }

@@ -1,19 +1,19 @@
 /**
  * The node's HTTP server. For each request it finds the route, authorises the caller, applies the rate limit, and turns
- * errors into responses.
+ * errors into responses. It logs refused tokens, and the use of routes that ask for it.
  */
 import { isUtf8 } from "node:buffer";
 import { maySeePayloads } from "../../../admin/api/access.ts";
 import { describeError, VouchError } from "../../../util/errors.ts";
 import type { TlsFiles } from "../../../util/files/tls-files.ts";
 import type { RuntimeLog } from "../../../util/log.ts";
-import { AccessLog } from "./access-log.ts";
+import { LogThrottle } from "../../../util/log-throttle.ts";
 import { readBody } from "./body.ts";
-import { admit, callerName, CLIENT, type Gate, TokenRefused, type Tokens } from "./gate.ts";
+import { admit, type CallerName, callerName, CLIENT, type Gate, TokenRefused, type Tokens } from "./gate.ts";
 import { Limits } from "./limits.ts";
 import { HttpListener, type Server } from "./listener.ts";
 import { nodeRoutes, type NodeState } from "./node-routes.ts";
-import { HttpError, json, NotServing, type Route } from "./route.ts";
+import { type Call, HttpError, json, NotServing, type Route } from "./route.ts";
 import { streamed } from "./stream.ts";
 import type { Address } from "../../../util/address.ts";
 
@@ -27,17 +27,13 @@ export interface HttpOptions extends NodeState, Tokens {
   readonly isDev?: boolean | undefined;
 }
 
-export interface HttpServer extends AsyncDisposable {
-  readonly port: number;
-  listening(): Promise<void>;
-}
+export type HttpServer = HttpListener;
 
-interface Port {
-  readonly routes: readonly Route[];
-  readonly gate: Gate;
-  readonly limits: Limits;
-  readonly accessLog: AccessLog;
-  readonly server: Server;
+/** A line of the log has nothing that the caller has written: no token, no query and no body. */
+interface LoggedCall {
+  readonly caller: CallerName;
+  readonly path: string;
+  readonly address: string;
 }
 
 /** Ends a stream whose reader has stopped reading. */
@@ -60,59 +56,64 @@ export function openHttp(options: HttpOptions): HttpServer {
   const tls = options.tls?.certificate ? options.tls : undefined;
   const gate: Gate = { ...options, listenHost: options.listen.host, scheme: tls === undefined ? "http" : "https" };
   const limits = new Limits(() => performance.now());
-  const accessLog = new AccessLog(options.log);
-  const respond = async (request: Request, server: Server): Promise<Response> =>
-    withHeaders(await handleRequest(request, { routes, gate, limits, accessLog, server }).catch(errorResponse));
-  return new HttpListener(options.listen, respond, tls);
-}
+  const throttle = new LogThrottle(() => performance.now());
 
-async function handleRequest(request: Request, port: Port): Promise<Response> {
-  const { routes, accessLog, server } = port;
-  // `request.url` contains the `Host` header, which need not be a valid host.
-  const [, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)$/s.exec(request.url) ?? [];
-  const route = routes.find((each) => each.path === path);
-  if (route === undefined) return json({ error: "not found", paths: routes.flatMap(({ usage }) => usage ?? []) }, 404);
-  const methods = route.access === "act" || route.isPost ? ["POST"] : ["GET", "HEAD"];
-  if (!methods.includes(request.method)) throw new HttpError(405, `only ${methods[0]}`, { allow: methods.join(", ") });
-  const address = server.requestIP(request)?.address ?? "";
-  try {
-    return await callRoute(route, { request, search, address }, port);
-  } catch (error) {
-    if (error instanceof TokenRefused) accessLog.refused({ caller: error.caller, path: route.path, address });
-    if (!(error instanceof NotServing) || route.access !== "act") throw error;
-    // Discard the body first: the response closes the connection, so a caller that still writes would get EPIPE.
-    await readBody(request, 0).catch(() => undefined);
-    return json({ error: error.message, mayBeStored: false }, error.status);
+  function logCall(level: "info" | "warn", message: string, call: LoggedCall, throttleKey: string): void {
+    const repeated = throttle.pass(throttleKey);
+    if (repeated !== null) options.log?.(level, message, { ...call, ...(repeated > 0 && { repeated }) });
   }
-}
 
-function callRoute(
-  route: Route,
-  { request, search, address }: { readonly request: Request; readonly search: string; readonly address: string },
-  { gate, limits, accessLog, server }: Port,
-): Response | Promise<Response> {
-  const { signal, headers } = request;
-  const access = admit(gate, route, headers);
-  const isClient = access === CLIENT;
-  const caller = { address, isClient, mayAct: access.mayAct, acts: route.access === "act" };
-  if (route.access !== "open" && route.unlimited !== true) limits.countRequest(caller);
-  if (route.logsAs !== undefined)
-    accessLog.admitted(route.logsAs, { caller: callerName(access), path: route.path, address });
-  return route.respond({
-    request,
-    query: parseQuery(search),
-    signal,
-    access,
-    isClient,
-    seesPayloads: maySeePayloads(access) && !isClient,
-    async stream(contentType, chunks) {
-      if (request.method === "HEAD") return new Response(null, { headers: { "content-type": contentType } });
-      const onEnd = route.unlimited ? () => undefined : limits.openStream(caller);
-      server.timeout(request, STREAM_IDLE_SECONDS);
-      // A stream does not outlive the token that opened it.
-      return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });
-    },
-  });
+  async function handleRequest(request: Request, server: Server): Promise<Response> {
+    // `request.url` contains the `Host` header, which need not be a valid host.
+    const [, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?([^?]*)(.*)$/s.exec(request.url) ?? [];
+    const route = routes.find((each) => each.path === path);
+    if (route === undefined)
+      return json({ error: "not found", paths: routes.flatMap(({ usage }) => usage ?? []) }, 404);
+    const methods = route.access === "act" || route.isPost ? ["POST"] : ["GET", "HEAD"];
+    if (!methods.includes(request.method))
+      throw new HttpError(405, `only ${methods[0]}`, { allow: methods.join(", ") });
+    const address = server.requestIP(request)?.address ?? "";
+    try {
+      const { signal, headers } = request;
+      const access = admit(gate, route, headers);
+      const isClient = access === CLIENT;
+      const caller = { address, isClient, mayAct: access.mayAct, acts: route.access === "act" };
+      if (route.access !== "open" && route.unlimited !== true) limits.countRequest(caller);
+      if (route.logsAs !== undefined) {
+        const name = callerName(access);
+        logCall("info", route.logsAs, { caller: name, path, address }, `${name} ${path} ${address}`);
+      }
+      const stream: Call["stream"] = async (contentType, chunks) => {
+        if (request.method === "HEAD") return new Response(null, { headers: { "content-type": contentType } });
+        const onEnd = route.unlimited ? () => undefined : limits.openStream(caller);
+        server.timeout(request, STREAM_IDLE_SECONDS);
+        // A stream does not outlive the token that opened it.
+        return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });
+      };
+      const seesPayloads = maySeePayloads(access) && !isClient;
+      return await route.respond({
+        request,
+        query: parseQuery(search),
+        signal,
+        access,
+        isClient,
+        seesPayloads,
+        stream,
+      });
+    } catch (error) {
+      // All addresses share one throttle, so that strangers with many addresses cannot fill the log.
+      if (error instanceof TokenRefused)
+        logCall("warn", `a token was refused: ${error.caller}`, { caller: error.caller, path, address }, error.caller);
+      if (!(error instanceof NotServing) || route.access !== "act") throw error;
+      // Discard the body first: the response closes the connection, so a caller that still writes would get EPIPE.
+      await readBody(request, 0).catch(() => undefined);
+      return json({ error: error.message, mayBeStored: false }, error.status);
+    }
+  }
+
+  const respond = async (request: Request, server: Server): Promise<Response> =>
+    withHeaders(await handleRequest(request, server).catch(errorResponse));
+  return new HttpListener(options.listen, respond, tls);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { MemberInfo } from "../../../backends/coordinator/coordinator.ts";
 import { type Incarnation, toIncarnation } from "../../../core/protocol/identity.ts";
 import { getFromMember, type NodeReply, memberUrl } from "../../../admin/requests/node-request.ts";
 import { type CellView, collectStatus, isStatus } from "../../../admin/requests/cell-status.ts";
-import type { CellFacts, NodeHistory, NodeSamples } from "../../../admin/cell-health/cell-facts.ts";
+import type { NodeHistory, NodeSamples } from "../../../admin/cell-health/cell-facts.ts";
 import { buildOverview } from "../../../admin/cell-health/cell-overview.ts";
 import type { Overview } from "../../../admin/api/overview.ts";
 import {
@@ -146,17 +146,8 @@ export class CellMonitor implements Disposable {
     const missingTopic = cutOff === "" ? undefined : options.coordinator.missingTopic?.();
     const { start, throughput } = parts.journal;
     const ended = start.percent === null ? throughput.lastMinute(Date.now()) : undefined;
-    const facts: CellFacts = {
-      leader,
-      members,
-      histories,
-      ended,
-      lost,
-      withoutReturn: parts.crashes.withoutReturn,
-      cutOff,
-      missingTopic,
-      recentRuns,
-    };
+    const { withoutReturn } = parts.crashes;
+    const facts = { leader, members, histories, ended, lost, withoutReturn, cutOff, missingTopic, recentRuns };
     const asked = { cell: options.cell, nodeId: options.nodeId, at: new Date(options.self.wallMs()).toISOString() };
     return {
       view: { leader, members },

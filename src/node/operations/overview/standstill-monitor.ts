@@ -9,15 +9,11 @@
  */
 import { LATER_FROM, type PartitionId, toPartitionId } from "../../../core/protocol/identity.ts";
 import type { TopicStatus } from "../../../admin/api/topic-status.ts";
+import type { CoreQueries } from "../../inspect/core-queries.ts";
 import type { OverdueTask, OverdueTasks } from "../../inspect/find-overdue.ts";
 import type { TopicCounts } from "../../inspect/read-topics.ts";
 import { readySinceMs, WAITING_PARTITION } from "../../../tasks/records/later.ts";
 import type { RuntimeServices } from "../node-handle.ts";
-
-interface WatchedCore {
-  topicCounts(): readonly TopicCounts[];
-  overdue(topic: number, now: number): OverdueTasks;
-}
 
 type Sources = Pick<RuntimeServices, "consumption" | "later">;
 type Finding = Pick<TopicStatus, "standstill" | "waitsAsPlanned">;
@@ -31,7 +27,7 @@ export class StandstillMonitor {
   #pollsAt = 0;
 
   /** Call this regularly. */
-  poll(core: WatchedCore, sources: Sources, now: number): void {
+  poll(core: CoreQueries, sources: Sources, now: number): void {
     if (now < this.#pollsAt) return;
     this.#pollsAt = now + POLL_MS;
     for (const [number, topic] of core.topicCounts().entries()) {

@@ -5,19 +5,15 @@ import { earliestSinceMs } from "../actions/replay/successes.ts";
 import { json, requireTopic, type Route } from "../http/route.ts";
 import type { NodeHandle } from "../node-handle.ts";
 
-interface RouteContext {
-  readonly node: NodeHandle;
-}
-
 /** It answers from memory, so also while Kafka is down. A topic that only other nodes run has counts too. */
-export const throughputRoute: Route<RouteContext> = {
+export const throughputRoute: Route<{ readonly node: NodeHandle }> = {
   path: "/throughput",
   access: "read",
   respond: ({ query }, { node }) =>
     json(node.parts.journal.throughput.day.report(query.get("topic") ?? ALL_TOPICS, Math.floor(Date.now()))),
 };
 
-export const replayTermsRoute: Route<RouteContext> = {
+export const replayTermsRoute: Route<{ readonly node: NodeHandle }> = {
   path: "/replay-terms",
   access: "read",
   async respond({ query }, { node }) {

@@ -3,19 +3,19 @@
  * record, the histograms and the schedules. It reads a few numbers for each partition, and changes nothing in the core.
  */
 import type { TaskType } from "../../../tasks/definition/task-type.ts";
-import { formatPartition, partitionOf, type PartitionId } from "../../../core/protocol/identity.ts";
+import { partitionOf, type PartitionId } from "../../../core/protocol/identity.ts";
 import type { Runner } from "../../handlers/runner.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
+import { positionText } from "../../../admin/api/task-end.ts";
 import type { TopicStatus } from "../../../admin/api/topic-status.ts";
-import type { CoreWaits } from "../../inspect/find-long-waits.ts";
 import type { CoreTopic } from "../../inspect/read-topics.ts";
-import type { RetryingTask } from "../../inspect/retrying-tasks.ts";
 import { readySinceMs } from "../../../tasks/records/later.ts";
 import type { Consumption } from "../../consumer/consumption.ts";
-import type { LaterTopics } from "../../delay/later-topics.ts";
 import type { ScheduleManager } from "../../schedules/schedule-manager.ts";
 import { LimitMonitor } from "./limit-monitor.ts";
 import { retryingInMemory } from "./retrying-shares.ts";
+import type { CoreQueries } from "../../inspect/core-queries.ts";
+import type { RuntimeServices } from "../node-handle.ts";
 
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
@@ -66,14 +66,7 @@ export class TopicSampler {
   }
 
   /** The fields of `NodeStatus` about waits that the core and `<topic>.later` know. */
-  waits(
-    core: { longWaits(now: number): CoreWaits; retrying(now: number): Iterable<RetryingTask> },
-    {
-      later,
-      consumption,
-    }: Pick<TopicSources, "consumption"> & { readonly later: Pick<LaterTopics, "longWaits" | "retrying"> },
-    now: number,
-  ): Waits {
+  waits(core: CoreQueries, { later, consumption }: Pick<RuntimeServices, "later" | "consumption">, now: number): Waits {
     if (now < this.#waitsAt + WAITS_FRESH_MS) return this.#waits;
     const { longWaits: inPlace, waitingDuplicates } = core.longWaits(now);
     const longWaits = [...inPlace, ...later.longWaits];
@@ -108,11 +101,6 @@ function describeUnfinished(
   if (record === null) return null;
   const sinceMs = readySinceMs(record);
   const position = record.origin ?? { partition: partitionOf(partitionId), offset };
-  return {
-    id:
-      typeof record.knownId === "string"
-        ? record.knownId
-        : `${formatPartition(topic, position.partition)}:${position.offset}`,
-    ageMs: sinceMs > 0 ? Math.max(0, cellMs - sinceMs) : 0,
-  };
+  const id = typeof record.knownId === "string" ? record.knownId : positionText({ ...position, topic });
+  return { id, ageMs: sinceMs > 0 ? Math.max(0, cellMs - sinceMs) : 0 };
 }
