@@ -30,7 +30,7 @@ function introduction({ name, summary, details = "", positionals }: Command): st
   const examples = EXAMPLES[name]!.flatMap(([purpose, commandLine]) => [`  # ${purpose}`, `  ${commandLine}`]);
   return [
     ["Usage: vouch", name, ...positionals, "[options]"].join(" "),
-    wrap(`This command ${summary}. ${details}`.trim(), TERMINAL_COLUMNS, ""),
+    wrap(`This command ${summary}. ${details}`.trim(), ""),
     ["Examples:", ...examples].join("\n"),
   ];
 }
@@ -66,6 +66,6 @@ function formatDefault(entry: Option<unknown>): string {
 }
 
 function entryLines(flag: string, text: string): string {
-  const lines = wrap(text, TERMINAL_COLUMNS - INDENT.length, "").replaceAll("\n", `\n${INDENT}`);
+  const lines = wrap(text, "", TERMINAL_COLUMNS - INDENT.length).replaceAll("\n", `\n${INDENT}`);
   return flag.length > FLAG_COLUMNS ? `  ${flag}\n${INDENT}${lines}` : `  ${flag.padEnd(FLAG_COLUMNS)}  ${lines}`;
 }

@@ -61,7 +61,7 @@ test("the log writes an error with control characters on one line, and then the 
 });
 
 test("the notes of status escape control characters", () => {
-  expect(wrap("n1: cannot write: \x1b[2J\r\nn2: fine", 80)).toBe("n1: cannot write: \\u001b[2J\\r\\nn2: fine");
+  expect(wrap("n1: cannot write: \x1b[2J\r\nn2: fine")).toBe("n1: cannot write: \\u001b[2J\\r\\nn2: fine");
 });
 
 test("an error of the command line escapes what it quotes", async () => {

@@ -1,16 +1,16 @@
 /** Turns the alarms of all nodes into problems of the overview: one for each alarm name, with a headline and advice. */
 import { isLater, topicIndexOf } from "../../core/protocol/identity.ts";
 import { type AlarmName, ALARMS, type AlarmSummary } from "../api/alarms.ts";
-import type { NodeStatus } from "../api/node-status.ts";
+import { dueTasks, type TopicOverview } from "../api/overview.ts";
 import { listText } from "../text/words.ts";
-import { type CellFacts, historyOf } from "./cell-facts.ts";
+import { type Census, historyOf } from "./cell-facts.ts";
 import type { ProblemWithCost } from "./problem.ts";
-import { recentSamples } from "./samples.ts";
+import { MINUTE_MS, recentSamples } from "./samples.ts";
+import { countFailures, failingTopicsAdvice } from "./topic-problems.ts";
 
 /** For an alarm from a node of a later release, whose name is unknown here. */
 const OTHER: AlarmSummary = { level: "warning", headline: "An alarm is raised on {nodes}", advice: "" };
 const UNNAMED = "other";
-const MINUTE_MS = 60_000;
 
 /** These alarms affect only the topics or partitions that are their subjects. Their cost is those topics' tasks. */
 const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
@@ -27,17 +27,8 @@ const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
 /** Each of these alarms affects about one task. */
 const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule", "ticks-skipped"]);
 
-/**
- * `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` returns the advice for the errors of
- * some topics, which replaces `{errors}`.
- */
-export function alarmProblems(
-  facts: CellFacts,
-  answered: readonly NodeStatus[],
-  tasksIn: (topics: readonly string[]) => number,
-  errorsOf: (messageByTopic: ReadonlyMap<string, string>) => string,
-): ProblemWithCost[] {
-  const all = answered.flatMap(({ nodeId, raised }) => raised.map((each) => ({ ...each, nodeId })));
+export function alarmProblems(census: Census, overviews: readonly TopicOverview[]): ProblemWithCost[] {
+  const all = census.answered.flatMap(({ nodeId, raised }) => raised.map((each) => ({ ...each, nodeId })));
   const byName = Map.groupBy(all, ({ alarm }): string => (Object.hasOwn(ALARMS, alarm) ? alarm : UNNAMED));
   return [...Object.entries(ALARMS), [UNNAMED, OTHER] as const].flatMap(([name, { level, headline, advice }]) => {
     const raised = byName.get(name);
@@ -47,19 +38,20 @@ export function alarmProblems(
     );
     // A subject can be a partition, such as "payments/3" or "payments.later/1".
     const topics = raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""));
+    const affected = overviews.filter(({ topic }) => topics.includes(topic));
+    const tasks = affected.reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, census.rates), 0);
+    const messages = new Map(raised.map(({ subject, message }) => [subject, message]));
     const problem = {
       alarm: name,
       level,
       text,
       detail: raised[0]!.message,
       ...(name === "topic-fails" && { failing: [...new Set(topics)] }),
-      advice: advice.replace("{errors}", () =>
-        errorsOf(new Map(raised.map(({ subject, message }) => [subject, message]))),
-      ),
+      advice: advice.replace("{errors}", () => failingTopicsAdvice(overviews, messages, census)),
     };
-    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, facts, answered)))
-      return { ...problem, ...inSomePartitions(topics, problem.advice), tasks: tasksIn(topics) };
-    if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
+    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, census)))
+      return { ...problem, ...inSomePartitions(topics, problem.advice), tasks };
+    if (TOPIC_ALARMS.has(name)) return { ...problem, tasks };
     return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;
   });
 }
@@ -68,11 +60,11 @@ export function alarmProblems(
  * Whether tasks of the topic succeed, or run without failing, on a node without the alarm `topic-fails`. That a node lacks the alarm proves
  * nothing: it may have had fewer than 20 tasks. Only if its samples are unknown must that do.
  */
-function worksElsewhere(topic: string, facts: CellFacts, answered: readonly NodeStatus[]): boolean {
-  return answered.some((status) => {
+function worksElsewhere(topic: string, census: Census): boolean {
+  return census.answered.some((status) => {
     const { core, topics, topicStatus, raised } = status;
     if (raised.some(({ alarm, subject }) => alarm === "topic-fails" && subject === topic)) return false;
-    const history = historyOf(facts, status);
+    const history = historyOf(census, status);
     if (history === undefined)
       return core.partitions.some(({ pid }) => !isLater(pid) && topics[topicIndexOf(pid)] === topic);
     const last = recentSamples(history, topic, MINUTE_MS).findLast(({ executed, failed }) => executed + failed > 0);

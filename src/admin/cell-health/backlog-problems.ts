@@ -7,7 +7,7 @@ import type { OperatorLimit } from "../api/topic-status.ts";
 import { limitedText } from "../text/operator-limits.ts";
 import { counted, limitText, listText } from "../text/words.ts";
 import { type BacklogShape, countWaiting, findBacklogShape } from "./backlog-shape.ts";
-import type { CellFacts, Census } from "./cell-facts.ts";
+import type { Census } from "./cell-facts.ts";
 import { idsText, problem, type ProblemWithCost } from "./problem.ts";
 import { slowMemberIds } from "./slow-members.ts";
 import { BACKLOG_OF } from "../../util/released-texts.ts";
@@ -21,10 +21,10 @@ const BUSY_SHARE = 0.75;
 const SLOW_START_ADVICE =
   "After a start or a crash, this ends by itself. If handlers block the event loop, let them await context.yieldTurn() (docs/operate/sizing.md). A higher concurrency does not help.";
 
-export function backlogProblems(overview: TopicOverview, facts: CellFacts, census: Census): ProblemWithCost[] {
+export function backlogProblems(overview: TopicOverview, census: Census): ProblemWithCost[] {
   const { topic, stuck, oldest, waits } = overview;
   if (!stuck && (oldest?.ageMs ?? 0) < NOTICE_AFTER_MS) return [];
-  const shape = findBacklogShape(topic, facts, census);
+  const shape = findBacklogShape(topic, census);
   const { spread, busy, bottleneck } = shape;
   const slow = slowMemberIds(census);
   const slowStart = slowStartText(topic, census);

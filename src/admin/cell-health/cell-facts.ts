@@ -1,6 +1,6 @@
 /**
  * The input of an overview (`CellFacts`), and the first conclusions from it (`Census`): which nodes respond, which are
- * missing and why, and which partitions have no owner. `CellMonitor` collects the facts.
+ * missing and why, which partitions have no owner, and the rates. `CellMonitor` collects the facts.
  */
 import { nodeIdOf, type PartitionId, toPartitionId } from "../../core/protocol/identity.ts";
 import { type CellView, type MemberStatus, hasAnswered } from "../requests/cell-status.ts";
@@ -8,6 +8,7 @@ import type { Crash, NodeStatus } from "../api/node-status.ts";
 import type { PartitionBacklog } from "../api/partition-backlog.ts";
 import type { NodeBlockers } from "../api/partition-blockers.ts";
 import type { ScheduleRuns } from "../api/schedules.ts";
+import { Rates } from "./rates.ts";
 import type { History } from "./samples.ts";
 import { ANSWERED } from "../../util/released-texts.ts";
 import { failureOf } from "../api/last-release.ts";
@@ -70,7 +71,7 @@ export interface AbsentNode extends Omit<MemberStatus, "status"> {
   readonly kind: "starting" | "hidden" | "silent";
 }
 
-export interface Census {
+export interface Census extends CellFacts {
   /** The statuses of the nodes that responded. */
   readonly answered: readonly NodeStatus[];
   readonly absent: readonly AbsentNode[];
@@ -80,12 +81,19 @@ export interface Census {
   readonly away: readonly Crash[];
   /** By topic: the partitions that no responding node owns. Empty while there is a hidden node, which may own them. */
   readonly unowned: ReadonlyMap<string, readonly PartitionId[]>;
+  readonly rates: Rates;
 }
 
 const AWAY_MAX = 10;
 const NOT_SERVING = `${ANSWERED}503: `;
 
-export function takeCensus({ members, lost, withoutReturn = [] }: CellFacts): Census {
+/** For `vouch status`, which may have only the statuses. Rates, and nodes that have left, are then unknown. */
+export function censusOfView(view: CellView, missingTopic?: string): Census {
+  return takeCensus({ ...view, histories: [], lost: [], cutOff: "", missingTopic }, Date.now());
+}
+
+export function takeCensus(facts: CellFacts, nowMs: number): Census {
+  const { members, lost, withoutReturn = [] } = facts;
   const answered = members.flatMap(({ nodeId, status }) => (status?.nodeId === nodeId ? [status] : []));
   const absent = members.flatMap((member): AbsentNode[] => {
     const { nodeId, url, status, error } = member;
@@ -102,7 +110,7 @@ export function takeCensus({ members, lost, withoutReturn = [] }: CellFacts): Ce
   const unowned = absent.some(({ kind }) => kind === "hidden") ? new Map() : findUnowned(answered);
   const named = new Set([...members, ...gone].map(({ nodeId }) => nodeId));
   const away = withoutReturn.filter(({ nodeId }) => !named.has(nodeId)).slice(0, AWAY_MAX);
-  return { answered, absent, gone, away, unowned };
+  return { ...facts, answered, absent, gone, away, unowned, rates: new Rates(facts.histories, nowMs) };
 }
 
 /**
@@ -132,6 +140,11 @@ function findUnowned(answered: readonly NodeStatus[]): ReadonlyMap<string, reado
     }
   }
   return unowned;
+}
+
+/** The histories of the nodes that responded. */
+export function answeredHistories(census: Census): NodeHistory[] {
+  return census.answered.flatMap((status) => historyOf(census, status) ?? []);
 }
 
 /** undefined if only the node's status is known. */

@@ -3,12 +3,11 @@ import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts"
 import type { CellView } from "../requests/cell-status.ts";
 import { ownEntry, type NodeStatus } from "../api/node-status.ts";
 import { newestSchedules, schedulesOfNode } from "../api/schedules.ts";
-import { type CellFacts, type Census, takeCensus, ownedBy } from "./cell-facts.ts";
+import { type CellFacts, type Census, censusOfView, takeCensus, ownedBy } from "./cell-facts.ts";
 import { commonestError } from "./commonest-error.ts";
 import { nodeOverviews } from "./node-overview.ts";
 import type { Overview, Summary, TopicOverview } from "../api/overview.ts";
 import { findProblems } from "./problems.ts";
-import { Rates } from "./rates.ts";
 import { countRetrying } from "./retrying.ts";
 import { waitsAsPlanned } from "./standstill.ts";
 import { topicTimes } from "./topic-times.ts";
@@ -18,35 +17,32 @@ import { ALL_WELL } from "../../util/released-texts.ts";
 
 /** `asked` names the node that has collected the facts, and its current time. */
 export function buildOverview(facts: CellFacts, asked: Pick<Overview, "cell" | "nodeId" | "at">): Overview {
-  const census = takeCensus(facts);
   const nowMs = Date.parse(asked.at);
-  const rates = new Rates(facts.histories, nowMs);
-  return { ...asked, ...assessCell(facts, census, rates), nodes: nodeOverviews(facts, census, nowMs) };
+  const census = takeCensus(facts, nowMs);
+  return { ...asked, ...assessCell(census), nodes: nodeOverviews(census, nowMs) };
 }
 
-/** For `vouch status`, which may have only the statuses. Rates, and nodes that have left, are then unknown. */
 export function buildSummary(view: CellView, missingTopic?: string): Summary {
-  const facts = { ...view, histories: [], lost: [], cutOff: "", missingTopic };
-  const { sentence, problems } = assessCell(facts, takeCensus(facts), new Rates([], 0));
+  const { sentence, problems } = assessCell(censusOfView(view, missingTopic));
   return { sentence, problems };
 }
 
-function assessCell(facts: CellFacts, census: Census, rates: Rates): Summary & Pick<Overview, "topics"> {
+export function assessCell(census: Census): Summary & Pick<Overview, "topics"> {
   const { answered } = census;
   const names = [...new Set(answered.flatMap(({ topics }) => topics))]
-    .filter((topic) => !isRetired(topic, facts, census))
+    .filter((topic) => !isRetired(topic, census))
     .sort();
-  const timesOf = topicTimes(facts.histories);
-  const topics = names.map((topic) => ({ ...topicOverview(topic, facts, census, rates), times: timesOf(topic) }));
-  const { problems, headline } = findProblems(facts, census, topics, rates);
+  const timesOf = topicTimes(census.histories);
+  const topics = names.map((topic) => ({ ...topicOverview(topic, census), times: timesOf(topic) }));
+  const { problems, headline } = findProblems(census, topics);
   if (headline !== undefined) return { sentence: headline, problems, topics };
   const perMinute = topics.reduce((sum, topic) => sum + topic.perMinute, 0);
-  const rate = facts.ended === undefined ? "" : `, ${counted(perMinute, "task")} per minute`;
+  const rate = census.ended === undefined ? "" : `, ${counted(perMinute, "task")} per minute`;
   return { sentence: `${ALL_WELL}: ${counted(answered.length, "node")}${rate}`, problems, topics };
 }
 
 /** Whether a topic is no longer in use: no node has had its handler in the last hour, and it was deleted in Kafka. */
-function isRetired(topic: string, { histories }: CellFacts, { answered, absent }: Census): boolean {
+function isRetired(topic: string, { histories, answered, absent }: Census): boolean {
   const uses = ({ topicStatus }: NodeStatus): boolean => topicStatus.some((each) => each.topic === topic);
   const finds = ({ unhandledTopics }: NodeStatus): boolean => unhandledTopics.includes(topic);
   return (
@@ -56,13 +52,13 @@ function isRetired(topic: string, { histories }: CellFacts, { answered, absent }
   );
 }
 
-function topicOverview(topic: string, facts: CellFacts, census: Census, rates: Rates): Omit<TopicOverview, "times"> {
-  const { answered } = census;
+function topicOverview(topic: string, census: Census): Omit<TopicOverview, "times"> {
+  const { answered, rates } = census;
   // Each node's own numbers for the topic.
   const shares = answered.flatMap(({ topicStatus }) => topicStatus.filter((share) => share.topic === topic));
   const sum = (field: "backlog" | "running" | "slots"): number => shares.reduce((all, each) => all + each[field], 0);
   const [oldest = null] = shares.flatMap((share) => share.oldest ?? []).sort((a, b) => b.ageMs - a.ageMs);
-  const left = sum("backlog") + unreportedBacklog(topic, facts, census);
+  const left = sum("backlog") + unreportedBacklog(topic, census);
   // The tasks in `<topic>.later` that are due, and wait only for the limits of their keys.
   const keyBacklog = Math.max(0, ...answered.map(({ keyBacklogs }) => ownEntry(keyBacklogs, topic) ?? 0));
   const due = left + keyBacklog;
@@ -73,14 +69,14 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
     ({ skippedTotal: _ofOneNode, ...schedule }) => {
       const { runs, missed } =
-        facts.recentRuns?.find((each) => each.topic === topic && each.name === schedule.name) ?? {};
+        census.recentRuns?.find((each) => each.topic === topic && each.name === schedule.name) ?? {};
       return { ...schedule, ...(runs && { runs }), ...(missed && { missed }) };
     },
   );
   const failuresOf = [...new Set(shares.flatMap((share) => share.failuresOf ?? []))];
   const { failingShare } = rates.attempts(topic);
   const retries = countRetrying(topic, census);
-  const error = failingShare > 0 || retries.retrying ? commonestError(topic, facts) : "";
+  const error = failingShare > 0 || retries.retrying ? commonestError(topic, census) : "";
   return {
     ...backlog,
     ...(failuresOf.length > 0 && { failuresOf }),
@@ -88,7 +84,7 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
     ...(pause !== null && due > 0
       ? { doneInMs: null, stuck: false }
       : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
-    perMinute: facts.ended?.get(topic) ?? 0,
+    perMinute: census.ended?.get(topic) ?? 0,
     failingShare,
     ...(error !== "" && { error }),
     slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),
@@ -96,7 +92,7 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
     ...retries,
     pause,
     ...(schedules.length > 0 && { schedules }),
-    waits: waitTexts(topic, facts, census),
+    waits: waitTexts(topic, census),
     curve: rates.curve(topic),
   };
 }
@@ -105,7 +101,7 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
  * Returns the part of a topic's backlog that no `TopicStatus` includes: the last known lag of the partitions whose
  * owner does not respond.
  */
-function unreportedBacklog(topic: string, { histories }: CellFacts, { answered, absent, unowned }: Census): number {
+function unreportedBacklog(topic: string, { histories, answered, absent, unowned }: Census): number {
   const lags = new Map<PartitionId, number>();
   // A node outside of the consumer group still reports the backlog of its former partitions, which must not be counted
   // twice.

@@ -1,9 +1,7 @@
 /** Finds the errors that the overview quotes: the commonest one of the latest attempts, and that of a check. */
 import { escapeText } from "../../util/escape.ts";
-import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
-import { KEPT_MS, recentSamples } from "./samples.ts";
-
-const MINUTE_MS = 60_000;
+import { type CellFacts, type Census, answeredHistories } from "./cell-facts.ts";
+import { KEPT_MS, MINUTE_MS, recentSamples } from "./samples.ts";
 
 /** Returns "" if no node has reported an error of the topic. Between two retries, a minute can have no attempt. */
 export function commonestError(topic: string, facts: CellFacts): string {
@@ -24,8 +22,8 @@ function commonestWithin(ms: number, topic: string, { histories }: CellFacts): s
 }
 
 /** Returns `The check of … fails with "…"`, or "" if its last call on each node gave an answer. */
-export function checkErrorText(topic: string, facts: CellFacts, { answered }: Census): string {
-  const errors = answered.flatMap((status) => historyOf(facts, status)?.checkErrors ?? []);
+export function checkErrorText(topic: string, census: Census): string {
+  const errors = answeredHistories(census).flatMap(({ checkErrors = [] }) => checkErrors);
   const found = errors.find((each) => each.topic === topic);
   return found === undefined ? "" : `The check of ${topic} fails with "${escapeText(found.error)}"`;
 }

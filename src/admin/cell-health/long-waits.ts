@@ -3,7 +3,7 @@ import type { LongWait } from "../api/long-waits.ts";
 import { dueTasks, type TopicOverview } from "../api/overview.ts";
 import { counted, durationText, listText } from "../text/words.ts";
 import type { ProblemWithCost } from "./problem.ts";
-import type { CellFacts, Census } from "./cell-facts.ts";
+import type { Census } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 
 type Description = readonly [why: string, advice: string];
@@ -19,12 +19,12 @@ const DESCRIPTIONS: Readonly<Record<string, Description>> = {
 /** A sooner retry is not worth a mention. */
 const FAR_MS = 60_000;
 
-export function longWaitProblems(overview: TopicOverview, facts: CellFacts, census: Census): ProblemWithCost[] {
+export function longWaitProblems(overview: TopicOverview, census: Census): ProblemWithCost[] {
   const { answered, gone } = census;
   const { topic, pause, stuck, running } = overview;
   if (pause !== null) return [];
   const waits = answered.flatMap(({ longWaits = [] }) => longWaits.filter((each) => each.topic === topic));
-  const checkError = checkErrorText(topic, facts, census);
+  const checkError = checkErrorText(topic, census);
   return [...Map.groupBy(waits, ({ cause }) => cause)].map(([cause, same]): ProblemWithCost => {
     const count = same.reduce((sum, each) => sum + each.count, 0);
     const tasks = `${counted(count, "task")} of ${topic}`;

@@ -14,15 +14,14 @@ import {
   waitsForCoordinator,
 } from "../api/node-status.ts";
 import { nodeIdOf } from "../../core/protocol/identity.ts";
-import { dueTasks, type Problem, type TopicOverview } from "../api/overview.ts";
+import type { Problem, TopicOverview } from "../api/overview.ts";
 import { counted, durationText, listText, numberText } from "../text/words.ts";
 import { alarmProblems } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { idsText, problem, type ProblemWithCost } from "./problem.ts";
-import type { Rates } from "./rates.ts";
 import { scheduleProblems } from "./schedule-problems.ts";
 import { hadSlowMember, slowMemberProblem } from "./slow-members.ts";
-import { countFailures, failingTopicsAdvice, topicProblems } from "./topic-problems.ts";
+import { topicProblems } from "./topic-problems.ts";
 import { failureOf, nodeWaitCodeOf } from "../api/last-release.ts";
 
 const LEVELS: readonly Problem["level"][] = ["error", "warning", "notice"];
@@ -37,34 +36,25 @@ const COORDINATOR_ADVICE =
   "Look at the network, and at the coordinator: Kafka with --coordinator kafka, or else ZooKeeper.";
 
 export function findProblems(
-  facts: CellFacts,
   census: Census,
   topics: readonly TopicOverview[],
-  rates: Rates,
 ): { readonly problems: Problem[]; readonly headline: string | undefined } {
-  const topicsIn = (names: readonly string[]): TopicOverview[] => topics.filter(({ topic }) => names.includes(topic));
-  const tasksIn = (names: readonly string[]): number =>
-    topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, rates), 0);
-  const errorsOf = (messages: ReadonlyMap<string, string>): string =>
-    failingTopicsAdvice(topicsIn([...messages.keys()]), messages, facts, rates);
   const slowMember = slowMemberProblem(census);
-  const areVerdictsExplained = slowMember !== undefined || hadSlowMember(facts);
-  const crashes = crashProblem(facts, census);
+  const areVerdictsExplained = slowMember !== undefined || hadSlowMember(census);
+  const crashes = crashProblem(census);
   const all: ProblemWithCost[] = [
-    ...cellTopicProblems(facts),
+    ...cellTopicProblems(census),
     ...linkProblems(census),
     ...leaderProblems(census),
     ...journalReadProblems(census),
     ...(slowMember === undefined ? [] : [slowMember]),
-    ...alarmProblems(facts, census.answered, tasksIn, errorsOf).filter(
-      ({ alarm }) => alarm !== "verdicts" || !areVerdictsExplained,
-    ),
+    ...alarmProblems(census, topics).filter(({ alarm }) => alarm !== "verdicts" || !areVerdictsExplained),
     ...stoppedProblems(census),
     ...absenceProblems(census),
     ...(crashes === undefined ? [] : [crashes]),
-    ...memberProblems(facts, census),
+    ...memberProblems(census),
     ...missingTopicProblems(census),
-    ...topics.flatMap((topic) => topicProblems(topic, facts, census, rates)),
+    ...topics.flatMap((topic) => topicProblems(topic, census)),
     ...scheduleProblems(topics),
     ...unownedProblems(census),
     ...rowSecurityProblems(census),
@@ -108,13 +98,8 @@ function hasJustLostNode({ absent, gone }: Census): boolean {
 function cellTopicProblems({ missingTopic, members }: CellFacts): Problem[] {
   if (missingTopic === undefined) return [];
   const text = `No task starts: the cell's topic ${missingTopic} is gone${members.length === 0 ? ", or was never created" : ""}`;
-  return [
-    problem(
-      "error",
-      text,
-      `Stop all nodes, and run vouch recover. See "The cell's topic is lost or cut" in docs/operate/data-loss.md.`,
-    ),
-  ];
+  const advice = `Stop all nodes, and run vouch recover. See "The cell's topic is lost or cut" in docs/operate/data-loss.md.`;
+  return [problem("error", text, advice)];
 }
 
 /** The nodes that do not hear their leader, although both run. The moment after an ordinary election does not count. */
@@ -196,7 +181,7 @@ function absenceProblems({ absent, gone, away }: Census): Problem[] {
   return problems;
 }
 
-function crashProblem({ lost, members }: CellFacts, { answered }: Census): Problem | undefined {
+function crashProblem({ lost, members, answered }: Census): Problem | undefined {
   // Each source can lack crashes: `lost` has only what this node has seen, and `crashes` only what is stored already.
   // So for each node, the source with the most crashes is used.
   const byNode = new Map<string, readonly Crash[]>();
@@ -216,7 +201,8 @@ function crashProblem({ lost, members }: CellFacts, { answered }: Census): Probl
 }
 
 /** `cutOff` is the id of the node that collected the facts, if it cannot reach the coordinator; otherwise "". */
-function memberProblems({ cutOff }: CellFacts, census: Census): Problem[] {
+function memberProblems(census: Census): Problem[] {
+  const { cutOff } = census;
   const problems: Problem[] = [];
   if (cutOff !== "") {
     const advice = `${COORDINATOR_ADVICE} Meanwhile the list of nodes may be old.`;

@@ -3,9 +3,8 @@
  * of all nodes are added up by their age, and not by a timestamp, so the nodes' clocks need not agree.
  */
 import type { TopicOverview } from "../api/overview.ts";
-import { type History, KEPT_MS, SAMPLE_MS } from "./samples.ts";
+import { type History, KEPT_MS, MINUTE_MS, SAMPLE_MS } from "./samples.ts";
 
-const MINUTE_MS = 60_000;
 const POINTS_MAX = 60;
 const CURVE_STEPS_MS = [10_000, 30_000];
 /** The trend of a backlog is taken over two minutes, or over 15 if handlers run and none has ended in those two. */
@@ -18,11 +17,13 @@ const WAVE_MS = 30_000;
 /** A backlog has fallen only if it shrank by more than this share of the tasks that ended. Less is noise. */
 const FALL_SHARE_MIN = 0.05;
 
+const FIELDS = ["ended", "executed", "dead", "parked", "failed", "fall"] as const;
+
 /**
  * One topic's sums for equal steps of age, the newest first. The fields are those of `TopicSample`. `fall` is by how
  * much the backlog fell, and `failed` counts attempts, not tasks.
  */
-type Series = Readonly<Record<"ended" | "executed" | "dead" | "parked" | "failed" | "fall", Float64Array>>;
+type Series = Readonly<Record<(typeof FIELDS)[number], Float64Array>>;
 
 type Backlog = Pick<TopicOverview, "topic" | "left" | "running" | "oldest" | "limit">;
 
@@ -145,15 +146,9 @@ function sumsByAge(histories: readonly History[], stepMs: number, steps: number)
       for (let step = Math.floor(newestMs / stepMs); step < steps && step * stepMs < oldestMs; step++) {
         const overlapMs = Math.min(oldestMs, (step + 1) * stepMs) - Math.max(newestMs, step * stepMs);
         const share = overlapMs / (oldestMs - newestMs);
-        for (const { topic, ended, executed, dead, parked, failed, fall } of topics) {
-          let series = byTopic.get(topic);
-          if (series === undefined) byTopic.set(topic, (series = emptySeries(steps)));
-          series.ended[step]! += share * ended;
-          series.executed[step]! += share * executed;
-          series.dead[step]! += share * dead;
-          series.parked[step]! += share * parked;
-          series.failed[step]! += share * failed;
-          series.fall[step]! += share * fall;
+        for (const sample of topics) {
+          const series = byTopic.getOrInsertComputed(sample.topic, () => emptySeries(steps));
+          for (const field of FIELDS) series[field][step]! += share * sample[field];
         }
       }
     }
@@ -162,6 +157,5 @@ function sumsByAge(histories: readonly History[], stepMs: number, steps: number)
 }
 
 function emptySeries(steps: number): Series {
-  const zeros = (): Float64Array => new Float64Array(steps);
-  return { ended: zeros(), executed: zeros(), dead: zeros(), parked: zeros(), failed: zeros(), fall: zeros() };
+  return Object.fromEntries(FIELDS.map((field) => [field, new Float64Array(steps)])) as Series;
 }

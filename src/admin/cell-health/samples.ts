@@ -7,6 +7,7 @@ import { topicIndexOf } from "../../core/protocol/identity.ts";
 import { ownEntry, type NodeStatus, slowMemberAlarms } from "../api/node-status.ts";
 
 export const SAMPLE_MS = 5_000;
+export const MINUTE_MS = 60_000;
 export const KEPT_MS = 3_600_000;
 
 export interface TopicSample {

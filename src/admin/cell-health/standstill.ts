@@ -11,11 +11,7 @@ import { recentSamples } from "./samples.ts";
 
 const STANDSTILL_MS = 60_000;
 
-export function standstillProblem(
-  overview: TopicOverview,
-  facts: CellFacts,
-  census: Census,
-): ProblemWithCost | undefined {
+export function standstillProblem(overview: TopicOverview, census: Census): ProblemWithCost | undefined {
   const { answered, absent } = census;
   const { topic, running, pause } = overview;
   if (running > 0 || pause !== null) return undefined;
@@ -28,12 +24,12 @@ export function standstillProblem(
   // A hidden node may be at work.
   if (oldest === undefined || absent.some(({ kind }) => kind === "hidden")) return undefined;
   const others = answered.filter((other) => !standing.some(({ node }) => node === other));
-  if (others.some((node) => mayHaveWorked(node, topic, facts))) return undefined;
+  if (others.some((node) => mayHaveWorked(node, topic, census))) return undefined;
   const task = oldest.id === "" ? "its oldest task" : `its oldest task, ${idText(oldest.id)},`;
   return {
     level: "error",
     text: `${topic} has stood still for ${durationText(oldest.forMs)}: ${task} waits for ${oldest.waitsFor}`,
-    detail: checkErrorText(topic, facts, census),
+    detail: checkErrorText(topic, census),
     advice: `Repair what it waits for, and look at the log of ${oldest.node.nodeId}.`,
     tasks: Math.max(1, dueTasks(overview)),
   };

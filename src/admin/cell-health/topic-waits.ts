@@ -6,20 +6,20 @@ import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import { idText } from "../../util/escape.ts";
 import { rangesText } from "../text/layout.ts";
 import { partitionName, stoppedPartitions } from "../api/node-status.ts";
-import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
+import { type Census, answeredHistories } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 import { counted, durationText, listText } from "../text/words.ts";
 import { waitCodeOf } from "../api/last-release.ts";
 
 const LINES_OF_A_KIND_MAX = 3;
 
-export function waitTexts(topic: string, facts: CellFacts, census: Census): string[] {
-  const checkError = checkErrorText(topic, facts, census);
+export function waitTexts(topic: string, census: Census): string[] {
+  const checkError = checkErrorText(topic, census);
   return [
     ...shortened(stoppedTexts(topic, census), "stopped"),
     ...unownedTexts(topic, census),
     ...(checkError === "" ? [] : [checkError]),
-    ...shortened(blockerTexts(topic, facts, census), "waiting for a task"),
+    ...shortened(blockerTexts(topic, census), "waiting for a task"),
     ...schedulerTexts(topic, census),
   ];
 }
@@ -54,8 +54,8 @@ function unownedTexts(topic: string, { answered, unowned, absent, gone }: Census
  * `holdUps` has the tasks that block partitions, as their owners (`own`) and the leader see them. About a task in
  * doubt, the leader knows more.
  */
-function blockerTexts(topic: string, facts: CellFacts, { answered }: Census): string[] {
-  const histories = answered.flatMap((status) => historyOf(facts, status) ?? []);
+function blockerTexts(topic: string, census: Census): string[] {
+  const histories = answeredHistories(census);
   const leaderBlockers = histories.flatMap(({ holdUps }) => holdUps.leader);
   const held = histories.flatMap(({ holdUps, status: { topics } }) =>
     holdUps.own

@@ -15,7 +15,7 @@ const NAME_WIDTHS_MIN = [12, 6];
 export function table(
   headings: readonly string[],
   texts: readonly (readonly string[])[],
-  width: number = Number.POSITIVE_INFINITY,
+  width = TERMINAL_COLUMNS,
 ): string {
   const rows = texts.map((row) => row.map(escapeText));
   const numeric = headings.map((_, column) => rows.length > 0 && rows.every((row) => NUMBER.test(row[column] ?? "0")));
@@ -58,7 +58,7 @@ const QUOTED_COMMAND = /`vouch [^`']*'[^']*'(?:\\.|'[^']*'|[^`'\\])*`/g;
 const KEPT_SPACE = "\0";
 
 /** Breaks a text into lines, and escapes control characters. Repeated spaces stay, because a task id can have them. */
-export function wrap(text: string, width: number, indent = "  "): string {
+export function wrap(text: string, indent = "  ", width: number = TERMINAL_COLUMNS): string {
   const lead = /^ */.exec(text)?.[0] ?? "";
   const lines: string[] = [];
   let line = lead;

@@ -39,7 +39,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
   const leading = answered.filter(({ core }) => core.leaderStatus?.active).sort((a, b) => b.core.epoch - a.core.epoch);
   const [leader = null] = leading;
   const nodes = view.members.filter(({ nodeId }) => (only ?? nodeId) === nodeId);
-  const parts = [summary(view, leader, answered), table(NODE_HEADINGS, nodes.map(nodeRow), TERMINAL_COLUMNS)];
+  const parts = [summary(view, leader, answered), table(NODE_HEADINGS, nodes.map(nodeRow))];
   const rows = partitionRows(view, leader, answered);
   const shares = answered.flatMap(({ topicStatus }) => topicStatus);
   const callTopics = new Set(shares.flatMap(({ topic, failuresOf }) => (failuresOf ? topic : [])));
@@ -49,7 +49,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
     (row) => (only ?? row.owner) === row.owner && (allPartitions || !hasOnlyFinishedCalls(row)),
   );
   if (shown.length > PARTITION_ROWS_MAX && !allPartitions) parts.push(ownerSummaryTable(shown));
-  else if (shown.length > 0) parts.push(table(PARTITION_HEADINGS, shown.map(partitionCells), TERMINAL_COLUMNS));
+  else if (shown.length > 0) parts.push(table(PARTITION_HEADINGS, shown.map(partitionCells)));
   const notes = [
     ...new Set(answered.flatMap(pauseTexts)),
     ...new Set(answered.flatMap(limitTexts)),
@@ -66,7 +66,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
     ...newestSchedules(answered.flatMap(schedulesOfNode)).map(scheduleText),
     ...(leader === null ? [] : dedupWindowTexts(leader)),
   ];
-  if (notes.length > 0) parts.push(notes.map((note) => wrap(note, TERMINAL_COLUMNS)).join("\n"));
+  if (notes.length > 0) parts.push(notes.map((note) => wrap(note)).join("\n"));
   return `${parts.join("\n\n")}\n`;
 }
 
@@ -80,7 +80,7 @@ export function notesText({ members }: CellView, problems: readonly Problem[]): 
     ...dropNotes(answered),
     ...newestSchedules(answered.flatMap(schedulesOfNode)).map(scheduleText),
   ];
-  return notes.map((note) => wrap(note, TERMINAL_COLUMNS)).join("\n");
+  return notes.map((note) => wrap(note)).join("\n");
 }
 
 /** A problem quotes one message of its alarm. These are the messages about the alarm's other subjects. */
@@ -111,7 +111,7 @@ function summary(view: CellView, leader: NodeStatus | null, answered: readonly N
   const silent = view.members.length - answered.length;
   if (silent > 0) words.push(`${answered.length} of ${view.members.length} nodes answered`);
   const oneLine = words.join("   ");
-  return oneLine.length <= TERMINAL_COLUMNS ? oneLine : words.map((word) => wrap(word, TERMINAL_COLUMNS)).join("\n");
+  return oneLine.length <= TERMINAL_COLUMNS ? oneLine : words.map((word) => wrap(word)).join("\n");
 }
 
 const NODE_HEADINGS = ["node", "role", "executed", "running", "in flight", "in doubt", "oldest"];
@@ -296,7 +296,7 @@ function ownerSummaryTable(rows: readonly PartitionRow[]): string {
       states.join(", "),
     ];
   });
-  return `${table(OWNER_SUMMARY_HEADINGS, lines, TERMINAL_COLUMNS)}\n(--partitions lists each)`;
+  return `${table(OWNER_SUMMARY_HEADINGS, lines)}\n(--partitions lists each)`;
 }
 
 function unownedNotes(rows: readonly PartitionRow[], answered: readonly NodeStatus[]): string[] {

@@ -39,7 +39,6 @@ export function failedText(
   const paragraphs = [
     wrap(
       `Unresolved${where}${counting ? " so far" : complete ? "" : ", as far as read"}: ${counts}, in ${counted(groups.length, "group")}.${counting ? ` ${COUNTING}` : ""}`,
-      TERMINAL_COLUMNS,
     ),
     ...groups.slice(0, GROUPS_SHOWN_MAX).map((group) => groupText(group, next)),
   ];
@@ -70,10 +69,7 @@ function groupText(group: FailureGroup, next: NextCommand): string {
   else if (cancelledCount === count) steps.push(...closeSteps([topic, exampleId], next));
   else if (cancelledCount === 0) steps.push(...decisionSteps({ ...group, id: exampleId }, next));
   const cancelled = cancelledCount === 0 ? "" : `; ${numberText(cancelledCount)} marked as cancelled`;
-  const head = wrap(
-    `${numberText(count)} ${kind} in ${topic} (${reasonWord(group)}), ${when}${cancelled}`,
-    TERMINAL_COLUMNS,
-  );
+  const head = wrap(`${numberText(count)} ${kind} in ${topic} (${reasonWord(group)}), ${when}${cancelled}`);
   return [head, ...quoted(error), ...lostErrorLines(group), ...stepLines(steps)].join("\n");
 }
 
@@ -96,13 +92,12 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
   const when = task.waitsForKey ? "due when its key has room" : time;
   const head = wrap(
     `${state}, ${when}${attempts === 0 || retry !== "" ? "" : `, after ${counted(attempts, "attempt")}`}`,
-    TERMINAL_COLUMNS,
   );
   // A stack usually begins with the error.
   const errorWithStack = stack.startsWith(error) ? stack : `${error}\n${stack}`;
   const details = [head, ...quoted(errorWithStack), ...lostErrorLines(task)];
   if (task.cancelled !== undefined) {
-    const mark = wrap(`  ${markedCancelledText(task.cancelled)}`, TERMINAL_COLUMNS, "  ");
+    const mark = wrap(`  ${markedCancelledText(task.cancelled)}`);
     return [...details, mark, ...stepLines(closeSteps([topic, task.id], next))].join("\n");
   }
   const steps: readonly Step[] = kind === "delayed" ? delayedSteps(task, next, isStopped) : decisionSteps(task, next);
@@ -124,7 +119,7 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
 function lostErrorLines({ reason, error }: Pick<OpenTask, "reason" | "error">): string[] {
   if (error !== "" || (reason !== "unknown" && reason !== "attempts")) return [];
   const why = "as after a crash, a restart or a move, or for a duplicate";
-  return [wrap(`  no error is stored, ${why}: search the nodes' logs for the id`, TERMINAL_COLUMNS, "  ")];
+  return [wrap(`  no error is stored, ${why}: search the nodes' logs for the id`)];
 }
 
 type Step = readonly [label: string, command: string];
@@ -176,7 +171,7 @@ export function quoted(text: string): string[] {
   // A frame of a stack stays whole, because terminals link its path.
   return lines
     .flatMap((line) =>
-      /^\s+at /.test(line) ? escapeText(line) : wrap(line, TERMINAL_COLUMNS - QUOTE.length, "").split("\n"),
+      /^\s+at /.test(line) ? escapeText(line) : wrap(line, "", TERMINAL_COLUMNS - QUOTE.length).split("\n"),
     )
     .map((line) => `${QUOTE}${line}`.trimEnd());
 }

@@ -1,6 +1,6 @@
 /** The beginning of `vouch status`: the headline, and each problem once, with what to do about it. */
 import type { Problem } from "../../admin/api/overview.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { wrap } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { NextCommand } from "./next-command.ts";
 
@@ -14,11 +14,11 @@ const UP_TO_ERROR = /^[^"]*"(.*)"\. /s;
 export function problemLines(headline: string, problems: readonly Problem[], next: NextCommand): string[] {
   const isInHeadline = ({ text }: Problem): boolean => `. ${headline}. `.includes(`. ${text}. `);
   return [
-    wrap(headline, TERMINAL_COLUMNS),
+    wrap(headline),
     ...problems.filter(isInHeadline).flatMap((problem) => adviceLines(problem, next)),
     ...problems
       .filter((problem) => !isInHeadline(problem))
-      .flatMap((problem) => [wrap(problem.text, TERMINAL_COLUMNS), ...adviceLines(problem, next)]),
+      .flatMap((problem) => [wrap(problem.text), ...adviceLines(problem, next)]),
   ];
 }
 
@@ -28,7 +28,7 @@ function adviceLines({ detail, advice, failing }: Problem, next: NextCommand): s
   const texts = [failing ? withoutRepeat(detail, advice) : detail, advice.slice(0, command?.index)].filter(
     (text) => text !== "",
   );
-  const lines = texts.map((text) => wrap(INDENT + text, TERMINAL_COLUMNS));
+  const lines = texts.map((text) => wrap(INDENT + text));
   if (command === null) return lines;
   const [, purpose, name, words] = command;
   return [...lines, escapeText(`${INDENT}${purpose}: ${next(name!, [], words!.split(" ").slice(1))}`)];

@@ -2,7 +2,7 @@
 import { listRecentRuns, type Overview, type Problem } from "../../admin/api/overview.ts";
 import { hasFailed, type ScheduleRun, type ScheduleRuns, timeOfRun } from "../../admin/api/schedules.ts";
 import type { TaskStory } from "../../admin/api/task-story.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { wrap } from "../../admin/text/layout.ts";
 import { missedCountText } from "../../admin/text/schedule-text.ts";
 import type { CellClient } from "./cell-client.ts";
 import type { NextCommand } from "./next-command.ts";
@@ -36,7 +36,7 @@ export function recentRunsText(
     const head = `Last runs of ${name} in ${topic}, up to ${timeOfRun(runs.at(-1)!)}: ${states}`;
     const all =
       missed && missed.count > 1 ? `. Missed: ${missedCountText(missed)}, from ${missed.first} to ${missed.last}` : "";
-    return [wrap(head + all, TERMINAL_COLUMNS), ...runs.flatMap(commandFor)];
+    return [wrap(head + all), ...runs.flatMap(commandFor)];
   });
   return lines.join("\n");
 }

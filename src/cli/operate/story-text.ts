@@ -2,7 +2,7 @@
 import type { ShownBytes } from "../../admin/api/failures.ts";
 import type { TaskActivity } from "../../admin/api/task-activity.ts";
 import { lastLinesText, progressBarText } from "../../admin/text/activity-text.ts";
-import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { wrap } from "../../admin/text/layout.ts";
 import {
   buildStoryEvents,
   failureCallsText,
@@ -58,7 +58,7 @@ function recordLines({ topic, at, isUrgent, record }: SentRecord): string[] {
       : [`${value.encoding === "base64" ? "binary " : ""}payload of ${counted(value.bytes, "byte")}`]),
   ];
   return [
-    wrap(facts.join(", "), TERMINAL_COLUMNS),
+    wrap(facts.join(", ")),
     ...(value === null ? [] : quoted(previewText({ ...value, text: withoutEscapes(value.text) }))),
   ];
 }
@@ -78,7 +78,7 @@ function runLines(story: TaskStory): string[] {
   const missing = missingRunsText(story);
   const hasOperator = story.timeline.some(({ kind }) => kind === "decision");
   if (!hasOperator && runs.every(({ kind, result }) => kind === "run" && result === "executed"))
-    return missing === "" ? [] : [wrap(missing, TERMINAL_COLUMNS)];
+    return missing === "" ? [] : [wrap(missing)];
   const events = buildStoryEvents(story);
   const hasSeveralTopics = events.some(({ topic }) => topic !== events[0]!.topic);
   const lines = foldEvents(events).flatMap((alike) => {
@@ -86,9 +86,9 @@ function runLines(story: TaskStory): string[] {
     const since = alike[0]!.at === null ? "" : ` since ${timeText(alike[0]!.at)}`;
     const repeats = alike.length === 1 ? "" : ` (${repeatsText(alike)}${since})`;
     const line = `  ${at === null ? "now" : timeText(at)}  ${hasSeveralTopics ? `${topic}: ` : ""}${text}${repeats}`;
-    return [wrap(line, TERMINAL_COLUMNS, "    "), ...quoted(error)];
+    return [wrap(line, "    "), ...quoted(error)];
   });
-  return ["time line", ...lines, ...(missing === "" ? [] : [wrap(`  ${missing}`, TERMINAL_COLUMNS, "  ")])];
+  return ["time line", ...lines, ...(missing === "" ? [] : [wrap(`  ${missing}`)])];
 }
 
 function relatedTaskLines(story: TaskStory, next: NextCommand): string[] {
@@ -111,8 +111,8 @@ function treeLines(title: string, rootLabel: string, tasks: readonly FollowUpSta
     const more = hasMoreFollowUps ? "; it has sent more follow-ups" : "";
     return [
       `${indent}${depth === 1 ? rootLabel : "follow-up"}: ${next("task", [id], ["--topic", topic])}`,
-      wrap(`${indent}  ${plainOutcome(text)}${more}`, TERMINAL_COLUMNS, `${indent}  `),
+      wrap(`${indent}  ${plainOutcome(text)}${more}`, `${indent}  `),
     ];
   });
-  return lines.length === 0 ? [] : [wrap(title, TERMINAL_COLUMNS), ...lines];
+  return lines.length === 0 ? [] : [wrap(title), ...lines];
 }

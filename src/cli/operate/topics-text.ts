@@ -1,23 +1,14 @@
 /** The table of `vouch status`: the tasks of each topic, in the whole cell. */
-import type { CellView } from "../../admin/requests/cell-status.ts";
 import { missingTopics } from "../../admin/api/node-status.ts";
 import { tasksDelayed, tasksLeft, type TopicOverview } from "../../admin/api/overview.ts";
-import { type CellFacts, takeCensus } from "../../admin/cell-health/cell-facts.ts";
-import { buildOverview } from "../../admin/cell-health/cell-overview.ts";
-import { countText, table, TERMINAL_COLUMNS } from "../../admin/text/layout.ts";
+import type { Census } from "../../admin/cell-health/cell-facts.ts";
+import { countText, table } from "../../admin/text/layout.ts";
 
 const HEADINGS = ["topic", "left", "running", "retrying", "delayed", "dead", "parked", "state"];
 
-const factsOf = (view: CellView): CellFacts => ({ ...view, histories: [], lost: [], cutOff: "" });
-
-export function topicsOf(view: CellView): readonly TopicOverview[] {
-  return buildOverview(factsOf(view), { cell: "", nodeId: "", at: new Date().toISOString() }).topics;
-}
-
 /** Returns "" if no node has answered. */
-export function topicsText(view: CellView, topics: readonly TopicOverview[]): string {
+export function topicsText({ answered, absent, unowned }: Census, topics: readonly TopicOverview[]): string {
   if (topics.length === 0) return "";
-  const { answered, absent, unowned } = takeCensus(factsOf(view));
   const isAnyHidden = absent.some(({ kind }) => kind === "hidden");
   const missing = missingTopics(answered);
   const unhandled = answered.flatMap(({ unhandledTopics }) => unhandledTopics);
@@ -34,5 +25,5 @@ export function topicsText(view: CellView, topics: readonly TopicOverview[]): st
     const counts = [left, running, retrying, tasksDelayed(overview), open?.dead.count, open?.parked.count];
     return [topic, ...counts.map((count) => (count === undefined ? "?" : countText(count))), stateOf(overview)];
   });
-  return table(HEADINGS, rows, TERMINAL_COLUMNS);
+  return table(HEADINGS, rows);
 }

@@ -1,5 +1,5 @@
 /** The result of `vouch rehearse`, as JSON and as text for a terminal. */
-import { TERMINAL_COLUMNS, wrap } from "../../admin/text/layout.ts";
+import { wrap } from "../../admin/text/layout.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { Finding } from "../../sdk/testing/rehearsal/findings.ts";
 import type { TopicFacts } from "../../sdk/testing/rehearsal/protocol.ts";
@@ -38,7 +38,7 @@ export function buildReport(
 }
 
 export function paragraph(text: string, indent = ""): string {
-  return `${wrap(indent + text, TERMINAL_COLUMNS, indent)}\n`;
+  return `${wrap(indent + text, indent)}\n`;
 }
 
 export function trialLine({ moment, answers }: Trial): string {

@@ -3,18 +3,18 @@ import { countText, rangesText, wrap } from "../../../src/admin/text/layout.ts";
 import { ageText } from "../../../src/admin/text/words.ts";
 
 test("lines are wrapped at spaces, and inside a word only if it is longer than a line", () => {
-  expect(wrap("one two three four", 9)).toBe("one two\n  three\n  four");
-  expect(wrap("  one two three", 9, "    ")).toBe("  one two\n    three");
-  expect(wrap("abcdefghij kl", 5, " ")).toBe("abcde\n fghi\n j kl");
-  expect(wrap("", 5)).toBe("");
-  const long = wrap(`n1: ${"x".repeat(300)} and ${"y z ".repeat(60)}`, 80);
+  expect(wrap("one two three four", "  ", 9)).toBe("one two\n  three\n  four");
+  expect(wrap("  one two three", "    ", 9)).toBe("  one two\n    three");
+  expect(wrap("abcdefghij kl", " ", 5)).toBe("abcde\n fghi\n j kl");
+  expect(wrap("", "  ", 5)).toBe("");
+  const long = wrap(`n1: ${"x".repeat(300)} and ${"y z ".repeat(60)}`);
   expect(long.split("\n").every((line) => line.length <= 80)).toBe(true);
   expect(long.replace(/\s/g, "")).toBe(`n1:${"x".repeat(300)}and${"yz".repeat(60)}`);
 });
 
 test("a command with a quoted word stays on one line", () => {
   const command = "`vouch task 'Smith & `Sons`'\\''s shop'`";
-  expect(wrap(`see ${command}, and it's done`, 16)).toBe(`see\n  ${command},\n  and it's done`);
+  expect(wrap(`see ${command}, and it's done`, "  ", 16)).toBe(`see\n  ${command},\n  and it's done`);
 });
 
 test("ages have a readable unit, and long counts are rounded", () => {

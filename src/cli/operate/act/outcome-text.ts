@@ -61,14 +61,12 @@ export function resultText(progress: ActionProgress): string {
   const notable = tasks.filter(({ outcome }) => !isAsAsked(progress, outcome));
   const alike = [...Map.groupBy(notable, (task) => task.text || task.outcome).values()];
   const listed = listsAll ? tasks : alike.flatMap((same) => same.slice(0, LISTED_MAX));
-  const lines = listed.map((task) =>
-    wrap(`  ${idText(task.id)}: ${task.text || task.outcome}`, TERMINAL_COLUMNS, "    "),
-  );
+  const lines = listed.map((task) => wrap(`  ${idText(task.id)}: ${task.text || task.outcome}`, "    "));
   const more = (listsAll ? total : countNotAsAsked(progress)) - listed.length;
   if (listed.length > 0 && more > 0) lines.push(`  and ${counted(more, "more task")}`);
   // The summary of a replay can have several cautions and lists of ids, among which its advice must stand out.
   const summary = progress.action === "replay" && text.length > TERMINAL_COLUMNS ? text.split(/(?<=;) /) : [text];
-  return `${[...lines, ...summary.map((part) => wrap(part, TERMINAL_COLUMNS))].join("\n")}\n`;
+  return `${[...lines, ...summary.map((part) => wrap(part))].join("\n")}\n`;
 }
 
 function listOutcomeCounts({ outcomes }: ActionProgress): (readonly [ActionOutcome, number])[] {

@@ -9,11 +9,11 @@ type Row = readonly string[];
 const HEADINGS: Row = ["case", "what was done", "figure", "expected", "got", "seconds", ""];
 
 export function table(results: readonly CaseResult[]): string {
-  return [columnsOf(HEADINGS, results.flatMap(block)), ...results.flatMap(trouble)].join("\n");
+  return [columnsOf(HEADINGS, results.flatMap(block), Infinity), ...results.flatMap(trouble)].join("\n");
 }
 
 function block({ name, title, done, findings, seconds, passed }: CaseResult): Row[] {
-  const left = wrap(done === "" ? title : done, DONE_WIDTH, "").split("\n");
+  const left = wrap(done === "" ? title : done, "", DONE_WIDTH).split("\n");
   const rows = Array.from({ length: Math.max(left.length, findings.length) }, (_, index): Row => {
     const first = index === 0;
     const end = first ? [seconds.toFixed(1), passed ? "pass" : "FAIL"] : ["", ""];
@@ -29,6 +29,6 @@ function figure(finding: Finding | undefined): Row {
 
 function trouble({ name, error, folder }: CaseResult): string[] {
   if (folder === "") return [];
-  const why = error === "" ? [] : [wrap(`${name} ended early: ${error}`, ERROR_WIDTH, "")];
+  const why = error === "" ? [] : [wrap(`${name} ended early: ${error}`, "", ERROR_WIDTH)];
   return ["", ...why, `${name}: logs of the nodes and the record of effects are in ${folder}`];
 }
