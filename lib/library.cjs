@@ -5674,8 +5674,7 @@ function splitItems(raw) {
 function text(placeholder, pattern = /^/, expected = "a text") {
   return {
     placeholder,
-    parse: (raw) => typeof raw === "string" && pattern.test(raw) ? accept(raw) : reject(expected),
-    format: (value) => value
+    parse: (raw) => typeof raw === "string" && pattern.test(raw) ? accept(raw) : reject(expected)
   };
 }
 function name(placeholder, pattern, expected) {
@@ -5692,8 +5691,7 @@ function choice(words, synonyms = {}) {
     parse(raw) {
       const word = meanings.find(([spelling]) => isWord(raw, spelling))?.[1];
       return word === undefined ? reject(`one of ${words.join(", ")}`) : accept(word);
-    },
-    format: (value) => value
+    }
   };
 }
 function parsePastMoment(text, nowMs) {
@@ -5723,8 +5721,7 @@ function momentType(read) {
       if (isDate && /\d (?!UTC|GMT)[A-Z]{2,5}$/i.test(raw))
         return reject("a time of 24 hours, in UTC or with an offset such as +01:00");
       return reject(`90s, 15m, 1h or 7d, or a time${isDate ? " that exists," : ""} such as 2026-12-23T21:40 (UTC)`);
-    },
-    format: (value) => value
+    }
   };
 }
 function parseAddress(value) {
@@ -5751,8 +5748,7 @@ var init_option_types = __esm(() => {
       if (raw === false || raw === 0 || /^(false|no|off|0)$/.test(keyword(raw)))
         return accept(false);
       return reject("true or false");
-    },
-    format: String
+    }
   };
   moment = momentType(parsePastMoment);
   futureMoment = momentType(parseFutureMoment);
@@ -5762,8 +5758,7 @@ var init_option_types = __esm(() => {
       const host = typeof raw === "string" ? stripQuotes(raw).replace(/^\[(.+)\]$/, "$1") : null;
       const isValid = host !== null && (/^[\p{L}\d_.-]*$/u.test(host) || import_node_net4.isIP(host) === 6 && !host.includes("%"));
       return isValid ? accept(host) : reject("one host name or IP address, without a port");
-    },
-    format: (value) => value
+    }
   };
   HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[\dA-Fa-f:.]+\])$/;
   addressList = {
@@ -5776,12 +5771,14 @@ var init_option_types = __esm(() => {
         return reject("host:port without SSL:// or SASL_…://, because TLS and SASL have options of their own");
       const addresses = items.map((item) => item.replace(/^(?:plaintext|kafka|tcp):\/\/(.*?)\/?$/i, "$1")).map((item) => HOST_ALONE.test(item) ? `${item}:${KAFKA_PORT}` : item);
       return addresses.length > 0 && addresses.every(isServer) ? accept(addresses) : reject(SERVERS);
-    },
-    format: (value) => value.join(",")
+    }
   };
 });
 
 // src/config/option.ts
+function serverOption(environment, type, fallback, description) {
+  return { type, default: fallback, group: "Servers", environment, description };
+}
 function words(key) {
   return key.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
 }
@@ -5798,7 +5795,7 @@ var init_option = __esm(() => {
 // src/config/kafka-options.ts
 function entry(environment, type, fallback, description) {
   const isSecret = type === secret;
-  const common = { type, default: fallback, group: "Servers", environment: `KAFKA_${environment}`, description };
+  const common = serverOption(`KAFKA_${environment}`, type, fallback, description);
   return isSecret ? { ...common, secret: true, followsFile: true } : common;
 }
 function flagOf(key) {
@@ -5861,21 +5858,18 @@ var init_kafka_options = __esm(() => {
         return { ok: true, value: raw };
       const { file } = Object(raw);
       return typeof file === "string" && file !== "" ? { ok: true, value: { file } } : { ok: false, expected: "a text" };
-    },
-    format: () => ""
+    }
   };
   provider = {
     placeholder: "MODULE",
-    parse: (raw) => typeof raw === "function" || filePath.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" },
-    format: (value) => typeof value === "string" ? value : "a function"
+    parse: (raw) => typeof raw === "function" || filePath.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" }
   };
   url = {
     placeholder: "URL",
     parse(raw) {
       const parsed = name("URL", /^https?:\/\/[^\s/@]+([/?]\S*)?$/i, "").parse(raw);
       return parsed.ok && isUrl(parsed.value) ? parsed : { ok: false, expected: "a URL that begins with https:// or http://, without a name and a password" };
-    },
-    format: (value) => value
+    }
   };
   extensions = {
     placeholder: "NAME=VALUE,…",
@@ -5885,7 +5879,7 @@ var init_kafka_options = __esm(() => {
       const isValid = ([key, value]) => /^(?!auth$)[A-Za-z]+$/.test(String(key)) && typeof value === "string" && /^[ -~]+$/.test(value);
       return (typeof raw === "string" || typeof raw === "object") && pairs.every(isValid) ? { ok: true, value: Object.fromEntries(pairs) } : { ok: false, expected: "pairs such as logicalCluster=lkc-1,identityPoolId=pool-1, with letters as names" };
     },
-    format: (value) => Object.entries(value).map((pair) => pair.join("=")).join()
+    format: () => ""
   };
   kafkaOptions = {
     kafkaBrokers: {

@@ -1272,27 +1272,40 @@ export declare const nodeOptions: {
     kafkaOauthTokenFile: Option<string>;
     kafkaOauthProvider: Option<string | KafkaTokenProvider>;
     kafkaOauthExtensions: Option<Readonly<Record<string, string>>>;
-    zookeeper: Option<string>;
-    zookeeperRoot: Option<string>;
-    zookeeperAuth: Option<string>;
-    zookeeperTls: {
-        type: OptionType<boolean>;
-        default: boolean;
-        defaultText?: string;
+    zookeeper: {
+        type: OptionType<string>;
+        default: string;
         unit?: string;
         description: string;
         group: string;
+        environment?: string;
         secret?: boolean;
         followsFile?: boolean;
         secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
-        environment: string;
+        defaultText: string;
     };
+    zookeeperRoot: Option<string>;
+    zookeeperAuth: Option<string>;
+    zookeeperTls: Option<boolean>;
     zookeeperCaFile: Option<string>;
     zookeeperCertFile: Option<string>;
     zookeeperKeyFile: Option<string>;
-    zookeeperKeyPassword: Option<string>;
+    zookeeperKeyPassword: {
+        type: OptionType<string>;
+        default: string;
+        defaultText?: string;
+        unit?: string;
+        description: string;
+        group: string;
+        environment?: string;
+        followsFile?: boolean;
+        secretVariable?: string;
+        ifEmpty?: string;
+        flagOnly?: boolean;
+        secret: boolean;
+    };
     nodeId: Option<string>;
     uniqueNodeId: Option<boolean>;
     cell: Option<string>;
@@ -1305,10 +1318,62 @@ export declare const nodeOptions: {
     readTokenFile: Option<string>;
     clientTokenFile: Option<string>;
     httpCertFile: Option<string>;
-    httpKeyFile: Option<string>;
-    httpCaFile: Option<string>;
-    httpServerName: Option<string>;
-    advertiseHost: Option<string>;
+    httpKeyFile: {
+        type: OptionType<string>;
+        default: string;
+        unit?: string;
+        description: string;
+        group: string;
+        environment?: string;
+        secret?: boolean;
+        followsFile?: boolean;
+        secretVariable?: string;
+        ifEmpty?: string;
+        flagOnly?: boolean;
+        defaultText: string;
+    };
+    httpCaFile: {
+        type: OptionType<string>;
+        default: string;
+        unit?: string;
+        description: string;
+        group: string;
+        environment?: string;
+        secret?: boolean;
+        followsFile?: boolean;
+        secretVariable?: string;
+        ifEmpty?: string;
+        flagOnly?: boolean;
+        defaultText: string;
+    };
+    httpServerName: {
+        type: OptionType<string>;
+        default: string;
+        unit?: string;
+        description: string;
+        group: string;
+        environment?: string;
+        secret?: boolean;
+        followsFile?: boolean;
+        secretVariable?: string;
+        ifEmpty?: string;
+        flagOnly?: boolean;
+        defaultText: string;
+    };
+    advertiseHost: {
+        type: OptionType<string>;
+        default: string;
+        unit?: string;
+        description: string;
+        group: string;
+        environment?: string;
+        secret?: boolean;
+        followsFile?: boolean;
+        secretVariable?: string;
+        ifEmpty?: string;
+        flagOnly?: boolean;
+        defaultText: string;
+    };
     logLevel: Option<"debug" | "error" | "info" | "warn">;
     kafkaGroupId: Option<string>;
     coordinator: Option<"kafka" | "zookeeper">;
@@ -1592,7 +1657,8 @@ export declare interface OptionType<T> {
     /** The accepted numbers, for the reference. */
     readonly range?: string;
     parse(raw: unknown): Parsed<T>;
-    format(value: T): string;
+    /** Writes a default for the help, where `String` would not do. */
+    format?(value: T): string;
 }
 
 export declare type OptionValues<Table> = {

@@ -4,7 +4,7 @@
  */
 import packageJson from "../../package.json" with { type: "json" };
 import { beforeDashes, suggestClosest, withoutFlagsOf } from "../config/flags.ts";
-import { variableWarnings } from "../config/load.ts";
+import { loadOptions, variableWarnings } from "../config/load.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../util/errors.ts";
 import { escapeText } from "../util/escape.ts";
@@ -67,7 +67,12 @@ export async function execute(command: Command, context: CliContext): Promise<Ex
   const isOwnChild = context.argv[0]?.startsWith("vouch:") === true;
   if (!isOwnChild) warnAtStart(command.name, variableWarnings(command.options, context.environment), context.err);
   try {
-    return await command.run(withoutNodeFlags(command, withDevFolder(command, context)));
+    const given = withoutNodeFlags(command, withDevFolder(command, context));
+    return await command.run({
+      ...given,
+      load: (options, warn) => loadOptions(options, { ...given, positionals: command.positionals, warn }),
+      warn: (message) => context.err(`${escapeText(message)}\n`),
+    });
   } catch (error) {
     return reportFailure(context, command, error);
   }

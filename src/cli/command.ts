@@ -1,4 +1,5 @@
 /** The interface that every subcommand implements, and the context that `cli.ts` passes to it. */
+import type { Loaded, Sources } from "../config/load.ts";
 import type { OptionTable } from "../config/option.ts";
 import type { ExitCode } from "./exit-code.ts";
 
@@ -21,6 +22,14 @@ export interface CliContext {
   readonly live: boolean;
 }
 
+/** What a command gets. `argv` begins after its name. */
+export interface CommandContext extends CliContext {
+  /** Loads the command's options and positionals from `argv` and `environment`. */
+  readonly load: <Table extends OptionTable>(options: Table, warn?: Sources["warn"]) => Loaded<Table>;
+  /** Writes one line to standard error, with its control characters escaped. */
+  readonly warn: (message: string) => void;
+}
+
 export interface Command {
   readonly name: string;
   /** Completes the sentence "This command ...". */
@@ -33,5 +42,5 @@ export interface Command {
   readonly mainOptions?: readonly string[];
   /** It runs tasks on a cell of its own. So it refuses the other flags of a node, which other commands ignore. */
   readonly startsOwnCell?: true;
-  run(context: CliContext): Promise<ExitCode>;
+  run(context: CommandContext): Promise<ExitCode>;
 }

@@ -2,7 +2,7 @@
  * A command's help. `--help` fits on one screen: two examples and the main options. `--help all` has every option, by
  * group, with its environment variables.
  */
-import { type Option, type OptionTable, environmentNames, flagName } from "../config/option.ts";
+import { type Option, type OptionTable, environmentNames, flagName, formatDefault } from "../config/option.ts";
 import { TERMINAL_COLUMNS, wrap } from "../admin/text/layout.ts";
 import type { Command } from "./command.ts";
 import { EXAMPLES } from "./examples.ts";
@@ -56,13 +56,9 @@ function flagColumn(key: string, entry: Option<unknown>): string {
 }
 
 function defaultNote(entry: Option<unknown>): string {
-  return entry.type.placeholder === "" ? "" : ` (default: ${formatDefault(entry)})`;
-}
-
-function formatDefault(entry: Option<unknown>): string {
-  if (entry.defaultText !== undefined) return entry.defaultText;
-  const value = entry.type.format(entry.default) || "none";
-  return entry.unit === undefined ? value : `${value} ${entry.unit}`;
+  if (entry.type.placeholder === "") return "";
+  const unit = entry.unit === undefined ? "" : ` ${entry.unit}`;
+  return ` (default: ${entry.defaultText ?? (formatDefault(entry) || "none") + unit})`;
 }
 
 function entryLines(flag: string, text: string): string {

@@ -1,5 +1,5 @@
 /** How to reach Kafka. Nodes, commands and the client share these options. */
-import { flagName, type Option, type OptionValues } from "./option.ts";
+import { flagName, type Option, type OptionValues, serverOption } from "./option.ts";
 import { addressList, choice, filePath, name, type OptionType, text, toggle } from "./option-types.ts";
 
 /** `expiresAt` is a date, or milliseconds since 1970. Without it, a JWT says itself when it expires. */
@@ -15,7 +15,6 @@ const secret: OptionType<string | { readonly file: string }> = {
     const { file } = Object(raw) as { readonly file?: unknown };
     return typeof file === "string" && file !== "" ? { ok: true, value: { file } } : { ok: false, expected: "a text" };
   },
-  format: () => "",
 };
 
 const provider: OptionType<string | KafkaTokenProvider> = {
@@ -24,7 +23,6 @@ const provider: OptionType<string | KafkaTokenProvider> = {
     typeof raw === "function" || filePath.parse(raw).ok
       ? { ok: true, value: raw as string | KafkaTokenProvider }
       : { ok: false, expected: "the path of a module, or in code a function" },
-  format: (value) => (typeof value === "string" ? value : "a function"),
 };
 
 const url: OptionType<string> = {
@@ -35,7 +33,6 @@ const url: OptionType<string> = {
       ? parsed
       : { ok: false, expected: "a URL that begins with https:// or http://, without a name and a password" };
   },
-  format: (value) => value,
 };
 
 /** RFC 7628 allows only letters in a name, and keeps `auth` for the token. */
@@ -50,16 +47,13 @@ const extensions: OptionType<Readonly<Record<string, string>>> = {
       ? { ok: true, value: Object.fromEntries(pairs as [string, string][]) }
       : { ok: false, expected: "pairs such as logicalCluster=lkc-1,identityPoolId=pool-1, with letters as names" };
   },
-  format: (value) =>
-    Object.entries(value)
-      .map((pair) => pair.join("="))
-      .join(),
+  format: () => "",
 };
 
 /** Defines one option. `environment` is the name of its variable after `KAFKA_`. */
 function entry<T>(environment: string, type: OptionType<T>, fallback: NoInfer<T>, description: string): Option<T> {
   const isSecret = (type as unknown) === secret;
-  const common = { type, default: fallback, group: "Servers", environment: `KAFKA_${environment}`, description };
+  const common = serverOption(`KAFKA_${environment}`, type, fallback, description);
   return isSecret ? { ...common, secret: true, followsFile: true } : common;
 }
 

@@ -17,7 +17,8 @@ export interface OptionType<T> {
   /** The accepted numbers, for the reference. */
   readonly range?: string;
   parse(raw: unknown): Parsed<T>;
-  format(value: T): string;
+  /** Writes a default for the help, where `String` would not do. */
+  format?(value: T): string;
 }
 
 const accept = <T>(value: T): Parsed<T> => ({ ok: true, value });
@@ -46,19 +47,16 @@ function splitItems(raw: unknown): readonly string[] {
 }
 
 export function integer(min: number, max: number = Number.MAX_SAFE_INTEGER): OptionType<number> {
-  const expected =
-    max === Number.MAX_SAFE_INTEGER ? `a whole number of at least ${min}` : `a whole number between ${min} and ${max}`;
+  const hasMax = max < Number.MAX_SAFE_INTEGER;
+  const expected = hasMax ? `a whole number between ${min} and ${max}` : `a whole number of at least ${min}`;
   return {
     placeholder: "N",
-    range: max === Number.MAX_SAFE_INTEGER ? `from ${min}` : `${min} to ${max}`,
+    range: hasMax ? `${min} to ${max}` : `from ${min}`,
     parse(raw) {
       const value = typeof raw === "string" ? parseWholeNumber(stripQuotes(raw)) : raw;
-      if (typeof value !== "number" || !Number.isSafeInteger(value) || value < min || value > max) {
-        return reject(expected);
-      }
-      return accept(value);
+      const isValid = typeof value === "number" && Number.isSafeInteger(value) && value >= min && value <= max;
+      return isValid ? accept(value) : reject(expected);
     },
-    format: String,
   };
 }
 
@@ -114,12 +112,9 @@ export function fraction(min: number, max: number): OptionType<number> {
     range: `above ${min}, below ${max}`,
     parse(raw) {
       const value = typeof raw === "string" && stripQuotes(raw) !== "" ? Number(stripQuotes(raw)) : raw;
-      if (typeof value !== "number" || !(value > min && value < max)) {
-        return reject(`a number between ${min} and ${max}, both excluded`);
-      }
-      return accept(value);
+      const isValid = typeof value === "number" && value > min && value < max;
+      return isValid ? accept(value) : reject(`a number between ${min} and ${max}, both excluded`);
     },
-    format: String,
   };
 }
 
@@ -127,7 +122,6 @@ export function text(placeholder: string, pattern: RegExp = /^/, expected: strin
   return {
     placeholder,
     parse: (raw) => (typeof raw === "string" && pattern.test(raw) ? accept(raw) : reject(expected)),
-    format: (value) => value,
   };
 }
 
@@ -146,7 +140,6 @@ export const toggle: OptionType<boolean> = {
     if (raw === false || raw === 0 || /^(false|no|off|0)$/.test(keyword(raw))) return accept(false);
     return reject("true or false");
   },
-  format: String,
 };
 
 function isWord(raw: unknown, word: string): boolean {
@@ -164,7 +157,6 @@ export function choice<const W extends string>(
       const word = meanings.find(([spelling]) => isWord(raw, spelling))?.[1];
       return word === undefined ? reject(`one of ${words.join(", ")}`) : accept(word);
     },
-    format: (value) => value,
   };
 }
 
@@ -177,7 +169,6 @@ export function choices<const W extends string>(words: readonly W[]): OptionType
       const found = words.filter((word) => given.some((item) => isWord(item, word)));
       return found.length === given.length && found.length > 0 ? accept(found) : reject(`some of ${words.join(",")}`);
     },
-    format: (value) => value.join(","),
   };
 }
 
@@ -213,7 +204,6 @@ function momentType(read: typeof parsePastMoment): OptionType<string> {
         return reject("a time of 24 hours, in UTC or with an offset such as +01:00");
       return reject(`90s, 15m, 1h or 7d, or a time${isDate ? " that exists," : ""} such as 2026-12-23T21:40 (UTC)`);
     },
-    format: (value) => value,
   };
 }
 
@@ -265,7 +255,6 @@ export const hostName: OptionType<string> = {
     const isValid = host !== null && (/^[\p{L}\d_.-]*$/u.test(host) || (isIP(host) === 6 && !host.includes("%")));
     return isValid ? accept(host) : reject("one host name or IP address, without a port");
   },
-  format: (value) => value,
 };
 
 const SERVERS = "host:port, with more of them after commas";
@@ -290,7 +279,6 @@ export const addressList: OptionType<readonly string[]> = {
       .map((item) => (HOST_ALONE.test(item) ? `${item}:${KAFKA_PORT}` : item));
     return addresses.length > 0 && addresses.every(isServer) ? accept(addresses) : reject(SERVERS);
   },
-  format: (value) => value.join(","),
 };
 
 /** The format of ZooKeeper's own clients: `host:port,host:port/path`. */
@@ -302,7 +290,6 @@ export const connectString: OptionType<string> = {
     const isValid = list.split(",").every((server) => HOST_ALONE.test(server) || isServer(server));
     return isValid ? accept(list + path) : reject(`${SERVERS} and perhaps a path`);
   },
-  format: (value) => value,
 };
 
 /** By default a node speaks plain HTTP, so `host:port` is enough. Port 443 is a proxy's, and needs its scheme. */
@@ -314,5 +301,4 @@ export const nodeUrl: OptionType<string> = {
     const isPlain = isServer(given) && !given.endsWith(":443");
     return isPlain ? accept(`http://${given}`) : reject("a URL such as http://127.0.0.1:7480");
   },
-  format: (value) => value,
 };

@@ -1,14 +1,14 @@
 /** The options with which a node needs no task module: it POSTs the tasks of one topic to a service (`--post`). */
 import type { OnUnknown } from "../core/protocol/settings.ts";
-import { offByDefault, option } from "./option.ts";
+import { offByDefault, option, textOption } from "./option.ts";
 import { choice, text } from "./option-types.ts";
 
 const group = "A service instead of task modules";
 
 export const postOptions = {
-  topic: option({ type: text("NAME"), default: "", group, description: "the topic whose tasks go to --post" }),
-  post: option({ type: text("URL"), default: "", group, description: "gets a POST for each task" }),
-  check: option({ type: text("URL"), default: "", group, description: "says whether a task was done" }),
+  topic: textOption(group, text("NAME"), "the topic whose tasks go to --post"),
+  post: textOption(group, text("URL"), "gets a POST for each task"),
+  check: textOption(group, text("URL"), "says whether a task was done"),
   onUnknown: option<OnUnknown | "">({
     type: choice<OnUnknown | "">(["park", "drop", "execute"]),
     default: "",
@@ -16,17 +16,13 @@ export const postOptions = {
     description: "what happens to a task of --post if nobody knows whether it ran",
   }),
   allowCompaction: offByDefault(group, "the topic of --post may be compacted, which deletes tasks that share a key"),
-  postAuthorization: option({
-    type: text("TEXT"),
-    default: "",
+  postAuthorization: {
+    ...textOption(group, text("TEXT"), "value of the header Authorization for --post and --check"),
     secret: true,
+  },
+  postHeadersFile: textOption(
     group,
-    description: "value of the header Authorization for --post and --check",
-  }),
-  postHeadersFile: option({
-    type: text("FILE"),
-    default: "",
-    group,
-    description: 'file with a "Name: value" on each line: more headers for --post and --check. It may change',
-  }),
+    text("FILE"),
+    'file with a "Name: value" on each line: more headers for --post and --check. It may change',
+  ),
 };

@@ -7,7 +7,7 @@ import {
   type PauseEntry,
 } from "../../src/admin/api/history.ts";
 import { toDisplayOutcome, type TaskEnd } from "../../src/admin/api/task-end.ts";
-import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
+import { fromNodes, HistoryReader } from "../../src/cli/operate/history-reader.ts";
 import { hashedTaskId } from "../../src/tasks/records/task-id.ts";
 import { runHere } from "./run-here.ts";
 import { expectFasterThan } from "../support/speed.ts";
@@ -133,7 +133,7 @@ test("a task with several rows is listed once, with its details if there are any
 
 test("--limit counts a task once if its row without details comes first", async () => {
   const tasks = [ended(0), ended(1), ended(2, { end: "executedElsewhere" }), ended(2)];
-  const reader = new HistoryReader(async () => ({ topics: [], tasks, next: null, backwards: true }), 1_000);
+  const reader = new HistoryReader(async () => ({ topics: [], tasks, next: null, backwards: true }));
   const question = { topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE };
   expect(await reader.newest(question, 2)).toEqual([ended(1), ended(2)]);
 });
@@ -147,7 +147,7 @@ test.each([
   "the request %s does not hide its result %s, and a repeated row is listed once",
   async (request, result) => {
     const rows = [ended(0, { end: request }), ended(0, { end: result })];
-    const reader = new HistoryReader(async () => ({ topics: [], tasks: [...rows, ...rows], next: null }), 1_000);
+    const reader = new HistoryReader(async () => ({ topics: [], tasks: [...rows, ...rows], next: null }));
     const { value } = await reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }).next();
     expect(value).toEqual(rows);
   },
@@ -159,7 +159,7 @@ test("a row whose details never come holds back a bounded number of tasks", asyn
     pages++;
     const tasks = Array.from({ length: 1_000 }, (_, i) => ended(from + i, i === 0 ? { end: "executedElsewhere" } : {}));
     return { topics: [], tasks, next: { from: from + 1_000, skip: 0 } };
-  }, 1_000);
+  });
   const { value } = await reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }).next();
   expect([pages, value.length, value[0].end]).toEqual([20, 20_000, "executedElsewhere"]);
 });
@@ -170,7 +170,7 @@ async function exportOf(count: number): Promise<{ readonly lines: number; readon
     const tasks = Array.from({ length: 1_000 }, (_, i) => ended(from + i));
     const next = from + 1_000 < count ? { from: from + 1_000, skip: 0 } : null;
     return { topics: [], tasks: [...tasks, ended(Math.max(0, from - 99_000))], next };
-  }, 1_000);
+  });
   const before = process.cpuUsage();
   let lines = 0;
   for await (const page of reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }))
@@ -223,7 +223,7 @@ test("without a task, the output is empty, and the error says what was searched"
 
 test("if a node fails in the middle, the next one goes on; without another one the list ends with an error", async () => {
   const tasks = [0, 1, 2, 3].map((offset) => ended(offset));
-  const reader = new HistoryReader([serve(tasks, [], 2), serve(tasks)], 3_000);
+  const reader = new HistoryReader(fromNodes([serve(tasks, [], 2), serve(tasks)], 3_000));
   const question = { topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE };
   expect(await reader.newest(question, 10)).toEqual(tasks);
 

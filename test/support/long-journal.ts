@@ -1,5 +1,5 @@
 /** A journal on the embedded log, and a node's search of it behind `/history`. Counts the bytes that the search reads. */
-import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
+import { fromNodes, HistoryReader } from "../../src/cli/operate/history-reader.ts";
 import { openEmbeddedTaskLog } from "../../src/backends/task-log/embedded/embedded-task-log.ts";
 import { FIRST_PAGE, type HistoryQuery, parseHistoryPath } from "../../src/admin/api/history.ts";
 import type { TaskEnd } from "../../src/admin/api/task-end.ts";
@@ -91,7 +91,7 @@ export class LongJournal implements AsyncDisposable {
           return Response.json({ topics: ["payments"], ...(await search.page(asked)) });
         },
       });
-      const reader = new HistoryReader([`http://127.0.0.1:${server.port}`], TIMEOUT_MS);
+      const reader = new HistoryReader(fromNodes([`http://127.0.0.1:${server.port}`], TIMEOUT_MS));
       const question = { topic: "", outcomes: [], sinceMs, untilMs, page: FIRST_PAGE };
       return limit > 0 ? await reader.newest(question, limit) : (await Array.fromAsync(reader.read(question))).flat();
     });

@@ -3,6 +3,7 @@ import {
   environmentName,
   environmentNames,
   flagName,
+  formatDefault,
   type Option,
   type OptionTable,
 } from "../../../src/config/option.ts";
@@ -18,7 +19,7 @@ export function optionRow(key: string, entry: Option<unknown>): readonly string[
   const value = secret === true ? " FILE" : type.placeholder === "" ? optional : ` ${type.placeholder}`;
   const listed = (names: readonly string[]): string =>
     entry.flagOnly === true ? "" : names.map((name) => codeCell(name)).join(", ");
-  const preset = type.format(entry.default);
+  const preset = formatDefault(entry);
   const fallback = defaultText ?? (preset === "" ? "none" : codeCell(preset));
   return [
     codeCell(`${flag}${value}`),

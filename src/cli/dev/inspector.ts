@@ -32,7 +32,6 @@ const inspectorAddress: OptionType<string> = {
     const value = raw === false ? "" : toUrl(raw === true ? "" : String(raw));
     return value === null ? { ok: false, expected: EXPECTED } : { ok: true, value };
   },
-  format: (value) => value,
 };
 
 function inspectOption(description: string): Option<string> {

@@ -2,7 +2,6 @@
  * `vouch doctor`: takes the arguments of `vouch run`, and reports what such a node would lack (`diagnose.ts`). With
  * `--print` it prints a script that creates the topics and ACLs instead (`script.ts`).
  */
-import { loadOptions } from "../../config/load.ts";
 import { ms, offByDefault, switchFlag, valueFlag } from "../../config/option.ts";
 import { name } from "../../config/option-types.ts";
 import { planManualSetup } from "./manual-setup.ts";
@@ -15,7 +14,7 @@ import type { DerivedConfig } from "../../config/relations.ts";
 import { draftStartConfig } from "../../config/start-config.ts";
 import { askForName, preflight } from "../../node/lifecycle/preflight.ts";
 import { NO_NAME } from "../../node/lifecycle/cell-name.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CliContext, Command, CommandContext } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadablePart, loadTasks, NO_TASKS, runOptions, TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";
 import { buildSetupScript } from "./script.ts";
@@ -53,10 +52,10 @@ export const doctorCommand: Command = {
   run,
 };
 
-async function run({ argv, environment, out, err }: CliContext): Promise<ExitCode> {
+async function run({ load, out, err }: CommandContext): Promise<ExitCode> {
   const findings: Finding[] = [];
   const warn = (text: string): void => void findings.push(finding("warning", "files", text));
-  const loaded = loadOptions(doctorOptions, { argv, environment, warn, positionals: TASK_POSITIONALS });
+  const loaded = load(doctorOptions, warn);
   const { print, json, timeoutMs } = loaded.values;
   const sendsTo = loaded.values.sendsTo === "" ? [] : loaded.values.sendsTo.split(",").map((each) => each.trim());
   const { source, violations: sourceViolations } = parseTaskSource(loaded);

@@ -1,13 +1,12 @@
 /** `vouch move-cell`: its options, its help and its report. `move-cell.ts` does the work. */
 import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
-import { loadOptions } from "../../config/load.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import { nodeOptions, zookeeperOptions } from "../../config/option-table.ts";
 import type { CellRecords } from "../../backends/coordinator/record-store.ts";
 import { openTaskLog, zooKeeperOptions } from "../../node/lifecycle/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { moveCell } from "./move-cell.ts";
 import { hasLimit } from "../../node/pauses/limit-changes.ts";
@@ -39,8 +38,8 @@ export const moveCellCommand: Command = {
   run,
 };
 
-async function run({ argv, environment, out, err }: CliContext): Promise<ExitCode> {
-  const { values, given, violations: own } = loadOptions(options, { argv, environment });
+async function run({ load, out, warn: onWarning }: CommandContext): Promise<ExitCode> {
+  const { values, given, violations: own } = load(options);
   const violations = [...own, ...kafkaViolations(values, given)];
   // An option with a wrong value has an error of its own.
   if (own.length === 0 && values.zookeeper === "")
@@ -49,18 +48,12 @@ async function run({ argv, environment, out, err }: CliContext): Promise<ExitCod
     violations.push("no Kafka to move to: expected --kafka-brokers (KAFKA_BROKERS), got none");
   if (violations.length > 0) throw new ConfigurationError(violations);
 
-  const onWarning = (message: string): void => err(`${escapeText(message)}\n`);
   const topic = cellTopicOf(values);
   const config = { ...values, dataDir: "" };
   const zookeeper = { ...zooKeeperOptions(config), onWarning };
   await using taskLog = closing(openTaskLog(config, "move-cell", onWarning));
-  const copied = await moveCell({
-    zookeeper,
-    taskLog,
-    topic,
-    group: values.kafkaGroupId,
-    journalTopic: journalTopicOf(values),
-  });
+  const group = values.kafkaGroupId;
+  const copied = await moveCell({ zookeeper, taskLog, topic, group, journalTopic: journalTopicOf(values) });
   const lines =
     copied === null
       ? [`Cell "${values.cell}" is in the topic ${topic} already, so nothing was copied.`]

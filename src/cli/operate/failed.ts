@@ -2,13 +2,12 @@
  * `vouch failed`: shows the unresolved dead and parked tasks in groups, or with `--group` the tasks of one group. A
  * node builds its report in the background, so the command polls until the report is complete.
  */
-import { loadOptions } from "../../config/load.ts";
 import { valueFlag } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
 import type { FailedPage, FailedReport } from "../../admin/api/failures.ts";
 import { counted } from "../../admin/text/words.ts";
-import { escapedJson, escapeText } from "../../util/escape.ts";
-import type { CliContext, Command } from "../command.ts";
+import { escapedJson } from "../../util/escape.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { failedTaskLine, failedText, taskCount } from "./failure-text.ts";
@@ -47,23 +46,33 @@ const STALL_TIMEOUT_FACTORS = { reading: 100, withErrors: 4 };
  */
 const COUNTING_MS = { complete: 3_000, incomplete: 15_000 };
 
-async function failed(context: CliContext): Promise<ExitCode> {
-  const { argv, environment, out, err } = context;
-  const loaded = loadOptions(options, { argv, environment, positionals: failedCommand.positionals });
+async function failed(context: CommandContext): Promise<ExitCode> {
+  const { argv, out, err, warn } = context;
+  const loaded = context.load(options);
   const { json, group } = loaded.values;
   const [topic = ""] = loaded.positionals;
-  const cell = new CellClient(loaded, [], err);
+  const cell = new CellClient(loaded, [], warn);
   const url = await cell.pickNode({ topic, mustAct: false });
-  const report = await awaitReport({ cell, url }, topic, context);
+  const report = await awaitReport(cell, url, topic, context);
   if (group === "") out(json ? `${escapedJson(report)}\n` : failedText(report, topic, nextCommands(argv)));
   else {
     const found = report.groups.find(({ key }) => key === group);
     if (found === undefined) err(`no unresolved task is in the group ${escapedJson(group)}\n`);
     else
-      for await (const { tasks } of fetchPages({ cell, url }, found.topic, group))
-        await context.stream(tasks.map((task) => `${json ? escapedJson(task) : failedTaskLine(task)}\n`).join(""));
+      for (let from: string | null = ""; from !== null;) {
+        const query = new URLSearchParams({
+          topic: found.topic,
+          group,
+          limit: String(PAGE_TASKS),
+          ...(from && { from }),
+        });
+        const { tasks, next }: FailedPage = await cell.getList(url, `/failed/tasks?${query.toString()}`, "tasks");
+        const lines = tasks.map((task) => `${json ? escapedJson(task) : failedTaskLine(task)}\n`);
+        if (lines.length > 0) await context.stream(lines.join(""));
+        from = next === null ? null : String(next);
+      }
   }
-  for (const problem of report.troubles) err(`${escapeText(problem)}\n`);
+  for (const problem of report.troubles) warn(problem);
   if (report.counting && group !== "") err("the cell is still counting: the newest failures are missing\n");
   if (report.complete) return report.troubles.length === 0 ? ExitCode.done : ExitCode.partly;
   if (report.counting) return ExitCode.partly;
@@ -71,20 +80,20 @@ async function failed(context: CliContext): Promise<ExitCode> {
   return ExitCode.gaveUp;
 }
 
-interface AskedNode {
-  readonly cell: CellClient;
-  readonly url: string;
-}
-
 /** Polls `/failed` until the report is complete, or one of the limits above is reached. */
-async function awaitReport(node: AskedNode, topic: string, context: CliContext): Promise<FailedReport> {
+async function awaitReport(
+  cell: CellClient,
+  url: string,
+  topic: string,
+  context: CommandContext,
+): Promise<FailedReport> {
   using progress = new ProgressLine(context);
   const path = topic === "" ? "/failed" : `/failed?${new URLSearchParams({ topic }).toString()}`;
   const beganAt = performance.now();
   let known = -1; // the number of tasks in the previous report; -1 before the first
   let changedAt = 0;
   for (; ; await Bun.sleep(ASK_AGAIN_MS)) {
-    const report = await node.cell.getList<FailedReport>(node.url, path, "groups");
+    const report = await cell.getList<FailedReport>(url, path, "groups");
     const count = taskCount(report.groups);
     if (count !== known) {
       known = count;
@@ -96,20 +105,8 @@ async function awaitReport(node: AskedNode, topic: string, context: CliContext):
       continue;
     }
     const stallTimeoutMs =
-      node.cell.timeoutMs *
-      (report.troubles.length === 0 ? STALL_TIMEOUT_FACTORS.reading : STALL_TIMEOUT_FACTORS.withErrors);
+      cell.timeoutMs * STALL_TIMEOUT_FACTORS[report.troubles.length === 0 ? "reading" : "withErrors"];
     if (report.complete || performance.now() - changedAt > stallTimeoutMs) return report;
     progress.show(`the node reads the failures: ${counted(count, "task")} so far`);
-  }
-}
-
-/** Yields no empty page. */
-async function* fetchPages(node: AskedNode, topic: string, group: string): AsyncGenerator<FailedPage> {
-  const query = new URLSearchParams({ topic, group, limit: String(PAGE_TASKS) });
-  for (;;) {
-    const page = await node.cell.getList<FailedPage>(node.url, `/failed/tasks?${query.toString()}`, "tasks");
-    if (page.tasks.length > 0) yield page;
-    if (page.next === null) return;
-    query.set("from", String(page.next));
   }
 }

@@ -1,12 +1,11 @@
 /** `vouch health`: requests `/livez` or `/readyz` from the node on this machine, for a container's health check. */
-import { loadOptions } from "../../config/load.ts";
 import { ms, offByDefault } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { fetchFromNode } from "../../admin/requests/node-request.ts";
 import { localUrl } from "../../util/address.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { commandTrust, trustOptions } from "./command-trust.ts";
 
@@ -29,9 +28,8 @@ export const healthCommand: Command = {
   run: health,
 };
 
-async function health(context: CliContext): Promise<ExitCode> {
-  const { argv, environment } = context;
-  const { values, violations } = loadOptions(options, { argv, environment });
+async function health(context: CommandContext): Promise<ExitCode> {
+  const { values, violations } = context.load(options);
   const off = ["--http-listen (VOUCH_HTTP_LISTEN): expected the address that the node answers on, got off"];
   if (values.httpListen === null) throw new ConfigurationError([...violations, ...off]);
   if (violations.length > 0) throw new ConfigurationError(violations);

@@ -28,22 +28,31 @@ const HELD_MAX = 20_000;
 
 type PageSource = (question: HistoryQuery) => Promise<HistoryPage>;
 
-/**
- * Reads from a data folder, or from the first of several nodes. If that node fails, the next one gets the same request.
- */
+/** Reads from the first of several nodes. If that node fails, the next one gets the same request. */
+export function fromNodes(nodes: readonly string[], timeoutMs: number, credentials?: RequestOptions): PageSource {
+  const urls = [...nodes];
+  return async (question) => {
+    const failures: string[] = [];
+    while (failures.length < urls.length) {
+      const { url, body, error } = await getJson(urls[0]!, historyPath(question), timeoutMs, credentials);
+      const page = body as HistoryPage | null;
+      if (page !== null && Array.isArray(page.tasks)) return page;
+      failures.push(`${url}: ${error || "its answer is not a history: does this node have another version?"}`);
+      urls.push(urls.shift()!);
+    }
+    throw new VouchError("unavailable", `no node returns the history: ${failures.join("; ")}`);
+  };
+}
+
 export class HistoryReader {
   /** The topics of the cell. Empty before the first response. */
   topics: readonly string[] = [];
-  readonly #source: string[] | PageSource;
-  readonly #timeoutMs: number;
-  readonly #credentials: RequestOptions;
+  readonly #source: PageSource;
   /** By number and time, because the journal can have an entry twice. null: `takePauses` has already returned it. */
   readonly #pauses = new Map<string, PauseEntry | null>();
 
-  constructor(source: readonly string[] | PageSource, timeoutMs: number, credentials: RequestOptions = {}) {
-    this.#source = typeof source === "function" ? source : [...source];
-    this.#timeoutMs = timeoutMs;
-    this.#credentials = credentials;
+  constructor(source: PageSource) {
+    this.#source = source;
   }
 
   /** Yields one or more pages at a time, the oldest tasks first. */
@@ -51,7 +60,6 @@ export class HistoryReader {
     const deduplicator = new HistoryDeduplicator();
     for (let page: HistoryCursor | null = question.page; page !== null;) {
       const answer = await this.#ask({ ...question, page });
-      this.topics = answer.topics;
       for (const task of answer.tasks) deduplicator.add(task);
       page = answer.next;
       if (page === null || !deduplicator.awaitsDetails) yield deduplicator.take();
@@ -71,7 +79,6 @@ export class HistoryReader {
     let tasks: readonly TaskEnd[] = [];
     for (let page: HistoryCursor | null = question.page; page !== null && tasks.length < limit;) {
       const answer = await this.#ask({ ...question, page, newest: limit });
-      this.topics = answer.topics;
       rows = [...answer.tasks, ...rows];
       page = answer.next;
       if (rows.length < limit && page !== null) continue;
@@ -83,26 +90,13 @@ export class HistoryReader {
   }
 
   async #ask(question: HistoryQuery): Promise<HistoryPage> {
-    const source = this.#source;
-    const page = await (typeof source === "function" ? source(question) : this.#askNodes(source, question));
+    const page = await this.#source(question);
+    this.topics = page.topics;
     for (const pause of page.pauses ?? []) {
       const key = `${pause.number} ${pause.at}`;
       if (!this.#pauses.has(key)) this.#pauses.set(key, pause);
     }
     return page;
-  }
-
-  async #askNodes(urls: string[], question: HistoryQuery): Promise<HistoryPage> {
-    const failures: string[] = [];
-    while (failures.length < urls.length) {
-      const [url = ""] = urls;
-      const { body, error } = await getJson(url, historyPath(question), this.#timeoutMs, this.#credentials);
-      const page = body as HistoryPage | null;
-      if (page !== null && Array.isArray(page.tasks)) return page;
-      failures.push(`${url}: ${error || "its answer is not a history: does this node have another version?"}`);
-      urls.push(urls.shift()!);
-    }
-    throw new VouchError("unavailable", `no node returns the history: ${failures.join("; ")}`);
   }
 }
 

@@ -2,7 +2,6 @@
  * `vouch history`: lists the tasks that ended in a period, from the journal. It reads through a node, or from a data
  * folder.
  */
-import { loadOptions } from "../../config/load.ts";
 import { offByDefault, option } from "../../config/option.ts";
 import { choices, integer, moment, parsePastMoment } from "../../config/option-types.ts";
 import { VouchError } from "../../util/errors.ts";
@@ -14,9 +13,9 @@ import { timeText } from "../../admin/text/words.ts";
 import { storedHistory } from "../stored/stored-cell.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { HistoryReader } from "./history-reader.ts";
+import { fromNodes, HistoryReader } from "./history-reader.ts";
 
 const GROUP = "Which tasks";
 const OTHER_EFFECTS_HINT =
@@ -60,16 +59,16 @@ export const historyCommand: Command = {
   run: history,
 };
 
-async function history(context: CliContext): Promise<ExitCode> {
-  const { argv, environment, stream, err } = context;
-  const loaded = loadOptions(options, { argv, environment, positionals: historyCommand.positionals });
+async function history(context: CommandContext): Promise<ExitCode> {
+  const { stream, err } = context;
+  const loaded = context.load(options);
   const { values, positionals } = loaded;
   const nowMs = Date.now();
   const sinceMs = parsePastMoment(values.since, nowMs)!;
   const untilMs = parsePastMoment(values.until, nowMs)!;
   const backwards =
     sinceMs > untilMs ? [`--since ${values.since}: expected a time before --until ${values.until}`] : [];
-  const cell = new CellClient(loaded, backwards, err);
+  const cell = new CellClient(loaded, backwards, context.warn);
 
   const [topic = ""] = positionals;
   await using stored = await cell.openDataFolder();
@@ -77,8 +76,11 @@ async function history(context: CliContext): Promise<ExitCode> {
     const lack = stored.journal === null ? ", which has no journal" : "";
     err(`no node runs; read from ${escapeText(stored.folder)}${lack}\n`);
   }
-  const source = stored === null ? await findNodes(cell) : storedHistory.bind(null, stored);
-  const reader = new HistoryReader(source, cell.timeoutMs, cell.credentials);
+  const reader = new HistoryReader(
+    stored === null
+      ? fromNodes(await findNodes(cell), cell.timeoutMs, cell.credentials)
+      : storedHistory.bind(null, stored),
+  );
   const question = { topic, outcomes: values.outcome, sinceMs, untilMs, page: FIRST_PAGE };
   const pages = values.limit === 0 ? reader.read(question) : [await reader.newest(question, values.limit)];
   let found = false;
@@ -102,7 +104,7 @@ async function history(context: CliContext): Promise<ExitCode> {
 }
 
 async function findNodes(cell: CellClient): Promise<readonly string[]> {
-  if (cell.via !== "coordinator") return [cell.via === "node" ? cell.url : await cell.verifyLocalNode()];
+  if (cell.via !== "coordinator") return [await cell.onlyNode()];
   const { members } = await cell.observe();
   if (members.length === 0) throw new VouchError("unavailable", cell.noNodesText);
   const urls = members.map(memberUrl).filter((url) => url !== "");

@@ -5,12 +5,11 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
-import { type Loaded, loadOptions } from "../../config/load.ts";
+import type { Loaded } from "../../config/load.ts";
 import { bound, offByDefault, option, switchFlag, valueFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { futureMoment, integer, parseFutureMoment, type OptionType, text } from "../../config/option-types.ts";
 import { ConfigurationError } from "../../util/errors.ts";
-import { escapeText } from "../../util/escape.ts";
 import {
   DEFAULT_PARTITIONS,
   toHeaderList,
@@ -20,7 +19,7 @@ import {
 } from "../../backends/task-log/task-log.ts";
 import { RUN_AT } from "../../tasks/records/headers.ts";
 import { withUrgency } from "../../tasks/sending/task-fields.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/lifecycle/backends.ts";
 import { inputName, readTasks } from "./input.ts";
@@ -42,7 +41,6 @@ const encodingName: OptionType<string> = {
       return { ok: false, expected: "an encoding such as windows-1252" };
     }
   },
-  format: (value) => value,
 };
 
 const fieldName = text("FIELD", /./, "the name of a field or column");
@@ -110,9 +108,9 @@ export const produceCommand: Command = {
   run: produce,
 };
 
-async function produce(context: CliContext): Promise<ExitCode> {
-  const { argv, environment } = context;
-  const loaded = loadOptions(options, { argv, environment, positionals: produceCommand.positionals });
+async function produce(context: CommandContext): Promise<ExitCode> {
+  const { environment, warn } = context;
+  const loaded = context.load(options);
   const { values, given, positionals } = loaded;
   const [topic = "", file] = positionals;
   const violations = [...loaded.violations, ...kafkaViolations(values, given)];
@@ -135,7 +133,6 @@ async function produce(context: CliContext): Promise<ExitCode> {
   if (file !== undefined && file !== "-" && !existsSync(file)) violations.push(`${file}: no such file`);
   if (violations.length > 0) throw new ConfigurationError(violations);
 
-  const warn = (message: string): void => context.err(`${escapeText(message)}\n`);
   if (given.has("idPrefix") && !given.has("count")) warn("--id-prefix is not used, because --count is not given");
   const where = brokers === "" ? `the embedded log in ${resolve(values.dataDir)}` : `Kafka ${brokers}`;
   const startedAt = performance.now();
@@ -152,17 +149,16 @@ async function produce(context: CliContext): Promise<ExitCode> {
       : "";
   };
   const numbers = values.numbers.split(",").flatMap((name) => name.trim() || []);
-  const source = given.has("count")
-    ? generatedTasks(values.count, values.idPrefix)
-    : readTasks(file ?? "-", {
-        idField: values.id,
-        keyField: values.key,
-        numbers,
-        encoding: values.encoding,
-        partitions,
-        check,
-        warn,
-      });
+  const input = {
+    idField: values.id,
+    keyField: values.key,
+    encoding: values.encoding,
+    numbers,
+    partitions,
+    check,
+    warn,
+  };
+  const source = given.has("count") ? generatedTasks(values.count, values.idPrefix) : readTasks(file ?? "-", input);
   const timed = runAt === "" ? source : withRunAt(source, runAt);
   const tasks = values.urgent ? asUrgent(timed) : timed;
   const produced = await send(log, tasks, { topic, where, batch: values.batch, warn });
@@ -177,7 +173,7 @@ async function produce(context: CliContext): Promise<ExitCode> {
  * flag, if the folder is just the container image's default, or if both come from the settings of a node (one config
  * file, or an environment that also names a coordinator), since that node would use Kafka.
  */
-function meansKafka({ values, origins }: Loaded<typeof options>, environment: CliContext["environment"]): boolean {
+function meansKafka({ values, origins }: Loaded<typeof options>, environment: CommandContext["environment"]): boolean {
   const folder = origins.get("dataDir");
   const brokers = origins.get("kafkaBrokers");
   if (folder === "flag") return false;

@@ -2,13 +2,12 @@
  * `vouch recover`: its options and its help. It reads the facts (`read-facts.ts`), decides (`plan.ts`), prints the plan
  * (`plan-text.ts`), and with `--yes` writes it (`carry-out.ts`).
  */
-import { loadOptions } from "../../config/load.ts";
 import { checkedNodeConfig } from "../../config/node-config.ts";
 import { switchFlag } from "../../config/option.ts";
 import { openTaskLog } from "../../node/lifecycle/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localOperatorName } from "../operate/act/options.ts";
 import { ProgressLine } from "../operate/progress-line.ts";
@@ -33,11 +32,10 @@ export const recoverCommand: Command = {
   run,
 };
 
-async function run(context: CliContext): Promise<ExitCode> {
-  const { argv, environment, out, err } = context;
+async function run(context: CommandContext): Promise<ExitCode> {
+  const { out, warn: onWarning } = context;
   const print = (lines: readonly string[]): void => out(lines.map((line) => `${escapeText(line)}\n`).join(""));
-  const onWarning = (message: string): void => err(`${escapeText(message)}\n`);
-  const loaded = loadOptions(options, { argv, environment, positionals: TASK_POSITIONALS });
+  const loaded = context.load(options);
   const { source, violations } = parseTaskSource(loaded);
   if (loaded.violations.length === 0 && loaded.values.kafkaBrokers.length === 0)
     throw new ConfigurationError(["no cell to recover: expected --kafka-brokers (KAFKA_BROKERS), got none"]);

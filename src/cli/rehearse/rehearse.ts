@@ -5,8 +5,7 @@
  */
 import { createInterface } from "node:readline";
 import type { TaskDefaults } from "../../tasks/definition/task-type.ts";
-import { loadOptions } from "../../config/load.ts";
-import { bound, ms, offByDefault, option, switchFlag } from "../../config/option.ts";
+import { bound, ms, offByDefault, switchFlag, valueFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { text } from "../../config/option-types.ts";
 import { postOptions } from "../../config/post-options.ts";
@@ -14,7 +13,7 @@ import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { TASK_DEFAULTS } from "../../tasks/loading/resolve.ts";
 import { Rehearsal, runsMax, type SampleResult } from "../../sdk/testing/rehearsal/rehearsal.ts";
 import { type Sample, Stage } from "../../sdk/testing/rehearsal/stage.ts";
-import type { CliContext, Command } from "../command.ts";
+import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadTasks, TASK_POSITIONALS, type TaskSource, parseTaskSource } from "../task-source.ts";
 import { ownCommand } from "../own-process.ts";
@@ -33,7 +32,7 @@ interface WorkerSettings {
 }
 
 const textFlag = (placeholder: string, description: string) =>
-  option({ type: text(placeholder, /\S/, "a text"), default: "", group: GROUP, description, flagOnly: true });
+  valueFlag(GROUP, text(placeholder, /\S/, "a text"), description);
 
 const options = {
   payload: textFlag("TEXT", "the value of a sample task; {{id}} and {{number}} in it are new in each trial"),
@@ -71,14 +70,14 @@ export const rehearseCommand: Command = {
   run: rehearse,
 };
 
-async function rehearse(context: CliContext): Promise<ExitCode> {
+async function rehearse(context: CommandContext): Promise<ExitCode> {
   const { argv, environment } = context;
   if (argv[0] === WORKER) {
     const { work } = await import("../../sdk/testing/rehearsal/worker.ts");
     const { source, defaults } = JSON.parse(environment[WORKER_SETTINGS]!) as WorkerSettings;
     return work(() => loadTasks(source, defaults));
   }
-  const loaded = loadOptions(options, { argv, environment, positionals: TASK_POSITIONALS });
+  const loaded = context.load(options);
   const { values, given } = loaded;
   // Here `--topic` has a meaning without `--post` too.
   const { source, violations } = parseTaskSource({
@@ -133,7 +132,7 @@ function warning(samples: readonly Sample[], kills: number, idPrefix: string): s
   );
 }
 
-async function confirm({ live, err }: CliContext): Promise<void> {
+async function confirm({ live, err }: CommandContext): Promise<void> {
   if (!live || process.stdin.isTTY !== true)
     throw new VouchError("usage", "nothing was run: expected a terminal to ask in, or --yes; got neither");
   err("Go on? [y/N] ");

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { HistoryReader } from "../../../src/cli/operate/history-reader.ts";
+import { fromNodes, HistoryReader } from "../../../src/cli/operate/history-reader.ts";
 import { FIRST_PAGE } from "../../../src/admin/api/history.ts";
 import type { DisplayOutcome } from "../../../src/admin/api/task-end.ts";
 import { LiveCell } from "../../system/e2e/harness/cell.ts";
@@ -19,7 +19,7 @@ test("after a node was killed while tasks moved to the topic for later tasks, th
   const { httpAddress } = (await cell.nodes.find((node) => node !== owner)!.status())!;
   const offsetsOf = async (outcome: DisplayOutcome): Promise<Set<number>> => {
     const question = { topic: "", outcomes: [outcome], sinceMs: 0, untilMs: Date.now(), page: FIRST_PAGE };
-    const pages = await Array.fromAsync(new HistoryReader([`http://${httpAddress}`], 10_000).read(question));
+    const pages = await Array.fromAsync(new HistoryReader(fromNodes([`http://${httpAddress}`], 10_000)).read(question));
     return new Set(pages.flat().map(({ offset }) => offset));
   };
   expect((await offsetsOf("dead")).size).toBe(0);

@@ -2,7 +2,7 @@
  * The common flow of the commands that change a cell (`rerun`, `cancel`, `pause` and the others in `../actions.ts`):
  * parse the arguments, pick a node, send the action, show its progress, and turn the result into an exit code.
  */
-import { type Loaded, loadOptions } from "../../../config/load.ts";
+import type { Loaded } from "../../../config/load.ts";
 import type { OptionTable, OptionValues } from "../../../config/option.ts";
 import {
   type Action,
@@ -13,8 +13,8 @@ import {
 } from "../../../admin/api/actions.ts";
 import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
-import { escapedJson, escapeText } from "../../../util/escape.ts";
-import type { CliContext, Command } from "../../command.ts";
+import { escapedJson } from "../../../util/escape.ts";
+import type { CommandContext, Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { onFirstSignal } from "../../on-signal.ts";
 import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-client.ts";
@@ -38,15 +38,14 @@ const REPEAT = "It is safe to repeat the command: what was done is not done agai
 
 export function actionCommand<Table extends OptionTable>({ action, ...command }: ActionCommand<Table>): Command {
   const options = { ...command.options, ...actOptions };
-  const run = async (context: CliContext): Promise<ExitCode> => {
-    const { argv, environment, err } = context;
-    const loaded = loadOptions(options, { argv, environment, positionals: command.positionals });
+  const run = async (context: CommandContext): Promise<ExitCode> => {
+    const loaded = context.load(options);
     const shared = preferCoordinatorFlag(loaded as Loaded<typeof actOptions>);
     const [topic = "", ...ids] = loaded.positionals;
     const violations = [...argumentViolations(shared), ...ambiguousCellViolations(shared)];
     // If an option's value was invalid, discard the action's own violations: they would report that option as missing.
     const asked = action(loaded.values as OptionValues<Table>, ids, loaded.violations.length > 0 ? [] : violations);
-    const cell = new CellClient(shared, violations, err);
+    const cell = new CellClient(shared, violations, context.warn);
     const { by, why }: Operator = shared.values;
     const request = { ...asked, topic, by: by || localOperatorName(), ...(why && { why }) };
     const last = await perform(request, cell, context);
@@ -56,11 +55,8 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
       const warning = REPEAT_WARNINGS[last.action];
       // Add advice on repeating the command, unless the error's text already has some.
       const hasAdvice = hasRepeatAdvice(last, [TAKEN_BACK_WARNING, ...Object.values(REPEAT_WARNINGS)]);
-      err(
-        [last.text, ...done, ...(hasAdvice ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`])]
-          .map((line) => `${escapeText(line)}\n`)
-          .join(""),
-      );
+      const advice = hasAdvice ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`];
+      for (const line of [last.text, ...done, ...advice]) context.warn(line);
       return ExitCode.gaveUp;
     }
     if (!shared.values.json) context.out(resultText(last));
@@ -110,7 +106,7 @@ function ambiguousCellViolations({ origins, values }: Loaded<typeof actOptions>)
 }
 
 /** Sends the action to a node. If no node responds, a pause, a resume or a limit is written to the coordinator. */
-async function perform(request: ActionRequest, cell: CellClient, context: CliContext): Promise<ActionProgress> {
+async function perform(request: ActionRequest, cell: CellClient, context: CommandContext): Promise<ActionProgress> {
   let url: string;
   try {
     url = await cell.pickNode({ topic: request.topic, mustAct: true });
@@ -130,7 +126,7 @@ async function perform(request: ActionRequest, cell: CellClient, context: CliCon
 async function follow(
   request: ActionRequest,
   run: (signal: AbortSignal) => AsyncIterable<ActionProgress>,
-  context: CliContext,
+  context: CommandContext,
 ): Promise<ActionProgress> {
   const interrupt = new AbortController();
   // After a signal, the command first prints how far it got. Then it dies of that signal, so that a shell's loop ends

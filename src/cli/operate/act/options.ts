@@ -3,7 +3,7 @@
  * so that a forgotten variable or config file cannot make such a decision.
  */
 import { hostname, userInfo } from "node:os";
-import { type Option, option, type OptionValues, switchFlag } from "../../../config/option.ts";
+import { type Option, option, type OptionValues, switchFlag, valueFlag } from "../../../config/option.ts";
 import { integer, text } from "../../../config/option-types.ts";
 import { type Selection, WHY_LENGTH_MAX } from "../../../admin/api/actions.ts";
 import { BY_LENGTH_MAX, TEXT_LENGTH_MAX } from "../../../node/operations/http/action-request.ts";
@@ -14,8 +14,11 @@ export const WHICH = "Which tasks";
 
 export function textFlag(group: string, description: string, lengthMax: number = TEXT_LENGTH_MAX): Option<string> {
   const pattern = new RegExp(`^(?=.*\\S).{1,${lengthMax}}$`, "s");
-  const type = text("TEXT", pattern, `a text of 1 to ${lengthMax} characters, not only spaces`);
-  return option({ type, default: "", group, description, flagOnly: true });
+  return valueFlag(
+    group,
+    text("TEXT", pattern, `a text of 1 to ${lengthMax} characters, not only spaces`),
+    description,
+  );
 }
 
 export const actOptions = {

@@ -25,10 +25,8 @@ export function isAsAsked({ action, dryRun }: ActionProgress, outcome: ActionOut
 }
 
 export function countNotAsAsked(progress: ActionProgress): number {
-  return listOutcomeCounts(progress).reduce(
-    (sum, [outcome, count]) => (isAsAsked(progress, outcome) ? sum : sum + count),
-    0,
-  );
+  const others = listOutcomeCounts(progress).filter(([outcome]) => !isAsAsked(progress, outcome));
+  return others.reduce((sum, [, count]) => sum + count, 0);
 }
 
 /** "120 of 500 tasks decided: 100 executed, 3 failed" */
