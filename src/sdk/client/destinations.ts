@@ -1,5 +1,5 @@
 /** The two destinations of a client's `SendQueue`: a node's route `POST /tasks`, or Kafka directly. */
-import { type KafkaAccess, kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
+import { kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
 import type { KafkaProducer } from "../../backends/task-log/kafka/producer.ts";
 import type { Nodes } from "./nodes.ts";
 import type { ClientSettings } from "./options.ts";
@@ -21,18 +21,24 @@ export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
 }
 
 /** kafkajs is loaded at the first send, so that a client of nodes does not load it. @throws ConfigurationError */
-export function throughKafka(
-  settings: ClientSettings,
-  onWarning: (message: string) => void,
-): Destination<OutgoingTask> {
+export function throughKafka(settings: ClientSettings): Destination<OutgoingTask> {
+  let warning = { text: "", atMs: 0 };
+  const onWarning = (text: string): void => void (warning = { text, atMs: performance.now() });
   const access = kafkaAccess(settings, "kafka", { listener: (problem) => problem !== null && onWarning(problem) });
   let producer: KafkaProducer | undefined;
   let opening: Promise<KafkaProducer> | undefined;
-  const open = (): Promise<KafkaProducer> =>
-    (opening ??= openProducer(settings.kafkaBrokers, access, onWarning).then((opened) => (producer = opened)));
+  const open = async (): Promise<KafkaProducer> => {
+    const { KafkaProducer } = await import("../../backends/task-log/kafka/producer.ts");
+    const { BrokerHealth } = await import("../../backends/task-log/kafka/client/broker-health.ts");
+    const brokers = settings.kafkaBrokers;
+    const options = { ...access, brokers, clientId: "vouch-client", health: new BrokerHealth(brokers), onWarning };
+    return (producer = new KafkaProducer(options, () => undefined));
+  };
   return {
-    prepare: async (topic) => (producer ?? (await open())).prepare(topic),
+    prepare: async (topic) => (producer ?? (await (opening ??= open()))).prepare(topic),
     send: (topic, tasks) => producer!.send(topic, tasks),
+    // The Kafka client's last warning, if it is recent, explains why a send has timed out.
+    describeProblem: () => (performance.now() - warning.atMs < 2 * settings.timeoutMs ? warning.text : ""),
     async close() {
       await opening;
       producer?.abort();
@@ -40,15 +46,4 @@ export function throughKafka(
       await producer?.close();
     },
   };
-}
-
-async function openProducer(
-  brokers: readonly string[],
-  access: KafkaAccess,
-  onWarning: (message: string) => void,
-): Promise<KafkaProducer> {
-  const { KafkaProducer } = await import("../../backends/task-log/kafka/producer.ts");
-  const { BrokerHealth } = await import("../../backends/task-log/kafka/client/broker-health.ts");
-  const options = { ...access, brokers, clientId: "vouch-client", health: new BrokerHealth(brokers), onWarning };
-  return new KafkaProducer(options, () => undefined);
 }

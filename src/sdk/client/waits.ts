@@ -9,10 +9,12 @@ import { idForUrl } from "../../admin/requests/id-for-url.ts";
 import type { TaskResult } from "../../admin/api/task-answer.ts";
 import { RESULTS_REQUEST_LIMITS, type ResultsAnswer } from "../../admin/api/task-results.ts";
 import { VouchError } from "../../util/errors.ts";
+import { groupBy } from "../../util/group-by.ts";
 import { shown } from "../../util/values.ts";
 import { split } from "../../backends/task-log/split.ts";
 import type { NodeRequest, Nodes } from "./nodes.ts";
 import { TIMEOUT } from "./options.ts";
+import type { TaskName } from "../../tasks/records/task-id.ts";
 import { badInput } from "../../tasks/sending/send-error.ts";
 import { asAsked, errorRequest } from "./with-error.ts";
 
@@ -63,7 +65,7 @@ export class Waits {
   }
 
   /** @throws VouchError */
-  wait(topic: string, id: string, timeoutMs: number, withError: boolean): Promise<TaskResult> {
+  wait({ topic, id }: TaskName, timeoutMs: number, withError: boolean): Promise<TaskResult> {
     return new Promise((resolve, reject) => {
       const end = (how: TaskResult | Error): void => {
         clearTimeout(timer);
@@ -91,7 +93,7 @@ export class Waits {
 
   #askAll(waits: readonly Wait[], turn: keyof typeof HOLD_MS): void {
     const open = waits.filter((wait) => this.#open.has(wait));
-    for (const [topic, all] of groupByTopic(open))
+    for (const [topic, all] of groupBy(open, (wait) => wait.topic))
       for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS)) void this.#ask(topic, some, turn);
   }
 
@@ -159,12 +161,6 @@ function pollPauseMs(polls: number): number {
 
 function nextMultiple(ms: number, stepMs: number): number {
   return Math.ceil(ms / stepMs) * stepMs;
-}
-
-function groupByTopic(waits: readonly Wait[]): Map<string, Wait[]> {
-  const groups = new Map(waits.map(({ topic }): [string, Wait[]] => [topic, []]));
-  for (const wait of waits) groups.get(wait.topic)!.push(wait);
-  return groups;
 }
 
 function isLineAbout(waits: readonly Wait[], line: object): line is ResultsAnswer {

@@ -30,14 +30,10 @@ export interface Destination<Task> {
   prepare?(topic: string): Promise<void>;
   /** Returns the ids, if they can differ from those of the tasks. */
   send(topic: string, tasks: readonly Task[]): Promise<readonly string[] | void>;
+  /** Returns what is known about why the destination does not respond, or "". It is added to a time-out's error. */
+  describeProblem?(): string;
   abort?(): void;
   close(): Promise<void>;
-}
-
-export interface SendQueueOptions {
-  readonly bytesMax?: number;
-  /** Returns what is known about why the destination does not respond, or "". It is added to a time-out's error. */
-  readonly describeProblem?: () => string;
 }
 
 export const QUEUE_BYTES_MAX = 67_108_864;
@@ -80,7 +76,7 @@ interface TopicQueue<Task> {
 
 export class SendQueue<Task extends Identified> {
   readonly #destination: Destination<Task>;
-  readonly #options: SendQueueOptions;
+  readonly #bytesMax: number;
   readonly #queues = new Map<string, TopicQueue<Task>>();
   #bytes = 0;
   /** How many parts have not ended. */
@@ -89,9 +85,9 @@ export class SendQueue<Task extends Identified> {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | null = null;
 
-  constructor(destination: Destination<Task>, options: SendQueueOptions = {}) {
+  constructor(destination: Destination<Task>, { bytesMax = QUEUE_BYTES_MAX } = {}) {
     this.#destination = destination;
-    this.#options = options;
+    this.#bytesMax = bytesMax;
   }
 
   /** Resolves with the ids when all tasks are stored. @throws SendError */
@@ -145,9 +141,8 @@ export class SendQueue<Task extends Identified> {
    */
   #findQueueError(bytes: number): VouchError | null {
     if (this.#closing !== null) return new VouchError("closed", "the client is closed");
-    const { bytesMax = QUEUE_BYTES_MAX } = this.#options;
-    if (this.#bytes === 0 || this.#bytes + bytes <= bytesMax) return null;
-    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${bytesMax} may`);
+    if (this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax) return null;
+    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
   }
 
   #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, limit: TimeLimit): Promise<PartResult> {
@@ -232,7 +227,7 @@ export class SendQueue<Task extends Identified> {
     for (const queue of this.#queues.values()) {
       const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0) continue;
-      const why = queue.lastFailure || (this.#options.describeProblem?.() ?? "");
+      const why = queue.lastFailure || (this.#destination.describeProblem?.() ?? "");
       for (const part of late) {
         const message = `no success within ${Math.round(part.timeoutMs)} ms${why === "" ? "" : `: ${why}`}`;
         this.#fail(part, new VouchError("unavailable", message));
