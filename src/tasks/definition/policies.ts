@@ -20,15 +20,17 @@ export function policyViolations({ order, limits, taskId, coalesce }: Fields): s
   found.push(...coalesceViolations(coalesce));
   if (found.length > 0) return found;
   const { concurrency = 1 } = (perKey ?? {}) as Limit;
-  if (coalesce) return coalesceConflicts({ order, taskId }, concurrency);
-  if (taskId === "key" && (order !== undefined || perKey !== undefined))
+  if (coalesce && order !== undefined) found.push('coalesce cannot work with order: "key"; leave one of them out');
+  if (taskId === "key" && coalesce)
+    found.push('coalesce cannot work with taskId: "key": each key would run once, and never again; leave taskId out');
+  else if (taskId === "key" && (order !== undefined || perKey !== undefined))
     found.push(
       `${order === undefined ? "limits.perKey" : 'order: "key"'} cannot work with taskId: "key": ` +
         "records with one key would be one task, and only the first would run; take the task id from a header or from the payload",
     );
-  if (order !== undefined && concurrency > 1)
+  if ((coalesce || order !== undefined) && concurrency > 1)
     found.push(
-      `limits.perKey.concurrency is ${concurrency}, but order: "key" runs one task of a key at a time; leave one of them out`,
+      `limits.perKey.concurrency is ${concurrency}, but ${coalesce ? "coalesce" : 'order: "key"'} runs one task of a key at a time; leave one of them out`,
     );
   return found;
 }
@@ -45,18 +47,6 @@ function coalesceViolations(coalesce: unknown): string[] {
   if (unknown.length > 0) return unknown;
   if (coalesce["gatherMs"] === undefined) return ["coalesce: expected true, false or { gatherMs }, got no gatherMs"];
   return integerViolations("coalesce.gatherMs", coalesce["gatherMs"], 0, GATHER_MS_MAX);
-}
-
-function coalesceConflicts({ order, taskId }: Fields, perKeyConcurrency: number): string[] {
-  const found: string[] = [];
-  if (order !== undefined) found.push('coalesce cannot work with order: "key"; leave one of them out');
-  if (taskId === "key")
-    found.push('coalesce cannot work with taskId: "key": each key would run once, and never again; leave taskId out');
-  if (perKeyConcurrency > 1)
-    found.push(
-      `limits.perKey.concurrency is ${perKeyConcurrency}, but coalesce runs one task of a key at a time; leave one of them out`,
-    );
-  return found;
 }
 
 function limitViolations(name: string, given: unknown, keys: readonly string[]): string[] {
