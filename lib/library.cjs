@@ -5451,14 +5451,25 @@ function throughNodes(nodes) {
     close: async () => nodes.abort()
   };
 }
-function throughKafka(settings, onWarning) {
+function throughKafka(settings) {
+  let warning = { text: "", atMs: 0 };
+  const onWarning = (text) => void (warning = { text, atMs: performance.now() });
   const access = kafkaAccess(settings, "kafka", { listener: (problem) => problem !== null && onWarning(problem) });
   let producer;
   let opening;
-  const open = () => opening ??= openProducer(settings.kafkaBrokers, access, onWarning).then((opened) => producer = opened);
+  const open = async () => {
+    await Promise.resolve().then(() => init_producer());
+    await Promise.resolve().then(() => init_broker_health());
+    const brokers = settings.kafkaBrokers;
+    const options = { ...access, brokers, clientId: "vouch-client", health: new BrokerHealth(brokers), onWarning };
+    return producer = new KafkaProducer(options, () => {
+      return;
+    });
+  };
   return {
-    prepare: async (topic) => (producer ?? await open()).prepare(topic),
+    prepare: async (topic) => (producer ?? await (opening ??= open())).prepare(topic),
     send: (topic, tasks) => producer.send(topic, tasks),
+    describeProblem: () => performance.now() - warning.atMs < 2 * settings.timeoutMs ? warning.text : "",
     async close() {
       await opening;
       producer?.abort();
@@ -5466,14 +5477,6 @@ function throughKafka(settings, onWarning) {
       await producer?.close();
     }
   };
-}
-async function openProducer(brokers, access, onWarning) {
-  await Promise.resolve().then(() => init_producer());
-  await Promise.resolve().then(() => init_broker_health());
-  const options = { ...access, brokers, clientId: "vouch-client", health: new BrokerHealth(brokers), onWarning };
-  return new KafkaProducer(options, () => {
-    return;
-  });
 }
 var init_destinations = __esm(() => {
   init_kafka_access();
@@ -5922,16 +5925,16 @@ var init_kafka_options = __esm(() => {
 // src/tasks/sending/send-queue.ts
 class SendQueue {
   #destination;
-  #options;
+  #bytesMax;
   #queues = new Map;
   #bytes = 0;
   #unfinishedParts = 0;
   #sweep;
   #onIdle;
   #closing = null;
-  constructor(destination, options = {}) {
+  constructor(destination, { bytesMax = QUEUE_BYTES_MAX } = {}) {
     this.#destination = destination;
-    this.#options = options;
+    this.#bytesMax = bytesMax;
   }
   send(topic, tasks, timeoutMs) {
     return this.#send(topic, tasks, { timeoutMs, isBulk: false });
@@ -5976,10 +5979,9 @@ class SendQueue {
   #findQueueError(bytes) {
     if (this.#closing !== null)
       return new VouchError("closed", "the client is closed");
-    const { bytesMax = QUEUE_BYTES_MAX } = this.#options;
-    if (this.#bytes === 0 || this.#bytes + bytes <= bytesMax)
+    if (this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax)
       return null;
-    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${bytesMax} may`);
+    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
   }
   #add(topic, { tasks, bytes }, limit) {
     return new Promise((resolve) => {
@@ -6066,7 +6068,7 @@ class SendQueue {
       const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0)
         continue;
-      const why = queue.lastFailure || (this.#options.describeProblem?.() ?? "");
+      const why = queue.lastFailure || (this.#destination.describeProblem?.() ?? "");
       for (const part of late) {
         const message = `no success within ${Math.round(part.timeoutMs)} ms${why === "" ? "" : `: ${why}`}`;
         this.#fail(part, new VouchError("unavailable", message));
@@ -6624,7 +6626,7 @@ class Waits {
   constructor(nodes) {
     this.#nodes = nodes;
   }
-  wait(topic, id, timeoutMs, withError) {
+  wait({ topic, id }, timeoutMs, withError) {
     return new Promise((resolve, reject) => {
       const end = (how) => {
         clearTimeout(timer);
@@ -6657,7 +6659,7 @@ class Waits {
   }
   #askAll(waits, turn) {
     const open = waits.filter((wait) => this.#open.has(wait));
-    for (const [topic, all] of groupByTopic(open))
+    for (const [topic, all] of groupBy(open, (wait) => wait.topic))
       for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS))
         this.#ask(topic, some, turn);
   }
@@ -6725,12 +6727,6 @@ function pollPauseMs(polls) {
 }
 function nextMultiple(ms, stepMs) {
   return Math.ceil(ms / stepMs) * stepMs;
-}
-function groupByTopic(waits) {
-  const groups = new Map(waits.map(({ topic }) => [topic, []]));
-  for (const wait of waits)
-    groups.get(wait.topic).push(wait);
-  return groups;
 }
 function isLineAbout(waits, line) {
   const { indexes, results } = line;
@@ -6925,86 +6921,72 @@ var init_trace_headers = __esm(() => {
 
 // src/sdk/client/client.ts
 function createClient2(options) {
-  const sender = new ClientState(clientSettings(options));
-  return {
-    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0],
-    async sendMany(topic, tasks) {
-      const check = (payload, more, at) => outgoingTask(payload, more, at, checkedTopic(topic));
-      return sender.send(topic, checkAll(tasks, SEND_OPTIONS, check), "sendBulk");
-    },
-    ...checkedQuestions(sender, checkedTopic),
-    close: () => sender.close()
-  };
-}
-
-class ClientState {
-  #settings;
-  #nodes;
-  #waits;
-  #statuses;
-  #sendQueue;
-  #nodeCalls = new Set;
-  #delayed = new Set;
-  #keyIds = new KeyIds;
-  #changes = null;
-  #isClosed = false;
-  constructor(settings) {
-    this.#settings = settings;
-    this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
-    this.#waits = this.#nodes && new Waits(new Nodes(settings));
-    this.#statuses = this.#nodes && new StatusCalls(settings);
-    let warning = { text: "", atMs: 0 };
-    const destination = settings.kafkaBrokers.length === 0 ? throughNodes(new Nodes(settings)) : throughKafka(settings, (text) => warning = { text, atMs: performance.now() });
-    const describeProblem = () => performance.now() - warning.atMs < 2 * settings.timeoutMs ? warning.text : "";
-    this.#sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax, describeProblem });
-  }
-  async send(topic, tasks, method) {
+  const settings = clientSettings(options);
+  const { timeoutMs } = settings;
+  const askers = settings.node.length === 0 ? null : createAskers(settings);
+  const destination = settings.kafkaBrokers.length === 0 ? throughNodes(new Nodes(settings)) : throughKafka(settings);
+  const sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax });
+  const nodeCalls = new Set;
+  const delayed = new Set;
+  const keyIds = new KeyIds;
+  let isClosed = false;
+  async function store(topic, tasks, method) {
     const traced = tasks.map((task) => withTrace(task));
-    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#settings.timeoutMs);
+    const ids = await sendQueue[method](checkedTopic(topic), traced, timeoutMs);
     return ids.map((id, index) => {
       if (tasks[index].headers.some(([name]) => name === RUN_AT))
-        this.#remember(`${topic}/${id}`);
-      this.#keyIds.recordStored(topic, tasks[index]);
+        remember(delayed, `${topic}/${id}`);
+      keyIds.recordStored(topic, tasks[index]);
       return { id };
     });
   }
-  task(name) {
-    return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
-  }
-  status(name, withError) {
-    return this.#ask("status", () => this.#statuses.ask(name, withError));
-  }
-  change(change) {
-    const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
-    return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs), change.action === "cancel" ? this.#settings.cancelTimeoutMs : this.#settings.timeoutMs);
-  }
-  wait({ topic, id }, timeoutMs, withError) {
-    return this.#ask("wait", () => this.#waits.wait(topic, id, timeoutMs ?? this.#settings.timeoutMs, withError));
-  }
-  async close() {
-    this.#waits?.close();
-    this.#isClosed = true;
-    await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
-    this.#statuses?.abort();
-  }
-  async#ask(what, ask, timeoutMs = this.#settings.timeoutMs) {
-    if (this.#isClosed)
+  async function ask(what, question) {
+    if (isClosed)
       throw new VouchError("closed", "the client is closed");
-    if (this.#nodes === null) {
+    if (askers === null) {
       const advice = 'give createClient the option node too, such as "http://127.0.0.1:7480"';
       throw new VouchError("configuration", `${what}() asks a node, because Kafka does not know the answer: ${advice}`);
     }
-    const question = ask(this.#nodes, performance.now() + timeoutMs);
-    this.#nodeCalls.add(question);
-    return question.finally(() => this.#nodeCalls.delete(question));
+    const call = question(askers);
+    nodeCalls.add(call);
+    return call.finally(() => nodeCalls.delete(call));
   }
-  #remember(name) {
-    if (name.length > 1000)
-      return;
-    if (this.#delayed.size >= DELAYED_REMEMBERED_MAX)
-      this.#delayed.delete(this.#delayed.values().next().value);
-    this.#delayed.add(name);
-  }
+  const answers = {
+    task: (name) => ask("task", ({ nodes }) => fetchStory(nodes, name, performance.now() + timeoutMs)),
+    status: (name, withError) => ask("status", ({ statuses }) => statuses.ask(name, withError)),
+    wait: (name, waitMs, withError) => ask("wait", ({ waits }) => waits.wait(name, waitMs ?? timeoutMs, withError)),
+    change(change) {
+      const isStored = delayed.has(`${change.topic}/${change.id}`);
+      const deadlineMs = performance.now() + (change.action === "cancel" ? settings.cancelTimeoutMs : timeoutMs);
+      return ask(change.action, ({ changes }) => changes.make(change, isStored, deadlineMs));
+    }
+  };
+  return {
+    send: async (topic, payload, more) => (await store(topic, [outgoingTask(payload, more, "", checkedTopic(topic))], "send"))[0],
+    async sendMany(topic, tasks) {
+      const checked = checkAll(tasks, SEND_OPTIONS, (...given) => outgoingTask(...given, checkedTopic(topic)));
+      return store(topic, checked, "sendBulk");
+    },
+    ...checkedQuestions(answers, checkedTopic),
+    async close() {
+      askers?.waits.close();
+      isClosed = true;
+      await Promise.allSettled([...nodeCalls, sendQueue.close()]);
+      askers?.statuses.abort();
+    }
+  };
+}
+function createAskers(settings) {
+  const nodes = new Nodes(settings);
+  const waits = new Waits(new Nodes(settings));
+  return { nodes, waits, changes: new Changes(nodes), statuses: new StatusCalls(settings) };
+}
+function remember(delayed, name) {
+  if (name.length > 1000)
+    return;
+  if (delayed.size >= DELAYED_REMEMBERED_MAX)
+    delayed.delete(delayed.values().next().value);
+  delayed.add(name);
 }
 var DELAYED_REMEMBERED_MAX = 1e4;
 var init_client2 = __esm(() => {
@@ -7609,12 +7591,14 @@ function policyViolations({ order, limits, taskId, coalesce }) {
   if (found.length > 0)
     return found;
   const { concurrency = 1 } = perKey ?? {};
-  if (coalesce)
-    return coalesceConflicts({ order, taskId }, concurrency);
-  if (taskId === "key" && (order !== undefined || perKey !== undefined))
+  if (coalesce && order !== undefined)
+    found.push('coalesce cannot work with order: "key"; leave one of them out');
+  if (taskId === "key" && coalesce)
+    found.push('coalesce cannot work with taskId: "key": each key would run once, and never again; leave taskId out');
+  else if (taskId === "key" && (order !== undefined || perKey !== undefined))
     found.push(`${order === undefined ? "limits.perKey" : 'order: "key"'} cannot work with taskId: "key": ` + "records with one key would be one task, and only the first would run; take the task id from a header or from the payload");
-  if (order !== undefined && concurrency > 1)
-    found.push(`limits.perKey.concurrency is ${concurrency}, but order: "key" runs one task of a key at a time; leave one of them out`);
+  if ((coalesce || order !== undefined) && concurrency > 1)
+    found.push(`limits.perKey.concurrency is ${concurrency}, but ${coalesce ? "coalesce" : 'order: "key"'} runs one task of a key at a time; leave one of them out`);
   return found;
 }
 function copyLimits(given) {
@@ -7631,16 +7615,6 @@ function coalesceViolations(coalesce) {
   if (coalesce["gatherMs"] === undefined)
     return ["coalesce: expected true, false or { gatherMs }, got no gatherMs"];
   return integerViolations("coalesce.gatherMs", coalesce["gatherMs"], 0, GATHER_MS_MAX);
-}
-function coalesceConflicts({ order, taskId }, perKeyConcurrency) {
-  const found = [];
-  if (order !== undefined)
-    found.push('coalesce cannot work with order: "key"; leave one of them out');
-  if (taskId === "key")
-    found.push('coalesce cannot work with taskId: "key": each key would run once, and never again; leave taskId out');
-  if (perKeyConcurrency > 1)
-    found.push(`limits.perKey.concurrency is ${perKeyConcurrency}, but coalesce runs one task of a key at a time; leave one of them out`);
-  return found;
 }
 function limitViolations(name, given, keys) {
   const expected = `${name}: expected an object with at least one of ${keys.join(", ")}`;
@@ -9048,9 +9022,9 @@ function definitionViolations(definition) {
     if (given !== undefined)
       found.push(...topicViolations(key, given, SIDE_TOPIC_LENGTH_MAX));
   }
-  for (const [key, required] of Object.entries(FUNCTIONS)) {
+  for (const key of FUNCTIONS) {
     const given = definition[key];
-    if (given === undefined && !required)
+    if (given === undefined && key !== "execute")
       continue;
     if (key === "onFailed" && !Object.hasOwn(definition, key))
       continue;
@@ -9193,15 +9167,7 @@ var init_resolve = __esm(() => {
     onConflict: ["park", "drop"],
     startAt: ["earliest", "latest", "committed"]
   };
-  FUNCTIONS = {
-    execute: true,
-    check: false,
-    onFailed: false,
-    decode: false,
-    filter: false,
-    setup: false,
-    close: false
-  };
+  FUNCTIONS = ["execute", "check", "onFailed", "decode", "filter", "setup", "close"];
   NUMBERS = {
     concurrency: [1, CONCURRENCY_MAX],
     handlerTimeoutMs: [1, DURATION_MAX_MS],
@@ -9223,7 +9189,7 @@ var init_resolve = __esm(() => {
     "schedules",
     "allowCompaction",
     ...SIDE_TOPIC_KEYS,
-    ...Object.keys(FUNCTIONS),
+    ...FUNCTIONS,
     "schema",
     ...Object.keys(NUMBERS)
   ]);
@@ -11508,16 +11474,10 @@ var init_inspector = __esm(() => {
 });
 
 // src/sdk/testing/messages.ts
-function toRecordData(record, headers) {
-  const { offset = 0, timestampMs = 0, key, value } = record;
+function toRecordData({ offset, timestampMs, key, value, headers }) {
   const text = (bytes) => Buffer.from(bytes).toString("base64");
-  return {
-    offset,
-    timestampMs,
-    key: key === null ? null : text(key),
-    value: value === null ? null : text(value),
-    headers: headers.map(([name, bytes]) => [name, text(bytes)])
-  };
+  const list = Object.entries(headers).map(([name, bytes]) => [name, text(bytes)]);
+  return { offset, timestampMs, key: key && text(key), value: value && text(value), headers: list };
 }
 function fromRecordData({ offset, timestampMs, key, value, headers }) {
   const bytes = (text) => Buffer.from(text, "base64");
@@ -11539,7 +11499,6 @@ class Handlers {
   #node;
   #observations = new Map;
   #running = new Map;
-  #activities = new Map;
   #payloads = new Map;
   #decoded = 0;
   #onIdle;
@@ -11563,10 +11522,8 @@ class Handlers {
     return { ...end, reason, attempts, checks, error, followUps: [...followUps.values()] };
   }
   progressOf({ topic, id }) {
-    for (const [call, { progress }] of this.#activities)
-      if (call.topic === topic && call.id === id)
-        return progress;
-    return null;
+    const running = [...this.#running.values()].find(({ call }) => call.topic === topic && call.id === id);
+    return running?.activity.progress ?? null;
   }
   async abortAll() {
     for (const number of this.#running.keys())
@@ -11597,8 +11554,7 @@ class Handlers {
     const type = this.#types.get(call.topic);
     const notes = this.#observationsFor(call.topic, call.record.offset);
     const controller = new AbortController;
-    this.#running.set(call.number, controller);
-    this.#activities.set(call, new Activity);
+    this.#running.set(call.number, { call, controller, activity: new Activity });
     const failures = new Map;
     let wasSkipped = false;
     const noteSkipped = () => void (wasSkipped = true);
@@ -11612,7 +11568,7 @@ class Handlers {
       if (failure !== undefined)
         throw failure;
       if (call.losesAnswer)
-        throw answerLost();
+        throw new OutcomeUnknown(ANSWER_LOST);
       return { value: isPlain(value) ? value : {}, wasSkipped };
     } catch (thrown) {
       notes.error = thrown;
@@ -11624,13 +11580,12 @@ class Handlers {
       if (call.attempt === 0)
         notes.checks.push(ANSWERS.find((answer) => answer === value) ?? "none");
       this.#running.delete(call.number);
-      this.#activities.delete(call);
       if (this.#running.size === 0)
         this.#onIdle?.();
     }
   }
   async abort(call, name, message) {
-    this.#running.get(call)?.abort(new DOMException(message, name));
+    this.#running.get(call)?.controller.abort(new DOMException(message, name));
   }
   async log(level, message, fields) {
     this.#logger[level](message, fields);
@@ -11650,7 +11605,7 @@ class Handlers {
   #buildContext(call, signal, failures) {
     const send = (topic, payload, options = {}) => {
       const key = [topic, options?.name, options?.id].map(String).join(" ");
-      const sent = this.#send(call, { topic, payload, options });
+      const sent = this.#send(call, topic, payload, options);
       sent.then(() => failures.delete(key), (error) => failures.set(key, error));
       return sent;
     };
@@ -11664,7 +11619,7 @@ class Handlers {
       isLastAttempt,
       token: FencingToken.parse(token),
       log: boundedLogger(this.#logger),
-      progress: (fraction, text) => this.#activities.get(call)?.setProgress(fraction, text),
+      progress: (fraction, text) => this.#running.get(call.number)?.activity.setProgress(fraction, text),
       yieldTurn: () => this.#node.call("roundTrip").finally(() => signal.throwIfAborted()),
       send,
       hasCheck: check !== null,
@@ -11679,9 +11634,9 @@ class Handlers {
       })
     };
   }
-  async#send(call, { topic, payload, options }) {
+  async#send(call, topic, payload, options) {
     if (call.losesAnswer)
-      throw answerLost();
+      throw new OutcomeUnknown(ANSWER_LOST);
     let sending;
     let runAt;
     try {
@@ -11713,9 +11668,6 @@ class Handlers {
       });
     return { id };
   }
-}
-function answerLost() {
-  return new OutcomeUnknown(ANSWER_LOST);
 }
 function isPlain(value) {
   return ["undefined", "string", "number", "boolean"].includes(typeof value);
@@ -11850,7 +11802,7 @@ function newTask(type, payload, given = {}, at = "") {
   if (lose !== undefined && lose !== "answer" && lose !== "request")
     throw badInput(`${at}lose`, '"answer" or "request"', shown(lose));
   const task = outgoingTask(payload, options, at, type.topic);
-  return { id: idByRule(task, type), record: toRecordData(task, task.headers), lose };
+  return { id: idByRule(task, type), record: toRecordData(asRecord(task)), lose };
 }
 var OPTIONS3, TASK_OPTIONS, TIMEOUT_MS = 4000, TIMEOUT_MS_MAX = 60000, SILENT;
 var init_test_cell = __esm(() => {

@@ -5,6 +5,7 @@ import type { FollowUpOptions } from "../../tasks/definition/send.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { Judgement } from "../../tasks/errors/outcome-errors.ts";
 import type { OwnRecord } from "../../tasks/definition/own-record.ts";
+import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 import type { Answers } from "../client/questions.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import type { TaskOutcome } from "./outcome.ts";
@@ -137,25 +138,10 @@ export interface BlockingCalls {
   taskId(topic: string, record: RecordData): string | null | { readonly message: string };
 }
 
-type Bytes = string | Uint8Array;
-
-interface AnyRecord {
-  readonly offset?: number;
-  readonly timestampMs?: number;
-  readonly key: Bytes | null;
-  readonly value: Bytes | null;
-}
-
-export function toRecordData(record: AnyRecord, headers: readonly (readonly [string, Bytes])[]): RecordData {
-  const { offset = 0, timestampMs = 0, key, value } = record;
-  const text = (bytes: Bytes): string => Buffer.from(bytes).toString("base64");
-  return {
-    offset,
-    timestampMs,
-    key: key === null ? null : text(key),
-    value: value === null ? null : text(value),
-    headers: headers.map(([name, bytes]) => [name, text(bytes)]),
-  };
+export function toRecordData({ offset, timestampMs, key, value, headers }: TaskRecord): RecordData {
+  const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+  const list = Object.entries(headers).map(([name, bytes]) => [name, text(bytes)] as const);
+  return { offset, timestampMs, key: key && text(key), value: value && text(value), headers: list };
 }
 
 export function fromRecordData({ offset, timestampMs, key, value, headers }: RecordData): OwnRecord {

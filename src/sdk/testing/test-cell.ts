@@ -8,7 +8,7 @@ import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } f
 import type { Client } from "../client/client.ts";
 import { type Answers, checkedQuestions } from "../client/questions.ts";
 import { outgoingTask, SEND_OPTIONS } from "../../tasks/sending/outgoing-task.ts";
-import { idByRule } from "../../tasks/sending/rule-id.ts";
+import { asRecord, idByRule } from "../../tasks/sending/rule-id.ts";
 import { badInput, checkAll, checkedBoolean, knownFields } from "../../tasks/sending/send-error.ts";
 import { parseRunAtOption } from "../../tasks/sending/task-fields.ts";
 import { ConfigurationError } from "../../util/errors.ts";
@@ -234,5 +234,5 @@ function newTask(type: TaskType, payload: unknown, given: unknown = {}, at = "")
   if (lose !== undefined && lose !== "answer" && lose !== "request")
     throw badInput(`${at}lose`, '"answer" or "request"', shown(lose));
   const task = outgoingTask(payload, options, at, type.topic);
-  return { id: idByRule(task, type), record: toRecordData(task, task.headers), lose };
+  return { id: idByRule(task, type), record: toRecordData(asRecord(task)), lose };
 }

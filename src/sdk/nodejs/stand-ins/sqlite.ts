@@ -30,33 +30,22 @@ function bind(values: readonly SQLInputValue[]): SQLInputValue[] {
   return values.map((value) => (Number.isSafeInteger(value) ? BigInt(value as number) : value));
 }
 
-class Query {
-  readonly #statement: StatementSync;
+type Query = ReturnType<typeof toQuery>;
 
-  constructor(statement: StatementSync) {
-    this.#statement = statement;
-  }
-
-  all(...values: SQLInputValue[]): unknown[] {
-    return withCode(() => this.#statement.all(...bind(values)));
-  }
-
-  get(...values: SQLInputValue[]): unknown {
-    return withCode(() => this.#statement.get(...bind(values))) ?? null;
-  }
-
-  run(...values: SQLInputValue[]): unknown {
-    return withCode(() => this.#statement.run(...bind(values)));
-  }
-
-  *iterate(...values: SQLInputValue[]): Generator {
-    const rows = this.#statement.iterate(...bind(values));
-    try {
-      for (let row = withCode(() => rows.next()); !row.done; row = withCode(() => rows.next())) yield row.value;
-    } finally {
-      rows.return?.();
-    }
-  }
+function toQuery(statement: StatementSync) {
+  return {
+    all: (...values: SQLInputValue[]) => withCode(() => statement.all(...bind(values))),
+    get: (...values: SQLInputValue[]) => withCode(() => statement.get(...bind(values))) ?? null,
+    run: (...values: SQLInputValue[]) => withCode(() => statement.run(...bind(values))),
+    *iterate(...values: SQLInputValue[]): Generator {
+      const rows = statement.iterate(...bind(values));
+      try {
+        for (let row = withCode(() => rows.next()); !row.done; row = withCode(() => rows.next())) yield row.value;
+      } finally {
+        rows.return?.();
+      }
+    },
+  };
 }
 
 export class Database {
@@ -80,7 +69,7 @@ export class Database {
   }
 
   query(sql: string): Query {
-    if (!this.#queries.has(sql)) this.#queries.set(sql, new Query(withCode(() => this.#database.prepare(sql))));
+    if (!this.#queries.has(sql)) this.#queries.set(sql, toQuery(withCode(() => this.#database.prepare(sql))));
     return this.#queries.get(sql)!;
   }
 

@@ -1,8 +1,7 @@
 /** The entry point of the process in which a test cell's node runs. Its argument is the folder for its files. */
 import { rmSync } from "node:fs";
 import { whyBunIsTooOld } from "../../../util/bun-version.ts";
-import { Channel, type Message } from "../channel.ts";
-import type { TestCalls } from "../messages.ts";
+import type { Message } from "../channel.ts";
 import { SkippingClock } from "./clock.ts";
 import { TestNode } from "./test-node.ts";
 
@@ -13,10 +12,9 @@ if (tooOld !== "") {
 }
 
 const folder = process.argv[2]!;
-const node = new TestNode(folder, new SkippingClock(), () => channel);
-const channel: Channel<TestCalls> = new Channel(node, (message) => void process.send!(message));
+const node = new TestNode(folder, new SkippingClock());
 
-process.on("message", (message) => channel.receive(message as Message));
+process.on("message", (message) => node.test.receive(message as Message));
 // The test's process may end without closing the cell.
 for (const event of ["disconnect", "SIGINT", "SIGTERM", "SIGHUP"]) process.on(event, () => process.exit());
 process.on("exit", () => rmSync(folder, { recursive: true, force: true }));

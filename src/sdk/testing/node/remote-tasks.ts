@@ -13,7 +13,6 @@ import type { Channel } from "../channel.ts";
 import {
   ANSWER_LOST,
   type CallEnd,
-  type RecordData,
   toRecordData,
   type TestCalls,
   type TypeData,
@@ -43,11 +42,11 @@ export class RemoteTasks {
     const { topic } = data;
     const call = (task: Task<unknown>, context: TaskContext): unknown => this.#call(task, context, hasDecode);
     const decode = (record: TaskRecord): unknown =>
-      this.#run(++this.#calls, `decode of ${topic}`, this.#test.call("decode", topic, dataOf(record)));
+      this.#run(++this.#calls, `decode of ${topic}`, this.#test.call("decode", topic, toRecordData(record)));
     const ids =
       idRule === "function" ? remoteIds(topic, this.#callBlocking) : { idRule, taskId: taskIdReader(idRule, topic) };
     const filter: TaskType["filter"] = (record) =>
-      this.#callBlocking("filter", topic, { ...dataOf(record), offset: (record.origin ?? record).offset });
+      this.#callBlocking("filter", topic, { ...toRecordData(record), offset: (record.origin ?? record).offset });
     return {
       ...data,
       ...ids,
@@ -84,7 +83,7 @@ export class RemoteTasks {
       number,
       topic,
       id,
-      record: dataOf(task),
+      record: toRecordData(task),
       payload: hasDecode ? (task.payload as number) : null,
       attempt,
       isLastAttempt,
@@ -114,13 +113,9 @@ export class RemoteTasks {
   }
 }
 
-function dataOf(record: Pick<TaskRecord, "offset" | "timestampMs" | "key" | "value" | "headers">): RecordData {
-  return toRecordData(record, Object.entries(record.headers));
-}
-
 function remoteIds(topic: string, call: typeof callBlocking): Pick<TaskType, "idRule" | "taskId"> {
   const taskId: TaskType["taskId"] = (record) => {
-    const found = call("taskId", topic, dataOf(record));
+    const found = call("taskId", topic, toRecordData(record));
     return typeof found === "object" && found !== null ? new TaskIdProblem(found.message) : found;
   };
   const idRule = (record: TaskRecord): string | null => {
