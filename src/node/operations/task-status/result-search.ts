@@ -92,10 +92,9 @@ export class ResultSearch {
     const { node, states } = this.#sources;
     const now = node.now();
     const rows = tasks.map((task) => this.newestRowOf(task));
-    this.#lookForOldFailures(
-      topic,
-      tasks.filter(({ lookAt }, at) => rows[at] === NO_ROW && now >= lookAt),
-    );
+    const unseen = tasks.filter(({ lookAt }, at) => rows[at] === NO_ROW && now >= lookAt);
+    if (unseen.length > 0)
+      for (const some of split(unseen, bytesOf, STATUS_REQUEST_LIMITS)) void this.#lookForOldFailures(topic, some);
     const kept = tasks.map(({ open, hasFailed }, at) => {
       if (rows[at] === NO_ROW && !hasFailed) return NOT_ENDED;
       const holds = open !== null && open.newestRow === rows[at] && now <= open.until;
@@ -122,14 +121,10 @@ export class ResultSearch {
   /**
    * A task can be dead or parked for longer than the journal keeps its rows. But nearly every id without a row is about
    * to run, and must stay cheap. So its entry is looked for late, seldom and in the background, for the next call.
+   * Never rejects.
    */
-  #lookForOldFailures(topic: string, tasks: readonly AwaitedTask[]): void {
+  async #lookForOldFailures(topic: string, tasks: readonly AwaitedTask[]): Promise<void> {
     for (const task of tasks) task.lookAt = Infinity;
-    if (tasks.length > 0) for (const some of split(tasks, bytesOf, STATUS_REQUEST_LIMITS)) void this.#look(topic, some);
-  }
-
-  /** Never rejects. */
-  async #look(topic: string, tasks: readonly AwaitedTask[]): Promise<void> {
     const bytes = tasks.reduce((sum, task) => sum + bytesOf(task), 0);
     const ids = tasks.map(({ id }) => id);
     const found = await this.#entries.ask(topic, ids, bytes).catch(() => null);

@@ -129,7 +129,7 @@ export class TaskStates {
   async findInMemory(topic: string, ids: readonly string[], unresolved = 0): Promise<Map<string, LiveRecord[]>> {
     const replies = askForRecords(this.#sources.node, this.#sources.monitor.members(), { topic, ids, unresolved });
     await replies.wait();
-    return joinRecords(replies, new Set());
+    return joinRecords(replies);
   }
 
   /** Brings `search.open` up to date with the index of the journal, and answers the tasks that their rows settle. */

@@ -18,7 +18,7 @@ export interface ReportSources {
 }
 
 /** Whether the report is about an id one of whose records may have ended, and another record could change its state. */
-export function mayHaveOtherState({ records: [first], records, nodes }: TaskReport): boolean {
+function mayHaveOtherState({ records: [first], records, nodes }: TaskReport): boolean {
   if (first === undefined || first.live?.runsOn || records.some(({ asked }) => !asked)) return false;
   const rows = rowsOfNodes(nodes).filter(({ topic }) => topic === first.topic);
   const { state } = deriveIdState(rows);

@@ -17,9 +17,8 @@ import type { FailedTasks, OpenTasks } from "../failed/failed-tasks.ts";
 import { json, type Route } from "../http/route.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
-import type { CellMonitor } from "../overview/cell-monitor.ts";
-import { type IndexingNode, lookUpInIndex } from "../task-status/indexed-rows.ts";
-import { MAY_WAIT } from "../task-status/task-states.ts";
+import { lookUpInIndex } from "../task-status/indexed-rows.ts";
+import { MAY_WAIT, type StateSources } from "../task-status/task-states.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCell, type LookUpSources, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
@@ -29,14 +28,11 @@ import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { completeReport } from "./stored-report.ts";
 import { type LocatedQuestion, locateRows } from "./task-query.ts";
 
-interface RouteContext extends LookUpSources {
-  readonly node: LookUpSources["node"] & ActivityNode & IndexingNode;
-  readonly monitor: Pick<CellMonitor, "members">;
+interface RouteContext extends LookUpSources, Pick<StateSources, "monitor"> {
+  readonly node: LookUpSources["node"] & ActivityNode & StateSources["node"];
   readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles" | "partitionsOf">;
   readonly decisions: Pick<Decisions, "viewOf">;
 }
-
-type FindOpen = (task: RelatedTask) => Promise<OpenTasks>;
 
 const STILL_READS = "this node still reads the dead, parked and delayed tasks: ask again";
 const NOT_SEARCHED = "a part of the backlog was not searched: if the id was sent again, that record may still run";
@@ -49,41 +45,33 @@ export const taskStoryRoute: Route<RouteContext> = {
   access: "read",
   forClients: true,
   async respond({ query, signal, seesPayloads }, context) {
-    const { node, monitor, failed } = context;
+    const { node, monitor, failed, decisions } = context;
     const question = parseTaskQuestion(query);
-    const findOpen: FindOpen = ({ id, topic }) =>
+    const findOpen = ({ id, topic }: RelatedTask): Promise<OpenTasks> =>
       failed.open({ id, topic: topic || undefined, withRecord: seesPayloads });
     const ask = (task: LocatedQuestion): Promise<TaskReport> =>
       askCell(node, monitor.members(), task, { signal, isPrompt: true });
-    const [report, openById] = await Promise.all([
-      locateRows(question, { journal: node.parts.journal, names: node.names, decisions: context.decisions }).then(ask),
-      findOpen(question),
-    ]);
-    const [records, unresolved, related, running, replays] = await Promise.all([
+    const [report, openById] = await Promise.all([locateRows(question, node, decisions).then(ask), findOpen(question)]);
+    // The request can give the position of a record, which is then marked as `asked`. But unresolved tasks are found by id.
+    const { taskId, topic = "" } = report.records.find(({ asked }) => asked) ?? {};
+    const [records, open, related, running, replays] = await Promise.all([
       readRecords(report, openById, context, seesPayloads),
-      completeUnresolved(report, openById, findOpen),
+      openById.tasks.length === 0 && taskId && taskId !== report.id ? findOpen({ id: taskId, topic }) : openById,
       lookUpRelated(report, openById, context, signal),
       seesPayloads ? collectActivity(node, monitor.members(), report, signal) : null,
-      findReplays(report, {
-        topics: node.names.topics,
-        viewOf: (topic) => context.decisions.viewOf(topic),
-        ask,
-        nowMs: node.options.self.wallMs(),
-      }),
+      findReplays(report, context, ask),
     ]);
+    const openTroubles = open.complete || open.troubles.length > 0 ? open.troubles : [STILL_READS];
     const nowMs = node.options.self.wallMs();
     const story: TaskStory = {
       ...records,
       ...related,
       ...(records.state === "unknown" && replays.events.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
       ...(replays.failed.length > 0 && { failedReplays: replays.failed }),
-      timeline: withReplays(
-        buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
-        replays,
-      ),
-      open: unresolved.open.map((task) => withSettleTime(task, context.decisions.viewOf(task.topic))),
+      timeline: withReplays(buildTimeline(records.records[0]?.stopped ? records : report, open.tasks, nowMs), replays),
+      open: open.tasks.map((task) => withSettleTime(task, decisions.viewOf(task.topic))),
       ...(running && { activity: running.activity }),
-      troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),
+      troubles: [...openTroubles, ...[records, related, running].flatMap((part) => part?.troubles ?? [])],
     };
     return json({ ...story, waits: firstWaits(story, rowsOfNodes(report.nodes), nowMs) } satisfies TaskStory);
   },
@@ -126,19 +114,6 @@ async function readRecords(
   if (found.entries().some(([topic, { troubles }]) => troubles.includes(MAY_WAIT) && matters(topic)))
     troubles.push(report.state === "unknown" ? `${MAY_WAIT}: ask again` : NOT_SEARCHED);
   return { ...whole, sent, troubles };
-}
-
-/** The request can give the position of a record, but unresolved tasks are found by id. Then this looks again. */
-async function completeUnresolved(
-  report: TaskReport,
-  found: OpenTasks,
-  findOpen: FindOpen,
-): Promise<Pick<TaskStory, "open" | "troubles">> {
-  // `asked` marks the record that the request has named.
-  const { taskId: id = null, topic = "" } = report.records.find(({ asked }) => asked) ?? {};
-  const isPosition = found.tasks.length === 0 && id !== null && id !== "" && id !== report.id;
-  const { tasks, complete, troubles } = isPosition ? await findOpen({ id, topic }) : found;
-  return { open: tasks, troubles: complete || troubles.length > 0 ? troubles : [STILL_READS] };
 }
 
 async function lookUpRelated(

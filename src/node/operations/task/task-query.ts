@@ -2,20 +2,22 @@
  * Builds this node's response to `GET /task`, from its core's memory and from the journal. `RunningNode.task` calls
  * this too. `task-merge.ts` merges the responses of all nodes.
  */
+import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
+import { readHeaderText } from "../../../tasks/records/headers.ts";
 import { parseRunAt } from "../../../tasks/records/later.ts";
 import { readFailureOffset, readMoveOffset } from "../../unresolved/entry-records.ts";
 import {
   LATER_FROM,
-  type PartitionId,
   partitionOf,
+  type RecordPosition,
   toPartitionId,
   topicIndexOf,
 } from "../../../core/protocol/identity.ts";
 import { describeError } from "../../../util/errors.ts";
 import type { Runner } from "../../handlers/runner.ts";
-import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
-import type { NodeStatus } from "../../../admin/api/node-status.ts";
+import { candidateTaskIds, type TaskName } from "../../../tasks/records/task-id.ts";
 import {
+  type AskedEnd,
   type NodeKnowledge,
   nodeTaskAnswer,
   type NodeTaskAnswer,
@@ -25,24 +27,23 @@ import type { NamedPosition, TaskEnd } from "../../../admin/api/task-end.ts";
 import type { IdInTopic, TaskQuery, TaskView } from "../../../admin/api/task-view.ts";
 import { deriveIdState } from "../../../admin/task-state/id-state.ts";
 import { answerWithin } from "../../../util/waiting.ts";
-import type { BatchHasher } from "../../hashing/batch-hasher.ts";
 import type { SideTopicMonitor } from "../alarms/side-topic-monitor.ts";
-import type { Journal } from "../../journal/journal.ts";
-import type { PositionQuestion } from "../../journal/position-search.ts";
-import type { CellTopics } from "../../topics/cell-topics.ts";
+import type { RowHints } from "../../journal/position-search.ts";
 import type { PartitionNames } from "../../topics/partition-names.ts";
 import { noteToDetails, mergeDetails, type TaskDetails } from "../../../admin/api/task-runs.ts";
 import type { TaskNotes } from "../../handlers/task-notes.ts";
 import type { Decisions } from "../actions/decisions.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
+import type { NodeHandle, NodeWith, RuntimeServices } from "../node-handle.ts";
 import type { TaskStates } from "../task-status/task-states.ts";
 import { markOpenRows } from "./open-rows.ts";
-import { findRowHints } from "./row-hints.ts";
 
 /** Matches `topic:partition:offset`, and the default task id `topic@identity:partition:offset`. */
 const POSITION = /^(?<topic>[^:@]+)(@[^:]+)?:(?<partition>\d{1,5}):(?<offset>\d{1,16})$/;
 const PARTITION_MAX = 65_535;
 const JOURNAL_MS = 2_500;
 const LOCATE_MS = 1_000;
+const HINTS_MS = 500;
 export const ROWS_AT_MAX = 16;
 /** Each unresolved record costs a search of the journal, and one task id can have very many. */
 const UNRESOLVED_MAX = 4;
@@ -53,28 +54,32 @@ export interface LocatedQuestion extends TaskQuestion {
   readonly rowsAt?: readonly number[] | undefined;
 }
 
-interface Sources extends Pick<LocatedQuestion, "rowsAt"> {
+interface Sources extends Pick<NodeHandle, "names" | "status">, Pick<RuntimeServices, "topics" | "hasher" | "journal"> {
   /** Both are undefined while the node starts. */
   readonly decisions: Pick<Decisions, "viewOf"> | undefined;
   readonly states: TaskStates | undefined;
-  readonly topics: Pick<CellTopics, "find">;
-  readonly names: PartitionNames;
-  readonly hasher: BatchHasher;
-  readonly journal: Journal;
   readonly notes: Pick<TaskNotes, "of">;
   readonly sideTopics: Pick<SideTopicMonitor, "isGone" | "entriesOf">;
   readonly query: (query: TaskQuery) => TaskView;
-  readonly status: () => NodeStatus;
 }
+
+/** The search for one response. `details` collects the notes of its rows. */
+type Search = Sources & Pick<LocatedQuestion, "rowsAt"> & { readonly details: TaskDetails[] };
 
 /** A promise of the whole response. It also has the response's fields itself, as far as they need no journal. */
 export type InstantAnswer = NodeTaskAnswer & Promise<NodeTaskAnswer>;
 
-export async function answerTask({ rowsAt, ...question }: LocatedQuestion, given: Sources): Promise<NodeTaskAnswer> {
-  const sources = { ...given, rowsAt };
+export async function answerTask({ rowsAt, ...question }: LocatedQuestion, sources: Sources): Promise<NodeTaskAnswer> {
   await sources.journal.pace.catchUp();
   const details: TaskDetails[] = [];
-  const found = await findTask(question, sources, details);
+  const query = taskQuery(question, sources);
+  const view = sources.query(query);
+  const found = await answerWithin(readJournal(query, view, { ...sources, rowsAt, details }), JOURNAL_MS).catch(
+    (error: unknown) => ({
+      view,
+      journal: { ends: [], trouble: `the journal cannot be read: ${describeError(error)}` },
+    }),
+  );
   const answer = nodeTaskAnswer(question, sources.status(), found, new Date());
   // Add the notes that this node holds in memory. A former owner of the partition keeps them even after the task has
   // ended, because another node writes the row.
@@ -94,18 +99,8 @@ export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
   return Object.assign(answerTask(question, sources), answer);
 }
 
-async function findTask(question: TaskQuestion, sources: Sources, details: TaskDetails[]): Promise<NodeKnowledge> {
-  const query = taskQuery(question, sources);
-  const view = sources.query(query);
-  try {
-    return await answerWithin(readJournal(query, view, sources, details), JOURNAL_MS);
-  } catch (error) {
-    return { view, journal: { ends: [], trouble: `the journal cannot be read: ${describeError(error)}` } };
-  }
-}
-
 /** A text can be a task id and the position of a record at the same time. So both are looked up. */
-function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Pick<Sources, "hasher" | "names">): TaskQuery {
+function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Sources): TaskQuery {
   const isAsked = (name: string): boolean => topic === "" || topic === name;
   const ids = names.topics.flatMap((name, index) =>
     isAsked(name) ? candidateTaskIds(text).map((id) => idIn(hasher, index, id, true)) : [],
@@ -115,41 +110,30 @@ function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Pick<So
 }
 
 /** `asked` is false for an id that the request did not name, but that was found through the position of a record. */
-function idIn(hasher: BatchHasher, topic: number, id: string, asked: boolean): IdInTopic {
+function idIn(hasher: Sources["hasher"], topic: number, id: string, asked: boolean): IdInTopic {
   const [hashHi, hashLo] = hasher.taskIdPair(topic, id);
   return { topic, id, hashHi, hashLo, asked };
 }
 
-function parsePosition(text: string, names: PartitionNames): TaskQuery["record"] {
+function parsePosition(text: string, names: PartitionNames): RecordPosition | null {
   const groups = POSITION.exec(text)?.groups;
   if (groups === undefined) return null;
-  const partition = Number(groups["partition"]);
-  const offset = Number(groups["offset"]);
+  const [name, partition, offset] = [groups["topic"]!, Number(groups["partition"]), Number(groups["offset"])];
   if (partition > PARTITION_MAX || !Number.isSafeInteger(offset)) return null;
-  const name = groups["topic"] ?? "";
-  const partitionId = names.idOf(name, partition) ?? laterIdOf(name, partition, names);
-  return partitionId === null ? null : { partitionId, offset };
+  const partitionId = names.idOf(name, partition);
+  if (partitionId !== null) return { partitionId, offset };
+  // Logs and responses always write `<topic>.later`, even if the definition gives that topic another name.
+  const index = names.topics.findIndex((topic) => name === `${topic}.later`);
+  if (index < 0 || partition >= LATER_FROM) return null;
+  return { partitionId: toPartitionId(index, LATER_FROM + partition), offset };
 }
 
-/** Logs and responses always write `<topic>.later`, even if the definition gives that topic another name. */
-function laterIdOf(name: string, partition: number, { topics }: PartitionNames): PartitionId | null {
-  const index = topics.findIndex((topic) => name === `${topic}.later`);
-  return index < 0 || partition >= LATER_FROM ? null : toPartitionId(index, LATER_FROM + partition);
-}
-
-async function readJournal(
-  query: TaskQuery,
-  view: TaskView,
-  sources: Sources,
-  details: TaskDetails[],
-): Promise<NodeKnowledge> {
-  const { hasher, journal, names, states } = sources;
+async function readJournal(query: TaskQuery, view: TaskView, sources: Search): Promise<NodeKnowledge> {
+  const { hasher, journal, names, details, rowsAt } = sources;
   const { search, unread } = journal;
   const { record } = query;
   const hasEnded = record !== null && mayHaveEnded(record, view, sources);
-  const shortcuts = record && { findHints: hintsOf(toPosition(record, names), sources), rowsAt: sources.rowsAt };
-  const here =
-    shortcuts === null ? [] : await search.findByPosition(toPosition(record!, names), hasEnded, details, shortcuts);
+  const here = record === null ? [] : await findAt(toPosition(record, names), sources, { hasEnded, details, rowsAt });
   // Also look for other records with the same task id, such as a duplicate or a redriven dead letter.
   const named = new Set(here.map(({ taskId }) => taskId));
   if (record !== null) named.add(view.records.find(({ asked }) => asked)?.taskId ?? null);
@@ -158,15 +142,12 @@ async function readJournal(
   const all = others.length === 0 ? view : sources.query({ ids, record });
   const wanted = ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id }));
   // `all.journal` has the offsets of the journal records that the dedup window has for these ids.
-  const remembered = await search.findByIds(
-    all.journal.toSorted((a, b) => a - b),
-    wanted,
-    details,
-  );
+  const offsets = all.journal.toSorted((a, b) => a - b);
+  const remembered = await search.findByIds(offsets, wanted, details);
   const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
   const found = [
-    ...(await markOpenRows(remembered, { states, readRowsAt: (at) => findAt(at, sources) })),
-    ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources, details)))).flat(),
+    ...(await markOpenRows(remembered, { states: sources.states, readRowsAt: (at) => findAt(at, sources) })),
+    ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources)))).flat(),
   ];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
   const ends = [
@@ -180,37 +161,55 @@ async function readJournal(
   };
 }
 
-function findAt(position: NamedPosition, sources: Sources, details?: TaskDetails[]): Promise<readonly TaskEnd[]> {
-  return sources.journal.search.findByPosition(position, true, details, { findHints: hintsOf(position, sources) });
+function findAt(
+  position: NamedPosition,
+  { journal, decisions }: Sources,
+  { hasEnded = true, details, rowsAt }: Partial<Search> & { readonly hasEnded?: boolean } = {},
+): Promise<readonly TaskEnd[]> {
+  const findHints = decisions && (() => findRowHints(decisions.viewOf(position.topic), position));
+  return journal.search.findByPosition(position, hasEnded, details, { findHints, rowsAt });
 }
 
-function hintsOf(position: NamedPosition, { decisions }: Pick<Sources, "decisions">): PositionQuestion["findHints"] {
-  return decisions && (() => findRowHints(decisions.viewOf(position.topic), position));
+/**
+ * Reads the record at a position, so that the search for its row in the journal knows its task id and its time. Returns
+ * null if the record is gone, or is not read in time.
+ */
+async function findRowHints(view: LocalTopicView, { partition, offset }: NamedPosition): Promise<RowHints | null> {
+  const { lazyIndex } = view;
+  const isLater = partition >= LATER_FROM;
+  const log = isLater ? lazyIndex.later : lazyIndex.open(view.topic);
+  const read = log.topic.read(offset, 0, 1, isLater ? partition - LATER_FROM : partition);
+  const part = await answerWithin(read, HINTS_MS).catch(() => null);
+  const record = part?.records.find((each) => each.offset === offset);
+  if (record === undefined) return null;
+  const id = isLater
+    ? lazyIndex.index.storedId(readHeaderText(record.headers, DeadLetterHeader.taskId))
+    : view.idOf(record, partition);
+  const offsets = view.locateRows(id).map((row) => row.offset);
+  return { offsets: offsets.filter((each) => each >= 0).sort((a, b) => a - b), sentAtMs: record.timestampMs };
 }
 
 /** Adds `rowsAt` if the question can be about a position, and this node has read the journal. */
 export async function locateRows(
   question: TaskQuestion,
-  sources: Pick<Sources, "journal" | "names" | "decisions">,
+  { names, parts }: NodeWith<"names", "journal">,
+  decisions: Pick<Decisions, "viewOf">,
 ): Promise<LocatedQuestion> {
-  const { journal, names } = sources;
   const record = parsePosition(question.id, names);
   if (record === null) return question;
+  const { journal } = parts;
   const position = toPosition(record, names);
   const locate = async (): Promise<number[] | undefined> => {
     await journal.pace.catchUp();
-    return journal.unread > 0 ? undefined : journal.search.locatePosition(position, hintsOf(position, sources));
+    if (journal.unread > 0) return undefined;
+    return journal.search.locatePosition(position, () => findRowHints(decisions.viewOf(position.topic), position));
   };
   const rowsAt = await answerWithin(locate(), LOCATE_MS).catch(() => undefined);
   return rowsAt === undefined || rowsAt.length > ROWS_AT_MAX ? question : { ...question, rowsAt };
 }
 
 /** False if this node sees no end of the record's task, and would see one. */
-function mayHaveEnded(
-  { partitionId, offset }: NonNullable<TaskQuery["record"]>,
-  view: TaskView,
-  { topics, names }: Pick<Sources, "topics" | "names">,
-): boolean {
+function mayHaveEnded({ partitionId, offset }: RecordPosition, view: TaskView, { topics, names }: Sources): boolean {
   const { place, own, entry } =
     view.records.find((each) => each.partitionId === partitionId && each.offset === offset) ?? {};
   // `place` describes the record's partition. Its tasks below `watermark` are committed, and `from` is -1 if the node
@@ -234,12 +233,8 @@ function mayHaveEnded(
  *   release wrote it.
  * - An entry of another dedup epoch has only the record's position.
  */
-async function findRowsOfUnresolved(
-  { topic, id }: { readonly topic: string; readonly id: string },
-  sources: Sources,
-  details: TaskDetails[],
-): Promise<readonly TaskEnd[]> {
-  const { sideTopics, journal, names } = sources;
+async function findRowsOfUnresolved({ topic, id }: TaskName, sources: Search): Promise<readonly TaskEnd[]> {
+  const { sideTopics, journal, names, details } = sources;
   const entries = (await sideTopics.entriesOf(topic, id)).slice(-UNRESOLVED_MAX);
   const searches = entries.map(async (entry) => {
     const rowOffset = readFailureOffset(entry);
@@ -250,18 +245,14 @@ async function findRowsOfUnresolved(
       return near.length === 0 && mayBeFar ? journal.search.findMoveAfter(rowOffset, { topic, id }, details) : near;
     }
     const record = parsePosition(entry.origin, names);
-    return record === null ? [] : findAt(toPosition(record, names), sources, details);
+    return record === null ? [] : findAt(toPosition(record, names), sources, { details });
   });
   const ends = await Promise.all(searches);
   return ends.flat().filter(({ taskId }) => taskId === id);
 }
 
 /** Sets `isGone` if the task's current row says that it waits in `<topic>.later`, and that topic has lost its record. */
-async function markIfLost<End extends TaskEnd>(
-  end: End,
-  all: readonly End[],
-  { sideTopics }: Pick<Sources, "sideTopics">,
-): Promise<End> {
+async function markIfLost(end: AskedEnd, all: readonly AskedEnd[], { sideTopics }: Sources): Promise<AskedEnd> {
   const { topic, taskId, outcome, at } = end;
   if (outcome !== "later" || taskId === null) return end;
   const { row } = deriveIdState(all.filter((other) => other.topic === topic && other.taskId === taskId));
@@ -269,7 +260,7 @@ async function markIfLost<End extends TaskEnd>(
   return (await sideTopics.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
 }
 
-function toPosition({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): NamedPosition {
+function toPosition({ partitionId, offset }: RecordPosition, names: PartitionNames): NamedPosition {
   return { topic: names.topicOf(partitionId), partition: partitionOf(partitionId), offset };
 }
 

@@ -78,7 +78,7 @@ export async function withoutCancelled(
   });
   if (unsure.size === 0) return left;
 
-  const topic = topicIndexOf(view.partitionIdOf(0));
+  const topic = view.topicIndex;
   const cancelled = new Set<string | undefined>();
   const records = view.node.parts.journal.scan.between(Math.max(near.from, near.to - NEAR_RECORDS), near.to);
   for await (const { rows } of records)

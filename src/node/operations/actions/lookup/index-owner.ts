@@ -12,11 +12,11 @@ import { type EntryLocations, findEntries, type WantedEntries } from "../../../u
 import { VouchError } from "../../../../util/errors.ts";
 import { escapedJson } from "../../../../util/escape.ts";
 import { answerWithin } from "../../../../util/waiting.ts";
-import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
 import { HttpError, json, type Route } from "../../http/route.ts";
 import { type NodeWith, peerRequestOptions } from "../../node-handle.ts";
+import type { LocalTopicView } from "./topic-view.ts";
 
-type Node = NodeWith<"options" | "names", "coordination" | "hasher" | "self" | "unresolvedTasks">;
+type Node = NodeWith<never, "self" | "unresolvedTasks">;
 
 export interface OwnerAnswer extends EntryLocations {
   readonly bootId: MemberInfo["bootId"];
@@ -64,13 +64,6 @@ function locateHere({ parts }: Node, topic: string, wanted: WantedEntries): Owne
   return locations && { ...locations, bootId: parts.self.bootId };
 }
 
-interface View {
-  readonly node: Node;
-  readonly topic: string;
-  /** This node's own index, whose first update reads the whole partition. */
-  readonly lazyIndex: Pick<LazyFailureIndex, "later" | "index">;
-}
-
 interface LocateOptions {
   /** From the owner's stored progress. */
   readonly snapshot: unknown;
@@ -80,28 +73,24 @@ interface LocateOptions {
 }
 
 export class IndexOwner {
-  readonly #node: Node;
-  readonly #topic: string;
-  readonly #ownIndex: View["lazyIndex"];
+  readonly #view: LocalTopicView;
   /** All look-ups share it, until an owner answers again. `atMs` is by `performance.now`. */
   #snapshot: { readonly index: Promise<SnapshotIndex | null>; readonly atMs: number } | null = null;
 
-  constructor({ node, topic, lazyIndex }: View) {
-    this.#node = node;
-    this.#topic = topic;
-    this.#ownIndex = lazyIndex;
+  constructor(view: LocalTopicView) {
+    this.#view = view;
   }
 
-  /** Returns null if the caller must use this node's own index. */
+  /** Returns null if the caller must use this node's own index, whose first update reads the whole partition. */
   async locate(storedIds: ReadonlySet<string> | "failures", options: LocateOptions): Promise<OwnerAnswer | null> {
-    if (this.#ownIndex.index.isRead) return null;
-    const { names, parts } = this.#node;
-    const topicIndex = names.topics.indexOf(this.#topic);
+    const { node, topic, topicIndex, lazyIndex } = this.#view;
+    if (lazyIndex.index.isRead) return null;
+    const { parts } = node;
     const wanted =
       storedIds === "failures" ? storedIds : [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
     const others = parts.coordination.lastView.members.filter(({ nodeId }) => nodeId !== parts.self.nodeId);
     const answer =
-      locateHere(this.#node, this.#topic, wanted) ??
+      locateHere(node, topic, wanted) ??
       (await Promise.any(others.map((member) => this.#ask(member, wanted, options))).catch(() => null));
     options.signal.throwIfAborted();
     if (answer === null && options.snapshot !== undefined) return this.#locateInSnapshot(wanted, options.snapshot);
@@ -111,8 +100,9 @@ export class IndexOwner {
 
   /** `locate` for a request that only shows tasks, and cannot wait long. */
   async locateSoon(storedIds: ReadonlySet<string> | "failures", signal: AbortSignal): Promise<OwnerAnswer | null> {
-    if (this.#ownIndex.index.isRead) return null;
-    const stored = await answerWithin(this.#node.parts.unresolvedTasks.stored(this.#topic), SOON_MS).catch(() => null);
+    const { node, topic, lazyIndex } = this.#view;
+    if (lazyIndex.index.isRead) return null;
+    const stored = await answerWithin(node.parts.unresolvedTasks.stored(topic), SOON_MS).catch(() => null);
     // Without the stored progress, the partition may be large.
     return this.locate(storedIds, { snapshot: stored?.snapshot, ...(stored && { timeoutMs: SOON_MS }), signal });
   }
@@ -124,22 +114,19 @@ export class IndexOwner {
     const loaded = await index;
     if (loaded === null) return null;
     // Each load has a version of its own, which no owner's index has.
-    const { bootId } = this.#node.parts.self;
+    const { bootId } = this.#view.node.parts.self;
     return { offsets: findEntries(loaded.table, wanted), lastRead: loaded.lastRead, bootId, version: -atMs };
   }
 
   #loadSnapshot(pointer: unknown): Promise<SnapshotIndex | null> {
-    const { names, options, parts } = this.#node;
-    const { later, index } = this.#ownIndex;
-    const topicIndex = names.topics.indexOf(this.#topic);
+    const { node, cell, lazyIndex, topicIndex } = this.#view;
     return loadSnapshotIndex({
-      later,
-      group: options.consumer.groupId,
-      dedupEpoch: options.dedupEpoch,
+      ...cell,
+      later: lazyIndex.later,
       pointer,
-      storedId: (id) => index.storedId(id),
-      hashOf: (id) => parts.hasher.taskIdPair(topicIndex, id),
-      hashKey: (key) => parts.hasher.hashKey(key),
+      storedId: (id) => lazyIndex.index.storedId(id),
+      hashOf: (id) => node.parts.hasher.taskIdPair(topicIndex, id),
+      hashKey: (key) => node.parts.hasher.hashKey(key),
     });
   }
 
@@ -149,13 +136,14 @@ export class IndexOwner {
    */
   async #ask(member: MemberInfo, wanted: WantedEntries, options: LocateOptions): Promise<OwnerAnswer> {
     const timeoutMs = options.snapshot === undefined ? (options.timeoutMs ?? REQUEST_TIMEOUT_MS) : WITH_SNAPSHOT_MS;
-    const asPeer = peerRequestOptions(this.#node.options, options.signal);
+    const { node, topic } = this.#view;
+    const asPeer = peerRequestOptions(node.options, options.signal);
     const answers: OwnerAnswer[] = [];
     for (const parameter of toParameters(wanted)) {
-      const path = `${entryLocationsRoute.path}?topic=${this.#topic}&${parameter}`;
+      const path = `${entryLocationsRoute.path}?topic=${topic}&${parameter}`;
       const answer = (await getFromMember(member, path, timeoutMs, asPeer)).body as OwnerAnswer | null;
       if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version)
-        throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);
+        throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${topic}`);
       answers.push(answer);
     }
     return { ...answers[0]!, offsets: answers.flatMap(({ offsets }) => offsets) };

@@ -36,37 +36,30 @@ export interface RecordsQuestion {
   readonly unresolved: number;
 }
 
-interface FoundRecords {
-  readonly records: LiveRecord[];
-  readonly troubles: string[];
-}
+/** One node's records, or why it has given none. */
+type Replies = PeerReplies<LiveRecord[] | string>;
 
 export const SHARE_PATH = "/tasks/status/share";
 const REQUEST_TIMEOUT_MS = 2_000;
 const UNRESOLVED_MS = 500;
 
-export function askForRecords(
-  node: RecordsNode,
-  members: readonly MemberInfo[],
-  question: RecordsQuestion,
-): PeerReplies<FoundRecords> {
+export function askForRecords(node: RecordsNode, members: readonly MemberInfo[], question: RecordsQuestion): Replies {
   const { unresolved, ...asked } = question;
   const path = `${SHARE_PATH}?unresolved=${unresolved}`;
   const body = JSON.stringify(asked);
-  return new PeerReplies(asked.ids.length === 0 ? [] : members, async (member, signal): Promise<FoundRecords> => {
-    if (member === node.parts.self) return { records: await findOwnRecords(node, question), troubles: [] };
+  return new PeerReplies(asked.ids.length === 0 ? [] : members, async (member, signal) => {
+    if (member === node.parts.self) return findOwnRecords(node, question);
     const options = { ...peerRequestOptions(node.options, signal), body };
     const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
-    if (reply.error === "") return { records: (reply.body as Partial<FoundRecords>).records ?? [], troubles: [] };
-    return { records: [], troubles: [`node ${member.nodeId} may have the task, and gave no answer: ${reply.error}`] };
+    if (reply.error === "") return (reply.body as { records?: LiveRecord[] }).records ?? [];
+    return `node ${member.nodeId} may have the task, and gave no answer: ${reply.error}`;
   });
 }
 
 /** Returns the records so far by id, and adds to `troubles`. */
-export function joinRecords({ arrived }: PeerReplies<FoundRecords>, troubles: Set<string>): Map<string, LiveRecord[]> {
-  for (const trouble of arrived.flatMap((reply) => reply.troubles)) troubles.add(trouble);
-  const records = arrived.flatMap((reply) => reply.records);
-  return Map.groupBy(records, ({ id }) => id);
+export function joinRecords({ arrived }: Replies, troubles?: Set<string>): Map<string, LiveRecord[]> {
+  for (const reply of arrived) if (typeof reply === "string") troubles?.add(reply);
+  return Map.groupBy(arrived.filter((reply) => typeof reply !== "string").flat(), ({ id }) => id);
 }
 
 export async function findOwnRecords(node: RecordsNode, question: RecordsQuestion): Promise<LiveRecord[]> {

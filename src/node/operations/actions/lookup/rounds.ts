@@ -9,7 +9,7 @@
  * Other users of the look-up have instances of their own, so that polls do not hold them up.
  */
 import { yieldToEventLoop } from "../../../../util/waiting.ts";
-import { HttpError } from "../../http/route.ts";
+import { tooMany } from "../../http/route.ts";
 
 /** A search calls this with the answers that it has so far, before it waits for a silent node. */
 export type StepAside<Status> = (answers: ReadonlyMap<string, Status>) => void;
@@ -57,9 +57,8 @@ export class StatusRounds<Status> {
 
   /** Call this before a request is read, so that a refusal is cheap. @throws HttpError 429 */
   requireRoom(): void {
-    if (this.#openWeight < OPEN_WEIGHT_MAX) return;
-    const expected = `at most ${OPEN_WEIGHT_MAX / WEIGHT_MIN} requests or ${OPEN_WEIGHT_MAX} task ids at once`;
-    throw new HttpError(429, `expected ${expected}, got more`, { "retry-after": "1" });
+    if (this.#openWeight >= OPEN_WEIGHT_MAX)
+      throw tooMany(`${OPEN_WEIGHT_MAX / WEIGHT_MIN} requests or ${OPEN_WEIGHT_MAX} task ids at once`);
   }
 
   /** `bytes`: the size of the request's body. */

@@ -6,12 +6,7 @@ import { DedupClass, JournalOutcome } from "../../../../core/protocol/outcomes.t
 import type { IndexedRow } from "../../../../core/journal/id-index.ts";
 import type { TaskRow } from "../../../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../../../core/protocol/events.ts";
-import {
-  type PartitionId,
-  type RecordPosition,
-  toPartitionId,
-  topicIndexOf,
-} from "../../../../core/protocol/identity.ts";
+import { type PartitionId, type RecordPosition, toPartitionId } from "../../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../../core/protocol/offsets.ts";
 import { settlesAfterHold } from "../../../../core/protocol/settings.ts";
 import { positionText } from "../../../../admin/api/task-end.ts";
@@ -101,8 +96,12 @@ export class LocalTopicView {
     return this.lazyIndex.sideLogs.some(({ name }) => this.node.names.topics.includes(name));
   }
 
+  get topicIndex(): number {
+    return this.node.names.topics.indexOf(this.topic);
+  }
+
   partitionIdOf(partition: number): PartitionId {
-    return toPartitionId(this.node.names.topics.indexOf(this.topic), partition);
+    return toPartitionId(this.topicIndex, partition);
   }
 
   /** The position as the core and the rows have it. */
@@ -121,8 +120,8 @@ export class LocalTopicView {
 
   /** What the dedup index has for this stored id. It takes no request. */
   locateRows(id: string): IndexedRow[] {
-    const topic = topicIndexOf(this.partitionIdOf(0));
-    return this.node.core.ids.find(...this.node.parts.hasher.taskIdPair(topic, id), topic);
+    const { node, topicIndex } = this;
+    return node.core.ids.find(...node.parts.hasher.taskIdPair(topicIndex, id), topicIndex);
   }
 
   /** Whether the dedup index has a success with the hash of this id. Good enough to show, but not to decide. */
