@@ -83,13 +83,6 @@ function toEndedTask(row: Row): EndedTask {
 function listed(end: TaskEnd, failure: ListedTask["failure"]): ListedTask {
   const { topic, taskId, at, attempts, outcome } = end;
   const text = `${endText(end)}${failure === null ? "; resolved since" : ""}`;
-  return {
-    topic,
-    id: taskId ?? positionText(end),
-    text,
-    at,
-    attempts,
-    outcome,
-    ...(failure !== undefined && { failure }),
-  };
+  const id = taskId ?? positionText(end);
+  return { topic, id, text, at, attempts, outcome, ...(failure !== undefined && { failure }) };
 }

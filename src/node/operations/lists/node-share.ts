@@ -146,12 +146,12 @@ export class NodeShare {
       const first = order > 0 ? 0 : (this.#after[2] ?? -1) + 1;
       for (const task of tasks) {
         if (task.offset < first || !this.#admits(task.isRetrying)) continue;
-        const id = task.id ?? this.#idAt(partitionId, task.offset);
         const record = this.#node.parts.consumption.record(partitionId, task.offset);
+        const id = task.id ?? (record ? this.#idOf(partitionId, record) : this.#positionText(partitionId, task.offset));
         if (!this.#matches(id) || isBareDecision(record)) continue;
         const origin = this.#originOf(partitionId, task.offset, record);
         const stop = this.#stopAt(partitionId, task.offset);
-        this.#add(stop, { ...this.#listed(partitionId, task, id), origin }, record);
+        this.#add(stop, { ...this.#listed(partitionId, task, id, record), origin }, record);
         if (this.#isFull) return stop;
       }
       if (this.#question.state !== "waiting" || unfetched === null) continue;
@@ -225,12 +225,9 @@ export class NodeShare {
             const isRetrying = parseRetryingSince(unresolved.record) !== null;
             if (waiting.has(unresolved) && this.#admits(isRetrying)) {
               const origin = readHeaderText(unresolved.record.headers, DeadLetterHeader.origin);
-              const task = {
-                ...this.#listedDelayed(view.topic, unresolved),
-                origin,
-                ...(isRetrying && { isRetrying }),
-              };
-              this.#add({ cursor, searched }, task, DueRecord.of(unresolved.record, view.topic, view.cell.group));
+              const record = DueRecord.of(unresolved.record, view.topic, view.cell.group);
+              const task = this.#listedDelayed(view.topic, unresolved, record);
+              this.#add({ cursor, searched }, { ...task, origin, ...(isRetrying && { isRetrying }) }, record);
             }
           }
           if (this.#isFull || done === most) return { cursor, searched };
@@ -267,7 +264,7 @@ export class NodeShare {
     return found.sort(compare).slice(0, most);
   }
 
-  #listed(partitionId: PartitionId, task: HeldTask, id: string): ListedTask {
+  #listed(partitionId: PartitionId, task: HeldTask, id: string, record: TaskRecord | null): ListedTask {
     const { offset, list: state, isRetrying, attempts, inDoubtSince, wait } = task;
     const { names, parts, options, cellClock, now } = this.#node;
     const topic = names.topicOf(partitionId);
@@ -284,19 +281,19 @@ export class NodeShare {
     if (state === "running") {
       const startedAtMs = nowMs - (parts.runner.attempts.findRun(partitionId, offset)?.ageMs ?? 0);
       const progress = parts.runner.attempts.find(partitionId, offset)?.activity?.progress;
-      const stop = this.#stopText(topic, parts.consumption.record(partitionId, offset), partitionOf(partitionId));
+      const stop = this.#stopText(topic, record, partitionOf(partitionId));
       return { ...listed(startedAtMs, `runs on ${options.nodeId}${stop}`), ...(progress && { progress }) };
     }
     if (state === "in-doubt" && inDoubtSince !== undefined) return listed(nowMs - now() + inDoubtSince);
     if (state === "delayed" && withinMs !== null) return listed(nowMs + withinMs);
-    const record = parts.consumption.record(partitionId, offset);
     return listed(record === null ? 0 : readySinceMs(record));
   }
 
-  #listedDelayed(topic: string, { taskId: id, dueAtMs, reason, origin, record }: UnresolvedEntry): ListedTask {
-    const { headers } = record;
+  #listedDelayed(topic: string, entry: UnresolvedEntry, record: DueRecord | null): ListedTask {
+    const { taskId: id, dueAtMs, reason, origin } = entry;
+    const { headers } = entry.record;
     const attempts = Number(readHeaderText(headers, DeadLetterHeader.attempts)) || 0;
-    const stop = this.#stopText(topic, DueRecord.of(record, topic, this.#viewOf(topic).cell.group), 0);
+    const stop = this.#stopText(topic, record, 0);
     if (stop !== "")
       return { topic, id, text: `waits for its end${stop}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };
     if (isInBacklog(headers))
@@ -315,11 +312,6 @@ export class NodeShare {
   #stopText(topic: string, record: TaskRecord | null, partition: number): string {
     const marker = record && this.#node.parts.pauses.markersOf(topic).findMarker(record, partition);
     return marker?.isConfirmed === true ? `; ${stoppedText(marker)}` : "";
-  }
-
-  #idAt(partitionId: PartitionId, offset: number): string {
-    const record = this.#node.parts.consumption.record(partitionId, offset);
-    return record === null ? this.#positionText(partitionId, offset) : this.#idOf(partitionId, record);
   }
 
   #idOf(partitionId: PartitionId, record: TaskRecord): string {
