@@ -26,7 +26,7 @@ import {
   objectOf,
   orAbsent,
   valuesOf,
-} from "./shapes.ts";
+} from "../../util/shapes.ts";
 
 /** Where a process runs, so that another process on the same machine can prove its death (R12). */
 export type ProcessIdentity = Checked<typeof isProcessIdentity>;

@@ -14,7 +14,7 @@ import {
   namedRows,
   objectOf,
   orAbsent,
-} from "./shapes.ts";
+} from "../../util/shapes.ts";
 
 /** An operator has paused or resumed a topic. */
 export type PauseChange = Checked<typeof isPauseChange>;

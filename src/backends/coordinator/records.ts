@@ -18,7 +18,7 @@ import {
   type WatermarksRecord,
 } from "./coordinator.ts";
 import { isPausesRecord, type PausesRecord } from "./pauses-record.ts";
-import { type Checked, type Guard, isCount, isOneOf, objectOf } from "./shapes.ts";
+import { type Checked, type Guard, isCount, isOneOf, objectOf } from "../../util/shapes.ts";
 
 /** The field `vouch` of each record. A record without this field has version 1. */
 const RECORD_VERSION = 1;

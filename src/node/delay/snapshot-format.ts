@@ -19,7 +19,7 @@
  * `snapshot-writer.ts` writes snapshots, and `snapshot-loader.ts` reads them.
  */
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { areCounts, isCount, isOneOf, isShaped, isText } from "../../backends/coordinator/shapes.ts";
+import { areCounts, isCount, isOneOf, isShaped, isText } from "../../util/shapes.ts";
 import { findHeader, peekHeaderText } from "../../tasks/records/headers.ts";
 import { WAITING_PARTITION } from "../../tasks/records/later.ts";
 import type { OutgoingRecord, TaskRecord } from "../../backends/task-log/task-log.ts";

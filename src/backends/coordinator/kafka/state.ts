@@ -21,7 +21,7 @@ import { VouchError } from "../../../util/errors.ts";
 import { parseObjectOrEmpty } from "../../../util/values.ts";
 import type { LeaderRecord, Versioned } from "../coordinator.ts";
 import { mayReplace } from "../replacement.ts";
-import { isCount, isName, isShaped, isText, listOf, namedRows } from "../shapes.ts";
+import { isCount, isName, isShaped, isText, listOf, namedRows } from "../../../util/shapes.ts";
 import { addPiece, decodeStep, dropAbandoned, type Step, type StepOf, type Unfinished } from "./steps.ts";
 
 export interface Session {

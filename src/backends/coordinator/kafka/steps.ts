@@ -5,7 +5,17 @@
  */
 import { NewerFormatError, VouchError } from "../../../util/errors.ts";
 import { parseObjectOrEmpty } from "../../../util/values.ts";
-import { type Check, isCount, isName, isOneOf, isShaped, isText, namedRows, orAbsent, type Shape } from "../shapes.ts";
+import {
+  type Check,
+  isCount,
+  isName,
+  isOneOf,
+  isShaped,
+  isText,
+  namedRows,
+  orAbsent,
+  type Shape,
+} from "../../../util/shapes.ts";
 
 const STEP_VERSION = 1;
 /** A character takes at most 3 bytes, so a part stays far below Kafka's default limit of 1 MB for a record. */

@@ -12,7 +12,7 @@
 import { type Decision, parseDecision } from "../../../core/protocol/decisions.ts";
 import type { JournalRows } from "../../../core/protocol/rows.ts";
 import { RUNS_WORDS } from "../../../core/protocol/runs.ts";
-import { isCount } from "../../../backends/coordinator/shapes.ts";
+import { isCount } from "../../../util/shapes.ts";
 import { readByteColumn, readFirstsColumn, readSparseColumn, readWordColumn, writeColumn } from "./stored-value.ts";
 
 const ID_END = "\0";

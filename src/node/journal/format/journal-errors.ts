@@ -3,7 +3,7 @@
  * owner puts them into dead letters. With hashed ids, only the name is the error's, and its message goes to the log.
  */
 import type { Operator } from "../../../core/protocol/operator.ts";
-import { isCount, isShaped, isText, listOf, orAbsent, tupleOf } from "../../../backends/coordinator/shapes.ts";
+import { isCount, isShaped, isText, listOf, orAbsent, tupleOf } from "../../../util/shapes.ts";
 
 export type TaskPosition = readonly [topic: string, partition: number, offset: number];
 

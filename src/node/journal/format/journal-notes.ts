@@ -5,7 +5,7 @@
  */
 import { MOVE_REASONS, namesOperator, type RowNote } from "../../../core/protocol/runs.ts";
 import { parseTrigger } from "../../../core/protocol/operator.ts";
-import { isCount, isOneOf, isText, listOf, orAbsent, tupleOf } from "../../../backends/coordinator/shapes.ts";
+import { isCount, isOneOf, isText, listOf, orAbsent, tupleOf } from "../../../util/shapes.ts";
 import { isTime } from "./stored-value.ts";
 
 interface Line extends RowNote {

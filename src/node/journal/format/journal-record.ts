@@ -13,15 +13,7 @@
  *   `readJournalRecord`, which throws for one, and not `decodeJournal`.
  */
 import { Encoder } from "@msgpack/msgpack";
-import {
-  areCounts,
-  areTexts,
-  isCount,
-  isShaped,
-  isText,
-  listOf,
-  tupleOf,
-} from "../../../backends/coordinator/shapes.ts";
+import { areCounts, areTexts, isCount, isShaped, isText, listOf, tupleOf } from "../../../util/shapes.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { isRowKind } from "../../../core/protocol/row-kinds.ts";
 import { NewerFormatError } from "../../../util/errors.ts";

@@ -4,15 +4,7 @@
  *
  * A step is five minutes. Its number is the time since 1970, divided by that.
  */
-import {
-  areCounts,
-  isCount,
-  isShaped,
-  isText,
-  listOf,
-  orAbsent,
-  tupleOf,
-} from "../../../backends/coordinator/shapes.ts";
+import { areCounts, isCount, isShaped, isText, listOf, orAbsent, tupleOf } from "../../../util/shapes.ts";
 import { isTime } from "./stored-value.ts";
 
 /** In place of a topic's name: all topics together. */

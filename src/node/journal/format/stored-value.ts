@@ -4,7 +4,7 @@
  * memory. Therefore the bytes are first scanned to verify that they contain all that their headers declare.
  */
 import { Decoder } from "@msgpack/msgpack";
-import { type Check, isCount } from "../../../backends/coordinator/shapes.ts";
+import { type Check, isCount } from "../../../util/shapes.ts";
 import { FIRST_RUN_WORDS } from "../../../core/protocol/rows.ts";
 
 /** Far deeper than any record, so that those of later releases pass too. */

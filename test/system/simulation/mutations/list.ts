@@ -981,8 +981,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r17-epoch-unchecked",
     bug: "a replaceable leader's requests do not check its epoch",
-    find: "connection.multi([isNewest]));",
-    replace: 'connection.multi([{ type: "check", path: paths.epoch, version: "any" }]));',
+    find: '"check the epoch", [isNewest],',
+    replace: '"check the epoch", [{ type: "check", path: paths.epoch, version: "any" }],',
     overrides: { ...REPLACEABLE, faults: ["C20 a replaced leader hears of it late"] },
   },
   {

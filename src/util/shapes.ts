@@ -1,5 +1,5 @@
 /** Checks of the shape of parsed JSON or msgpack, from which the decoders of stored records are put together. */
-import { isObject } from "../../util/values.ts";
+import { isObject } from "./values.ts";
 
 export type Check = (value: unknown) => boolean;
 export type Guard<T> = (value: unknown) => value is T;
