@@ -8,7 +8,6 @@
 import type { Incarnation } from "../protocol/identity.ts";
 import { Demand } from "./grants/holders.ts";
 import type { LeaderState } from "./leader-state.ts";
-import { isFinalPhase } from "../replica/partition-table.ts";
 import { SELF, type Peer } from "./replication/peer.ts";
 
 const QUESTIONS_MAX = 1_024;
@@ -29,8 +28,7 @@ function revokeHeldTasks(leader: LeaderState, peer: Peer): boolean {
   let asked = 0;
   for (const [partitionId, table] of leader.replica.table.partitions) {
     for (let offset = table.watermark; offset < table.top && asked < QUESTIONS_MAX; offset++) {
-      if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) !== peer.incarnation)
-        continue;
+      if (!table.isOpen(offset) || table.holderOf(offset) !== peer.incarnation) continue;
       // `true` makes the question a revoke.
       leader.holders.ask(partitionId, offset, Demand.revoke);
       asked++;

@@ -154,8 +154,16 @@ export class PartitionTable {
   }
 
   isHeldByAnother(offset: number, incarnation: Incarnation): boolean {
-    if (!this.has(offset) || this.isFree(offset) || isFinalPhase(this.phaseOf(offset))) return false;
-    return this.holderOf(offset) !== incarnation;
+    return this.isOpen(offset) && !this.isFree(offset) && this.holderOf(offset) !== incarnation;
+  }
+
+  /** Whether the offset has an entry, and its task is not finished. */
+  isOpen(offset: number): boolean {
+    return this.has(offset) && !isFinalPhase(this.phaseOf(offset));
+  }
+
+  *openOffsets(): Generator<number, void> {
+    for (let offset = this.watermark; offset < this.top; offset++) if (this.isOpen(offset)) yield offset;
   }
 
   isDirty(offset: number): boolean {

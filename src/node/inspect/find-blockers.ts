@@ -10,7 +10,6 @@ import { LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { nodeIdOf, type PartitionId } from "../../core/protocol/identity.ts";
-import { isFinalPhase } from "../../core/replica/partition-table.ts";
 import { describeWaitWith } from "./task-waits.ts";
 import { WaitFinder } from "./why-waits.ts";
 import type { PartitionBlocker, BlockedPartition, NodeBlockers } from "../../admin/api/partition-blockers.ts";
@@ -80,9 +79,8 @@ export function keyBacklogs(node: NodeCore): KeyBacklog[] {
 function findLeaderBlockers(leader: Leader, now: number): PartitionBlocker[] {
   return [...leader.state.replica.table.partitions].flatMap(([partitionId, table]) => {
     // The table's entries lie in [watermark, top).
-    let offset = table.watermark;
-    while (offset < table.top && (!table.has(offset) || isFinalPhase(table.phaseOf(offset)))) offset++;
-    const view = offset < table.top ? leaderView(leader, partitionId, offset, now) : null;
+    const [offset = -1] = table.openOffsets();
+    const view = offset < 0 ? null : leaderView(leader, partitionId, offset, now);
     if (view === null) return [];
     const { suspect, settlesInMs, goneInMs, holderStanding, owner } = view;
     const holder = table.holderOf(offset);

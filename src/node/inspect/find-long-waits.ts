@@ -10,11 +10,10 @@ import type { PartitionState } from "../../core/member/partition/partition-state
 import { LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
-import { isFinalPhase } from "../../core/replica/partition-table.ts";
 import { LONG_WAIT_MS, type LongWait } from "../../admin/api/long-waits.ts";
 import { listOf } from "./held-tasks.ts";
 import { leaderView } from "./leader-view.ts";
-import { FOLLOWS_FAILURE, KEEPS_DOUBT, WAIT_KINDS, type WaitReason } from "./wait-reasons.ts";
+import { FOLLOWS_FAILURE, KEEPS_DOUBT, waitKind, type WaitReason } from "./wait-reasons.ts";
 import { WaitFinder } from "./why-waits.ts";
 
 export interface CoreWaits {
@@ -70,7 +69,7 @@ function findCause(
   const { partitionId, waits, doubts } = partition;
   const awaitsCheck =
     partition.stateOf(offset) === LocalTaskState.adopted && state.slots.of(partitionId).health.checksAreSilent;
-  if (WAIT_KINDS[reason] === "overdue" && (awaitsCheck || (doubts.get(offset)?.checksUnanswered ?? 0) > 0))
+  if (waitKind(reason) === "overdue" && (awaitsCheck || (doubts.get(offset)?.checksUnanswered ?? 0) > 0))
     return "check-unanswered";
   const uncounted = waits.uncountedRetries.get(offset);
   if (uncounted === undefined && reason === "service-down") return reason;
@@ -85,8 +84,7 @@ function findQuarantines(leader: Leader, now: number): LongWait[] {
   const { state } = leader;
   return [...state.replica.table.partitions].flatMap(([partitionId, table]) => {
     const byHolder = new Map<Incarnation, { readonly first: number; count: number }>();
-    for (let offset = table.watermark; offset < table.top; offset++) {
-      if (!table.has(offset) || isFinalPhase(table.phaseOf(offset))) continue;
+    for (const offset of table.openOffsets()) {
       const holder = table.holderOf(offset);
       if (holder === "" ? isSuspect(table, offset) : !state.connected(holder))
         byHolder.getOrInsert(holder, { first: offset, count: 0 }).count++;

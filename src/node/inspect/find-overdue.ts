@@ -10,7 +10,7 @@ import type { Member } from "../../core/member/member.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import { describeWaitWith } from "./task-waits.ts";
-import { WAIT_KINDS, type WaitKind } from "./wait-reasons.ts";
+import { waitKind, type WaitKind } from "./wait-reasons.ts";
 import { WaitFinder } from "./why-waits.ts";
 
 export interface OverdueTask {
@@ -60,7 +60,7 @@ function firstOfEachKind(finder: WaitFinder, partition: PartitionState): { [kind
   for (let offset = committable; offset < fetchPosition; offset++) {
     const { reason, until = Infinity } = finder.ofTask(partition, offset) ?? {};
     if (reason === undefined || reason === "commit") continue;
-    const kind = until < finder.now && reason !== "duplicate" ? "overdue" : WAIT_KINDS[reason];
+    const kind = until < finder.now && reason !== "duplicate" ? "overdue" : waitKind(reason);
     first[kind] ??= offset;
     if (kind === "overdue" || kind === "limited") return first;
   }

@@ -21,15 +21,13 @@ import {
   type RecordView,
   type TaskQuery,
   type TaskView,
-  type Wait,
 } from "../../admin/api/task-view.ts";
 import { leaderView } from "./leader-view.ts";
 import { retryingSince } from "./retrying-tasks.ts";
 import { WaitFinder } from "./why-waits.ts";
-import { describeWait, describeRevokedWait } from "./task-waits.ts";
+import { describeWaitWith, describeRevokedWait } from "./task-waits.ts";
 import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
-import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
-import type { PartitionState } from "../../core/member/partition/partition-state.ts";
+import { operatorOf } from "../../core/protocol/operator.ts";
 
 const RECORDS_MAX = 100;
 
@@ -146,24 +144,35 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
   const { state } = node.member;
   const partition = state.partitions.get(partitionId);
   if (partition !== undefined && partition.stateOf(offset) !== LocalTaskState.absent) {
-    const slot = partition.slot(offset);
     const doubt = partition.doubts.get(offset);
-    return own(partition.states[slot]!, true, partition.attempts[slot]!, partition.grantNumbers[slot]!, {
-      ...describeWait(state, partition, offset, now),
-      ...describeStop(partition, offset),
+    const marker = partition.waits.cancelMarkers.byOffset.get(offset);
+    const finder = new WaitFinder(state, now);
+    return {
+      state: ownStateName(partition.stateOf(offset)),
+      owned: true,
+      attempts: partition.attemptsOf(offset),
+      stamp: partition.grantNumberOf(offset),
+      ageMs: doubt === undefined ? null : now - doubt.since,
+      ...describeWaitWith(finder, partition, offset),
+      ...(marker?.isConfirmed === true && { stopped: operatorOf(marker) }),
       ...(isUnstartedInQueue(partition, offset) && { isUnstartedInQueue: true }),
-      ...(retryingSince(new WaitFinder(state, now), partition, offset) !== null && { isRetrying: true }),
+      ...(retryingSince(finder, partition, offset) !== null && { isRetrying: true }),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
       reason: moveReason(partition.writes.get(offset)?.outcome, doubt?.openRun),
-    });
+    };
   }
   const task = state.revoked.get(partitionId, offset);
   if (task === undefined) return null;
-  return own(task.state, false, task.attempts, task.grantNumber, {
+  return {
+    state: ownStateName(task.state),
+    owned: false,
+    attempts: task.attempts,
+    stamp: task.grantNumber,
+    ageMs: null,
     ...describeRevokedWait(task.state, task.sideWrite === null ? null : sideTopicForOutcome(task.sideWrite.outcome)!),
     doubt: null,
     reason: moveReason(task.sideWrite?.outcome, task.openRun),
-  });
+  };
 }
 
 /** Why the task moves to a side topic, or is about to because it was aborted; else "". */
@@ -172,22 +181,8 @@ function moveReason(outcome: JournalOutcome | undefined, openRun: LastRunEnd | u
   return openRun === LastRunEnd.aborted ? reasonForOutcome(JournalOutcome.poison) : "";
 }
 
-function own(
-  state: number,
-  owned: boolean,
-  attempts: number,
-  grantNumber: number,
-  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue" | "isRetrying">,
-): OwnView {
-  const ageMs = more.doubt?.ageMs ?? null;
-  return {
-    state: publicName(constantName(LocalTaskState, state)!) as OwnState,
-    owned,
-    attempts,
-    stamp: grantNumber,
-    ageMs,
-    ...more,
-  };
+function ownStateName(state: number): OwnState {
+  return publicName(constantName(LocalTaskState, state)!) as OwnState;
 }
 
 function doubtView(doubt: Doubt, now: number): DoubtView {
@@ -215,9 +210,4 @@ function entryView(table: PartitionTable | undefined, offset: number): EntryView
   const { holder, epoch, grantNumber, dirty, unknownRuns, attempts } = entry;
   const phase = table!.isDelayed(offset) ? "delayed" : publicName(constantName(GrantPhase, entry.phase)!);
   return { phase, holder, epoch, stamp: grantNumber, dirty, unknownRuns, attempts };
-}
-
-function describeStop(partition: PartitionState, offset: number): { readonly stopped?: Operator } {
-  const marker = partition.waits.cancelMarkers.byOffset.get(offset);
-  return marker?.isConfirmed === true ? { stopped: operatorOf(marker) } : {};
 }

@@ -4,7 +4,7 @@
  */
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { type LeaderView, publicName } from "../../admin/api/task-view.ts";
-import { type Entry, isFinalPhase } from "../../core/replica/partition-table.ts";
+import { type Entry } from "../../core/replica/partition-table.ts";
 import { quarantineMs } from "../../core/protocol/settings.ts";
 import { quarantineEnd } from "../../core/leader/quarantine/quarantine.ts";
 import type { Leader } from "../../core/leader/leader.ts";
@@ -21,7 +21,7 @@ export function leaderView(
   if (!leader.active) return null;
   // `table.partition(partitionId)` would create a table for any partition that an operator asks about.
   const table = leader.replica.table.partitions.get(partitionId);
-  const held = table !== undefined && table.has(offset) && !isFinalPhase(table.phaseOf(offset));
+  const held = table !== undefined && table.isOpen(offset);
   // "" if no node has a grant for the task.
   const holder = held ? table.holderOf(offset) : "";
   // For this long, a run that was cut short may still have an effect.

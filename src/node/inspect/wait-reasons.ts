@@ -1,101 +1,165 @@
 /**
- * Every reason for which a task can wait on its node, and what each means for an operator. `why-waits.ts` finds a task's
- * reason, and `task-waits.ts` has a sentence for each. The story, the lists, the headline and the autoscaler's metric
- * all begin with that one reason, so they cannot contradict each other.
+ * Every reason for which a task can wait on its node, by what it means for an operator, with words that continue "waits
+ * for …". `why-waits.ts` finds a task's reason, and `scheduler/reasons.ts` explains those of a whole lane. The story,
+ * the lists, the headline and the autoscaler's metric all begin with that one reason, so they cannot contradict each
+ * other.
  */
-import type { Reason } from "../../core/member/scheduler/reasons.ts";
+import { isLater } from "../../core/protocol/identity.ts";
+import { checksMax, type TopicSlots } from "../../core/member/slots/slots.ts";
+import type { MemberState } from "../../core/member/state/state.ts";
+import type { PartitionState } from "../../core/member/partition/partition-state.ts";
+import type { KeyGates } from "../../core/member/scheduler/keys/key-gates.ts";
+import { ClaimVerdict } from "../../core/protocol/messages.ts";
+import { limitText, retryText, timeText } from "../../admin/text/words.ts";
+import type { WaitCode } from "../../admin/api/task-view.ts";
+import { idText } from "../../util/escape.ts";
+import { AT_CONCURRENCY, DUPLICATE_WAIT, TURN_WAIT } from "../../util/released-texts.ts";
+import type { Lane } from "../../core/member/partition/lanes.ts";
 
-/**
- * - "planned": the user has asked for this wait.
- * - "limited": a limit of the whole topic holds back this task, and so all after it.
- * - "back-off": something has failed, and the next step has its time.
- * - "behind": it waits for another task, whose reason says more.
- * - "overdue": it could go on now, as far as its definition and its record say.
- */
+/** What the text of a reason is built from. */
+interface WaitContext {
+  readonly state: MemberState;
+  readonly topic: TopicSlots;
+  readonly partition: PartitionState;
+  readonly lane: Lane;
+  /** -1 for the reason of a whole lane. */
+  readonly offset: number;
+  readonly now: number;
+  readonly code: WaitCode;
+}
+
+type Texts = Readonly<Record<string, (context: WaitContext) => string>>;
+
+/** The user has asked for this wait. */
+const PLANNED = {
+  paused: () => "an operator to resume the topic: it is paused",
+  handler: () => "its handler to end",
+  commit: () => "its commit",
+  "run-at": () => "its time (run-at)",
+  snooze: ({ state, partition, offset, now }) =>
+    `its time: it is snoozed until ${timeText(state.ctx.cellMs + partition.waits.snoozes.get(offset)! - now)}`,
+  // A snooze or a `Retry-After` on another node, or of another record.
+  "inherited-time": () => "the time that its handler has asked for",
+  "retry-delay": ({ state: { ctx }, partition, offset, now }) =>
+    retryText(
+      { attempts: partition.attemptsOf(offset), attemptsMax: ctx.topic(partition.partitionId).attemptsMax },
+      ctx.cellMs + partition.waits.startsAt.get(offset)! - now,
+    ) || "its time",
+  "key-rate": (context) =>
+    `the limit of ${limitText({ perSecond: gatesOf(context).limits!.limit.perSecond })} for its key`,
+  "key-delay": () => "its key's delay: the last run with that key has failed or snoozed",
+  // The node that has the other record judges that one's wait.
+  duplicate: ({ code }) => (code === "decision" ? "the result of an earlier decision about the task" : DUPLICATE_WAIT),
+} satisfies Texts;
+
+/** A limit of the whole topic holds back this task, and so all after it. */
+const LIMITED = {
+  "cell-slots": cellSlotsText,
+  "cell-rate": cellRateText,
+} satisfies Texts;
+
+/** Something has failed, and the next step has its time. */
+const BACK_OFF = {
+  "settling-before-move": () => "late effects of its last attempt; then it moves to .later",
+  "back-off": (context) => `${attemptText(context)}, after a back-off`,
+  "back-off-in-doubt": ({ state, partition }) => {
+    const { hasCheck, onUnknown } = state.ctx.topic(partition.partitionId);
+    const end = onUnknown === "drop" ? "dropped" : "parked";
+    const next = hasCheck ? "its check, after a back-off" : `a back-off, and is then ${end}`;
+    return `${next}: its last attempt may have had an effect`;
+  },
+  "service-down": (context) => `${attemptText(context)}, after a back-off: its service is down or busy`,
+  "check-undecided": nextCheckText,
+  settling: (context) => {
+    const { followsFailure, settlesAt } = context.partition.doubts.get(context.offset)!;
+    return followsFailure || settlesAt > context.now ? "late effects of its last attempt" : nextQuestionText(context);
+  },
+} satisfies Texts;
+
+/** The task waits for another task, whose reason says more. */
+const BEHIND = {
+  "read-ahead": ({ partition }) =>
+    `the task at offset ${partition.committable}: commits cannot pass it (--uncommitted-span-max)`,
+  "key-concurrency": keySlotsText,
+  "key-predecessor": (context) => {
+    const { partition, offset } = context;
+    // If a task holds the key, it is the one that was admitted last. Otherwise the front of the queue comes first.
+    const { holders, lastAdmitted, first } = gatesOf(context).findGate(partition, offset)!.queueIn(partition)!;
+    return `${taskName(partition, holders > 0 ? lastAdmitted : first)}, which comes before it`;
+  },
+  "key-rival": (context) => {
+    const gates = gatesOf(context);
+    const rival = gates.order!.findRival(gates.findGate(context.partition, context.offset)!, context.partition)!;
+    return `${taskName(rival.partition, rival.offset)}, which has the same key`;
+  },
+  "key-backlog": () => "the tasks that have waited longer for its key, in .later",
+  "key-round": () => "a turn: the tasks of other keys have waited longer",
+} satisfies Texts;
+
+/** The task could go on now, as far as its definition and its record say. */
+const OVERDUE = {
+  draining: () => "another node: this one drains",
+  rebalance: () => "the end of a rebalance of the consumer group",
+  "not-admitted": () => "this node to join the in-sync set",
+  "no-lease": () => "a response from the leader: this node's lease has expired",
+  watchdog: () => "this node's watchdog: it has not answered lately",
+  "pauses-unknown": () => "the coordinator: this node must read which topics are paused",
+  "call-refused": () => "the end of a pause: the service has refused a call of the topic's batched function",
+  stopped: ({ partition }) => `an operator: the partition is stopped (${partition.stopped})`,
+  "partition-unknown": () => "what the leader knows about the partition",
+  "circuit-breaker": () => "a turn: the topic is failing with unknown outcomes, so one task runs at a time",
+  failing: (context) => `a turn: the topic is failing, so this node starts ${paceText(context)} per second`,
+  "limits-unknown": () => "this node's share of the topic's limits: the leader has not assigned it yet",
+  "cell-slots-withheld": (context) => `${cellSlotsText(context)}: a silent node may still use a part of it`,
+  "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.slotsMax} run ${AT_CONCURRENCY}`,
+  "slow-start": ({ topic: { slowStart, used }, now }) =>
+    `a free handler: ${used} run, and ${slowStart.hasOverloadedLoop(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
+  "node-slots": ({ state: { slots } }) =>
+    `a free handler: ${slots.concurrency - slots.free} of ${slots.concurrency} run${slots.free > 0 ? ", and the rest is kept for other topics" : ""}`,
+  "retry-slots": () => "a free handler: retries leave a tenth of them to new tasks",
+  "check-slots": ({ state: { slots, ctx } }) => {
+    const used = slots.checking + slots.overdue;
+    const all = checksMax(ctx.settings);
+    return `a free check: ${used} of ${all} run${used < all ? ", and the rest is kept for other topics" : ""}`;
+  },
+  "over-reserved": ({ partition }) =>
+    `room in a commit: ${partition.running} tasks of its partition run, scattered among tasks that wait for their keys`,
+  "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
+  "leader-silent": () => "the leader's answer, which is late",
+  "table-full": () => "room in the leader's table (--table-slots-max)",
+  repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
+  // The next four: no limit is reached at this moment, so these must be over soon.
+  turn: ({ code, topic }) =>
+    code === "turn" ? TURN_WAIT : `${TURN_WAIT}, ${topic.slotsMax} at a time ${AT_CONCURRENCY}`,
+  "turn-under-rate": cellRateText,
+  "turn-under-slots": cellSlotsText,
+  verdict: () => "the leader's answer",
+  check: () => "its check to answer",
+  "side-write": () => "the log to acknowledge its record in a side topic",
+  "side-write-failed": () => "the next try to write its record to a side topic: the last one was not acknowledged",
+  "check-unanswered": nextCheckText,
+  "key-former-owner": (context) => `${keySlotsText(context)}: some may still run on the partition's former owner`,
+  "key-breaker": () => "a turn: the tasks of its key fail, or their service has asked for a pause",
+  "key-commit": () => "a commit: a task with its key was moved to a side topic",
+  "key-unread": () => "this node to read the other tasks that may have its key",
+  "first-commit": () => "the first commit of this node in the partition",
+  "leader-answer": () => "the leader's answer",
+  "next-question": nextQuestionText,
+  "poison-guard": () => "a turn: tasks that may have killed a process run few at a time",
+} satisfies Texts;
+
+export const WAIT_TEXTS = { ...PLANNED, ...LIMITED, ...BACK_OFF, ...BEHIND, ...OVERDUE };
+
+/** "key" is the reason of a whole lane. It has the text of that lane's oldest queued task. */
+export type WaitReason = keyof typeof WAIT_TEXTS | "key";
 export type WaitKind = "planned" | "limited" | "back-off" | "behind" | "overdue";
 
-/** The scheduler's reasons for a whole lane, which `scheduler/reasons.ts` explains. */
-const LANE_KINDS: Readonly<Record<Reason, WaitKind>> = {
-  paused: "planned",
-  "cell-slots": "limited",
-  "cell-rate": "limited",
-  "read-ahead": "behind",
-  key: "behind",
-  draining: "overdue",
-  rebalance: "overdue",
-  "not-admitted": "overdue",
-  "no-lease": "overdue",
-  watchdog: "overdue",
-  "pauses-unknown": "overdue",
-  "call-refused": "overdue",
-  stopped: "overdue",
-  "partition-unknown": "overdue",
-  "circuit-breaker": "overdue",
-  failing: "overdue",
-  "limits-unknown": "overdue",
-  "topic-slots": "overdue",
-  "slow-start": "overdue",
-  "node-slots": "overdue",
-  "retry-slots": "overdue",
-  "check-slots": "overdue",
-  "over-reserved": "overdue",
-  "commits-unanswered": "overdue",
-  "leader-silent": "overdue",
-  "table-full": "overdue",
-  repeats: "overdue",
-};
-
-export const WAIT_KINDS = {
-  ...LANE_KINDS,
-  "cell-slots-withheld": "overdue",
-  // No limit is reached at this moment, so these must be over soon.
-  turn: "overdue",
-  "turn-under-rate": "overdue",
-  "turn-under-slots": "overdue",
-  verdict: "overdue",
-
-  // The task's own work.
-  handler: "planned",
-  check: "overdue",
-  "side-write": "overdue",
-  "side-write-failed": "overdue",
-  "settling-before-move": "back-off",
-  commit: "planned",
-
-  // A point in time.
-  "run-at": "planned",
-  snooze: "planned",
-  "inherited-time": "planned", // a snooze or a `Retry-After` on another node, or of another record
-  "retry-delay": "planned",
-  "back-off": "back-off",
-  "back-off-in-doubt": "back-off",
-  "service-down": "back-off",
-  "check-undecided": "back-off",
-  "check-unanswered": "overdue",
-
-  // Its key.
-  "key-rate": "planned",
-  "key-delay": "planned",
-  "key-concurrency": "behind",
-  "key-predecessor": "behind",
-  "key-rival": "behind",
-  "key-backlog": "behind",
-  "key-round": "behind",
-  "key-breaker": "overdue",
-  "key-commit": "overdue",
-  "key-unread": "overdue",
-  "key-former-owner": "overdue",
-
-  // Another run, which may exist.
-  duplicate: "planned", // the node that has the other record judges that one's wait
-  settling: "back-off",
-  "first-commit": "overdue",
-  "leader-answer": "overdue",
-  "next-question": "overdue",
-  "poison-guard": "overdue",
-} as const satisfies Record<string, WaitKind>;
-
-export type WaitReason = keyof typeof WAIT_KINDS;
+export function waitKind(reason: WaitReason): WaitKind {
+  if (reason in PLANNED) return "planned";
+  if (reason in LIMITED) return "limited";
+  if (reason in BACK_OFF) return "back-off";
+  return reason === "key" || reason in BEHIND ? "behind" : "overdue";
+}
 
 /** More nodes would start none of the partition's tasks sooner. */
 export const HOLDS_ALL_NODES: ReadonlySet<WaitReason> = new Set([
@@ -148,3 +212,52 @@ export const KEEPS_DOUBT: ReadonlySet<WaitReason> = new Set([
   "failing",
   "key-breaker",
 ]);
+
+function cellSlotsText({ topic }: WaitContext): string {
+  return `the limit of ${topic.share!.concurrency} at a time`;
+}
+
+function cellRateText({ topic }: WaitContext): string {
+  return `the limit of ${limitText({ perSecond: topic.share!.perSecond })}`;
+}
+
+function keySlotsText(context: WaitContext): string {
+  return `the limit of ${gatesOf(context).limits!.limit.concurrency} at a time for its key`;
+}
+
+function gatesOf({ state, partition }: WaitContext): KeyGates {
+  return state.scheduler.keyGates(partition.partitionId);
+}
+
+function paceText({ state, topic, lane }: WaitContext): string {
+  const isCheck = lane === "checks" && topic.hasCheck;
+  return isCheck ? `${Math.min(topic.slotsMax, checksMax(state.ctx.settings))} checks` : `${topic.slotsMax} attempts`;
+}
+
+function attemptText({ state, partition, offset }: WaitContext): string {
+  return `attempt ${partition.attemptsOf(offset) + 1} of ${state.ctx.topic(partition.partitionId).attemptsMax}`;
+}
+
+function nextCheckText({ state, partition, offset }: WaitContext): string {
+  const { checkAttempts, checksUnanswered } = partition.doubts.get(offset)!;
+  if (checksUnanswered > 0) return "the next check: the last one threw or timed out";
+  return `check ${checkAttempts + 1} of ${state.ctx.settings.checkAttemptsMax}: the last one gave no usable answer`;
+}
+
+/** By the leader's last verdict: why a task is still in doubt. */
+const VERDICT_TEXTS: Readonly<Record<number, string>> = {
+  [ClaimVerdict.wait]: "another node may still run it",
+  [ClaimVerdict.doubtful]: "the leader could not decide yet",
+  [ClaimVerdict.refused]: "the leader takes another node for the partition's owner",
+};
+
+function nextQuestionText({ partition, offset }: WaitContext): string {
+  const verdictText = VERDICT_TEXTS[partition.doubts.get(offset)!.lastVerdict];
+  return verdictText === undefined ? "the leader to be asked" : `the next question: ${verdictText}`;
+}
+
+function taskName(partition: PartitionState, offset: number): string {
+  const id = partition.idOf(offset);
+  if (id === null) return `the task at offset ${offset}`;
+  return isLater(partition.partitionId) ? `${idText(id)} from .later` : idText(id);
+}

@@ -14,7 +14,7 @@ import type { MemberState } from "../../core/member/state/state.ts";
 import { isOwnDelay } from "../../core/protocol/back-off.ts";
 import { ClaimVerdict } from "../../core/protocol/messages.ts";
 import type { WaitReason } from "./wait-reasons.ts";
-import { WaitingDuplicates } from "./waiting-duplicates.ts";
+import { topicIndexOf } from "../../core/protocol/identity.ts";
 
 export interface TaskWait {
   readonly reason: WaitReason;
@@ -32,12 +32,12 @@ export interface LaneWait {
 export class WaitFinder {
   readonly state: MemberState;
   readonly now: number;
-  readonly #duplicates: WaitingDuplicates;
+  /** By topic, the hashes of the tasks that nodes hold. So one search reads the grant table at most once. */
+  readonly #heldHashes = new Map<number, ReadonlySet<string>>();
 
   constructor(state: MemberState, now: number) {
     this.state = state;
     this.now = now;
-    this.#duplicates = new WaitingDuplicates(state.table);
   }
 
   /** Returns null if there is no such task, or it is committed. */
@@ -63,8 +63,28 @@ export class WaitFinder {
     return this.#inLane(partition, offset);
   }
 
+  /**
+   * Recognizes a duplicate that waits for the end of another record with its task id.
+   *
+   * Example: mail-7 was sent twice. The record in partition 0 is granted, and waits for a rate limit. The one in
+   * partition 1 gets the verdict "wait" for just as long. Only the owner of partition 0 knows whether that wait is
+   * planned, so `findOverdue` leaves the judgement to it. A record that a node holds never counts as the duplicate, so
+   * at least one of the two is checked for being overdue.
+   */
   isDuplicate(partition: PartitionState, offset: number): boolean {
-    return this.#duplicates.has(partition, offset);
+    if (partition.doubts.get(offset)?.lastVerdict !== ClaimVerdict.wait) return false;
+    const own = this.state.table.partitions.get(partition.partitionId);
+    if (own?.isOpen(offset) === true && own.holderOf(offset) !== "") return false;
+    const topic = topicIndexOf(partition.partitionId);
+    const hashes = this.#heldHashes.getOrInsertComputed(topic, () => new Set(this.#readHeldHashes(topic)));
+    return hashes.has(hashText(partition.taskAt(offset)));
+  }
+
+  *#readHeldHashes(topic: number): Generator<string> {
+    for (const [partitionId, table] of this.state.table.partitions) {
+      if (topicIndexOf(partitionId) !== topic) continue;
+      for (const offset of table.openOffsets()) if (table.holderOf(offset) !== "") yield hashText(table.read(offset)!);
+    }
   }
 
   /** Why the next task of a topic's partitions does not start. Returns null if none waits, except for its time. */
@@ -207,4 +227,8 @@ function countTimed(partition: PartitionState): number {
 /** The tasks in doubt whose grant this node has released, without those that are queued behind their key. */
 function doubtsWithoutGrant({ claims, doubts, keys }: PartitionState): Doubt[] {
   return [...claims.givenBack].flatMap((offset) => (keys?.isQueued(offset) === true ? [] : (doubts.get(offset) ?? [])));
+}
+
+function hashText({ hashHi, hashLo }: { readonly hashHi: number; readonly hashLo: number }): string {
+  return `${hashHi}:${hashLo}`;
 }

@@ -314,9 +314,7 @@ function mayHaveHadEffect(table: PartitionTable, offset: number): boolean {
 /** Whether nodes still hold tasks of this partition. The leader asks these nodes to give the tasks back. */
 function waitsForHeld(leader: Needs, partitionId: PartitionId, table: PartitionTable): boolean {
   let waits = false;
-  for (let offset = table.watermark; offset < table.top; offset++) {
-    if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.isFree(offset)) continue;
-    if (!leader.holders.tryToFree(partitionId, offset, Demand.revoke)) waits = true;
-  }
+  for (const offset of table.openOffsets())
+    if (!table.isFree(offset) && !leader.holders.tryToFree(partitionId, offset, Demand.revoke)) waits = true;
   return waits;
 }

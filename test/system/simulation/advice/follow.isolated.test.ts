@@ -141,7 +141,8 @@ declare("wait", WAITS, (cell, name, { isBrief }) => {
 });
 
 test("no sentence for a reason to wait suggests a command", async () => {
-  for (const path of ["node/inspect/task-waits.ts", "node/inspect/find-blockers.ts", "admin/text/words.ts"]) {
+  const inspect = ["wait-reasons", "task-waits", "find-blockers"].map((name) => `node/inspect/${name}.ts`);
+  for (const path of [...inspect, "admin/text/words.ts"]) {
     const source = await Bun.file(`${import.meta.dir}/../../../../src/${path}`).text();
     const withoutComments = new Bun.Transpiler({ loader: "ts" }).transformSync(source);
     expect(findCommands(withoutComments), path).toEqual([]);
