@@ -8,9 +8,9 @@
 import type { Context } from "./context.ts";
 import type { Incarnation } from "./protocol/identity.ts";
 import type { Member } from "./member/member.ts";
-import type { DeltaMessage, PeerMessage, StateChunkMessage, StateRequestMessage } from "./protocol/messages.ts";
+import type { Delta, PeerMessage, StateChunkMessage, StateRequestMessage } from "./protocol/messages.ts";
 import type { Replica } from "./replica/replica.ts";
-import { SnapshotSender } from "./replica/snapshot-sender.ts";
+import { SnapshotSender } from "./replica/snapshot-chunks.ts";
 
 /** The first wait is short, because a node can learn of a new leader before that leader does. */
 const REDIAL_MS = 25;
@@ -141,7 +141,7 @@ export class LeaderLink {
     }
   }
 
-  #apply(delta: DeltaMessage["delta"]): void {
+  #apply(delta: Delta): void {
     const { epoch, seq } = this.#replica.position;
     if (delta.epoch !== epoch || delta.seq <= seq) return;
     if (delta.seq !== seq + 1) {

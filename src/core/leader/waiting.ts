@@ -28,9 +28,7 @@ export class Waiting {
       byNode = new Map();
       this.#nodes.set(partitionId, offset, byNode);
     }
-    const partitionIds = byNode.get(asker);
-    if (partitionIds === undefined) byNode.set(asker, new Set([askerPartitionId]));
-    else partitionIds.add(askerPartitionId);
+    byNode.getOrInsertComputed(asker, () => new Set()).add(askerPartitionId);
   }
 
   wake(partitionId: PartitionId, offset: number): void {
@@ -45,9 +43,8 @@ export class Waiting {
   }
 
   nudge(node: Incarnation, partitionIds: Iterable<PartitionId>): void {
-    const known = this.#nudges.get(node) ?? new Set<PartitionId>();
+    const known = this.#nudges.getOrInsertComputed(node, () => new Set());
     for (const partitionId of partitionIds) known.add(partitionId);
-    this.#nudges.set(node, known);
   }
 
   takeNudges(): ReadonlyMap<Incarnation, ReadonlySet<PartitionId>> {

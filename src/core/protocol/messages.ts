@@ -218,10 +218,7 @@ export interface FilterHit {
   readonly index: number;
 }
 
-interface Message<Kind extends string> {
-  readonly kind: Kind;
-  readonly epoch: number;
-}
+type Message<Kind extends string, Fields = object> = Readonly<{ kind: Kind; epoch: number } & Fields>;
 
 /** All that a node has for its leader. Every report is also a heartbeat. Several reports can be in flight at once. */
 export interface ReportMessage extends Message<"report"> {
@@ -271,10 +268,6 @@ export interface VerdictBatch {
   readonly settlesInMs?: Uint32Array | undefined;
 }
 
-export interface VerdictsMessage extends Message<"verdicts"> {
-  readonly batches: readonly VerdictBatch[];
-}
-
 /**
  * New values for entries of the grant table. Entry i has the grant number `firstGrantNumber + i`. `unknownRuns` and
  * `attempts` are empty if all their values are 0.
@@ -308,15 +301,6 @@ export interface Delta {
   readonly watermarks: readonly WatermarkRow[];
 }
 
-export interface DeltaMessage extends Message<"delta"> {
-  readonly delta: Delta;
-}
-
-/** The whole in-sync set knows these watermarks. So nodes may forget finished tasks below them (R13). */
-export interface WatermarksMessage extends Message<"watermarks"> {
-  readonly rows: readonly WatermarkRow[];
-}
-
 /** The answer to a `PartitionReport`. The owner asks for no task of the partition before it has this answer. */
 export interface PartitionInfo {
   readonly partitionId: PartitionId;
@@ -325,10 +309,6 @@ export interface PartitionInfo {
   readonly watermark: number;
   readonly stop: string; // why the owner must not read the partition; "" if it may
   readonly grantedEnd?: number | undefined; // no former owner has had a grant from this offset on (rule C2)
-}
-
-export interface PartitionsMessage extends Message<"partitions"> {
-  readonly partitions: readonly PartitionInfo[];
 }
 
 export interface QuestionItem extends RecordPosition {
@@ -366,11 +346,6 @@ export interface AnswerItem extends RecordPosition, PayloadHash {
 export interface AnswerMessage extends Message<"answer"> {
   readonly number: number;
   readonly items: readonly AnswerItem[];
-}
-
-/** The leader tells a node to ask again about the tasks that had to wait in these partitions. */
-export interface NudgeMessage extends Message<"nudge"> {
-  readonly partitionIds: readonly PartitionId[];
 }
 
 /** The first message of a node on a new connection to its leader. The leader replies with a `WelcomeMessage`. */
@@ -416,36 +391,30 @@ export interface StateChunkMessage extends Message<"state-chunk"> {
   readonly rows: readonly TableRows[];
 }
 
-/** The receiver is in the in-sync set now, and may claim tasks. */
-export type AdmittedMessage = Message<"admitted">;
-
-/** The consumer group is about to rebalance, and a node that does not drain is there to take partitions (R22). */
-export type RegroupMessage = Message<"regroup">;
-
 export interface RefusedMessage extends Message<"refused"> {
   readonly reason: "stale-epoch" | "wrong-incarnation" | "not-leader" | "evicted" | "drained";
-}
-
-/** Only nodes that have sent a `Usage` get this message. */
-export interface SharesMessage extends Message<"shares"> {
-  readonly shares: readonly Share[];
 }
 
 export type PeerMessage =
   | ReportMessage
   | AckMessage
-  | SharesMessage
-  | VerdictsMessage
-  | DeltaMessage
-  | WatermarksMessage
-  | PartitionsMessage
+  // Only nodes that have sent a `Usage` get this message.
+  | Message<"shares", { shares: readonly Share[] }>
+  | Message<"verdicts", { batches: readonly VerdictBatch[] }>
+  | Message<"delta", { delta: Delta }>
+  // The whole in-sync set knows these watermarks. So nodes may forget finished tasks below them (R13).
+  | Message<"watermarks", { rows: readonly WatermarkRow[] }>
+  | Message<"partitions", { partitions: readonly PartitionInfo[] }>
   | QuestionMessage
   | AnswerMessage
-  | NudgeMessage
+  // The leader tells a node to ask again about the tasks that had to wait in these partitions.
+  | Message<"nudge", { partitionIds: readonly PartitionId[] }>
   | AttachMessage
   | WelcomeMessage
   | StateRequestMessage
   | StateChunkMessage
-  | AdmittedMessage
-  | RegroupMessage
+  // The receiver is in the in-sync set now, and may claim tasks.
+  | Message<"admitted">
+  // The consumer group is about to rebalance, and a node that does not drain is there to take partitions (R22).
+  | Message<"regroup">
   | RefusedMessage;

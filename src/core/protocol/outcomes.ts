@@ -102,16 +102,23 @@ export function dedupClassAt(ends: Uint8Array, i: number): DedupClass {
   return ends.length === 0 ? DedupClass.executed : toDedupClass(ends[i]!);
 }
 
-const DEAD: ReadonlySet<number> = new Set([
-  JournalOutcome.dead,
-  JournalOutcome.deadUnclear,
-  JournalOutcome.invalid,
-  JournalOutcome.failedForGood,
-]);
-const PARKED: ReadonlySet<number> = new Set([JournalOutcome.parked, JournalOutcome.poison, JournalOutcome.conflict]);
-
 /** A side topic: `<topic>.dead`, `<topic>.parked` or `<topic>.later`. */
 export type SideTopicKind = "dead" | "parked" | "later";
+
+/** The outcomes with which a task has moved to a side topic. */
+const MOVES: Partial<Record<number, { readonly to: SideTopicKind; readonly reason?: string }>> = {
+  [JournalOutcome.dead]: { to: "dead" },
+  [JournalOutcome.deadUnclear]: { to: "dead" },
+  [JournalOutcome.invalid]: { to: "dead", reason: "invalid" },
+  [JournalOutcome.failedForGood]: { to: "dead", reason: "failed-for-good" },
+  [JournalOutcome.parked]: { to: "parked", reason: "unknown" },
+  [JournalOutcome.poison]: { to: "parked", reason: "poison" },
+  [JournalOutcome.conflict]: { to: "parked", reason: "conflict" },
+  [JournalOutcome.postponed]: { to: "later", reason: "later" },
+  [JournalOutcome.postponedUnclear]: { to: "later", reason: "later-unclear" },
+  [JournalOutcome.hanging]: { to: "later", reason: "hangs" },
+  [JournalOutcome.hangEnded]: { to: "later" },
+};
 
 /** Whether the task has become a dead letter, which waits for an operator. */
 export function isDeadOrParked(outcome: number): boolean {
@@ -120,26 +127,12 @@ export function isDeadOrParked(outcome: number): boolean {
 
 /** Returns the side topic to which a task with this outcome has moved, or undefined if it has not moved. */
 export function sideTopicForOutcome(outcome: number): SideTopicKind | undefined {
-  if (outcome === JournalOutcome.executed) return undefined;
-  if (DEAD.has(outcome)) return "dead";
-  if (outcome >= JournalOutcome.postponed && outcome <= JournalOutcome.hangEnded) return "later";
-  return PARKED.has(outcome) ? "parked" : undefined;
+  return outcome === JournalOutcome.executed ? undefined : MOVES[outcome]?.to;
 }
-
-const REASONS: Partial<Record<number, string>> = {
-  [JournalOutcome.invalid]: "invalid",
-  [JournalOutcome.failedForGood]: "failed-for-good",
-  [JournalOutcome.parked]: "unknown",
-  [JournalOutcome.poison]: "poison",
-  [JournalOutcome.conflict]: "conflict",
-  [JournalOutcome.postponed]: "later",
-  [JournalOutcome.postponedUnclear]: "later-unclear",
-  [JournalOutcome.hanging]: "hangs",
-};
 
 /** The reason for a move to a side topic, as the record's header and `vouch task` spell it. */
 export function reasonForOutcome(outcome: number): string {
-  return REASONS[outcome] ?? "attempts";
+  return MOVES[outcome]?.reason ?? "attempts";
 }
 
 /** Whether another node finished the task. */

@@ -107,9 +107,7 @@ export class Replica {
   setWatermark(row: WatermarkRow): void {
     const partition = this.table.partition(row.partitionId);
     if (partition.from !== row.from) partition.restartAt(row.from);
-    partition.advanceWatermark(row.watermark);
-    partition.recordReadTo(row.readTo, row.logEpoch);
-    partition.markLostBelow(row.lostEnd);
+    this.#mergeWatermark(row);
   }
 
   /**

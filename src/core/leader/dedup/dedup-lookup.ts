@@ -194,16 +194,13 @@ export class DedupLookup {
     const since = Math.min(checkedTo, ids.readTo);
     const watched = checkedTo === Infinity ? [] : this.fallbackSearch.findAll(partitionId, hash, since, asker);
     if (watched === null) return null;
-    const offsets: number[] = [];
+    const offsets = new Set<number>();
     for (const { offset, outcomeClass } of ids.find(hash.hi, hash.lo, topicIndexOf(partitionId)))
-      if (outcomeClass === DedupClass.unknown || offset >= from) offsets.push(offset);
+      if (outcomeClass === DedupClass.unknown || offset >= from) offsets.add(offset);
     for (const { offset, outcomeClass } of watched)
-      if (outcomeClass === DedupClass.unknown || from < Infinity) offsets.push(offset);
+      if (outcomeClass === DedupClass.unknown || from < Infinity) offsets.add(offset);
     const rows: TaskRow[] = [];
-    let last = NaN;
-    for (const journalOffset of offsets.sort((a, b) => a - b)) {
-      if (journalOffset === last) continue;
-      last = journalOffset;
+    for (const journalOffset of [...offsets].sort((a, b) => a - b)) {
       const found = this.reader.find(journalOffset, { partitionId, hash, id, listsRows: true }, asker);
       if (found === null) return null;
       if (found === LOST) rows.push({ journalOffset, partitionId, ...LOST_ROW });

@@ -121,14 +121,8 @@ export class HashIndex {
   }
 }
 
-function isOther(
-  otherPartitionId: PartitionId,
-  otherOffset: number,
-  partitionId: PartitionId,
-  offset: number,
-): boolean {
-  if (otherPartitionId === partitionId) return otherOffset !== offset;
-  return topicIndexOf(otherPartitionId) === topicIndexOf(partitionId);
+function isOther(other: PartitionId, otherOffset: number, partitionId: PartitionId, offset: number): boolean {
+  return other === partitionId ? otherOffset !== offset : topicIndexOf(other) === topicIndexOf(partitionId);
 }
 
 function tagOf(lo: number): number {

@@ -131,9 +131,7 @@ export class Holders {
       revoke: isHere && demand === Demand.revoke,
       ...(isHere && demand === Demand.giveWayToUrgent && { isForUrgent: true }),
     };
-    const items = this.#outgoing.get(asked);
-    if (items === undefined) this.#outgoing.set(asked, [item]);
-    else items.push(item);
+    this.#outgoing.getOrInsert(asked, []).push(item);
   }
 
   #tidy(): void {

@@ -20,7 +20,7 @@
  */
 import { sameSet } from "../replication/in-sync-set.ts";
 import { SELF, type Peer } from "../replication/peer.ts";
-import type { InSyncState, WatermarksState } from "../../protocol/events.ts";
+import type { InSyncState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
 import type { StateChunkMessage } from "../../protocol/messages.ts";
 import { beginSync } from "./feed.ts";
@@ -33,10 +33,7 @@ export class Activation {
   phase: ActivationPhase = "merging";
   failure = "";
   readonly #leader: LeaderState;
-  readonly #watermarks: WatermarksState;
-  readonly #noLeaderSince: number;
-  /** The previous leader, if this node took over because it could not hear it. */
-  readonly #suspect: Incarnation | undefined;
+  readonly #won: WonElection;
   readonly #began: number;
   #chosenAt = 0;
   /** The new in-sync set; empty until it is chosen. */
@@ -51,13 +48,11 @@ export class Activation {
   readonly #chunks = new WeakMap<Peer, StateChunkMessage[]>();
   waitingFor = "";
 
-  constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince, suspect }: WonElection) {
-    this.#suspect = suspect;
+  constructor(leader: LeaderState, won: WonElection) {
     this.#leader = leader;
-    this.#watermarks = watermarks;
-    this.#noLeaderSince = noLeaderSince;
+    this.#won = won;
     this.#began = leader.ctx.now;
-    this.#leader.inSync.loadRecord(inSync);
+    leader.inSync.loadRecord(won.inSync);
     this.#mergeSelf();
   }
 
@@ -192,7 +187,7 @@ export class Activation {
   #isAwaited(incarnation: Incarnation): boolean {
     const { registered, peers } = this.#leader;
     if (!registered.has(incarnation) || this.#isGone(incarnation)) return false;
-    return incarnation !== this.#suspect || peers.has(incarnation);
+    return incarnation !== this.#won.suspect || peers.has(incarnation);
   }
 
   /**
@@ -213,7 +208,7 @@ export class Activation {
     const someoneRegistered = leader.inSync.last.some(
       (incarnation) => leader.registered.has(incarnation) && incarnation !== leader.ctx.incarnation,
     );
-    if (someoneRegistered && this.#leader.ctx.now - this.#noLeaderSince < leader.ctx.settings.uncleanStartAfterMs) {
+    if (someoneRegistered && this.#leader.ctx.now - this.#won.noLeaderSince < leader.ctx.settings.uncleanStartAfterMs) {
       this.phase = "failed";
       this.failure =
         "a member of the last in-sync set is registered but cannot be reached: leaving the leadership to it";
@@ -241,9 +236,9 @@ export class Activation {
     this.#restored = true;
     const leader = this.#leader;
     // Only one old release writes `clean`, after all nodes have drained.
-    if (this.#watermarks.clean) leader.coldStart.allDrained();
-    leader.persisted.read(this.#watermarks);
-    for (const { partitionId, from, watermark, logEpoch = -1 } of this.#watermarks.partitions) {
+    if (this.#won.watermarks.clean) leader.coldStart.allDrained();
+    leader.persisted.read(this.#won.watermarks);
+    for (const { partitionId, from, watermark, logEpoch = -1 } of this.#won.watermarks.partitions) {
       const table = leader.replica.table.partition(partitionId);
       // `from` is where the cell began to read. It is -1 if no merged table knows the partition.
       if (table.from < 0)

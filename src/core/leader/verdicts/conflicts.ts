@@ -10,7 +10,7 @@ import type { FirstRun } from "../../protocol/rows.ts";
 import { endedElsewhere, JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
-import type { Question } from "./question.ts";
+import { otherEntries, type Question } from "./question.ts";
 import {
   isClearedByCancel,
   isOverruledByOperator,
@@ -94,12 +94,11 @@ function findDoubtInRows(rows: readonly TaskRow[]): TaskRow | null {
 
 /** Returns another record of the task that may have run and has no journal row yet. */
 function findDoubtInTable(question: Question, rows: readonly TaskRow[]): HashedRecord | null {
-  const { leader, partitionId, offset, hash, id } = question;
+  const { leader, id } = question;
   let parked: HashedRecord | null = null;
-  for (const position of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
-    const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
+  for (const [position, entry] of otherEntries(question)) {
     const known = leader.holders.idOf(position.partitionId, position.offset);
-    if (entry === null || known?.taskId !== id || rows.some((row) => isSamePosition(row, position))) continue;
+    if (known?.taskId !== id || rows.some((row) => isSamePosition(row, position))) continue;
     if (isFinalPhase(entry.phase) ? entry.phase === GrantPhase.unclear : entry.dirty) return known;
     // A parked entry can be a conflict itself, and the asked record the very task that it was in conflict with.
     const isConflictItself = leader.grants.isUnstartedConflict(position.partitionId, position.offset);

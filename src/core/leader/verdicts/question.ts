@@ -14,7 +14,7 @@ import {
 } from "../../protocol/identity.ts";
 import { EarlierDeadLetterKind, OriginalRecordMatch, LastRunEnd, type DoubtPage } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
-import type { PartitionTable } from "../../replica/partition-table.ts";
+import type { Entry, PartitionTable } from "../../replica/partition-table.ts";
 import type { LeaderState } from "../leader-state.ts";
 import type { Peer } from "../replication/peer.ts";
 import type { AskedDecision } from "../dedup/task-rows.ts";
@@ -95,6 +95,14 @@ export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage
     cancelCheck: asked === "unchecked-cancel" ? "due" : asked === "checked-cancel" ? "passed" : "impossible",
     isUrgent: page.urgent?.[i] === 1 && action === undefined && leader.hasOnlyCurrentNodes,
   };
+}
+
+/** Yields the grant table's entries of the topic's other records that have the hash of this task's id. */
+export function* otherEntries({ leader, partitionId, offset, hash }: Question): Generator<[RecordPosition, Entry]> {
+  for (const position of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
+    const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
+    if (entry !== null) yield [position, entry];
+  }
 }
 
 function readRequeuedFrom(

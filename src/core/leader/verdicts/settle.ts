@@ -48,7 +48,7 @@ import type { PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { OverruledRow } from "../dedup/row-reader.ts";
 import { isOverruled, settleDecision } from "./decisions.ts";
 import { findPriorInRequeuedFrom, findPriorInOriginal, type PriorOrPark } from "./original-record.ts";
-import { type Question, unpackQuestion } from "./question.ts";
+import { otherEntries, type Question, unpackQuestion } from "./question.ts";
 import { countUnknownRuns, storeCommittedRuns } from "./unknown-runs.ts";
 
 /** `first`: the other record of this task, which was executed or, in a conflict, may have been. */
@@ -268,9 +268,8 @@ function findPriorInRecords(question: Question, overruled: OverruledRow[]): Prio
   const inRequeuedFrom = findPriorInRequeuedFrom(question);
   if (inRequeuedFrom === "wait") return inRequeuedFrom;
   if (before === "unknown" || inRequeuedFrom === "unknown") prior = "unknown";
-  for (const ref of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
-    const entry = leader.replica.table.partition(ref.partitionId).read(ref.offset);
-    if (entry === null || isOverruled(ref, entry.phase, question, overruled)) continue;
+  for (const [ref, entry] of otherEntries(question)) {
+    if (isOverruled(ref, entry.phase, question, overruled)) continue;
     const found = findPriorInEntry(question, id, ref.partitionId, entry);
     if (found === "wait" || typeof found === "object") return found;
     if (found === "unknown") prior = found;

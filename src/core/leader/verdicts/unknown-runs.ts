@@ -20,12 +20,12 @@ import { sideTopicForOutcome, JournalOutcome } from "../../protocol/outcomes.ts"
 import { DIRTY_FLAG, FREE_FLAG, HAS_ID_FLAG, GrantPhase } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
 import { isSuspect } from "../grants/cold-start.ts";
-import type { Question } from "./question.ts";
+import { otherEntries, type Question } from "./question.ts";
 import { isSamePosition, type TaskRow } from "../dedup/task-rows.ts";
 
 /** `isIdInDoubt`: another record of the task may have run. "wait": a count that may be higher is not known yet. */
 export function countUnknownRuns(question: Question, isIdInDoubt: boolean): number | "wait" {
-  const { leader, partitionId, offset, table, hash, id, committedRuns } = question;
+  const { leader, partitionId, offset, table, id, committedRuns } = question;
 
   // This record, by the leader and by the last commit.
   let count = Math.max(table.unknownRunsOf(offset), committedRuns);
@@ -42,9 +42,8 @@ export function countUnknownRuns(question: Question, isIdInDoubt: boolean): numb
     count = Math.max(count, leader.ctx.settings.unknownMax);
 
   // The records in the grant table: unfinished ones, and parked ones that have no row yet.
-  for (const position of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
-    const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
-    if (entry === null || leader.holders.idOf(position.partitionId, position.offset)?.taskId !== id) continue;
+  for (const [position, entry] of otherEntries(question)) {
+    if (leader.holders.idOf(position.partitionId, position.offset)?.taskId !== id) continue;
     // That record's holder has just died, and the new owner of its partition is about to report the commit's count.
     if (entry.holder === "" && leader.holders.awaitsCount(position.partitionId, position.offset)) return "wait";
     const awaitsRow = entry.phase === GrantPhase.parked && !rows.some((row) => isSamePosition(row, position));
