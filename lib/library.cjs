@@ -8038,7 +8038,7 @@ var init_redrive = __esm(() => {
 });
 
 // src/core/protocol/outcomes.ts
-var JournalOutcome, DedupClass, CLASSES, CLASS_OF, DEAD, PARKED, REASONS2;
+var JournalOutcome, DedupClass, CLASSES, CLASS_OF, MOVES;
 var init_outcomes = __esm(() => {
   JournalOutcome = {
     executed: 1,
@@ -8112,22 +8112,18 @@ var init_outcomes = __esm(() => {
   CLASS_OF = new Uint8Array(256);
   for (const [name, outcomeClass] of Object.entries(CLASSES))
     CLASS_OF[JournalOutcome[name]] = outcomeClass;
-  DEAD = new Set([
-    JournalOutcome.dead,
-    JournalOutcome.deadUnclear,
-    JournalOutcome.invalid,
-    JournalOutcome.failedForGood
-  ]);
-  PARKED = new Set([JournalOutcome.parked, JournalOutcome.poison, JournalOutcome.conflict]);
-  REASONS2 = {
-    [JournalOutcome.invalid]: "invalid",
-    [JournalOutcome.failedForGood]: "failed-for-good",
-    [JournalOutcome.parked]: "unknown",
-    [JournalOutcome.poison]: "poison",
-    [JournalOutcome.conflict]: "conflict",
-    [JournalOutcome.postponed]: "later",
-    [JournalOutcome.postponedUnclear]: "later-unclear",
-    [JournalOutcome.hanging]: "hangs"
+  MOVES = {
+    [JournalOutcome.dead]: { to: "dead" },
+    [JournalOutcome.deadUnclear]: { to: "dead" },
+    [JournalOutcome.invalid]: { to: "dead", reason: "invalid" },
+    [JournalOutcome.failedForGood]: { to: "dead", reason: "failed-for-good" },
+    [JournalOutcome.parked]: { to: "parked", reason: "unknown" },
+    [JournalOutcome.poison]: { to: "parked", reason: "poison" },
+    [JournalOutcome.conflict]: { to: "parked", reason: "conflict" },
+    [JournalOutcome.postponed]: { to: "later", reason: "later" },
+    [JournalOutcome.postponedUnclear]: { to: "later", reason: "later-unclear" },
+    [JournalOutcome.hanging]: { to: "later", reason: "hangs" },
+    [JournalOutcome.hangEnded]: { to: "later" }
   };
 });
 
@@ -8146,22 +8142,15 @@ function parseDecision(value) {
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65535)
     return null;
   const decision = typeof why === "string" ? { id, action, by, why, answers, since } : { id, action, by, answers, since };
-  if (given.isMark === true)
-    decision.isMark = true;
-  if (given.isCheckable === true)
-    decision.isCheckable = true;
-  if (given.foundEffect === true)
-    decision.foundEffect = true;
-  if (given.isForced === true)
-    decision.isForced = true;
-  if (given.closesDead === true)
-    decision.closesDead = true;
+  for (const flag of FLAGS)
+    if (given[flag] === true)
+      decision[flag] = true;
   return decision;
 }
 function isCount(value) {
   return Number.isSafeInteger(value) && value >= 0;
 }
-var ACTIONS, ASKED_ACTIONS;
+var ACTIONS, ASKED_ACTIONS, FLAGS;
 var init_decisions = __esm(() => {
   init_identity();
   init_outcomes();
@@ -8175,6 +8164,7 @@ var init_decisions = __esm(() => {
     "reschedule"
   ];
   ASKED_ACTIONS = [...ACTIONS, "unchecked-cancel", "checked-cancel"];
+  FLAGS = ["isMark", "isCheckable", "foundEffect", "isForced", "closesDead"];
 });
 
 // src/core/protocol/runs.ts
@@ -10979,7 +10969,7 @@ async function insertRow(client, begin, row) {
   } catch (cause) {
     if (isConflict(cause))
       throw conflictError(cause);
-    const reason = REASONS3[String(cause.code)];
+    const reason = REASONS2[String(cause.code)];
     throw new NothingHappened(reason ?? `no row could be written to ${TABLE2}`, { cause, retryAfterMs: 0 });
   }
 }
@@ -11022,7 +11012,7 @@ function findViolations2(definition) {
 var TABLE2 = "vouch_tasks", ISOLATION_LEVELS, TABLE_SQL, INSERT2, WATCH_CLIENT = `SELECT set_config('client_connection_check_interval', '1s', true)
   WHERE current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'`, PROBE_CLIENT = `SELECT set_config('tcp_keepalives_idle', '3', true),
   set_config('tcp_keepalives_interval', '1', true), set_config('tcp_user_timeout', '9000', true)
-  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: let a node send the task, or set service", REASONS3;
+  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: let a node send the task, or set service", REASONS2;
 var init_postgres = __esm(() => {
   init_outcome_errors();
   init_violations();
@@ -11055,7 +11045,7 @@ END $$;`;
   PRUNE = `DELETE FROM ${TABLE2} WHERE (service, reference) IN (SELECT service, reference FROM ${TABLE2}
   WHERE executed_at < now() - $1::float8 * interval '1 millisecond' AND ($2::text IS NULL OR service = $2)
   LIMIT ${PRUNE_ROWS})`;
-  REASONS3 = {
+  REASONS2 = {
     [SQLSTATE.undefinedTable]: `the table ${TABLE2} is missing; create it with TABLE_SQL of "vouch/postgres"`,
     [SQLSTATE.lockNotAvailable]: "another run of the task may still have an open transaction"
   };

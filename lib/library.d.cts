@@ -356,19 +356,7 @@ export declare const DISPLAY_OUTCOMES: readonly ["executed", "checked", "closed"
 
 export declare type DisplayOutcome = (typeof DISPLAY_OUTCOMES)[number];
 
-/** How the doubts of this node ended. A doubt is a task that may have run before. */
-export declare const DOUBTS_SETTLED: {
-    attestedExecuted: number;
-    waitedForHolder: number;
-    checkedExecuted: number;
-    checkedNotExecuted: number;
-    falsePositive: number;
-    committed: number;
-    regranted: number;
-    byPolicy: number;
-};
-
-export declare type DoubtsSettled = typeof DOUBTS_SETTLED;
+export declare type DoubtsSettled = ReturnType<typeof newSettled>;
 
 export declare interface DoubtView {
     readonly ageMs: number;
@@ -944,23 +932,7 @@ export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down"
 
 export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
-export declare interface NewTask<Payload = unknown> extends SendOptions {
-    readonly payload: Payload;
-}
-
-/** How many tasks were committed without running them again, by reason. */
-export declare const NO_RUNS: {
-    redelivered: number;
-    duplicate: number;
-    coalesced: number;
-    checked: number;
-    unknown: number;
-    passedBy: number;
-    filtered: number;
-    cancelled: number;
-};
-
-export declare const NODE_COUNTERS: {
+export declare const newCounters: () => {
     delivered: number;
     discardedBatches: number;
     claimed: number;
@@ -982,9 +954,49 @@ export declare const NODE_COUNTERS: {
     limitHits: Record<string, number>;
 };
 
+/** How many tasks were committed without running them again, by reason. */
+export declare const newNoRuns: () => {
+    redelivered: number;
+    duplicate: number;
+    coalesced: number;
+    checked: number;
+    unknown: number;
+    passedBy: number;
+    filtered: number;
+    cancelled: number;
+};
+
+/** How the doubts of this node ended. A doubt is a task that may have run before. */
+export declare const newSettled: () => {
+    attestedExecuted: number;
+    waitedForHolder: number;
+    checkedExecuted: number;
+    checkedNotExecuted: number;
+    falsePositive: number;
+    committed: number;
+    regranted: number;
+    byPolicy: number;
+};
+
+export declare interface NewTask<Payload = unknown> extends SendOptions {
+    readonly payload: Payload;
+}
+
+/** These are counted for each topic. The node's numbers are their sums. */
+export declare const newTopicCounters: () => {
+    started: number;
+    executed: number;
+    failedAttempts: number;
+    unknownEnds: number;
+    dropped: number;
+    dead: number;
+    parked: number;
+    later: number;
+};
+
 export declare type NodeConfig = OptionValues<typeof nodeOptions>;
 
-export declare type NodeCounters = typeof NODE_COUNTERS;
+export declare type NodeCounters = ReturnType<typeof newCounters>;
 
 export declare interface NodeEnd {
     /** True if the node's handlers ended, the node committed, and it left the group. */
@@ -1554,7 +1566,7 @@ export declare interface NodeWait {
     readonly text: string;
 }
 
-export declare type NoRuns = typeof NO_RUNS;
+export declare type NoRuns = ReturnType<typeof newNoRuns>;
 
 /** Throw this error when you know that the effect did not happen. The next attempt then needs no check. */
 export declare class NothingHappened extends Error {
@@ -2905,19 +2917,7 @@ export declare interface TestSendOptions extends SendOptions {
 /** A whole number is sent as its digits: 17 and "17" are the same. */
 export declare type TextOrInteger = string | number | bigint;
 
-/** These are counted for each topic. The node's numbers are their sums. */
-export declare const TOPIC_COUNTERS: {
-    started: number;
-    executed: number;
-    failedAttempts: number;
-    unknownEnds: number;
-    dropped: number;
-    dead: number;
-    parked: number;
-    later: number;
-};
-
-export declare type TopicCounters = typeof TOPIC_COUNTERS;
+export declare type TopicCounters = ReturnType<typeof newTopicCounters>;
 
 /** `concurrency` and `perSecond` hold for the topic in the whole cell. */
 export declare interface TopicLimits extends Limit {

@@ -4,6 +4,7 @@ import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import type { Limit } from "../../src/core/protocol/settings.ts";
 import { describeWait } from "../../src/node/inspect/task-waits.ts";
+import { WaitFinder } from "../../src/node/inspect/why-waits.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 const CO_PARTITION = LATER_FROM + 1;
@@ -37,7 +38,7 @@ test("R28: a task that the former owner may run counts against its key's limit, 
   member.decide({ number, ownership, results, grantNumbers: Float64Array.of(1, 2) });
   member.commitAll();
   expect(member.started).toEqual([2]);
-  expect(describeWait(member.core.member.state, member.partition, 1, member.now).waitsFor).toBe(
+  expect(describeWait(new WaitFinder(member.core.member.state, member.now), member.partition, 1).waitsFor).toBe(
     "the limit of 1 at a time for its key: some may still run on the partition's former owner",
   );
   member.claim();

@@ -10,7 +10,7 @@
  *
  * Invariant: from the step in which the node learns of a marker, each covered task is marked, or cannot be claimed.
  */
-import { isFinal, LocalTaskState, waitsForStart } from "./partition/task-life.ts";
+import { isUnfinished, LocalTaskState, waitsForStart } from "./partition/task-life.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
 import type { MemberState } from "./state/state.ts";
 import { clearMarkedDoubt } from "./decisions.ts";
@@ -70,8 +70,7 @@ export class MarkerScan {
 
 /** Whether no change of the markers can concern this offset. */
 function isSettled(partition: PartitionState, offset: number): boolean {
-  const here = partition.stateOf(offset);
-  if (here === LocalTaskState.absent || isFinal(here)) return true;
+  if (!isUnfinished(partition.stateOf(offset))) return true;
   return partition.waits.cancelMarkers.isConfirmed(offset);
 }
 

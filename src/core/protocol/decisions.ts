@@ -115,15 +115,13 @@ export function parseDecision(value: unknown): Decision | null {
     typeof why === "string"
       ? { id, action: action!, by, why, answers, since }
       : { id, action: action!, by, answers, since };
-  if (given.isMark === true) decision.isMark = true;
-  if (given.isCheckable === true) decision.isCheckable = true;
-  if (given.foundEffect === true) decision.foundEffect = true;
-  if (given.isForced === true) decision.isForced = true;
-  if (given.closesDead === true) decision.closesDead = true;
+  for (const flag of FLAGS) if (given[flag] === true) decision[flag] = true;
   return decision;
 }
 
 /** Any safe integer is allowed, because a scheduled task has a made-up offset beyond every real one (R29). */
+const FLAGS = ["isMark", "isCheckable", "foundEffect", "isForced", "closesDead"] as const;
+
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }

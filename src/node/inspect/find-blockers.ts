@@ -10,7 +10,7 @@ import { LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { nodeIdOf, type PartitionId } from "../../core/protocol/identity.ts";
-import { describeWaitWith } from "./task-waits.ts";
+import { describeWait } from "./task-waits.ts";
 import { WaitFinder } from "./why-waits.ts";
 import type { PartitionBlocker, BlockedPartition, NodeBlockers } from "../../admin/api/partition-blockers.ts";
 
@@ -38,7 +38,7 @@ function findOwnBlocker(node: NodeCore, partition: PartitionState, finder: WaitF
   const state = partition.stateOf(offset);
   const isRetried = partition.lanes.timed.has(offset) && partition.waits.wasTried(offset);
   if (!isInDoubt && !isRetried && state !== LocalTaskState.executing && state !== LocalTaskState.writing) return null;
-  const { waitsFor, withinMs } = describeWaitWith(finder, partition, offset);
+  const { waitsFor, withinMs } = describeWait(finder, partition, offset);
   const why =
     state === LocalTaskState.executing ? `it runs on ${nodeIdOf(node.incarnation)}` : `it waits for ${waitsFor}`;
   const { uncommittedSpanMax } = node.ctx.settings;

@@ -8,14 +8,12 @@
  */
 import type { Member } from "../../core/member/member.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
-import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
-import { describeWaitWith } from "./task-waits.ts";
+import { topicIndexOf, type RecordPosition } from "../../core/protocol/identity.ts";
+import { describeWait } from "./task-waits.ts";
 import { waitKind, type WaitKind } from "./wait-reasons.ts";
 import { WaitFinder } from "./why-waits.ts";
 
-export interface OverdueTask {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface OverdueTask extends RecordPosition {
   /** Continues "waits for …". */
   readonly waitsFor: string;
 }
@@ -69,7 +67,7 @@ function firstOfEachKind(finder: WaitFinder, partition: PartitionState): { [kind
 }
 
 function reasonText(finder: WaitFinder, partition: PartitionState, offset: number): string {
-  if (offset < partition.fetchPosition) return describeWaitWith(finder, partition, offset).waitsFor;
+  if (offset < partition.fetchPosition) return describeWait(finder, partition, offset).waitsFor;
   const { stopped, fetching, partitionId } = partition;
   let obstacle = stopped || fetching.unreadable;
   if (fetching.lacksMemory) obstacle ||= "no memory for records is free (--record-bytes-max)";

@@ -4,7 +4,7 @@
  * would cost time for every task.
  */
 import { JournalOutcome, sideTopicForOutcome, reasonForOutcome } from "../../core/protocol/outcomes.ts";
-import { topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
+import { topicIndexOf, type PartitionId, type RecordPosition } from "../../core/protocol/identity.ts";
 import { LastRunEnd, GrantPhase, ClaimVerdict } from "../../core/protocol/messages.ts";
 import { LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { Doubt } from "../../core/member/partition/doubt.ts";
@@ -25,15 +25,13 @@ import {
 import { leaderView } from "./leader-view.ts";
 import { retryingSince } from "./retrying-tasks.ts";
 import { WaitFinder } from "./why-waits.ts";
-import { describeWaitWith, describeRevokedWait } from "./task-waits.ts";
+import { describeWait, describeRevokedWait } from "./task-waits.ts";
 import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
 import { operatorOf } from "../../core/protocol/operator.ts";
 
 const RECORDS_MAX = 100;
 
-interface Found {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+interface Found extends RecordPosition {
   /** False if the request gave the position of another record with the same task id. */
   readonly asked: boolean;
 }
@@ -153,7 +151,7 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
       attempts: partition.attemptsOf(offset),
       stamp: partition.grantNumberOf(offset),
       ageMs: doubt === undefined ? null : now - doubt.since,
-      ...describeWaitWith(finder, partition, offset),
+      ...describeWait(finder, partition, offset),
       ...(marker?.isConfirmed === true && { stopped: operatorOf(marker) }),
       ...(isUnstartedInQueue(partition, offset) && { isUnstartedInQueue: true }),
       ...(retryingSince(finder, partition, offset) !== null && { isRetrying: true }),

@@ -8,7 +8,7 @@ import { isFinal, LocalTaskState } from "../../core/member/partition/task-life.t
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import type { MemberState } from "../../core/member/state/state.ts";
 import type { PartitionId } from "../../core/protocol/identity.ts";
-import { describeWaitWith, describeRevokedWait, describeUnfetchedWait } from "./task-waits.ts";
+import { describeWait, describeRevokedWait, describeUnfetchedWait } from "./task-waits.ts";
 import { WaitFinder } from "./why-waits.ts";
 import type { Wait } from "../../admin/api/task-view.ts";
 import { isDelayed } from "./read-topics.ts";
@@ -69,7 +69,7 @@ function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted
       id: partition.idOf(offset),
       attempts: partition.attemptsOf(offset),
       inDoubtSince: partition.doubts.get(offset)?.since,
-      wait: () => describeWaitWith(finder, partition, offset),
+      wait: () => describeWait(finder, partition, offset),
     };
   }
 }

@@ -1,5 +1,5 @@
 /** Reads each topic's counters and backlog from the core's state. `TopicSampler` completes them to a `TopicStatus`. */
-import { isFinal, LocalTaskState, UNFINISHED_STATES } from "../../core/member/partition/task-life.ts";
+import { isUnfinished, UNFINISHED_STATES } from "../../core/member/partition/task-life.ts";
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
@@ -94,11 +94,9 @@ export function countBacklog(partition: PartitionState): number {
 }
 
 function findFirstUnfinished(partition: PartitionState): CoreTopic["firstUnfinished"] {
-  for (let offset = partition.committable; offset < partition.fetchPosition; offset++) {
-    const state = partition.stateOf(offset);
-    if (state !== LocalTaskState.absent && !isFinal(state) && !isDelayed(partition, offset))
+  for (let offset = partition.committable; offset < partition.fetchPosition; offset++)
+    if (isUnfinished(partition.stateOf(offset)) && !isDelayed(partition, offset))
       return [[partition.partitionId, offset]];
-  }
   return [];
 }
 

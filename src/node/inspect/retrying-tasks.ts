@@ -6,13 +6,11 @@
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import { isFinal, LocalTaskState } from "../../core/member/partition/task-life.ts";
 import type { MemberState } from "../../core/member/state/state.ts";
-import { isLater, type PartitionId } from "../../core/protocol/identity.ts";
+import { isLater, type RecordPosition } from "../../core/protocol/identity.ts";
 import { WaitFinder } from "./why-waits.ts";
 
-export interface RetryingTask {
+export interface RetryingTask extends RecordPosition {
   readonly topic: string;
-  readonly partitionId: PartitionId;
-  readonly offset: number;
   /** As far as this node knows. The task's record may know an earlier failure. */
   readonly forMs: number;
 }

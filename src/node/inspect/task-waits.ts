@@ -16,12 +16,7 @@ import { stoppedText } from "../../admin/text/task-end-text.ts";
 import { MOVE_AFTER_CHECK } from "../../util/released-texts.ts";
 
 /** Returns what one task of a partition that this node owns waits for. */
-export function describeWait(state: MemberState, partition: PartitionState, offset: number, now: number): Wait {
-  return describeWaitWith(new WaitFinder(state, now), partition, offset);
-}
-
-/** For many tasks at once: their finder reads the grant table only once. */
-export function describeWaitWith(finder: WaitFinder, partition: PartitionState, offset: number): Wait {
+export function describeWait(finder: WaitFinder, partition: PartitionState, offset: number): Wait {
   const found = finder.ofTask(partition, offset);
   if (found === null) return wait("");
   const { reason, until = Infinity } = found;

@@ -3,7 +3,7 @@ import { Flag, isFinal, LocalTaskState } from "../../core/member/partition/task-
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
 import { movesAfterCheck } from "../../core/member/retries/retry-policy.ts";
 import type { MemberState } from "../../core/member/state/state.ts";
-import { nodeIdOf, type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
+import { nodeIdOf, topicIndexOf, type RecordPosition } from "../../core/protocol/identity.ts";
 import { LastRunEnd } from "../../core/protocol/messages.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { ListState } from "../../admin/api/task-list.ts";
@@ -20,10 +20,8 @@ import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
  */
 export type DoubtStage = "possible" | "thrown" | "recorded" | "checked-first" | "moving";
 
-export interface TaskInMemory {
+export interface TaskInMemory extends RecordPosition {
   readonly id: string;
-  readonly partitionId: PartitionId;
-  readonly offset: number;
   /** Null if the record has ended or moves to a side topic, and its journal row may still be missing. */
   readonly list: ListState | null;
   readonly wasTried: boolean;

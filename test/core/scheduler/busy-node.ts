@@ -17,6 +17,7 @@ import { givesTask, type ReportMessage, ClaimVerdict } from "../../../src/core/p
 import { covers } from "../../../src/core/collections/ranges.ts";
 import { type CoreSettings, LIMITS, type TopicSettings } from "../../../src/core/protocol/settings.ts";
 import { topicWaits, describeWait } from "../../../src/node/inspect/task-waits.ts";
+import { WaitFinder } from "../../../src/node/inspect/why-waits.ts";
 import { Heap } from "../../support/heap.ts";
 import { OneMember } from "../one-member.ts";
 import { hashesOf, listOf, settingsOf, watermarkOf } from "../support.ts";
@@ -207,7 +208,7 @@ export class BusyNode {
   }
 
   why({ partitionId, offset }: Task): string {
-    return describeWait(this.state, this.state.partitions.get(partitionId)!, offset, this.now).waitsFor;
+    return describeWait(new WaitFinder(this.state, this.now), this.state.partitions.get(partitionId)!, offset).waitsFor;
   }
 
   whyTopic(topic: number): string {

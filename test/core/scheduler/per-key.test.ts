@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { limitText } from "../../../src/admin/text/words.ts";
 import type { Limit, TopicSettings } from "../../../src/core/protocol/settings.ts";
 import { describeWait, topicWaits } from "../../../src/node/inspect/task-waits.ts";
+import { WaitFinder } from "../../../src/node/inspect/why-waits.ts";
 import { BusyNode, endsOf, type Ending, startsIn, type Task } from "./busy-node.ts";
 
 const [BIG, SMALL] = [{ keyOf: () => 1 }, { keyOf: () => 2 }];
@@ -282,7 +283,7 @@ test("an ordered task that waits for its key's rate says when it starts, and the
   const [, next, last] = node.send(3, () => ({}), BIG);
   node.run(4_000);
   const { state, now } = node;
-  const wait = ({ offset }: Task) => describeWait(state, state.partitions.get(0)!, offset, now);
+  const wait = ({ offset }: Task) => describeWait(new WaitFinder(state, now), state.partitions.get(0)!, offset);
   const { waitsFor, withinMs } = wait(next!);
   expect([waitsFor, wait(last!).withinMs]).toEqual(["the limit of 0.1 per second for its key", null]);
   expect(withinMs).toBeWithin(5_800, 6_100);

@@ -2,7 +2,7 @@
  * The leader's cache of journal records. The dedup index has only hashes, so `row-reader.ts` needs the records
  * themselves to compare full task ids (J5). A record that is not here is fetched from Kafka.
  */
-import { type FoundRow, RowFinder } from "../../journal/row-finder.ts";
+import { RowFinder } from "../../journal/row-finder.ts";
 import { type JournalEntry, countTaskIds } from "../../protocol/rows.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 
@@ -14,28 +14,13 @@ export const ENLARGED_MS = 60_000;
 /** Each partition in a record counts as this many extra rows, because even short arrays take memory. */
 const ROWS_PER_PARTITION = 4;
 
-/** A record of the journal. Its rows are made ready for searches when the first task is looked up. */
-export class CachedRecord {
-  readonly entry: JournalEntry;
-  #finder: RowFinder | null = null;
-
-  constructor(entry: JournalEntry) {
-    this.entry = entry;
-  }
-
-  /** Returns the rows (outcomes of tasks) with this hash of a task id. `hi` and `lo` are its 32-bit halves. */
-  find(hi: number, lo: number): FoundRow[] {
-    return (this.#finder ??= new RowFinder(this.entry.rows)).find(hi, lo);
-  }
-}
-
 export class JournalRecordCache {
-  readonly #newest = new RecentMap<number, CachedRecord>(ROWS_MAX);
+  readonly #newest = new RecentMap<number, RowFinder>(ROWS_MAX);
   /** Older records that were read again. They have their own map, because new records would soon push them out. */
-  readonly #older = new RecentMap<number, CachedRecord>(ROWS_MAX);
+  readonly #older = new RecentMap<number, RowFinder>(ROWS_MAX);
   #enlargedUntil = Infinity;
 
-  at(offset: number): CachedRecord | undefined {
+  at(offset: number): RowFinder | undefined {
     return this.#newest.get(offset) ?? this.#older.get(offset);
   }
 
@@ -65,9 +50,9 @@ export class JournalRecordCache {
   }
 }
 
-function add(records: RecentMap<number, CachedRecord>, entry: JournalEntry): void {
+function add(records: RecentMap<number, RowFinder>, entry: JournalEntry): void {
   const { offset, rows } = entry;
   const idCount = countTaskIds(rows);
   if (idCount === 0 || records.get(offset) !== undefined) return;
-  records.set(offset, new CachedRecord(entry), idCount + ROWS_PER_PARTITION * rows.length);
+  records.set(offset, new RowFinder(entry), idCount + ROWS_PER_PARTITION * rows.length);
 }

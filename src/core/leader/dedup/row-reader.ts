@@ -18,8 +18,9 @@ import {
 import { offsetAt } from "../../protocol/offsets.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 import type { TaskRow } from "./task-rows.ts";
-import { CachedRecord, JournalRecordCache } from "./journal-record-cache.ts";
+import { JournalRecordCache } from "./journal-record-cache.ts";
 import type { SharedState } from "../shared-state.ts";
+import { RowFinder } from "../../journal/row-finder.ts";
 
 type Needs = Pick<SharedState, "ctx" | "waiting">;
 
@@ -128,7 +129,7 @@ export class RowReader {
   recordFetched(asked: number, entries: readonly JournalEntry[]): void {
     this.cache.addOlder(entries);
     const found = entries.find(({ offset }) => offset === asked);
-    const entry = found === undefined ? null : (this.cache.at(asked) ?? new CachedRecord(found));
+    const entry = found === undefined ? null : (this.cache.at(asked) ?? new RowFinder(found));
     for (const [key, id] of this.#readings.get(asked)?.ids ?? []) {
       const answer = entry === null ? LOST : findIn(entry, id);
       this.#answers.set(key, answer);
@@ -145,7 +146,7 @@ function answerKey(offset: number, { partitionId, id, decided, listsRows }: Aske
 }
 
 /** If no row has the hash, the indexed record was lost, and another one has its offset now (J10). */
-function findIn(record: CachedRecord, { partitionId, hash, id, decided, listsRows }: AskedId): InRecord {
+function findIn(record: RowFinder, { partitionId, hash, id, decided, listsRows }: AskedId): InRecord {
   const found = record.find(hash.hi, hash.lo);
   if (found.length === 0) return LOST;
   const { entry } = record;

@@ -16,7 +16,13 @@
  * The answers (attestations) also carry full task ids, which the table lacks, so this class caches those too.
  * `verdicts/settle.ts`, `owners.ts` and `leader-drain.ts` ask; `leader.ts` passes in the answers and calls `flush`.
  */
-import { type Incarnation, type PartitionId, positionKey, type RecordPosition } from "../../protocol/identity.ts";
+import {
+  type Incarnation,
+  type PartitionId,
+  positionKey,
+  type RecordPosition,
+  type PayloadHash,
+} from "../../protocol/identity.ts";
 import {
   DELAYED_FLAG,
   GrantPhase,
@@ -51,10 +57,8 @@ const IDS_MAX = 65_536;
 const ITEMS_PER_QUESTION_MAX = 1_024;
 const UNCHANGED: ReadonlySet<Attestation> = new Set(["unknown", "threw", "aborted", "running", "pending", "absent"]);
 
-export interface KnownId extends RecordPosition {
+export interface KnownId extends RecordPosition, PayloadHash {
   readonly taskId: string;
-  readonly payloadHi: number;
-  readonly payloadLo: number;
 }
 
 /** What the leader wants of a holder, the weakest first. */

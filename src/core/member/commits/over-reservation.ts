@@ -7,7 +7,7 @@
  */
 import { covers, RangeBuilder } from "../../collections/ranges.ts";
 import type { NextTasks } from "../partition/reserved-offsets.ts";
-import { isFinal, LocalTaskState, Flag } from "../partition/task-life.ts";
+import { isUnfinished, LocalTaskState, Flag } from "../partition/task-life.ts";
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { MemberState } from "../state/state.ts";
 import { buildCommitContent } from "./commit-content.ts";
@@ -48,7 +48,7 @@ function countOverReserved(state: MemberState, partition: PartitionState, { rang
   let count = 0;
   for (let i = 0; i < mayRun.length; i += 2)
     for (let at = mayRun[i]!, end = Math.min(mayRun[i + 1]!, partition.fetchPosition); at < end; at++)
-      if (isUnfinished(partition, at) && !partition.has(at, Flag.mayHaveRun) && !covers(ranges, at)) count++;
+      if (isUnfinished(partition.stateOf(at)) && !partition.has(at, Flag.mayHaveRun) && !covers(ranges, at)) count++;
   return count;
 }
 
@@ -59,7 +59,7 @@ function countOverReserved(state: MemberState, partition: PartitionState, { rang
 function cut(partition: PartitionState, { ranges }: NextTasks, most: number): NextTasks {
   const tasks: number[] = [];
   for (let i = 0; i < ranges.length; i += 2)
-    for (let at = ranges[i]!; at < ranges[i + 1]!; at++) if (isUnfinished(partition, at)) tasks.push(at);
+    for (let at = ranges[i]!; at < ranges[i + 1]!; at++) if (isUnfinished(partition.stateOf(at))) tasks.push(at);
   const heads = tasks.filter((offset) => partition.keys?.isQueued(offset) !== true);
   const room = Math.min(Math.ceil(0.9 * most), Math.floor(0.9 * RESERVED_RANGES_MAX) - countRunningUrgent(partition));
   const urgent = partition.lanes.inOrder("urgent").take(Math.max(0, room));
@@ -77,9 +77,4 @@ function countRunningUrgent(partition: PartitionState): number {
   for (let at = partition.committable; at < partition.freshFrom; at++)
     if (partition.stateOf(at) === LocalTaskState.executing && partition.has(at, Flag.urgent)) count++;
   return count;
-}
-
-function isUnfinished(partition: PartitionState, offset: number): boolean {
-  const state = partition.stateOf(offset);
-  return state !== LocalTaskState.absent && !isFinal(state);
 }

@@ -7,7 +7,7 @@ import type { NodeCore } from "../../../core/node.ts";
 import { type PartitionId, partitionOf, topicIndexOf } from "../../../core/protocol/identity.ts";
 import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import { lookUpTask } from "../../../node/inspect/find-task.ts";
-import { describeWaitWith } from "../../../node/inspect/task-waits.ts";
+import { describeWait } from "../../../node/inspect/task-waits.ts";
 import type { WaitReason } from "../../../node/inspect/wait-reasons.ts";
 import { findOldestQueued, WaitFinder } from "../../../node/inspect/why-waits.ts";
 import { ageText } from "../../../admin/text/words.ts";
@@ -76,7 +76,7 @@ function waitInNode(
 ): Omit<TaskWait, "entry"> {
   const { state, now } = finder;
   const { partitionId } = partition;
-  const { waitsFor, withinMs } = describeWaitWith(finder, partition, offset);
+  const { waitsFor, withinMs } = describeWait(finder, partition, offset);
   if (whyNodeWaits(state, now) !== null) return { waitsFor, ms: 0 };
   if (waitsForAnother(state, partition, offset)) return { waitsFor, ms: Infinity };
   const { backoff } = state.slots.of(partitionId);

@@ -5,6 +5,7 @@ import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import { partitionOf, topicOf } from "../partition-numbers.ts";
 import { describeWait } from "../../../../src/node/inspect/task-waits.ts";
+import { WaitFinder } from "../../../../src/node/inspect/why-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { isLive, keyOf, type RecordPosition, recordsOf, violated } from "./checker.ts";
@@ -94,7 +95,7 @@ export function waitAt(world: World, partition: number, offset: number): string 
   const state = owner?.core?.member.state;
   const partitionState = state?.partitions.get(world.partitionIdOf(partition));
   if (owner === undefined || state === undefined || partitionState === undefined) return "nobody owns it";
-  const { waitsFor } = describeWait(state, partitionState, offset, owner.process.monotonicMs());
+  const { waitsFor } = describeWait(new WaitFinder(state, owner.process.monotonicMs()), partitionState, offset);
   return `${owner.name} waits for ${waitsFor === "" ? "nothing" : waitsFor} (state ${partitionState.stateOf(offset)})`;
 }
 

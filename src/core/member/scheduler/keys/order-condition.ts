@@ -10,7 +10,7 @@
  */
 import { isLater, toPartitionId, topicIndexOf } from "../../../protocol/identity.ts";
 import { NO_OFFSET } from "../../partition/key-queues.ts";
-import { Flag, isFinal, LocalTaskState } from "../../partition/task-life.ts";
+import { isUnfinished, Flag, LocalTaskState } from "../../partition/task-life.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { hasReadReserved, READ_WAIT_MS } from "./former-runs.ts";
@@ -106,8 +106,7 @@ export class OrderCondition {
     const partition = this.#state.partitions.get(toPartitionId(topicIndexOf(partitionId), partitionNumber));
     if (partition === undefined || at >= partition.log.end) return false;
     if (at >= partition.fetchPosition) return at >= partition.assignment.reservedEnd;
-    const state = partition.stateOf(at);
-    return state !== LocalTaskState.absent && !isFinal(state);
+    return isUnfinished(partition.stateOf(at));
   }
 }
 
