@@ -20,12 +20,11 @@
  */
 import { formatAddress } from "../../../util/address.ts";
 import { VouchError, describeError } from "../../../util/errors.ts";
-import type { MemberInfo, MemberRecord, SessionTicket, Succession } from "../coordinator.ts";
+import type { MemberInfo, MemberRecord, Predecessor, SessionTicket, Succession } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
-import { quarantineDelayMs } from "../replacement.ts";
+import { predecessorLeasesMs, quarantineDelayMs } from "../replacement.ts";
 import type { SessionEventEmitter } from "../session-event-emitter.ts";
 import type { CellPaths } from "./connect-string.ts";
-import { PredecessorSession } from "./predecessor.ts";
 import { describeMove } from "./seal.ts";
 import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
@@ -48,13 +47,19 @@ export interface PresenceOptions {
   readonly succession?: Succession | undefined;
 }
 
+const PREDECESSOR_POLL_MS = 100;
+
 export class ZooKeeperPresence implements CellSession {
   clusterUuid: string | null = null;
   readonly #options: PresenceOptions;
   readonly #session: ZooKeeperSession;
   readonly #events: SessionEventEmitter;
   readonly #protection: RecordProtection;
-  readonly #predecessor: PredecessorSession | null;
+  /**
+   * A lease is a leader's permission for a node to start tasks for a while. The predecessor died before this object was
+   * made. So each lease that it granted is over by this time.
+   */
+  readonly #leasesEndAtMs: number;
   #highestEpoch = 0;
   #longestLeaderSessionMs = 0;
   /** The current arrival, running or complete; null without a connection. */
@@ -83,8 +88,7 @@ export class ZooKeeperPresence implements CellSession {
       lost: () => this.#onLost(),
       failed: (server, attempt, reason) => this.warn(failureText(server, attempt, reason)),
     });
-    const predecessor = options.succession?.predecessor ?? null;
-    this.#predecessor = predecessor && new PredecessorSession(predecessor, this.#session);
+    this.#leasesEndAtMs = this.#session.nowMs() + predecessorLeasesMs(options.succession?.predecessor ?? null);
   }
 
   /**
@@ -175,7 +179,8 @@ export class ZooKeeperPresence implements CellSession {
     const uuid = await arrival.prepare();
     if (arrival !== this.#arrival) return;
     this.#takeUuid(uuid);
-    if (this.#predecessor !== null) await this.#predecessor.end(arrival, this.#options.self.nodeId);
+    const predecessor = this.#options.succession?.predecessor;
+    if (predecessor) await this.#endSessionOf(predecessor, arrival);
     if (arrival !== this.#arrival) return;
     const outcome = await arrival.register(this.#ownRecord());
     if (arrival !== this.#arrival) return;
@@ -197,6 +202,24 @@ export class ZooKeeperPresence implements CellSession {
     this.#arrived = arrival;
     // Members or leader may have changed while they were read.
     if (this.#isStale()) void this.#refresh(arrival);
+  }
+
+  /**
+   * Ends the session of this node's previous process, which is proven dead (rule R12). Otherwise that session would hold
+   * the node id until it expires. Does nothing unless the predecessor still holds the member record.
+   *
+   * If the predecessor was the leader, its session also holds the leader's record. That record must not vanish while
+   * its leases run, because a pause of a topic assumes that no task can start in a cell without a leader (R25). So this
+   * waits until another node has replaced the record, which has usually happened already, or until the leases are over.
+   * The reads cannot be stale: this node's session was created after the death, by a transaction of the quorum.
+   */
+  async #endSessionOf({ sessions }: Predecessor, cell: ZooKeeperCell): Promise<void> {
+    const owner = await cell.readOwner(cell.paths.member(this.#options.self.nodeId));
+    const ticket = sessions.find(({ id }) => id === owner);
+    if (ticket === undefined) return;
+    while (this.#session.nowMs() < this.#leasesEndAtMs && (await cell.readOwner(cell.paths.leader)) === owner)
+      await Bun.sleep(PREDECESSOR_POLL_MS);
+    await this.#session.endOther(ticket);
   }
 
   #isStale(): boolean {
@@ -267,9 +290,7 @@ export class ZooKeeperPresence implements CellSession {
   async #refresh(arrival: ZooKeeperCell): Promise<void> {
     this.#refreshing = arrival;
     try {
-      while (arrival === this.#arrival && this.#isStale()) {
-        await this.#refreshOnce(arrival);
-      }
+      while (arrival === this.#arrival && this.#isStale()) await this.#refreshOnce(arrival);
     } catch (error) {
       this.#onFailure(arrival, error);
     } finally {

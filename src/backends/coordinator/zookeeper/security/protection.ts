@@ -6,6 +6,7 @@
  * Z12: an open cell is closed only when every registered node shares a user with this one. Until then new records stay
  * open, so that a rolling restart can bring credentials to a cell.
  */
+import { mapConcurrently } from "../../../../util/map-concurrently.ts";
 import type { MemberInfo } from "../../coordinator.ts";
 import { type Credentials, hasCredentials } from "../connection-port.ts";
 import { type Refusal, unwrapReplyOrNull, unwrapReply } from "../requests.ts";
@@ -13,8 +14,6 @@ import type { ZooKeeperCell } from "../zookeeper-cell.ts";
 import { type Acl, NOT_YET_PROTECTED, PROTECTED, replaceOwners, hasEntry, isOpen, ownerEntries } from "../acl.ts";
 
 const NAMES_SHOWN_MAX = 5;
-/** A cell can have thousands of records, and the session's probes wait behind these requests. */
-const AT_ONCE_MAX = 100;
 
 /** Methods throw as those of `ZooKeeperCell` do. */
 export class RecordProtection {
@@ -97,7 +96,8 @@ async function handOverCell(cell: ZooKeeperCell, own: string, owners: Acl): Prom
   const isOthers = (path: string): boolean =>
     path.startsWith(`${members}/`) ? path !== own : path === leader && !leads;
   const records = (await listPathsBelow(cell, base)).filter((path) => path !== members && !isOthers(path));
-  await forEach(records, handOver);
+  // A cell can have thousands of records, and the session's probes wait behind these requests.
+  await mapConcurrently(records, (path) => handOver(path));
   // An operator may have created the cell's folder, with entries for further users. These entries are kept.
   await handOver(base, ownerEntries((await readAcl(cell, members)) ?? []));
   await handOver(members);
@@ -113,14 +113,7 @@ async function readAcl(cell: ZooKeeperCell, path: string, ...expected: readonly 
 /** Lists all paths below `folder`, recursively. Leaves out the contents of folders that this user may not list. */
 export async function listPathsBelow(cell: ZooKeeperCell, folder: string): Promise<string[]> {
   const paths = (await cell.list(folder, "no-auth")).map((name) => `${folder}/${name}`);
-  return [...paths, ...(await forEach(paths, (path) => listPathsBelow(cell, path))).flat()].toSorted();
-}
-
-async function forEach<T>(paths: readonly string[], visit: (path: string) => Promise<T>): Promise<T[]> {
-  const results: T[] = [];
-  for (let begin = 0; begin < paths.length; begin += AT_ONCE_MAX)
-    results.push(...(await Promise.all(paths.slice(begin, begin + AT_ONCE_MAX).map((path) => visit(path)))));
-  return results;
+  return [...paths, ...(await mapConcurrently(paths, (path) => listPathsBelow(cell, path))).flat()].toSorted();
 }
 
 function formatNames(names: readonly string[]): string {
