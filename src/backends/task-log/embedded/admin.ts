@@ -2,14 +2,7 @@
  * `TaskAdmin` on the embedded task log. It has no replicas, retention or ACLs, so all topics have the same settings.
  */
 import { VouchError } from "../../../util/errors.ts";
-import {
-  TOPIC_NAME,
-  type GroupOffset,
-  type PartitionCommit,
-  type TaskAdmin,
-  type TopicDescription,
-  type TopicDurability,
-} from "../task-log.ts";
+import { TOPIC_NAME, type GroupOffset, type TaskAdmin, type TopicDurability } from "../task-log.ts";
 import { limits } from "./limits.ts";
 import type { RecordStore } from "./record-store.ts";
 
@@ -22,59 +15,32 @@ const KEEPS_ALL: TopicDurability = {
   recordBytesMax: limits.recordBytesMax,
 };
 
-export class EmbeddedAdmin implements TaskAdmin {
-  readonly #open: () => Promise<RecordStore>;
-  readonly #onTopicCreated: () => void;
-
-  constructor(open: () => Promise<RecordStore>, onTopicCreated: () => void) {
-    this.#open = open;
-    this.#onTopicCreated = onTopicCreated;
-  }
-
-  howToCreate(): string {
-    return "the first task that is sent creates it";
-  }
-
-  async describeTopic(topic: string): Promise<TopicDescription | null> {
-    const store = await this.#open();
-    return store.describeTopic(topic);
-  }
-
-  async describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>> {
-    return new Map(topics.map((topic) => [topic, KEEPS_ALL]));
-  }
-
-  async createTopic(topic: string, partitions: number): Promise<void> {
-    if (!TOPIC_NAME.test(topic)) {
-      throw new VouchError("task-log", `${JSON.stringify(topic)} is not a topic name: 1 to 249 of a-z A-Z 0-9 . _ -`);
-    }
-    if (!Number.isInteger(partitions) || partitions < 1 || partitions > limits.partitionsPerTopicMax) {
-      throw new VouchError(
-        "task-log",
-        `topic ${topic}: expected 1 to ${limits.partitionsPerTopicMax} partitions, got ${partitions}`,
-      );
-    }
-    const store = await this.#open();
-    await store.createTopic(topic, partitions);
-    this.#onTopicCreated();
-  }
-
-  async groupOffsets(groupId: string, topic: string): Promise<readonly GroupOffset[]> {
-    const store = await this.#open();
-    const offsets = await store.groupOffsets(groupId, topic);
+export function embeddedAdmin(open: () => Promise<RecordStore>, onTopicCreated: () => void): TaskAdmin {
+  const groupOffsets = async (groupId: string, topic: string): Promise<readonly GroupOffset[]> => {
+    const offsets = await (await open()).groupOffsets(groupId, topic);
     if (offsets.length === 0) throw new VouchError("task-log", `topic ${topic} does not exist`);
     return offsets;
-  }
-
-  async logEnds(topic: string): Promise<readonly number[]> {
-    return (await this.groupOffsets("", topic)).map(({ logEnd }) => logEnd);
-  }
-
-  async groupCommits(groupId: string): Promise<readonly PartitionCommit[]> {
-    return (await this.#open()).groupCommits(groupId);
-  }
-
-  async close(): Promise<void> {
-    // The task log closes the files.
-  }
+  };
+  return {
+    howToCreate: () => "the first task that is sent creates it",
+    describeTopic: async (topic) => (await open()).describeTopic(topic),
+    describeDurability: async (topics) => new Map(topics.map((topic) => [topic, KEEPS_ALL])),
+    async createTopic(topic, partitions) {
+      if (!TOPIC_NAME.test(topic)) {
+        throw new VouchError("task-log", `${JSON.stringify(topic)} is not a topic name: 1 to 249 of a-z A-Z 0-9 . _ -`);
+      }
+      if (!Number.isInteger(partitions) || partitions < 1 || partitions > limits.partitionsPerTopicMax) {
+        throw new VouchError(
+          "task-log",
+          `topic ${topic}: expected 1 to ${limits.partitionsPerTopicMax} partitions, got ${partitions}`,
+        );
+      }
+      await (await open()).createTopic(topic, partitions);
+      onTopicCreated();
+    },
+    groupOffsets,
+    logEnds: async (topic) => (await groupOffsets("", topic)).map(({ logEnd }) => logEnd),
+    groupCommits: async (groupId) => (await open()).groupCommits(groupId),
+    close: async () => undefined, // the task log closes the files
+  };
 }

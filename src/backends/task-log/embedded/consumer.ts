@@ -27,6 +27,7 @@ export interface Stores {
 type AssignedView = Extract<MemberView, { state: "member" }>;
 
 export class EmbeddedConsumer implements TaskConsumer {
+  missingTopics: ReadonlySet<string> = new Set();
   readonly #open: () => Promise<Stores>;
   readonly #options: ConsumerOptions;
   #member: Membership;
@@ -42,7 +43,6 @@ export class EmbeddedConsumer implements TaskConsumer {
   #left = false;
   #revoked = false;
   #generation = 0;
-  #missing: ReadonlySet<string> = new Set();
   #fatal: Error | null = null;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -58,10 +58,6 @@ export class EmbeddedConsumer implements TaskConsumer {
       sessionTimeoutMs: options.sessionTimeoutMs,
       rebalanceTimeoutMs: options.rebalanceTimeoutMs,
     };
-  }
-
-  get missingTopics(): ReadonlySet<string> {
-    return this.#missing;
   }
 
   async start(handlers: ConsumerHandlers): Promise<void> {
@@ -123,18 +119,9 @@ export class EmbeddedConsumer implements TaskConsumer {
 
   async #run(handlers: ConsumerHandlers, reader: PartitionFetcher): Promise<void> {
     const heartbeats = this.#sendHeartbeats();
-    while (!this.#stopping && this.#fatal === null) {
-      try {
-        await this.#runGeneration(handlers, reader);
-      } catch (thrown) {
-        await this.#handleFailure(thrown);
-      }
-    }
-    try {
-      await this.#revoke(handlers, reader);
-    } catch (thrown) {
-      await this.#handleFailure(thrown);
-    }
+    while (!this.#stopping && this.#fatal === null)
+      await this.#runGeneration(handlers, reader).catch((thrown: unknown) => this.#handleFailure(thrown));
+    await this.#revoke(handlers, reader).catch((thrown: unknown) => this.#handleFailure(thrown));
     await this.#leave();
     this.#heartbeatWakeUp.wake();
     await heartbeats;
@@ -161,7 +148,7 @@ export class EmbeddedConsumer implements TaskConsumer {
       );
     }, this.#options.rebalanceTimeoutMs);
     try {
-      await this.#call(() => handlers.onRevoke());
+      await handlers.onRevoke();
     } finally {
       clearTimeout(late);
     }
@@ -196,17 +183,16 @@ export class EmbeddedConsumer implements TaskConsumer {
     const partitions = await records.beginGeneration(this.#options.groupId, generation, owned);
     this.#generation = generation;
     const { partitionCounts } = await records.groupFacts(this.#options.groupId);
-    this.#missing = new Set(this.#member.topics.filter((topic) => !partitionCounts.has(topic)));
-    for (const topic of this.#missing) {
+    this.missingTopics = new Set(this.#member.topics.filter((topic) => !partitionCounts.has(topic)));
+    for (const topic of this.missingTopics) {
       handlers.onProblem(topic, -1, "missing-topic");
       handlers.onWarning(`topic ${topic} does not exist: waiting for it`);
     }
     const assignment = { generation, memberId: this.#member.memberId, partitions };
     this.#revoked = false;
     reader.positions.expectAssignment();
-    const positions = await this.#call(() => handlers.onAssign(assignment));
-    if (this.#stopping) return;
-    await this.#call(async () => reader.begin(assignment, positions));
+    const positions = await handlers.onAssign(assignment);
+    if (!this.#stopping) reader.begin(assignment, positions);
   }
 
   async #read({ groups, records }: Stores, generation: number, reader: PartitionFetcher): Promise<void> {
@@ -219,9 +205,8 @@ export class EmbeddedConsumer implements TaskConsumer {
         if (view.state !== "member" || view.generation !== generation) return;
       }
       seenVersion = version;
-      const delivered = await this.#call(() => reader.round(records, () => this.#stopping));
-      if (delivered) idleMs = limits.pollMinMs;
-      else idleMs = (await this.#wakeUp.wait(idleMs)) ? limits.pollMinMs : this.#nextPollMs(idleMs);
+      const delivered = await reader.round(records, () => this.#stopping);
+      idleMs = delivered || (await this.#wakeUp.wait(idleMs)) ? limits.pollMinMs : this.#nextPollMs(idleMs);
     }
   }
 
@@ -257,15 +242,6 @@ export class EmbeddedConsumer implements TaskConsumer {
   }
 
   /** An error in the caller's own code ends this consumer. Trying again would hide the error. */
-  async #call<T>(action: () => Promise<T>): Promise<T> {
-    try {
-      return await action();
-    } catch (thrown) {
-      if (!(thrown instanceof VouchError && thrown.retriable)) this.#fatal ??= toError(thrown);
-      throw thrown;
-    }
-  }
-
   async #handleFailure(thrown: unknown): Promise<void> {
     if (this.#fatal !== null) return;
     if (!(thrown instanceof VouchError && thrown.retriable)) {

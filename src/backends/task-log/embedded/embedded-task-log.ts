@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { toError, VouchError } from "../../../util/errors.ts";
 import type { ConsumerOptions, DirectTopic, TaskAdmin, TaskConsumer, TaskLog, TaskProducer } from "../task-log.ts";
 import { BootClock } from "../../../util/boot-clock.ts";
-import { EmbeddedAdmin } from "./admin.ts";
+import { embeddedAdmin } from "./admin.ts";
 import { EmbeddedConsumer, type Stores } from "./consumer.ts";
 import { GroupStore } from "./group-store.ts";
 import { EmbeddedDirectTopic } from "./direct-topic.ts";
@@ -67,7 +67,7 @@ class EmbeddedTaskLog implements TaskLog {
 
   admin(): TaskAdmin {
     this.#assertOpen();
-    return new EmbeddedAdmin(this.#openRecords, this.#wakeReaders);
+    return embeddedAdmin(this.#openRecords, this.#wakeReaders);
   }
 
   journal(topic: string): DirectTopic {

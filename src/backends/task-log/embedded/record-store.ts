@@ -81,14 +81,8 @@ export interface FetchedRecords {
 
 interface PartitionRow {
   readonly partition_id: number;
-  readonly partition: number;
   readonly log_start: number;
   readonly log_end: number;
-}
-
-interface CommittedRow extends PartitionRow {
-  readonly position: number | null;
-  readonly metadata: string | null;
 }
 
 interface RecordRow {
@@ -241,13 +235,11 @@ export class RecordStore {
       const raise = `INSERT INTO fences (group_id, generation) VALUES (?, ?)
         ON CONFLICT DO UPDATE SET generation = excluded.generation WHERE generation < excluded.generation`;
       run(database, raise, groupId, generation);
-      const partitions: AssignedPartition[] = [];
-      for (const [topic, numbers] of assigned) {
-        for (const row of selectCommitted(database, groupId, topic)) {
-          if (numbers.includes(row.partition)) partitions.push({ topic, ...toGroupOffset(row) });
-        }
-      }
-      return partitions;
+      return [...assigned].flatMap(([topic, numbers]) =>
+        selectCommitted(database, groupId, topic).flatMap((row) =>
+          numbers.includes(row.partition) ? { topic, ...row } : [],
+        ),
+      );
     });
   }
 
@@ -270,7 +262,7 @@ export class RecordStore {
   }
 
   groupOffsets(groupId: string, topic: string): Promise<GroupOffset[]> {
-    return this.#database.read((database) => selectCommitted(database, groupId, topic).map(toGroupOffset));
+    return this.#database.read((database) => selectCommitted(database, groupId, topic));
   }
 
   groupCommits(groupId: string): Promise<PartitionCommit[]> {
@@ -291,13 +283,14 @@ function selectEpochs(database: Database, partitionId: number): LogEpoch[] {
 }
 
 function selectPartition(database: Database, topic: string, partition: number): PartitionRow | null {
-  const sql = `SELECT partition_id, partition, log_start, log_end FROM topics JOIN partitions USING (topic_id)
+  const sql = `SELECT partition_id, log_start, log_end FROM topics JOIN partitions USING (topic_id)
     WHERE topic = ? AND partition = ?`;
   return get(database, sql, topic, partition);
 }
 
-function selectCommitted(database: Database, groupId: string, topic: string): CommittedRow[] {
-  const sql = `SELECT partitions.partition_id, partition, log_start, log_end, position, metadata
+function selectCommitted(database: Database, groupId: string, topic: string): GroupOffset[] {
+  const sql = `SELECT partition, position AS committed, IFNULL(metadata, '') AS metadata,
+      log_start AS logStart, log_end AS logEnd
     FROM topics JOIN partitions USING (topic_id)
     LEFT JOIN commits ON commits.partition_id = partitions.partition_id AND commits.group_id = ?
     WHERE topic = ? ORDER BY partition`;
@@ -306,16 +299,6 @@ function selectCommitted(database: Database, groupId: string, topic: string): Co
 
 function missingPartition(topic: string, partition: number): VouchError {
   return new VouchError("task-log", `topic ${topic} has no partition ${partition}`);
-}
-
-function toGroupOffset(row: CommittedRow): GroupOffset {
-  return {
-    partition: row.partition,
-    committed: row.position,
-    metadata: row.metadata ?? "",
-    logStart: row.log_start,
-    logEnd: row.log_end,
-  };
 }
 
 const noHeaders = (): readonly [] => [];
