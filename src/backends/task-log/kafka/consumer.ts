@@ -40,6 +40,7 @@ const OTHER_PROTOCOL =
 const isUnexplained = withCode("UNKNOWN");
 
 export class KafkaConsumer implements TaskConsumer {
+  missingTopics: ReadonlySet<string> = new Set();
   readonly #connection: KafkaConnection;
   readonly #name: string;
   #options: ConsumerOptions;
@@ -54,21 +55,15 @@ export class KafkaConsumer implements TaskConsumer {
    * have committed in this group and left, so `checkOwner` must pass before the next join.
    */
   #mustCheckOwner = true;
-  /** True from the end of `onRevoke` to the next `onAssign`, so that `onRevoke` is not called twice in a row. */
-  #revoked = false;
+  /** The call of `onRevoke` since the last `onAssign`, unless it has failed. So it is not called twice in a row. */
   #revoking: Promise<void> | null = null;
   #assigning: Promise<unknown> | null = null;
-  #missing: ReadonlySet<string> = new Set();
 
   constructor(connection: KafkaConnection, options: ConsumerOptions, onEnded: () => void) {
     this.#connection = connection;
     this.#name = `Kafka ${connection.brokers.join(",")}`;
     this.#options = options;
     this.#onEnded = onEnded;
-  }
-
-  get missingTopics(): ReadonlySet<string> {
-    return this.#missing;
   }
 
   async start(handlers: ConsumerHandlers): Promise<void> {
@@ -205,27 +200,16 @@ export class KafkaConsumer implements TaskConsumer {
   }
 
   #revoke(handlers: ConsumerHandlers): Promise<void> {
-    if (this.#revoked) return Promise.resolve();
-    this.#revoking ??= handlers
-      .onRevoke()
-      .then(() => {
-        this.#revoked = true;
-      })
-      .finally(() => {
-        this.#revoking = null;
-      });
+    this.#revoking ??= handlers.onRevoke().catch((error: unknown) => {
+      this.#revoking = null;
+      throw error;
+    });
     return this.#revoking;
   }
 
   async #assign(handlers: ConsumerHandlers, assignment: Assignment): Promise<readonly PartitionPosition[]> {
-    this.#revoked = false;
-    const assigning = handlers.onAssign(assignment);
-    this.#assigning = assigning;
-    try {
-      return await assigning;
-    } finally {
-      this.#assigning = null;
-    }
+    this.#revoking = null;
+    return await (this.#assigning = handlers.onAssign(assignment));
   }
 
   #report(handlers: ConsumerHandlers, error: Error, failures: number): void {
@@ -243,8 +227,8 @@ export class KafkaConsumer implements TaskConsumer {
 
   /** Remembers which topics are missing, and reports those that were not missing before. */
   #reportMissing(handlers: ConsumerHandlers, topics: readonly string[]): void {
-    const known = this.#missing;
-    this.#missing = new Set(topics);
+    const known = this.missingTopics;
+    this.missingTopics = new Set(topics);
     for (const topic of topics) {
       if (known.has(topic)) continue;
       handlers.onProblem(topic, -1, "missing-topic");

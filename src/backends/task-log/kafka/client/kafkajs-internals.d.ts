@@ -101,20 +101,10 @@ declare module "kafkajs/src/broker" {
     protocol(version: { version: number }): (options: A) => Protocol<T>;
   }
 
-  export interface MetadataResponse {
-    readonly brokers: readonly { readonly nodeId: number; readonly host: string; readonly port: number }[];
+  export type MetadataResponse = import("kafkajs").BrokerMetadata & {
     readonly clusterId?: string | null;
     readonly controllerId?: number;
-    readonly topicMetadata: readonly {
-      readonly topicErrorCode: number;
-      readonly topic: string;
-      readonly partitionMetadata: readonly {
-        readonly partitionId: number;
-        readonly leader: number;
-        readonly replicas: readonly number[];
-      }[];
-    }[];
-  }
+  };
 
   export default class Broker {
     readonly nodeId: number | string | null;
