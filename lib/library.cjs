@@ -456,7 +456,7 @@ function codeOf(thrown) {
   const { code } = Object(thrown);
   return typeof code === "string" ? code : "";
 }
-var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TaskLogError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_redact();
   init_values();
@@ -491,20 +491,16 @@ var init_errors = __esm(() => {
       super(code, `${what} was written by a newer Vouch (expected format ${known} or older, got ${found}). It is left as it is. ` + "Run the newer version: there is no way back from an upgrade");
     }
   };
-  TopicMissingError = class TopicMissingError extends VouchError {
+  TaskLogError = class TaskLogError extends VouchError {
     constructor(message, options = {}) {
       super("task-log", message, options);
     }
   };
-  TopicRefusedError = class TopicRefusedError extends VouchError {
-    constructor(message, options = {}) {
-      super("task-log", message, options);
-    }
+  TopicMissingError = class TopicMissingError extends TaskLogError {
   };
-  RecordRefusedError = class RecordRefusedError extends VouchError {
-    constructor(message, options = {}) {
-      super("task-log", message, options);
-    }
+  TopicRefusedError = class TopicRefusedError extends TaskLogError {
+  };
+  RecordRefusedError = class RecordRefusedError extends TaskLogError {
   };
   LISTEN_ERROR_TEXTS = {
     EADDRINUSE: "another process has this port; choose another one, or port 0 for any that is free",
@@ -5515,16 +5511,8 @@ function splitLogin(given) {
     return { url: given, login: "" };
   return { url: url.origin + url.pathname, login: import_node_querystring.unescape(`${url.username}:${url.password}`) };
 }
-async function fetchFromNode(url, {
-  token = "",
-  login = "",
-  trust,
-  signal,
-  isDirect = false,
-  body,
-  accept,
-  endsAt
-}) {
+async function fetchFromNode(url, options) {
+  const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined)
     headers.set("content-type", "application/json");

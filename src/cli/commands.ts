@@ -59,13 +59,10 @@ export async function loadCommand(name: string): Promise<Command | undefined> {
 }
 
 export async function loadCommandGroups(): Promise<CommandGroup[]> {
-  const groups: CommandGroup[] = [];
-  for (const [heading, loaders] of Object.entries(GROUPS)) {
-    const commands: Command[] = [];
-    for (const [name, load] of Object.entries(loaders)) commands.push(await load(name));
-    groups.push({ heading, commands });
-  }
-  return groups;
+  return Array.fromAsync(Object.entries(GROUPS), async ([heading, loaders]) => ({
+    heading,
+    commands: await Array.fromAsync(Object.entries(loaders), ([name, load]) => load(name)),
+  }));
 }
 
 export async function loadCommands(): Promise<Command[]> {

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { prefixed } from "../config/option.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import { isRunning } from "../node/membership/process-identity.ts";
+import { closing } from "../util/closing.ts";
 import { codeOf, describeError, VouchError } from "../util/errors.ts";
 import type { CliContext, Command } from "./command.ts";
 import { beforeDashes } from "../config/flags.ts";
@@ -61,11 +62,7 @@ export async function lockFolder(config: NodeConfig): Promise<Disposable> {
   }
   using taken = new DisposableStack();
   taken.adopt(lock, (held) => held.close());
-  await using asking = new AsyncDisposableStack();
-  const coordinator = asking.adopt(
-    openCoordinator(config, () => undefined),
-    (opened) => opened.close(),
-  );
+  await using coordinator = closing(openCoordinator(config, () => undefined));
   const { members } = await coordinator.observe();
   const user = members.find((member) => isRunning(member.process) === true);
   if (user !== undefined)

@@ -38,9 +38,8 @@ export function loadRunConfig(sources: Sources): ConfigDraft & { readonly source
   const loaded = loadOptions(runOptions, { ...sources, positionals: TASK_POSITIONALS });
   const { source, violations } = parseTaskSource(loaded);
   const values = Object.fromEntries(Object.entries(loaded.values).filter(([key]) => !(key in postOptions)));
-  const all = [...loaded.violations, ...violations];
-  const draft = draftStartConfig({ ...loaded, values: values as NodeConfig, violations: all });
-  return { ...draft, source: loadablePart(source, all) };
+  const draft = draftStartConfig({ ...loaded, values: values as NodeConfig, violations });
+  return { ...draft, source: loadablePart(source, violations) };
 }
 
 /**
@@ -55,18 +54,16 @@ export function loadablePart({ modules, post }: TaskSource, violations: readonly
   };
 }
 
-/** Reads the source from loaded options that include `postOptions`. The result does not repeat `loaded.violations`. */
-export function parseTaskSource(loaded: Loaded<typeof postOptions>): {
-  readonly source: TaskSource;
-  readonly violations: readonly string[];
-} {
+/** Reads the source from loaded options that include `postOptions`. The violations include `loaded.violations`. */
+export function parseTaskSource(loaded: Loaded<typeof postOptions>): { source: TaskSource; violations: string[] } {
   const { values, positionals: modules, given, origins } = loaded;
-  if (given.has("post")) return { source: { modules: [], post: values }, violations: postViolations(loaded) };
+  if (given.has("post"))
+    return { source: { modules: [], post: values }, violations: [...loaded.violations, ...postViolations(loaded)] };
   // A `topic` from a variable or a file needs no `--post`: it may be meant for other commands that share them.
   const stray = POST_KEYS.filter((key) => given.has(key) && (key !== "topic" || origins.get(key) === "flag"));
   const violations = stray.map((key) => `--${flagName(key, postOptions[key])} needs --post`);
   if (modules.length === 0) violations.push(NO_TASKS);
-  return { source: { modules, post: null }, violations };
+  return { source: { modules, post: null }, violations: [...loaded.violations, ...violations] };
 }
 
 function postViolations({ values, positionals, given }: Loaded<typeof postOptions>): string[] {
@@ -90,15 +87,8 @@ export async function loadTasks({ modules, post }: TaskSource, defaults?: TaskDe
   return resolveTasks([{ name: "--post", exported: buildPostDefinition(post) }], defaults);
 }
 
-function buildPostDefinition({
-  topic,
-  post,
-  check,
-  onUnknown,
-  allowCompaction,
-  postAuthorization,
-  postHeadersFile,
-}: PostValues): TaskDefinition {
+function buildPostDefinition(values: PostValues): TaskDefinition {
+  const { topic, post, check, onUnknown, allowCompaction, postAuthorization, postHeadersFile } = values;
   const fixed: HeaderValues = postAuthorization === "" ? {} : { authorization: postAuthorization };
   const fromFile =
     postHeadersFile === ""

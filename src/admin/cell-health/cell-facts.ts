@@ -40,10 +40,8 @@ export interface NodeHistory extends Omit<NodeSamples, "incarnation"> {
 }
 
 /** A node that has left the coordinator's list of members without writing a shutdown marker. */
-export interface LostNode {
-  readonly nodeId: string;
+export interface LostNode extends Crash {
   readonly url: string;
-  readonly agoMs: number;
   /** A later incarnation of the node has been a member since. That one may have stopped cleanly. */
   readonly hasReturned: boolean;
 }

@@ -5,15 +5,11 @@ import type { LeaderInfo } from "../../backends/coordinator/coordinator.ts";
 import { type NodeSet, type RequestOptions, getJson, type NodeReply } from "./node-request.ts";
 import type { NodeStatus } from "../api/node-status.ts";
 import { ANSWERED } from "../../util/released-texts.ts";
-import { failureOf, type RequestFailure } from "../api/last-release.ts";
+import { failureOf } from "../api/last-release.ts";
 
-export interface MemberStatus {
-  readonly nodeId: string;
-  readonly url: string;
+export interface MemberStatus extends Omit<NodeReply, "body" | "refusal"> {
   /** null if the node gave no usable response. Then `error` has the reason; otherwise it is "". */
   readonly status: NodeStatus | null;
-  readonly error: string;
-  readonly failure?: RequestFailure;
 }
 
 export interface CellView {

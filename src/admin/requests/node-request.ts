@@ -39,6 +39,9 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
   /** Ignores `HTTP_PROXY`. Nodes reach each other directly, and the proxy of their handlers must not get the token. */
   readonly isDirect?: boolean;
+  /** JSON, which makes the request a POST. */
+  readonly body?: string;
+  readonly accept?: string;
 }
 
 /** Returns the base URL of a node's HTTP port, or "" if the node has none. */
@@ -71,7 +74,7 @@ export async function getFromMember(
   member: MemberInfo,
   path: string,
   ms: number,
-  options?: RequestOptions & { readonly body?: string },
+  options?: RequestOptions,
 ): Promise<NodeReply> {
   const { nodeId } = member;
   const url = memberUrl(member);
@@ -84,7 +87,7 @@ export async function getJson(
   url: string,
   path: string,
   timeoutMs: number,
-  options: RequestOptions & { readonly body?: string } = {},
+  options: RequestOptions = {},
 ): Promise<NodeReply> {
   const endsAt = performance.now() + timeoutMs;
   const timeout = AbortSignal.timeout(timeoutMs);
@@ -107,17 +110,9 @@ export async function getJson(
  */
 export async function fetchFromNode(
   url: URL,
-  {
-    token = "",
-    login = "",
-    trust,
-    signal,
-    isDirect = false,
-    body,
-    accept,
-    endsAt,
-  }: RequestOptions & { readonly body?: string; readonly accept?: string; readonly endsAt: number },
+  options: RequestOptions & { readonly endsAt: number },
 ): Promise<Response> {
+  const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined) headers.set("content-type", "application/json");
   if (accept !== undefined) headers.set("accept", accept);
@@ -158,11 +153,8 @@ export function replyToError(error: unknown, url: string, timeoutMs: number): No
   if (isConnectionRefused(error))
     return failedReply(url, "no-connection", `no program listens at ${new URL(url).host}`);
   const hasNoRoute = /^E(NET|HOST)UNREACH$/.test(code);
-  return failedReply(
-    url,
-    "no-connection",
-    hasNoRoute ? `there is no route to ${new URL(url).host}` : describeError(error),
-  );
+  const why = hasNoRoute ? `there is no route to ${new URL(url).host}` : describeError(error);
+  return failedReply(url, "no-connection", why);
 }
 
 export async function replyToErrorStatus(response: Response, url: string): Promise<NodeReply> {

@@ -19,16 +19,15 @@ export function table(
 ): string {
   const rows = texts.map((row) => row.map(escapeText));
   const numeric = headings.map((_, column) => rows.length > 0 && rows.every((row) => NUMBER.test(row[column] ?? "0")));
-  const isRightAligned = (column: number): boolean => numeric[column] === true;
   const widths = headings.map((heading, column) =>
     Math.max(heading.length, ...rows.map((row) => (row[column] ?? "").length)),
   );
-  for (const least of NAME_WIDTHS_MIN) narrow(widths, isRightAligned, width, least);
+  for (const least of NAME_WIDTHS_MIN) narrow(widths, numeric, width, least);
   const line = (cells: readonly string[]): string =>
     widths
       .map((room, column) => {
         const cell = cutMiddle(cells[column] ?? "", room);
-        return isRightAligned(column) ? cell.padStart(room) : cell.padEnd(room);
+        return numeric[column] ? cell.padStart(room) : cell.padEnd(room);
       })
       .join(GAP)
       .trimEnd();
@@ -36,10 +35,10 @@ export function table(
 }
 
 /** Shrinks the widest text column by one character at a time, until the table fits or none is wider than `least`. */
-function narrow(widths: number[], isRightAligned: (column: number) => boolean, width: number, least: number): void {
+function narrow(widths: number[], numeric: readonly boolean[], width: number, least: number): void {
   let excess = widths.reduce((sum, each) => sum + each, 0) + GAP.length * (widths.length - 1) - width;
   for (; excess > 0; excess--) {
-    const texts = widths.map((each, column) => (isRightAligned(column) ? 0 : each));
+    const texts = widths.map((each, column) => (numeric[column] ? 0 : each));
     const widest = texts.indexOf(Math.max(...texts));
     if ((texts[widest] ?? 0) <= least) return;
     widths[widest] = (widths[widest] ?? 0) - 1;

@@ -21,9 +21,8 @@ const LINE = /^(start|effect) (\S+) (\S+) (\d+) (\S+)$/;
 const READ_BYTES = 256 * 1_024;
 
 export function parseLine(line: string): EffectLine | null {
-  const [, kind, taskId, node, pid, token] = LINE.exec(line) ?? [];
-  if (kind === undefined || taskId === undefined || node === undefined || token === undefined) return null;
-  return { kind: kind === "start" ? "start" : "effect", taskId, node, pid: Number(pid), token };
+  const [, kind, taskId = "", node = "", pid, token = ""] = LINE.exec(line) ?? [];
+  return kind === "start" || kind === "effect" ? { kind, taskId, node, pid: Number(pid), token } : null;
 }
 
 export function formatLine({ kind, taskId, node, pid, token }: EffectLine): string {

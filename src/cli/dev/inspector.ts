@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { lstatSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { NODE_INSPECT_VARIABLE } from "../../config/bun-variables.ts";
-import { type Option, option, type OptionValues } from "../../config/option.ts";
+import { type Option, type OptionValues, valueFlag } from "../../config/option.ts";
 import type { OptionType } from "../../config/option-types.ts";
 import { codeOf, ConfigurationError } from "../../util/errors.ts";
 import type { CliContext } from "../command.ts";
@@ -34,9 +34,7 @@ const inspectorAddress: OptionType<string> = {
   },
 };
 
-function inspectOption(description: string): Option<string> {
-  return option({ type: inspectorAddress, default: "", group: "Debugging", description, flagOnly: true });
-}
+const inspectOption = (description: string): Option<string> => valueFlag("Debugging", inspectorAddress, description);
 
 export const inspectOptions = {
   inspect: inspectOption("lets a debugger attach to the node, by default at localhost:6499; so does BUN_INSPECT"),

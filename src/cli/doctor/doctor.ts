@@ -59,7 +59,7 @@ async function run({ load, out, err }: CommandContext): Promise<ExitCode> {
   const { print, json, timeoutMs } = loaded.values;
   const sendsTo = loaded.values.sendsTo === "" ? [] : loaded.values.sendsTo.split(",").map((each) => each.trim());
   const { source, violations: sourceViolations } = parseTaskSource(loaded);
-  const violations = [...loaded.violations, ...sourceViolations.filter((text) => print || text !== NO_TASKS)];
+  const violations = sourceViolations.filter((text) => print || text !== NO_TASKS);
   for (const topic of sendsTo.filter((each) => !TOPIC_NAME.test(each)))
     violations.push(`--sends-to: expected the name of a topic, got ${escapedJson(topic)}`);
   if (print && loaded.origins.get("json") === "flag") violations.push("expected --print or --json, got both");
@@ -73,7 +73,7 @@ async function run({ load, out, err }: CommandContext): Promise<ExitCode> {
   if (print) {
     if (!loaded.given.has("kafkaGroupId")) await refuseUnnamedScript(config, timeoutMs, err);
     const plan = await planManualSetup(target);
-    out(buildSetupScript(config, plan));
+    out(buildSetupScript(target, plan));
     const guessed = plan.topics.flatMap((topic) => (topic.partitionRule === "" ? [] : [topic.name])).join(", ");
     if (guessed !== "")
       err(

@@ -5,6 +5,7 @@
  */
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import { METADATA_BYTES_MAX } from "../../core/member/partition/metadata.ts";
+import { closing } from "../../util/closing.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import {
   littleMetadataText,
@@ -59,8 +60,7 @@ export async function checkKafka(
     const acl = acls.find((each) => each.operation === "Read" && each.type === type && each.name === name)!;
     return (await verdicts.catch(() => null))?.get(acl) !== "denied";
   };
-  await using stack = new AsyncDisposableStack();
-  const taskLog = openIfAllBrokersAnswer(connection, kafka, stack);
+  await using taskLog = openIfAllBrokersAnswer(connection, kafka);
   const group = target.config.kafkaGroupId;
   const report = mayRead("group", group).then((may) => (may ? kafka.group(group, METADATA_BYTES_MAX) : null));
   const commits = report.then((found) => found?.commits ?? []);
@@ -158,14 +158,10 @@ function aclFindings(verdicts: ReadonlyMap<Acl, string>, { sendsTo, tasks }: Doc
 }
 
 /** Returns null otherwise, because the unreachable broker may lead the partition that a check reads. */
-function openIfAllBrokersAnswer(
-  connection: KafkaConnection,
-  kafka: KafkaInspection,
-  stack: AsyncDisposableStack,
-): TaskLog | null {
+function openIfAllBrokersAnswer(connection: KafkaConnection, kafka: KafkaInspection) {
   if (kafka.brokers.some(({ isAdvertised, cause }) => isAdvertised && cause !== "")) return null;
   const brokers = kafka.brokers.flatMap(({ address, cause }) => (cause === "" ? [address] : []));
-  return stack.adopt(openKafkaTaskLog({ ...connection, brokers, onWarning: () => undefined }), (log) => log.close());
+  return closing(openKafkaTaskLog({ ...connection, brokers, onWarning: () => undefined }));
 }
 
 /** Throws if the journal topic belongs to another cell. The caller turns that into a finding. */
@@ -218,12 +214,9 @@ async function checkGroup(
     ...checkOffsets(group, report, uuid),
     ...checkSession(config.kafkaSessionMs, report.sessionMs),
   ];
-  if (metadataLack === "") return findings;
   const hidden = "the brokers' offset.metadata.max.bytes, which needs DescribeConfigs on the cluster; a node tries it";
-  return [
-    ...findings,
-    metadataLack === null
-      ? finding("unchecked", "group", hidden)
-      : finding("problem", "group", littleMetadataText("Kafka", metadataLack), "raise it on all brokers"),
-  ];
+  if (metadataLack === null) findings.push(finding("unchecked", "group", hidden));
+  else if (metadataLack !== "")
+    findings.push(finding("problem", "group", littleMetadataText("Kafka", metadataLack), "raise it on all brokers"));
+  return findings;
 }

@@ -1,11 +1,10 @@
 /**
- * Plans the topics and ACLs of a cell for `vouch doctor --print`, for operators who create them by hand. It asks Kafka
+ * Plans the topics of a cell for `vouch doctor --print`, for operators who create them by hand. It asks Kafka
  * for partition counts and settings, and falls back to guesses if Kafka cannot be reached. `script.ts` prints the plan.
  */
 import { describeError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { type AllowedSettings, settingsByHand } from "../../backends/task-log/kafka/durable-topics.ts";
-import { type Acl, listRequiredAcls } from "../../backends/task-log/acls.ts";
 import {
   buildKafkaConnection,
   initialPartitionsOf,
@@ -24,7 +23,7 @@ export interface NewTopic extends Pick<OwnTopic, "name">, AllowedSettings {
   readonly partitionRule: string;
 }
 
-interface Topics {
+export interface ManualSetup {
   readonly topics: readonly NewTopic[];
   /** The number of brokers; 0 if it is not known. */
   readonly brokers: number;
@@ -34,25 +33,15 @@ interface Topics {
   readonly lacksAcls: boolean;
 }
 
-export interface ManualSetup extends Topics {
-  readonly nodeAcls: readonly Acl[];
-  readonly senderAcls: readonly Acl[];
-}
-
-export async function planManualSetup(target: DoctorTarget): Promise<ManualSetup> {
-  const names = listResourceNames(target);
-  const topics = await planWithKafka(target).catch((error: unknown): Topics => {
-    const own = plannedTopics(target, () => 0).map((each) => ({
-      ...each,
-      settings: settingsByHand(each.durable),
-      changes: "",
-    }));
-    return { topics: own, brokers: 0, unseen: describeError(error), lacksAcls: false };
+export function planManualSetup(target: DoctorTarget): Promise<ManualSetup> {
+  return planWithKafka(target).catch((error: unknown) => {
+    const planned = plannedTopics(target, () => 0);
+    const topics = planned.map((each) => ({ ...each, settings: settingsByHand(each.durable), changes: "" }));
+    return { topics, brokers: 0, unseen: describeError(error), lacksAcls: false };
   });
-  return { ...topics, nodeAcls: listRequiredAcls("node", names), senderAcls: listRequiredAcls("sender", names) };
 }
 
-async function planWithKafka(target: DoctorTarget): Promise<Topics> {
+async function planWithKafka(target: DoctorTarget): Promise<ManualSetup> {
   if (target.config.kafkaBrokers.length === 0) throw new Error("no --kafka-brokers are given");
   using kafka = await inspectKafka(target, buildKafkaConnection(target, new FileMonitor(() => undefined)));
   if (kafka.size === 0) throw new Error(kafka.brokers.map(({ address, cause }) => `${address}: ${cause}`).join("; "));

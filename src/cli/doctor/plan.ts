@@ -79,12 +79,8 @@ export function initialPartitionsOf({ tasks }: DoctorTarget, name: string): numb
 
 function planCellTopic(name: string, sources: readonly string[], journal: string): OwnTopic {
   const durable = durableCellTopic(sources, journal);
-  return {
-    name,
-    partitions: 1,
-    durable,
-    needs: { name, sources, bytesMin: durable.partitionBytesMax!, holdsCell: true },
-  };
+  const needs = { name, sources, bytesMin: durable.partitionBytesMax!, holdsCell: true } as const;
+  return { name, partitions: 1, durable, needs };
 }
 
 /** @throws ConfigurationError if a file with a certificate or a secret is not valid */

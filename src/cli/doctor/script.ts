@@ -1,19 +1,19 @@
 /** The output of `vouch doctor --print`: a bash script that creates a cell's topics and ACLs with Kafka's own tools. */
-import type { NodeConfig } from "../../config/option-table.ts";
 import type { ManualSetup, NewTopic } from "./manual-setup.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
-import type { Acl } from "../../backends/task-log/acls.ts";
+import { type DoctorTarget, listResourceNames } from "./plan.ts";
+import { type Acl, listRequiredAcls } from "../../backends/task-log/acls.ts";
 import { MIN_IN_SYNC_USUAL, REPLICAS_USUAL } from "../../backends/task-log/replication.ts";
 import { flagWith, shellWord } from "../../util/shell.ts";
 
 const REPLICAS = "replication.factor";
 const SERVER = '--bootstrap-server "$BOOTSTRAP" "$@"';
 
-export function buildSetupScript(
-  config: NodeConfig,
-  { topics, brokers, unseen, lacksAcls, nodeAcls, senderAcls }: ManualSetup,
-): string {
+export function buildSetupScript(target: DoctorTarget, { topics, brokers, unseen, lacksAcls }: ManualSetup): string {
+  const { config } = target;
+  const names = listResourceNames(target);
+  const nodeAcls = listRequiredAcls("node", names);
   const group = config.kafkaGroupId;
   // In an ACL, "*" is a wildcard: the script would give access to every group.
   if (group === "*")
@@ -38,10 +38,7 @@ export function buildSetupScript(
         config.kafkaSaslUsername && `User:${config.kafkaSaslUsername}`,
         "the nodes, such as User:vouch",
       ),
-    ...(unseen === "" ? [] : ["", comment(`The task topics could not be seen (${unseen}).`)]),
-    ...(unseen === ""
-      ? []
-      : ["# Create them yourself. Afterwards, vouch doctor says whether the topics below fit them."]),
+    ...(unseen === "" ? [] : ["", comment(`The task topics could not be seen (${unseen}).`), CREATE_YOURSELF]),
     ...(asks ? [variable("REPLICAS", String(replicas), ""), MIN_IN_SYNC] : []),
     "",
     ...topics.flatMap((topic) => [...guessComment(topic), ...changesComment(topic), topicCommand(topic)]),
@@ -50,7 +47,7 @@ export function buildSetupScript(
     ...aclCommands("PRINCIPAL", nodeAcls.filter(usual)),
     ...aclCommands("PRINCIPAL", old).map((line) => `# Before Kafka 2.8, and also for SENDER: ${line}`),
   ];
-  const sends = aclCommands("SENDER", senderAcls.filter(usual)).map((line) => `  ${line}`);
+  const sends = aclCommands("SENDER", listRequiredAcls("sender", names).filter(usual)).map((line) => `  ${line}`);
   if (sends.length > 0)
     lines.push("", "# SENDER is the principal of an application that sends tasks.", IF_SENDER, ...sends, "fi");
   return `${lines.join("\n")}\n`;
@@ -58,6 +55,7 @@ export function buildSetupScript(
 
 /** `minInSyncFor` in bash, because the operator can overrule REPLICAS. */
 const MIN_IN_SYNC = `[ -n "\${MIN_IN_SYNC:-}" ] || MIN_IN_SYNC=$((REPLICAS > ${MIN_IN_SYNC_USUAL} ? ${MIN_IN_SYNC_USUAL} : 1))`;
+const CREATE_YOURSELF = "# Create them yourself. Afterwards, vouch doctor says whether the topics below fit them.";
 const IF_SENDER = 'if [ -n "${SENDER:-}" ]; then';
 
 function comment(text: string): string {

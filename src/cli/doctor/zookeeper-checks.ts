@@ -66,14 +66,8 @@ function recordFindings({ path, hasCredentials, cellExists, missing, unprotected
       : "give all nodes --zookeeper-auth-file or --zookeeper-cert-file";
     findings.push(finding("warning", "zookeeper", `anybody can read or change ${listPaths(unprotected)}`, remedy));
   }
-  if (hasCredentials && !cellExists)
-    findings.push(
-      finding(
-        "unchecked",
-        "zookeeper",
-        "ZooKeeper's credentials: for a new cell, it takes any password for a new user",
-      ),
-    );
+  const anyPassword = "ZooKeeper's credentials: for a new cell, it takes any password for a new user";
+  if (hasCredentials && !cellExists) findings.push(finding("unchecked", "zookeeper", anyPassword));
   return findings;
 }
 

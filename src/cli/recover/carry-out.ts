@@ -4,7 +4,6 @@
  * nodes refuse as before, and a repeat finds the same loss. Each earlier write is harmless without the later ones.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { PartitionCommit } from "../../backends/task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { Facts } from "./facts.ts";
 import { withKeptMarkers } from "./kept-markers.ts";
@@ -26,29 +25,19 @@ export async function refuseWhileRunning(recovery: Recovery): Promise<void> {
 export async function carryOut(plan: Plan, facts: Facts, recovery: Recovery): Promise<void> {
   // Reading a large journal takes minutes.
   await refuseWhileRunning(recovery);
-  if (plan.kind === "topics") await renewTopics(plan, facts, recovery);
-  else {
-    await replaceCommits(plan.commits, recovery);
-    await recovery.store.restore(plan.records);
-  }
+  const commits = plan.kind === "topics" ? plan.renewals.flatMap((renewal) => renewal.commits) : plan.commits;
+  if (commits.length > 0) await recovery.admin.replaceCommits!(recovery.config.kafkaGroupId, commits);
+  await (plan.kind === "topics" ? renewTopics(plan, facts, recovery) : recovery.store.restore(plan.records));
   // Such a node may have read some records before their change, and others after it.
   if ((await findRunningNodes(recovery)).length > 0) throw new VouchError("refused", STARTED_MEANWHILE);
-}
-
-async function replaceCommits(commits: readonly PartitionCommit[], { admin, config }: Recovery): Promise<void> {
-  if (commits.length > 0) await admin.replaceCommits!(config.kafkaGroupId, commits);
 }
 
 async function renewTopics(
   { renewals, listBefore, list }: TopicsPlan,
   facts: Facts,
-  recovery: Recovery,
+  { store }: Recovery,
 ): Promise<void> {
-  await replaceCommits(
-    renewals.flatMap(({ commits }) => commits),
-    recovery,
-  );
-  const isDone = await recovery.store.visit(async (cell) => {
+  const isDone = await store.visit(async (cell) => {
     for (const { entry, hasCancels, generationBefore } of renewals)
       if (hasCancels)
         await cell.changePauses((record) =>

@@ -40,8 +40,7 @@ async function run(context: CommandContext): Promise<ExitCode> {
   if (loaded.violations.length === 0 && loaded.values.kafkaBrokers.length === 0)
     throw new ConfigurationError(["no cell to recover: expected --kafka-brokers (KAFKA_BROKERS), got none"]);
   // Only a lost cell needs the modules.
-  const all = [...loaded.violations, ...violations.filter((text) => text !== NO_TASKS)];
-  const config = checkedNodeConfig({ ...loaded, violations: all });
+  const config = checkedNodeConfig({ ...loaded, violations: violations.filter((text) => text !== NO_TASKS) });
   const tasks = await loadTasks(source, config);
 
   await using stack = new AsyncDisposableStack();

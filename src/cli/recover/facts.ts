@@ -44,7 +44,7 @@ export interface KeptCellFacts extends SharedFacts {
 export interface LostCellFacts extends SharedFacts {
   readonly kind: "lost";
   readonly tasks: readonly TaskType[];
-  readonly journal: JournalSummary;
+  readonly journal: Readonly<JournalSummary>;
   /** For the partitions without a commit, by `topic#partition`, except those with calls of `onFailed`. */
   readonly progress: ReadonlyMap<string, Progress>;
   /** The UUIDs of the other cells in ZooKeeper's root, by their folders. */
@@ -55,26 +55,26 @@ export interface LostCellFacts extends SharedFacts {
 
 /** What the journal's records say about the cell that wrote them. Each field is absent if no record has it. */
 export interface JournalSummary {
-  readonly uuid?: string;
+  uuid?: string;
   /** Where the cell had its records last (`cellLocationOf`). */
-  readonly location?: string;
+  location?: string;
   /** Kafka's id of the topic to which the newest such record was written. */
-  readonly topicId?: string;
-  readonly dedupEpoch?: number;
+  topicId?: string;
+  dedupEpoch?: number;
   /** Its newest record. */
-  readonly end?: RowsEnd;
+  end?: RowsEnd;
   /** When its oldest record of the present dedup epoch was written, if there were records before that one. */
-  readonly sinceMs?: number;
+  sinceMs?: number;
   /** The topics with rows of the present dedup epoch. */
-  readonly topics: ReadonlySet<string>;
+  readonly topics: Set<string>;
   /** The highest generation in the rows of each topic that has had more than one. */
-  readonly generations: ReadonlyMap<string, number>;
+  readonly generations: Map<string, number>;
   /** The topics whose newest rows are about an earlier topic of that name. */
-  readonly recreated: ReadonlySet<string>;
+  readonly recreated: Set<string>;
   /** The offsets of the calls of `onFailed` that have a row, by `topic#partition`, in no order. */
-  readonly calls: ReadonlyMap<string, readonly number[]>;
+  readonly calls: Map<string, number[]>;
   /** For partitions without a commit, by `topic#partition`. */
-  readonly ended: ReadonlyMap<string, EndedRecords>;
+  readonly ended: Map<string, EndedRecords>;
 }
 
 /** What the lost commit of a partition would say, as far as the journal shows it (`progress.ts`). */

@@ -2,7 +2,6 @@
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
-import type { RowsEnd } from "../../core/protocol/rows.ts";
 import { type NamedLog, PartitionReader } from "../../backends/task-log/partition-reader.ts";
 import type { NamedRows } from "../../node/journal/format/journal-columns.ts";
 import { type DecodedRecord, readJournalRecord } from "../../node/journal/format/journal-record.ts";
@@ -20,41 +19,31 @@ export interface SummaryOptions {
   readonly onRead?: (percent: number) => void;
 }
 
-export const EMPTY_SUMMARY: JournalSummary = {
-  topics: new Set(),
-  generations: new Map(),
-  recreated: new Set(),
-  calls: new Map(),
-  ended: new Map(),
-};
-
 const UUID = /^[0-9a-f]{32}$/;
+
+export function emptySummary(): JournalSummary {
+  return { topics: new Set(), generations: new Map(), recreated: new Set(), calls: new Map(), ended: new Map() };
+}
 
 /** @throws VouchError if the journal cannot be read, or a later release has written to it */
 export async function summarizeJournal(journal: NamedLog, options: SummaryOptions): Promise<JournalSummary> {
-  const summary = new SummaryBuilder(options);
+  const builder = new SummaryBuilder(options);
   const { logStart, logEnd } = await journal.topic.ends();
   for await (const { records, next } of new PartitionReader(journal).readRange(logStart, logEnd)) {
     for (const { offset, value } of records) {
       const record = readJournalRecord(value);
-      if (record?.group === options.group) summary.add(offset, record);
+      if (record?.group === options.group) builder.add(offset, record);
     }
     options.onRead?.(Math.floor((100 * (next - logStart)) / (logEnd - logStart)));
   }
-  return summary.build();
+  return builder.summary;
 }
 
 class SummaryBuilder {
+  readonly summary = emptySummary();
   readonly #options: SummaryOptions;
   readonly #tasks: ReadonlyMap<string, TaskType>;
-  readonly #newest: { uuid?: string; location?: string; topicId?: string; dedupEpoch?: number; end?: RowsEnd } = {};
-  /** The first record of the present dedup epoch. */
-  #first: { readonly offset: number; readonly atMs: number } | null = null;
-  readonly #topics = new Set<string>();
-  readonly #generations = new Map<string, number>();
-  readonly #recreated = new Set<string>();
-  readonly #calls = new Map<string, number[]>();
-  readonly #ended = new Map<string, EndedRecords>();
+  #hasMetDedupEpoch = false;
   /** By node and topic: the topic id that the node's rows mean (`identity-stamps.ts`). */
   readonly #meantIds = new Map<string, string>();
 
@@ -66,12 +55,15 @@ class SummaryBuilder {
   add(offset: number, record: DecodedRecord): void {
     const { identity, list, node, snapshot, atMs } = record;
     const [uuid = "", topicId = list?.topicId ?? "", ids = [], location = ""] = identity ?? [];
-    if (location !== "") this.#newest.location = location;
-    if (UUID.test(uuid)) this.#newest.uuid = uuid;
-    if (topicId !== "") this.#newest.topicId = topicId;
-    this.#newest.dedupEpoch = Math.max(this.#newest.dedupEpoch ?? 0, record.dedupEpoch);
-    this.#newest.end = { end: offset + 1, atMs };
-    if (record.dedupEpoch === this.#options.dedupEpoch) this.#first ??= { offset, atMs };
+    if (location !== "") this.summary.location = location;
+    if (UUID.test(uuid)) this.summary.uuid = uuid;
+    if (topicId !== "") this.summary.topicId = topicId;
+    this.summary.dedupEpoch = Math.max(this.summary.dedupEpoch ?? 0, record.dedupEpoch);
+    this.summary.end = { end: offset + 1, atMs };
+    if (record.dedupEpoch === this.#options.dedupEpoch && !this.#hasMetDedupEpoch) {
+      this.#hasMetDedupEpoch = true;
+      if (offset > 0) this.summary.sinceMs = atMs;
+    }
     for (const [topic, id] of ids) this.#meantIds.set(`${node}/${topic}`, id);
     for (const rows of this.#rowsOf(record)) {
       this.#noteTopic(rows);
@@ -89,35 +81,24 @@ class SummaryBuilder {
       }
   }
 
-  build(): JournalSummary {
-    return {
-      ...this.#newest,
-      ...(this.#first !== null && this.#first.offset > 0 && { sinceMs: this.#first.atMs }),
-      topics: this.#topics,
-      generations: this.#generations,
-      recreated: this.#recreated,
-      calls: this.#calls,
-      ended: this.#ended,
-    };
-  }
-
   #rowsOf(record: DecodedRecord | null): readonly NamedRows[] {
     return record?.dedupEpoch === this.#options.dedupEpoch ? record.rows : [];
   }
 
   #noteTopic({ topic, partition, offsets, topicGeneration = 1 }: NamedRows): void {
-    this.#topics.add(topic);
-    if (topicGeneration > (this.#generations.get(topic) ?? 1)) this.#generations.set(topic, topicGeneration);
+    this.summary.topics.add(topic);
+    const { generations } = this.summary;
+    if (topicGeneration > (generations.get(topic) ?? 1)) generations.set(topic, topicGeneration);
     if (isUserDefined(this.#tasks.get(topic) ?? {}) || partition >= LATER_FROM) return;
-    const calls = this.#calls.getOrInsert(`${topic}#${partition}`, []);
+    const calls = this.summary.calls.getOrInsert(`${topic}#${partition}`, []);
     for (let i = 0; i < offsets.count; i++) calls.push(offsetAt(offsets, i));
   }
 
   #compareIds({ topic, partition }: NamedRows, node: string): void {
     const [meant, found] = [this.#meantIds.get(`${node}/${topic}`), this.#options.topics.get(topic)?.id];
     if (partition >= LATER_FROM || !meant || found === undefined) return;
-    if (meant === found) this.#recreated.delete(topic);
-    else this.#recreated.add(topic);
+    if (meant === found) this.summary.recreated.delete(topic);
+    else this.summary.recreated.add(topic);
   }
 
   /** Rows about an earlier topic of that name would skip tasks. `node` is null if its stamps say nothing about them. */
@@ -131,7 +112,10 @@ class SummaryBuilder {
     const offset = found?.partitions[isLater ? partition - LATER_FROM : partition];
     const meantId = (node !== null && this.#meantIds.get(`${node}/${name}`)) || null;
     if (offset?.committed !== null || (meantId !== null && meantId !== found!.id)) return;
-    const ended = this.#ended.getOrInsertComputed(`${topic}#${partition}`, () => new EndedRecords(offset.logEnd));
+    const ended = this.summary.ended.getOrInsertComputed(
+      `${topic}#${partition}`,
+      () => new EndedRecords(offset.logEnd),
+    );
     ended.add(rows, atMs, meantId !== null);
   }
 }

@@ -15,9 +15,8 @@ const MAY_BE_MIRROR =
   `can be too low, so finished tasks would RUN AGAIN. See ${Runbook.otherCluster}.`;
 
 export function describePlan(plan: Plan, facts: Facts): readonly string[] {
-  return plan.kind === "topics"
-    ? describeTopics(plan, facts as KeptCellFacts)
-    : describeCell(plan, facts as LostCellFacts);
+  if (plan.kind === "topics") return describeTopics(plan, facts as KeptCellFacts);
+  return describeCell(plan, facts as LostCellFacts);
 }
 
 function describeTopics({ renewals, missing }: TopicsPlan, facts: KeptCellFacts): string[] {

@@ -17,7 +17,7 @@ import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { CellStore, Servers } from "./cell-store.ts";
 import { listDuePartitions } from "./commits.ts";
 import type { Facts, JournalSummary, KeptCellFacts, LostCellFacts, Progress, TopicFacts } from "./facts.ts";
-import { EMPTY_SUMMARY, summarizeJournal } from "./journal-summary.ts";
+import { emptySummary, summarizeJournal } from "./journal-summary.ts";
 import { findStart, isRecreated } from "./plan-topics.ts";
 import { findProgress } from "./progress.ts";
 import { aclRefusal } from "./refusal.ts";
@@ -72,10 +72,8 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
     return { topicList, pauses: await cell.readPauses() };
   });
   if (stored === null) throw new VouchError("unavailable", "the coordinator has lost the cell just now");
-  const topics = await readTopics(
-    recovery,
-    stored.topicList.topics.flatMap(({ topic, laterTopic }) => [topic, laterTopic]),
-  );
+  const listed = stored.topicList.topics.flatMap(({ topic, laterTopic }) => [topic, laterTopic]);
+  const topics = await readTopics(recovery, listed);
   // A wrong group has no commits, so the plan would leave the old commits of the right one in place.
   if (topics.has(journalTopicOf(recovery.config))) await refuseOthersJournal(recovery);
   const oldestMs = new Map<string, number>();
@@ -98,10 +96,8 @@ async function refuseOthersJournal({ config, taskLog }: Servers): Promise<void> 
 async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Shared>> {
   const { store, tasks } = recovery;
   await store.refuseRestore();
-  const defined = await readTopics(
-    recovery,
-    tasks.flatMap(({ topic, laterTopic, deadTopic, parkedTopic }) => [topic, laterTopic, deadTopic, parkedTopic]),
-  );
+  const names = tasks.flatMap((task) => [task.topic, task.laterTopic, task.deadTopic, task.parkedTopic]);
+  const defined = await readTopics(recovery, names);
   const journal = await readJournal(recovery, defined);
   const others = await readTopics(recovery, [...journal.topics.difference(defined)]);
   return {
@@ -122,7 +118,7 @@ async function readJournal(
 ): Promise<JournalSummary> {
   const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
   const name = journalTopicOf(config);
-  if ((await admin.describeTopic(name)) === null) return EMPTY_SUMMARY;
+  if ((await admin.describeTopic(name)) === null) return emptySummary();
   await using topic = closing(taskLog.journal(name));
   const { ends } = await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
   const count = ends.logEnd - ends.logStart;
@@ -143,8 +139,8 @@ async function readProgress(
       const found = topics.get(name);
       const isLater = name === task.laterTopic;
       const partitions = isLater ? listDuePartitions(found) : (found?.partitions ?? []);
-      await using stack = new AsyncDisposableStack();
-      const log = { name, topic: stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close()) };
+      await using topic = closing(taskLog.journal(name, TASKS_POOL));
+      const log = { name, topic };
       await mapConcurrently(partitions, async (offset) => {
         if (offset.committed !== null) return;
         const key = `${task.topic}#${offset.partition + (isLater ? LATER_FROM : 0)}`;

@@ -11,7 +11,7 @@ import { text } from "../../config/option-types.ts";
 import { postOptions } from "../../config/post-options.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { TASK_DEFAULTS } from "../../tasks/loading/resolve.ts";
-import { Rehearsal, runsMax, type SampleResult } from "../../sdk/testing/rehearsal/rehearsal.ts";
+import { Rehearsal, runsMax, type SampleResult, type Trial } from "../../sdk/testing/rehearsal/rehearsal.ts";
 import { type Sample, Stage } from "../../sdk/testing/rehearsal/stage.ts";
 import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -84,8 +84,7 @@ async function rehearse(context: CommandContext): Promise<ExitCode> {
     ...loaded,
     given: given.has("post") ? given : new Set(given).difference(new Set(["topic"])),
   });
-  if (loaded.violations.length + violations.length > 0)
-    throw new ConfigurationError([...loaded.violations, ...violations]);
+  if (violations.length > 0) throw new ConfigurationError(violations);
   const { effectSettleMs, handlerTimeoutMs, checkTimeoutMs, kills, laterMs } = values;
   const settings: WorkerSettings = {
     source,
@@ -108,13 +107,8 @@ async function rehearse(context: CommandContext): Promise<ExitCode> {
   const results: SampleResult[] = [];
   for (const sample of samples) {
     print(`\n${paragraph(`Rehearsing ${sample.topic.topic} with ${sample.where}; the answers of its check:`)}`);
-    const rehearsal = new Rehearsal(stage, sample, {
-      kills,
-      laterMs,
-      harmless,
-      samples,
-      onTrial: (trial) => print(trialLine(trial)),
-    });
+    const onTrial = (trial: Trial): void => print(trialLine(trial));
+    const rehearsal = new Rehearsal(stage, sample, { kills, laterMs, harmless, samples, onTrial });
     results.push(await rehearsal.play());
     print(`\n${sampleText(results.at(-1)!, rehearsal.kills)}`);
   }

@@ -16,7 +16,8 @@ import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
 import { codeOf, describeError, VouchError } from "../../util/errors.ts";
 import { openEmbeddedTaskLog } from "../../backends/task-log/embedded/embedded-task-log.ts";
 import { RECORDS_FILE, storedNames } from "../../backends/task-log/embedded/stored-names.ts";
-import type { DirectTopic, TaskLog } from "../../backends/task-log/task-log.ts";
+import type { NamedLog } from "../../backends/task-log/partition-reader.ts";
+import { type DirectTopic, type TaskLog, TASKS_POOL } from "../../backends/task-log/task-log.ts";
 import { readJournalRecord } from "../../node/journal/format/journal-record.ts";
 import { JournalSearch } from "../../node/journal/journal-search.ts";
 import { isRunning } from "../../node/membership/process-identity.ts";
@@ -26,6 +27,7 @@ import { PartitionNames } from "../../node/topics/partition-names.ts";
 export interface StoredCell extends StoredRecords, AsyncDisposable {
   readonly folder: string;
   readonly log: TaskLog;
+  readonly logOf: (name: string) => NamedLog;
   /** Every topic of the log. */
   readonly logTopics: readonly string[];
   /** The cell's consumer group; "" if no group has a commit of this cell. */
@@ -52,7 +54,8 @@ export async function openStoredCell(folder: string, cell: string | undefined): 
     const log = opened.adopt(openEmbeddedTaskLog({ directory: copy }), (each) => each.close());
     const contents = await findGroupAndJournal(log, copy, records);
     const held = opened.move();
-    return { ...records, ...contents, folder, log, [Symbol.asyncDispose]: () => held.disposeAsync() };
+    const logOf = (name: string): NamedLog => ({ name, topic: log.journal(name, TASKS_POOL) });
+    return { ...records, ...contents, folder, log, logOf, [Symbol.asyncDispose]: () => held.disposeAsync() };
   } catch (error) {
     throw new VouchError("data-dir", `${folder} cannot be read: ${describeError(error).replaceAll(copy, folder)}`);
   } finally {
@@ -99,11 +102,8 @@ async function findGroupAndJournal(
   const names = new PartitionNames(listed);
   names.deadLetterTopics = deadLetterTopics;
   const deadLetterTopicAt = (topic: string, kind: string, atMs: number): string => {
-    const name =
-      kind === "later"
-        ? listed.find((each) => each.topic === topic)?.laterTopic
-        : (names.deadLetterTopicAt(topic, kind, atMs) ?? `${topic}.${kind}`);
-    return name !== undefined && logTopics.includes(name) ? name : "";
+    const name = names.deadLetterTopicAt(topic, kind, atMs) ?? (kind === "later" ? "" : `${topic}.${kind}`);
+    return logTopics.includes(name) ? name : "";
   };
   for (const name of logTopics) {
     const topic = log.journal(name);

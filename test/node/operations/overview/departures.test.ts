@@ -20,7 +20,7 @@ test("a node that came back after a crash is gone if it crashes again, but not i
   const goneAfter = (members: MemberInfo[], now: number): string[] => {
     departures.poll(members, now);
     const facts = { leader: null, members: [], histories: [], cutOff: "", lost: departures.lost(now) };
-    return takeCensus(facts).gone.map(({ nodeId, agoMs }) => `${nodeId} ${agoMs}`);
+    return takeCensus(facts, 0).gone.map(({ nodeId, agoMs }) => `${nodeId} ${agoMs}`);
   };
   departures.poll([member("a"), member("b")], 0);
   expect(goneAfter([], 1)).toEqual(["b 0", "a 0"]);
