@@ -30,10 +30,11 @@ import type {
   RecordBatch,
   TaskConsumer,
   TaskRecord,
+  CommitOutcome,
 } from "../../backends/task-log/task-log.ts";
 import type { Coalescing } from "../coalescing/coalescing.ts";
 import type { BatchHasher } from "../hashing/batch-hasher.ts";
-import { commit } from "./commit.ts";
+
 import { DeliveredRecords } from "./delivered-records.ts";
 import { FetchBudget } from "./fetch-budget.ts";
 import { garbage } from "../../util/garbage.ts";
@@ -90,7 +91,7 @@ export class Consumption {
    */
   readonly addedPartitions = new Set<PartitionId>();
   readonly lostCalls: LostCalls;
-  readonly #budget: FetchBudget;
+  readonly budget: FetchBudget;
   /**
    * By partition: the offset up to which it is fetched even beyond the memory limit, because other tasks wait for these
    * records (R15e).
@@ -121,7 +122,7 @@ export class Consumption {
     this.#options = options;
     this.lostCalls = new LostCalls(options.log);
     this.#unreadable = new UnreadablePartitions(options.log);
-    this.#budget = new FetchBudget(options.recordBytesMax, {
+    this.budget = new FetchBudget(options.recordBytesMax, {
       pause: (partitionId) => {
         const { topic, partition } = options.names.toTopicPartition(partitionId);
         this.#consumer?.pause(topic, partition);
@@ -137,15 +138,6 @@ export class Consumption {
     });
   }
 
-  pausesChanged(): void {
-    this.#budget.refreshPausedTopics();
-  }
-
-  /** The bytes of the records in memory, and how many partitions are paused because of the memory limit. */
-  get memory(): { readonly bytes: number; readonly heldBack: number } {
-    return { bytes: this.#budget.bytes, heldBack: this.#budget.heldBack };
-  }
-
   /** A message for each partition that cannot be read at the moment. */
   get unreadableMessages(): readonly string[] {
     return this.#unreadable.texts;
@@ -158,7 +150,7 @@ export class Consumption {
 
   mustRead({ partitionId, end }: EffectOf<"must-read">): void {
     this.#mustReadTo.set(partitionId, end);
-    this.#budget.recheck();
+    this.budget.recheck();
   }
 
   get owned(): Iterable<PartitionId> {
@@ -221,7 +213,7 @@ export class Consumption {
   positions(effect: EffectOf<"positions">): void {
     this.#partitions.clear();
     this.#mustReadTo.clear();
-    this.#budget.begin(effect.partitions);
+    this.budget.begin(effect.partitions);
     const positions: PartitionPosition[] = [];
     // `ownership` numbers this assignment of the partition. `known` says how far the partition was read, so that a
     // truncated log is noticed.
@@ -236,24 +228,37 @@ export class Consumption {
     if (this.#consumer !== null) this.#options.later.own(this.#waitingPartitions, this.#generation, this.#consumer);
   }
 
-  pause({ partitionId }: EffectOf<"pause">): void {
-    this.#budget.pause(partitionId);
-  }
-
-  resume({ partitionId }: EffectOf<"resume">): void {
-    this.#budget.resume(partitionId);
-  }
-
   seek({ partitionId, position, known }: EffectOf<"seek">): void {
     const { topic, partition } = this.#options.names.toTopicPartition(partitionId);
     const records = this.#partitions.get(partitionId);
     records?.seek(position);
     this.#consumer?.seek(topic, partition, position, known);
-    this.#budget.setBytes(partitionId, records?.bytes ?? 0);
+    this.budget.setBytes(partitionId, records?.bytes ?? 0);
   }
 
-  commit(effect: EffectOf<"commit">): void {
-    void commit(effect, this.#consumer, this.#options);
+  /**
+   * The commit is tried once, and exactly one "commit-result" event reports how it went. Whether to try again is the
+   * core's decision (R14). `number` identifies the commit for the core. `generation` is the consumer group's generation.
+   */
+  async commit({ number, generation, commits }: EffectOf<"commit">): Promise<void> {
+    const { names, post } = this.#options;
+    const entries = commits.map(({ partitionId, position, metadata }) => ({
+      ...names.toTopicPartition(partitionId),
+      position,
+      metadata,
+    }));
+    let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };
+    try {
+      if (this.#consumer !== null) result = await this.#consumer.commit(generation, entries);
+    } catch (error) {
+      result = { outcome: "unknown", reason: describeError(error) };
+    }
+    if (result.outcome !== "committed")
+      return post({ type: "commit-result", number, outcome: result.outcome, reason: result.reason });
+    // A commit can succeed without some topics. The core must know that their partitions are not committed.
+    const { outcome, without = [] } = result;
+    const except = commits.filter((_, i) => without.includes(entries[i]!.topic)).map(({ partitionId }) => partitionId);
+    post({ type: "commit-result", number, outcome, reason: "", ...(except.length === 0 ? {} : { except }) });
   }
 
   release({ partitionId, below }: EffectOf<"release-records">): void {
@@ -261,7 +266,7 @@ export class Consumption {
     if (records === undefined) return;
     const released = records.release(below);
     if (released.length === 0) return;
-    this.#budget.setBytes(partitionId, records.bytes);
+    this.budget.setBytes(partitionId, records.bytes);
     this.#options.later.deleteFinished(partitionId, released);
   }
 
@@ -277,7 +282,7 @@ export class Consumption {
   #forgetPartitions(): void {
     this.#options.later.pause();
     this.#partitions.clear();
-    this.#budget.begin([]);
+    this.budget.begin([]);
   }
 
   #handlers(consumer: TaskConsumer): ConsumerHandlers {
@@ -287,7 +292,7 @@ export class Consumption {
       onRevoke: () => this.#onRevoke(),
       onAssign: (assignment) => this.#onAssign(assignment),
       onBatch: (batch) => this.#onBatch(batch),
-      roomOf: (topic, partition) => this.#budget.roomOf(names.idOf(topic, partition)),
+      roomOf: (topic, partition) => this.budget.roomOf(names.idOf(topic, partition)),
       onProblem: (topic, partition, problem, detail = "", logStart) => {
         if (logStart !== undefined && this.#options.failureTopics?.has(topic) === true)
           return this.#skipDeletedCalls(topic, partition, logStart);
@@ -435,7 +440,7 @@ export class Consumption {
       if (last) break;
       fetchedFrom = next;
     }
-    this.#budget.setBytes(partitionId, records.bytes);
+    this.budget.setBytes(partitionId, records.bytes);
     const bytes = batch.bytes + (batch.garbageBytes ?? 0);
     // This counts the bytes towards the next garbage collection.
     garbage.fetched(batch.records.length, bytes);

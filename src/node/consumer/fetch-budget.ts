@@ -41,12 +41,9 @@ export class FetchBudget {
     this.#fetching = fetching;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  get heldBack(): number {
-    return this.#heldBack.size;
+  /** The bytes of the records in memory, and how many partitions are paused because of the memory limit. */
+  get usage(): { readonly bytes: number; readonly heldBack: number } {
+    return { bytes: this.#bytes, heldBack: this.#heldBack.size };
   }
 
   /** Starts afresh with the partitions of a new assignment. */

@@ -5,97 +5,68 @@
 import type { CoreEffect, EffectOf } from "../../core/protocol/effects.ts";
 import type { NodeParts } from "./start-up.ts";
 
+type Routes = { readonly [Type in CoreEffect["type"]]: (effect: EffectOf<Type>) => void };
+
 /** The effects that only report something: for the log, for an alarm, as a reason to restart, or the node's end. */
-export type Report = EffectOf<
+export type ReportRoutes = Pick<
+  Routes,
   "role" | "alarm" | "log" | "no-run" | "reran-after-unknown" | "topic-fails" | "stalled" | "hang-blocks" | "stopped"
 >;
 
-/** The parts of a node that do I/O for the core. */
-export interface Shell extends NodeParts {
-  readonly onReport: (effect: Report) => void;
-}
+/** Returns the function that carries out an effect. */
+export function routeEffects(parts: NodeParts, reports: ReportRoutes): (effect: CoreEffect) => void {
+  const { peers, coordination, consumption, journal, runner } = parts;
+  const routes: Routes = {
+    ...reports,
 
-export function carryOut(effect: CoreEffect, shell: Shell): void {
-  const { peers, coordination, consumption, journal, runner } = shell;
-  switch (effect.type) {
-    case "dial":
-      return void peers.dial(effect.peer);
-    case "send":
-      return peers.send(effect);
-    case "disconnect":
-      return peers.disconnect(effect.connection, effect.reason);
-    case "compete":
-      return void coordination.compete(effect);
-    case "suspect-leader":
-      return coordination.suspect(effect);
-    case "count-suspicions":
-      return void coordination.countSuspicions(effect);
-    case "resign":
-      return coordination.resign(effect);
-    case "write-in-sync":
-      return void coordination.writeInSync(effect);
-    case "read-in-sync":
-      return void coordination.readInSync(effect);
-    case "write-watermarks":
-      return void coordination.writeWatermarks(effect);
-    case "join-group":
-      return consumption.join();
-    case "leave-group":
-      return consumption.leave();
-    case "expect-rebalance":
-      return consumption.expectRebalance();
-    case "remove-member":
-      return shell.removeMember(effect);
-    case "revoke-done":
-      return consumption.revokeDone();
-    case "positions":
+    dial: ({ peer }) => void peers.dial(peer),
+    send: (effect) => peers.send(effect),
+    disconnect: ({ connection, reason }) => peers.disconnect(connection, reason),
+    "awaited-ids-written": ({ hashes }) => peers.announce({ type: "written", hashes }),
+
+    compete: (effect) => void coordination.compete(effect),
+    "suspect-leader": (effect) => coordination.suspect(effect),
+    "count-suspicions": (effect) => void coordination.countSuspicions(effect),
+    resign: (effect) => coordination.resign(effect),
+    "write-in-sync": (effect) => void coordination.writeInSync(effect),
+    "read-in-sync": (effect) => void coordination.readInSync(effect),
+    "write-watermarks": (effect) => void coordination.writeWatermarks(effect),
+
+    "join-group": () => consumption.join(),
+    "leave-group": () => consumption.leave(),
+    "expect-rebalance": () => consumption.expectRebalance(),
+    "remove-member": parts.removeMember,
+    "revoke-done": () => consumption.revokeDone(),
+    positions(effect) {
       journal.pace.hurry(); // new owners and the leader need the rows of the last commits (J4, J10)
-      return consumption.positions(effect);
-    case "pause":
-      return consumption.pause(effect);
-    case "resume":
-      return consumption.resume(effect);
-    case "must-read":
-      return consumption.mustRead(effect);
-    case "compare-original-record":
-      return shell.firstRecords.compare(effect);
-    case "seek":
-      return consumption.seek(effect);
-    case "commit":
-      return consumption.commit(effect);
-    case "release-records":
-      shell.journalEndsAtDelivery.release(effect.partitionId, effect.below);
-      return consumption.release(effect);
-    case "write-rows":
-      return void journal.write(effect);
-    case "rows-awaited":
-      return journal.pace.hurry();
-    case "awaited-ids-written":
-      return peers.announce({ type: "written", hashes: effect.hashes });
-    case "journal-lacks":
-      return journal.recordLackingRows(effect);
-    case "find-journal-end":
-      return void journal.findEnd(effect);
-    case "read-rows":
-      return void journal.readAgain(effect);
-    case "search-rows":
-      return journal.findRows(effect);
-    case "execute":
-      // The links write their messages at the end of this pass of the event loop. With `afterSends`, the handlers must
-      // start after these writes, because a handler may kill the process.
-      if (effect.afterSends) setImmediate(() => runner.execute(effect));
-      else runner.execute(effect);
-      return;
-    case "check":
-      setImmediate(() => runner.check(effect));
-      return;
-    case "side-topic-write":
-      return runner.moveToSideTopic(effect);
-    case "pull":
-      return shell.later.pull(effect);
-    case "abort-all":
-      return runner.abortAll(effect.reason);
-    default:
-      return shell.onReport(effect);
-  }
+      consumption.positions(effect);
+    },
+    pause: ({ partitionId }) => consumption.budget.pause(partitionId),
+    resume: ({ partitionId }) => consumption.budget.resume(partitionId),
+    "must-read": (effect) => consumption.mustRead(effect),
+    "compare-original-record": (effect) => parts.firstRecords.compare(effect),
+    seek: (effect) => consumption.seek(effect),
+    commit: (effect) => void consumption.commit(effect),
+    "release-records"(effect) {
+      parts.journalEndsAtDelivery.release(effect.partitionId, effect.below);
+      consumption.release(effect);
+    },
+
+    "write-rows": (effect) => void journal.write(effect),
+    "rows-awaited": () => journal.pace.hurry(),
+    "journal-lacks": (effect) => journal.recordLackingRows(effect),
+    "find-journal-end": (effect) => void journal.findEnd(effect),
+    "read-rows": (effect) => void journal.readAgain(effect),
+    "search-rows": (effect) => journal.findRows(effect),
+
+    // The links write their messages at the end of this pass of the event loop. With `afterSends`, the handlers must
+    // start after these writes, because a handler may kill the process.
+    execute: (effect) => (effect.afterSends ? setImmediate(() => runner.execute(effect)) : runner.execute(effect)),
+    check: (effect) => setImmediate(() => runner.check(effect)),
+    "side-topic-write": (effect) => runner.moveToSideTopic(effect),
+    "abort-all": ({ reason }) => runner.abortAll(reason),
+    pull: (effect) => parts.later.pull(effect),
+  };
+  // TypeScript cannot tell that an effect fits the route of its own type.
+  return (effect) => routes[effect.type](effect as never);
 }

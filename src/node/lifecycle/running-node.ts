@@ -10,12 +10,15 @@
  */
 import { CUT_OFF_REASON } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
-import { toIncarnation, type Incarnation, type RecordPosition } from "../../core/protocol/identity.ts";
+import { toIncarnation, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
+
 import { describeError, formatStack, toError, VouchError } from "../../util/errors.ts";
 import { currentAttempt } from "../handlers/handler-context.ts";
 import { flushSpans } from "../handlers/tracing/sdk.ts";
 import { noRunText, runAfterUnknownText } from "../../admin/text/no-run-text.ts";
 import type { LogFields, RuntimeLog } from "../../util/log.ts";
+import { recordShutdown } from "../journal/journal-topic.ts";
+import { nameOf } from "../pauses/acks.ts";
 import { LoopLag } from "./loop-lag.ts";
 import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
 import { partitionName, type NodeStatus } from "../../admin/api/node-status.ts";
@@ -24,11 +27,11 @@ import type { TaskQuery, TaskView } from "../../admin/api/task-view.ts";
 import { CellClock } from "../membership/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { type DrivenCore, Driver } from "./driver.ts";
-import { carryOut, type Report, type Shell } from "./effects.ts";
+import { type ReportRoutes, routeEffects } from "./effects.ts";
 import { blockingHangReason, hangingTaskIds, hangTexts, findRestartReason, killWarning } from "./hanging-handlers.ts";
 import { abortLeadMs, killDelayMs, killTimerDelayMs } from "./kill-delay.ts";
 import { detectLoopStalls } from "./loop-stalls.ts";
-import { NodeAlarms } from "./node-alarms.ts";
+import { NodeAlarms, type AlarmEffect } from "./node-alarms.ts";
 import { AdminServices } from "../operations/admin-services.ts";
 import { adminRoutes } from "../operations/routes.ts";
 import type { RunningCore, RuntimeOptions } from "./options.ts";
@@ -42,7 +45,6 @@ import { TopicSampler } from "../operations/overview/topic-sampler.ts";
 import { waitsBehindLeader } from "./standby.ts";
 import { WaitNotice, waitText } from "./wait-notice.ts";
 import { endsWithin } from "../../util/waiting.ts";
-import { writeShutdownMarker } from "./shutdown-marker.ts";
 import { memberUrl } from "../../admin/requests/node-request.ts";
 import type { TopicCount } from "../journal/format/journal-throughput.ts";
 import { advertisedAddress } from "../../config/advertised.ts";
@@ -200,7 +202,7 @@ export class RunningNode implements AsyncDisposable {
         this.#sampler.sample(this.#core.topics(), { ...this.#parts, tasks: this.#options.tasks }, this.#clock.now()),
       ),
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
-      records: this.#parts.consumption.memory,
+      records: this.#parts.consumption.budget.usage,
       edges: this.#parts.edges(),
       raised,
       unhandledTopics: this.#alarms.unhandledTopics,
@@ -349,12 +351,12 @@ export class RunningNode implements AsyncDisposable {
     const { settings, watchdog, coordination, deaths } = parts;
     const delayMs = killDelayMs(this.#options.tasks, settings);
     this.#abortLeadMs = abortLeadMs(this.#options.tasks, settings);
-    const shell: Shell = { ...parts, onReport: (effect) => this.#handleReport(effect) };
+
     parts.pauses.limits.attach(() => core.reportedLimitNumber());
     const driver = new Driver({
       core: this.#withKillTimer(core, parts),
       now: () => this.#clock.now(),
-      carryOut: (effect) => carryOut(effect, shell),
+      carryOut: routeEffects(parts, this.#reportRoutes(parts)),
       // The clock comes first: it notices whether the machine slept, so that the next hook gets the correct time.
       preStepHooks: [
         () => (this.#clock.takeJump() ? { type: "clock-jump" } : null),
@@ -448,32 +450,38 @@ export class RunningNode implements AsyncDisposable {
     if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));
   }
 
-  #handleReport(effect: Report): void {
+  #reportRoutes({ consumption, notes, coalescing }: NodeParts): ReportRoutes {
     const { log } = this.#options;
-    if (effect.type === "stopped") void this.#end(effect.clean, effect.reason);
-    else if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
-    else if (effect.type === "log") {
-      const taskId = effect.task && this.#ownIdAt(effect.task);
-      log(effect.level, effect.message, taskId === undefined ? {} : { taskId });
-    } else if (effect.type === "no-run" && effect.reason === "coalesced")
-      this.#parts!.notes.recordCoalesced(effect.partitionId, effect.offsets); // routine, and so not worth a log line
-    else if (effect.type === "no-run" || effect.type === "reran-after-unknown") {
-      if (effect.type === "no-run" && effect.reason === "duplicate")
-        this.#parts!.coalescing.recordDuplicates(effect.partitionId, effect.offsets);
-      const idAt = (offset: number): unknown => this.#ownIdAt({ partitionId: effect.partitionId, offset });
-      const { topics } = this.#names;
-      const { level, message, fields } =
-        effect.type === "no-run" ? noRunText(effect, topics, idAt) : runAfterUnknownText(effect, topics, idAt);
-      log(level, message, fields);
-    } else if (effect.type === "hang-blocks") {
-      const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;
-      this.#failForHangs(blockingHangReason(task));
-    } else this.#alarms.recordEffect(effect, this.#clock.now());
-  }
-
-  #ownIdAt({ partitionId, offset }: RecordPosition): string | undefined {
-    const id = this.#parts?.consumption.record(partitionId, offset)?.knownId;
-    return typeof id === "string" ? id : undefined;
+    const { topics } = this.#names;
+    const ownIdAt = (partitionId: PartitionId, offset: number): string | undefined => {
+      const id = consumption.record(partitionId, offset)?.knownId;
+      return typeof id === "string" ? id : undefined;
+    };
+    const toAlarms = (effect: AlarmEffect): void => this.#alarms.recordEffect(effect, this.#clock.now());
+    return {
+      alarm: toAlarms,
+      "topic-fails": toAlarms,
+      stalled: toAlarms,
+      stopped: ({ clean, reason }) => void this.#end(clean, reason),
+      role: ({ role, epoch }) => this.#startLog.logRole(role, epoch),
+      log({ level, message, task }) {
+        const taskId = task && ownIdAt(task.partitionId, task.offset);
+        log(level, message, taskId === undefined ? {} : { taskId });
+      },
+      "no-run"(effect) {
+        const { partitionId, offsets } = effect;
+        if (effect.reason === "coalesced") return notes.recordCoalesced(partitionId, offsets); // not worth a log line
+        if (effect.reason === "duplicate") coalescing.recordDuplicates(partitionId, offsets);
+        const { level, message, fields } = noRunText(effect, topics, (at) => ownIdAt(partitionId, at));
+        log(level, message, fields);
+      },
+      "reran-after-unknown"(effect) {
+        const { level, message, fields } = runAfterUnknownText(effect, topics, (at) => ownIdAt(effect.partitionId, at));
+        log(level, message, fields);
+      },
+      "hang-blocks": ({ partitionId, offset }) =>
+        this.#failForHangs(blockingHangReason(`${partitionName(topics, partitionId).replace("/", ":")}:${offset}`)),
+    };
   }
 
   #failForHangs(message: string): void {
@@ -496,13 +504,28 @@ export class RunningNode implements AsyncDisposable {
     void this.#end(false, FAULT);
   }
 
+  /**
+   * A shutdown marker is a record in the journal which says that a node has stopped cleanly. Without these markers,
+   * nobody could know whether a copy of the journal in another Kafka cluster is complete (J11). A failure is logged, and
+   * the node stops all the same.
+   */
+  async #writeShutdownMarker({ journal, throughput }: NodeParts): Promise<void> {
+    const { coordinator, log } = this.#options;
+    const { incarnation } = this;
+    const tally = throughput.lastTally(() => totalsOf(this.#core!));
+    try {
+      const others = (await coordinator.observe()).members.map(nameOf).filter((other) => other !== incarnation);
+      await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }, tally));
+    } catch (error) {
+      log("warn", `the journal has no shutdown marker of this node: ${describeError(error)}`, {});
+    }
+  }
+
   async #end(clean: boolean, reason: string): Promise<void> {
     this.#driver?.stop();
     try {
       if (clean && this.#parts !== null) {
-        const tally = this.#parts.throughput.lastTally(() => totalsOf(this.#core!));
-        const written = writeShutdownMarker(this.incarnation, this.#parts.journal, tally, this.#options);
-        await endsWithin(Promise.all([written, this.#parts.crashes.stop()]), CLOSING_MS);
+        await endsWithin(Promise.all([this.#writeShutdownMarker(this.#parts), this.#parts.crashes.stop()]), CLOSING_MS);
       }
       await this.#stack.disposeAsync();
     } catch (error) {

@@ -235,8 +235,8 @@ test("pause, resume and seek reach the consumer, and released records are forgot
   const { consumers, consumption, handlers } = await joined();
   handlers().onBatch(batch(1, 0, 6));
   handlers().onBatch(batch(1, 6, 12));
-  consumption.pause({ type: "pause", partitionId: 2 });
-  consumption.resume({ type: "resume", partitionId: 2 });
+  consumption.budget.pause(2);
+  consumption.budget.resume(2);
   consumption.seek({ type: "seek", partitionId: 2, position: 9 });
   consumption.release({ type: "release-records", partitionId: 2, below: 6 });
   expect(consumers[0]!.calls).toEqual(["pause orders 2", "resume orders 2", "seek orders 2 9"]);
@@ -246,7 +246,7 @@ test("pause, resume and seek reach the consumer, and released records are forgot
 test("R14: each commit is tried once and has one result, even if the node is not in the group", async () => {
   const { consumers, consumption, events, assign } = make();
   const commits = [{ partitionId: 2, position: 5, metadata: "x" }];
-  consumption.commit({ type: "commit", number: 1, generation: 3, commits });
+  void consumption.commit({ type: "commit", number: 1, generation: 3, commits });
   await Bun.sleep(1);
   consumption.join();
   await assign(3, 1, 0);
@@ -260,7 +260,7 @@ test("R14: each commit is tried once and has one result, even if the node is not
   ];
   for (const [index, outcome] of outcomes.entries()) {
     consumer.outcome = outcome;
-    consumption.commit({ type: "commit", number: index + 2, generation: 3, commits });
+    void consumption.commit({ type: "commit", number: index + 2, generation: 3, commits });
     await Bun.sleep(1);
   }
   const results = events.filter((event) => event.type === "commit-result");
@@ -282,7 +282,7 @@ test("R14: each commit is tried once and has one result, even if the node is not
 test("if a commit left out a topic, its result names the partitions of the topic", async () => {
   const { consumers, consumption, events } = await joined(3, 1, 0);
   consumers[0]!.outcome = { outcome: "committed", without: ["orders"] };
-  consumption.commit({
+  void consumption.commit({
     type: "commit",
     number: 1,
     generation: 3,
@@ -314,7 +314,7 @@ test("a partition whose records take too much memory is paused until they are re
   const { consumers, consumption, handlers } = await joined();
   handlers().onBatch(batch(1, 0, 10, { bytes: 2_000 }));
   expect(consumers[0]!.calls).toEqual(["pause orders 2"]);
-  expect(consumption.memory).toEqual({ bytes: 2_000, heldBack: 1 });
+  expect(consumption.budget.usage).toEqual({ bytes: 2_000, heldBack: 1 });
   consumption.release({ type: "release-records", partitionId: 2, below: 10 });
   expect(consumers[0]!.calls).toEqual(["pause orders 2", "resume orders 2"]);
 });

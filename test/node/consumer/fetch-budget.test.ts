@@ -87,8 +87,8 @@ test("in any order of steps, memory exceeds the limit by at most one fetch per p
           byCore.add(partitionId);
           budget.pause(partitionId);
         } else if (byCore.delete(partitionId)) budget.resume(partitionId);
-        expect(budget.bytes).toBe(kept.reduce((sum, bytes) => sum + bytes, 0));
-        expect(budget.bytes).toBeLessThanOrEqual(BYTES_MAX + partitionIds.length * FETCH_BYTES);
+        expect(budget.usage.bytes).toBe(kept.reduce((sum, bytes) => sum + bytes, 0));
+        expect(budget.usage.bytes).toBeLessThanOrEqual(BYTES_MAX + partitionIds.length * FETCH_BYTES);
         for (const each of partitionIds) if (kept[each] === 0) expect(paused.has(each)).toBe(byCore.has(each));
       }
     }),
@@ -103,7 +103,7 @@ test.each([1, 7, 100])("%d partitions that each take all their room stay near th
       for (const { partitionId, keeps } of steps) {
         keep(partitionId, kept[partitionId]! * keeps);
         for (const each of partitionIds) while (!paused.has(each)) keep(each, kept[each]! + budget.roomOf(each));
-        expect(budget.bytes).toBeLessThanOrEqual(1.25 * BYTES_MAX);
+        expect(budget.usage.bytes).toBeLessThanOrEqual(1.25 * BYTES_MAX);
         expect(Math.min(...kept)).toBeGreaterThanOrEqual(BYTES_MAX / 2 / count);
       }
     }),

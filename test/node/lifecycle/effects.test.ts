@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
-import { carryOut, type Shell } from "../../../src/node/lifecycle/effects.ts";
+import { type ReportRoutes, routeEffects } from "../../../src/node/lifecycle/effects.ts";
+import type { NodeParts } from "../../../src/node/lifecycle/start-up.ts";
 import { partialFake } from "../../support/typed.ts";
 
 const none = { offsets: new Float64Array(0), grantNumbers: new Float64Array(0), attempts: new Uint8Array(0) };
@@ -17,7 +18,7 @@ const execute = {
 /** One step starts a handler or a check, and sends a message. Returns which of the two happens first. */
 async function orderOf(start: CoreEffect): Promise<string[]> {
   const log: string[] = [];
-  const shell = partialFake<Shell>({
+  const parts = partialFake<NodeParts>({
     peers: { send: () => queueMicrotask(() => log.push("written")) },
     runner: { execute: () => log.push("handler"), check: () => log.push("check") },
   });
@@ -25,7 +26,7 @@ async function orderOf(start: CoreEffect): Promise<string[]> {
     start,
     { type: "send", connection: 1, to: "a/1", message: { kind: "nudge", epoch: 1, partitionIds: [] } },
   ];
-  for (const effect of effects) carryOut(effect, shell);
+  effects.forEach(routeEffects(parts, partialFake<ReportRoutes>({})));
   while (log.length < 2) await Bun.sleep(1);
   return log;
 }
