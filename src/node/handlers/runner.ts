@@ -59,8 +59,6 @@ export interface RunnerOptions extends SideTopicOptions {
   readonly hasLease?: () => boolean;
   /** True if an operator has paused the topic. Then no handler starts, not even one that waits for `decode`. */
   readonly isPaused: (partitionId: PartitionId) => boolean;
-  /** The same for one task that has a cancel marker (J16). */
-  readonly isCancelled?: (partitionId: PartitionId, offset: number) => boolean;
   /** When this node last read a new limit that an operator has set for the topic, by `now`. */
   readonly limitedAt: (partitionId: PartitionId) => number;
   /** Returns a fetched record, or null if the node no longer keeps it. */
@@ -268,7 +266,7 @@ export class Runner implements AsyncDisposable {
    * that limit, so its task must start anew (R27a).
    */
   #mayStartLate({ partitionId, offset, startedAtMs }: Attempt): boolean {
-    if (this.#options.isCancelled?.(partitionId, offset)) return false;
+    if (this.#options.findMarker?.(partitionId, offset) !== undefined) return false;
     if (startedAtMs <= this.#options.limitedAt(partitionId)) return false;
     return !this.#options.isCutOff() && this.#options.now() < this.#startDeadline(partitionId, Infinity);
   }
