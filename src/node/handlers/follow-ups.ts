@@ -209,21 +209,16 @@ export class FollowUps {
   }
 
   #getOrCreateRun(attempt: Attempt): Run {
-    const known = this.#runs.get(attempt);
-    if (known !== undefined) return known;
-    const aborted = rejectOnAbort(attempt.signal);
-    const run: Run = {
+    return this.#runs.getOrInsertComputed(attempt, () => ({
       pending: new Set(),
       usedKeys: new Set(),
       failures: new Map(),
-      aborted,
+      aborted: rejectOnAbort(attempt.signal),
       beganMs: this.#options.now(),
       stored: 0,
       heldBack: 0,
       serial: { count: 0, ms: 0 },
-    };
-    this.#runs.set(attempt, run);
-    return run;
+    }));
   }
 
   async #send(run: Run, attempt: Attempt, given: Record<"topic" | "payload" | "options", unknown>): Promise<Sent> {

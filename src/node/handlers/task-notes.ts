@@ -266,23 +266,8 @@ function inferMoveReason(
  * which send the same follow-ups have equal notes, and can share one.
  */
 function toStoredNote(draft: Draft, rowHasParentId: boolean): RowNote {
-  const { calls, sent, sentMore, heldBack, moved, letter, skipped, trigger } = draft;
-  const { abortedBy, abortedWhy, takenBack, stopped, cancelled } = draft;
+  const { offset: _offset, entries: _entries, parentId: _parentId, isServiceDown: _isServiceDown, ...note } = draft;
   const stored = ([topic, id, name]: NotedSend): NotedSend =>
     rowHasParentId && name !== undefined ? [topic, "", name] : [topic, id];
-  return {
-    ...(calls && { calls }),
-    ...(sent && { sent: sent.map(stored) }),
-    ...(sentMore && { sentMore }),
-    ...(heldBack !== undefined && { heldBack }),
-    ...(moved && { moved }),
-    ...(letter && { letter }),
-    ...(skipped && { skipped }),
-    ...(takenBack && { takenBack }),
-    ...(stopped && { stopped }),
-    ...(cancelled && { cancelled }),
-    ...(abortedBy !== undefined && { abortedBy }),
-    ...(abortedWhy !== undefined && { abortedWhy }),
-    ...(trigger && { trigger }),
-  };
+  return note.sent === undefined ? note : { ...note, sent: note.sent.map(stored) };
 }
