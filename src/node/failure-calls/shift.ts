@@ -71,3 +71,13 @@ export class Shift {
     }));
   }
 }
+
+/** A spread would lose the methods and getters of a class. */
+export function withMethods<Target extends object>(target: Target, methods: Partial<Target>): Target {
+  return new Proxy(target, {
+    get(_, name) {
+      const member: unknown = Reflect.get(Object.hasOwn(methods, name) ? methods : target, name);
+      return typeof member === "function" ? member.bind(target) : member;
+    },
+  });
+}

@@ -5,10 +5,7 @@
 import { partitionKey } from "../../backends/task-log/partition-positions.ts";
 import type {
   Assignment,
-  CommitOutcome,
   ConsumerHandlers,
-  KnownLog,
-  PartitionCommit,
   PartitionPosition,
   PartitionProblem,
   RecordBatch,
@@ -16,129 +13,67 @@ import type {
 } from "../../backends/task-log/task-log.ts";
 import { describeError } from "../../util/errors.ts";
 import type { RecreatedTopics } from "./recreated-topics.ts";
-import { Shift } from "./shift.ts";
+import { Shift, withMethods } from "./shift.ts";
 
 const NO_SHIFT = new Shift(0);
 const JOIN_AGAIN_MS = 10_000;
 
-export class ShiftedConsumer implements TaskConsumer {
-  readonly #consumer: TaskConsumer;
-  readonly #recreated: RecreatedTopics;
-  #topics: readonly string[];
+export function shiftedConsumer(
+  consumer: TaskConsumer,
+  topics: readonly string[],
+  recreated: RecreatedTopics,
+): TaskConsumer {
   /** As of the last assignment, because its positions and commits must all have one shift. */
-  readonly #shifts = new Map<string, Shift>();
+  const shifts = new Map<string, Shift>();
   /** For each partition that has seemed truncated, its `Shift.base` at that time. */
-  readonly #truncated = new Map<string, number>();
-  #joinTimer: ReturnType<typeof setTimeout> | undefined;
+  const truncated = new Map<string, number>();
+  let joinTimer: ReturnType<typeof setTimeout> | undefined;
   /** Rises when an assignment ends. */
-  #revocations = 0;
-
-  constructor(consumer: TaskConsumer, topics: readonly string[], recreated: RecreatedTopics) {
-    this.#consumer = consumer;
-    this.#topics = topics;
-    this.#recreated = recreated;
-  }
-
-  get missingTopics(): ReadonlySet<string> {
-    return this.#consumer.missingTopics ?? new Set();
-  }
-
-  start(handlers: ConsumerHandlers): Promise<void> {
-    return this.#consumer.start({
-      ...handlers,
-      onRevoke: () => {
-        this.#revocations++;
-        return handlers.onRevoke();
-      },
-      onAssign: (assignment) => this.#onAssign(assignment, handlers),
-      onBatch: (batch) => handlers.onBatch(shiftedBatch(batch, this.#shiftOf(batch.topic))),
-      onProblem: (topic, partition, problem, detail, logStart) => {
-        if (this.#mayBeRecreated(topic, partition, problem)) return this.#joinAgainIn(0);
-        const start = logStart === undefined ? undefined : logStart + this.#shiftOf(topic).base;
-        handlers.onProblem(topic, partition, problem, detail, start);
-      },
-    });
-  }
-
-  subscribe(topics: readonly string[]): void {
-    this.#consumer.subscribe((this.#topics = topics));
-  }
-
-  commit(generation: number, commits: readonly PartitionCommit[]): Promise<CommitOutcome> {
-    return this.#consumer.commit(
-      generation,
-      commits.map((each) => ({ ...each, position: this.#shiftOf(each.topic).toKafkaOffset(each.position) })),
-    );
-  }
-
-  pause(topic: string, partition: number): void {
-    this.#consumer.pause(topic, partition);
-  }
-
-  resume(topic: string, partition: number): void {
-    this.#consumer.resume(topic, partition);
-  }
-
-  seek(topic: string, partition: number, position: number, known?: KnownLog): void {
-    const shift = this.#shiftOf(topic);
-    this.#consumer.seek(topic, partition, shift.toKafkaOffset(position), known && shift.toKafkaLog(known));
-  }
-
-  expectRebalance(): void {
-    this.#consumer.expectRebalance?.();
-  }
-
-  stop(): Promise<void> {
-    clearTimeout(this.#joinTimer);
-    return this.#consumer.stop();
-  }
-
-  #shiftOf(topic: string): Shift {
-    return this.#shifts.get(topic) ?? NO_SHIFT;
-  }
+  let revocations = 0;
+  const shiftOf = (topic: string): Shift => shifts.get(topic) ?? NO_SHIFT;
 
   /** A fetch can find the new topic too short before its id is known. If it is the same topic, that happens again. */
-  #mayBeRecreated(topic: string, partition: number, problem: PartitionProblem): boolean {
-    const shift = this.#shifts.get(topic);
+  function mayBeRecreated(topic: string, partition: number, problem: PartitionProblem): boolean {
+    const shift = shifts.get(topic);
     if (shift === undefined) return false;
     const key = partitionKey(topic, partition);
-    if (problem !== "truncated" || this.#truncated.get(key) === shift.base) return problem === "replaced";
-    this.#truncated.set(key, shift.base);
+    if (problem !== "truncated" || truncated.get(key) === shift.base) return problem === "replaced";
+    truncated.set(key, shift.base);
     return true;
   }
 
-  #joinAgainIn(ms: number): void {
-    clearTimeout(this.#joinTimer);
-    this.#joinTimer = setTimeout(() => this.#consumer.subscribe(this.#topics), ms).unref();
+  function joinAgainIn(ms: number): void {
+    clearTimeout(joinTimer);
+    joinTimer = setTimeout(() => consumer.subscribe(topics), ms).unref();
   }
 
-  async #onAssign(assignment: Assignment, handlers: ConsumerHandlers): Promise<readonly PartitionPosition[]> {
-    const revocations = this.#revocations;
-    const unsure = await this.#findShifts(assignment, handlers);
-    if (revocations !== this.#revocations) return [];
-    if (unsure.size > 0) this.#joinAgainIn(JOIN_AGAIN_MS);
+  async function onAssign(assignment: Assignment, handlers: ConsumerHandlers): Promise<readonly PartitionPosition[]> {
+    const revocationsBefore = revocations;
+    const unsure = await findShifts(assignment, handlers);
+    if (revocations !== revocationsBefore) return [];
+    if (unsure.size > 0) joinAgainIn(JOIN_AGAIN_MS);
     const { withheld = [], passed = [] } = Object.groupBy(assignment.partitions, ({ topic }) =>
       unsure.has(topic) ? "withheld" : "passed",
     );
     const partitions = passed.map((each) => {
-      const shift = this.#shifts.get(each.topic);
-      return shift ? { ...shift.groupOffset(each), topicId: this.#recreated.firstIdOf(each.topic)! } : each;
+      const shift = shifts.get(each.topic);
+      return shift ? { ...shift.groupOffset(each), topicId: recreated.firstIdOf(each.topic)! } : each;
     });
     const positions = (await handlers.onAssign({ ...assignment, partitions })).map((each) => {
-      const shift = this.#shiftOf(each.topic);
+      const shift = shiftOf(each.topic);
       return { ...each, position: shift.toKafkaOffset(each.position), known: shift.toKafkaLog(each.known) };
     });
     return [...positions, ...withheld.map(({ topic, partition }) => ({ topic, partition, position: 0, paused: true }))];
   }
 
   /** Returns the topics whose shift cannot be found now. They are not read in this assignment. */
-  async #findShifts({ partitions }: Assignment, handlers: ConsumerHandlers): Promise<ReadonlySet<string>> {
+  async function findShifts({ partitions }: Assignment, handlers: ConsumerHandlers): Promise<ReadonlySet<string>> {
     const unsure = new Set<string>();
     const find = async ([topic, id]: [string, string | undefined]): Promise<void> => {
-      if (id === undefined || !this.#recreated.mayContinue(topic)) return;
+      if (id === undefined || !recreated.mayContinue(topic)) return;
       try {
-        if (await this.#recreated.register(topic, id)) handlers.onRecreated?.(topic);
-        this.#shifts.set(topic, this.#recreated.shiftOf(topic));
+        if (await recreated.register(topic, id)) handlers.onRecreated?.(topic);
+        shifts.set(topic, recreated.shiftOf(topic));
       } catch (error) {
         unsure.add(topic);
         handlers.onWarning(`the calls in ${topic} wait until its id is verified: ${describeError(error)}`);
@@ -147,6 +82,37 @@ export class ShiftedConsumer implements TaskConsumer {
     await Promise.all([...new Map(partitions.map(({ topic, topicId }) => [topic, topicId]))].map(find));
     return unsure;
   }
+
+  return withMethods(consumer, {
+    start: (handlers) =>
+      consumer.start({
+        ...handlers,
+        onRevoke: () => {
+          revocations++;
+          return handlers.onRevoke();
+        },
+        onAssign: (assignment) => onAssign(assignment, handlers),
+        onBatch: (batch) => handlers.onBatch(shiftedBatch(batch, shiftOf(batch.topic))),
+        onProblem: (topic, partition, problem, detail, logStart) => {
+          if (mayBeRecreated(topic, partition, problem)) return joinAgainIn(0);
+          const start = logStart === undefined ? undefined : logStart + shiftOf(topic).base;
+          handlers.onProblem(topic, partition, problem, detail, start);
+        },
+      }),
+    subscribe: (wanted) => consumer.subscribe((topics = wanted)),
+    commit(generation, commits) {
+      const inKafka = commits.map((each) => ({ ...each, position: shiftOf(each.topic).toKafkaOffset(each.position) }));
+      return consumer.commit(generation, inKafka);
+    },
+    seek(topic, partition, position, known) {
+      const shift = shiftOf(topic);
+      consumer.seek(topic, partition, shift.toKafkaOffset(position), known && shift.toKafkaLog(known));
+    },
+    stop() {
+      clearTimeout(joinTimer);
+      return consumer.stop();
+    },
+  });
 }
 
 function shiftedBatch(batch: RecordBatch, shift: Shift): RecordBatch {

@@ -1,12 +1,12 @@
 /** Gives lists, searches and actions the same offsets of calls as the consumer has. See `recreated-topics.ts`. */
 import type { DirectTopic, TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import type { RecreatedTopics } from "./recreated-topics.ts";
-import type { Shift } from "./shift.ts";
-import { ShiftedConsumer } from "./shifted-consumer.ts";
+import { type Shift, withMethods } from "./shift.ts";
+import { shiftedConsumer } from "./shifted-consumer.ts";
 
 export function shiftedLog(log: TaskLog, recreated: RecreatedTopics): TaskLog {
   return withMethods(log, {
-    consumer: (options) => new ShiftedConsumer(log.consumer(options), options.topics, recreated),
+    consumer: (options) => shiftedConsumer(log.consumer(options), options.topics, recreated),
     admin: () => shiftedAdmin(log.admin(), recreated),
     journal(topic, ...more) {
       const direct = log.journal(topic, ...more);
@@ -42,14 +42,4 @@ function shiftedTopic(topic: DirectTopic, currentShift: () => Shift): DirectTopi
       return { ...part, records: shift.records(part.records), next: part.next + shift.base };
     },
   };
-}
-
-/** A spread would lose the methods and getters of a class. */
-function withMethods<Target extends object>(target: Target, methods: Partial<Target>): Target {
-  return new Proxy(target, {
-    get(_, name) {
-      const member: unknown = Reflect.get(Object.hasOwn(methods, name) ? methods : target, name);
-      return typeof member === "function" ? member.bind(target) : member;
-    },
-  });
 }
