@@ -26,25 +26,15 @@ export type Check<T> = (value: T) => string | null;
 // Typed arrays are sent in the machine's own byte order, so all nodes must have the same one.
 assert(new Uint8Array(Uint32Array.of(1).buffer)[0] === 1, "this platform is not little-endian");
 
-function packNumber(writer: BodyWriter, value: number): void {
-  writer.number(value);
-}
-
 export function integer(minimum: number, maximum: number): Field<number> {
-  return {
-    pack: packNumber,
-    unpack(reader, name) {
-      const raw = reader.number(name);
-      if (Number.isSafeInteger(raw) && raw >= minimum && raw <= maximum) return raw;
-      throw refused(name, `an integer from ${minimum} to ${maximum}`, raw);
-    },
-  };
+  const isValid = (value: number): boolean => Number.isSafeInteger(value) && value >= minimum && value <= maximum;
+  return numberThat(isValid, `an integer from ${minimum} to ${maximum}`);
 }
 
 /** `expected` describes a valid number for the error message. */
 export function numberThat(isValid: (value: number) => boolean, expected: string): Field<number> {
   return {
-    pack: packNumber,
+    pack: (writer, value) => writer.number(value),
     unpack(reader, name) {
       const raw = reader.number(name);
       if (isValid(raw)) return raw;

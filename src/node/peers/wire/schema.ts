@@ -86,23 +86,22 @@ const phases = field.bytes(
 
 const offsets = field.record<Offsets>(
   { base: offset, count: field.integer(0, tasksMax), deltas: field.words32(tasksMax) },
-  (value) =>
-    emptyOr(value.deltas.length, value.count) ? null : `${value.deltas.length} deltas for ${value.count} offsets`,
+  ({ deltas, count }) => checkOptional("deltas", deltas, count),
 );
 
-/** True if a column has the wanted length, or is empty because it was left out. */
-function emptyOr(length: number, wanted: number): boolean {
-  return length === 0 || length === wanted;
+/** Says what is wrong unless the column has `each` items for each of `count` tasks. An addition can be absent. */
+function checkColumn(name: string, column: ArrayLike<unknown> | undefined, count: number, each = 1): string | null {
+  return column === undefined || column.length === each * count ? null : `${column.length} ${name} for ${count} tasks`;
 }
 
-function requeuedColumnsFit({ origins, actions, answers }: RequeuedColumns, count: number): boolean {
-  return emptyOr(origins.length, 2 * count) && emptyOr(actions.length, count) && emptyOr(answers.length, 2 * count);
+/** For a column that is empty if it was left out. */
+function checkOptional(name: string, column: ArrayLike<unknown> | undefined, count: number, each = 1): string | null {
+  return column?.length === 0 ? null : checkColumn(name, column, count, each);
 }
 
 function checkQuestion(value: Pick<ClaimBatch, "offsets" | "hashes" | "idIsKey">): string | null {
   const { count } = value.offsets;
-  if (value.hashes.length !== 2 * count) return `${value.hashes.length} hash words for ${count} tasks`;
-  return emptyOr(value.idIsKey.length, count) ? null : `${value.idIsKey.length} id flags for ${count} tasks`;
+  return checkColumn("hash words", value.hashes, count, 2) ?? checkOptional("id flags", value.idIsKey, count);
 }
 
 const claimFields: Fields<ClaimBatch> = {
@@ -137,24 +136,22 @@ const doubts = field.record<DoubtPage>(
   },
   (value) => {
     const { count } = value.offsets;
-    if (value.ids.length !== count) return `${value.ids.length} task ids for ${count} doubts`;
-    if (!emptyOr(value.payloads.length, 2 * count)) return `${value.payloads.length} payload words for ${count} doubts`;
-    if (!emptyOr(value.originals.length, 2 * count))
-      return `${value.originals.length / 2} originals for ${count} doubts`;
-    if (!emptyOr(value.earlier.length, count))
-      return `${value.earlier.length} earlier dead letters for ${count} doubts`;
-    if (!emptyOr(value.decided.length, 2 * count)) return `${value.decided.length / 2} decisions for ${count} doubts`;
-    if ((value.checkedTo?.length ?? count) !== count)
-      return `${value.checkedTo?.length} checked offsets for ${count} doubts`;
-    if (value.requeued !== undefined && !requeuedColumnsFit(value.requeued, count))
-      return `requeued records that do not fit ${count} doubts`;
-    if (!emptyOr(value.openRuns.length, count)) return `${value.openRuns.length} open runs for ${count} doubts`;
-    if ((value.unknownRuns?.length ?? count) !== count)
-      return `${value.unknownRuns?.length} run counts for ${count} doubts`;
-    if ((value.firstRecords?.length ?? count) !== count)
-      return `${value.firstRecords?.length} first records for ${count} doubts`;
-    if ((value.urgent?.length ?? count) !== count) return `${value.urgent?.length} urgent flags for ${count} doubts`;
-    return checkQuestion(value);
+    return (
+      checkColumn("task ids", value.ids, count) ??
+      checkOptional("payload words", value.payloads, count, 2) ??
+      checkOptional("words of originals", value.originals, count, 2) ??
+      checkOptional("earlier dead letters", value.earlier, count) ??
+      checkOptional("words of decisions", value.decided, count, 2) ??
+      checkColumn("checked offsets", value.checkedTo, count) ??
+      checkOptional("origin words of requeued records", value.requeued?.origins, count, 2) ??
+      checkOptional("actions of requeued records", value.requeued?.actions, count) ??
+      checkOptional("answer words of requeued records", value.requeued?.answers, count, 2) ??
+      checkOptional("open runs", value.openRuns, count) ??
+      checkColumn("run counts", value.unknownRuns, count) ??
+      checkColumn("first records", value.firstRecords, count) ??
+      checkColumn("urgent flags", value.urgent, count) ??
+      checkQuestion(value)
+    );
   },
 );
 
@@ -165,10 +162,7 @@ const packedPhase = field.numberThat((each) => PHASES.includes(each), `one of ${
 
 const packedOutcomes = field.record<Omit<OutcomeBatch, "phase" | "delayed"> & { readonly phase: number }>(
   { partitionId, phase: packedPhase, offsets, hashes },
-  (value) =>
-    emptyOr(value.hashes.length, 2 * value.offsets.count)
-      ? null
-      : `${value.hashes.length} hash words for ${value.offsets.count} outcomes`,
+  (value) => checkOptional("hash words", value.hashes, value.offsets.count, 2),
 );
 
 const outcomes: field.Field<OutcomeBatch> = {
@@ -245,10 +239,11 @@ const verdictBatch = field.record<VerdictBatch>(
       return `${value.grantNumbers.length} grantNumbers for ${given} given tasks`;
     if (value.firsts.length !== FIRST_RUN_WORDS * firsts)
       return `${value.firsts.length} words for ${firsts} duplicates and conflicts`;
-    for (const waits of [value.retryAfterMs, value.settlesInMs])
-      if (waits !== undefined && waits.length !== value.results.length)
-        return `${waits.length} waits for ${value.results.length} verdicts`;
-    return emptyOr(value.attempts.length, given) ? null : `${value.attempts.length} attempts for ${given} given tasks`;
+    return (
+      checkColumn("waits", value.retryAfterMs, value.results.length) ??
+      checkColumn("waits", value.settlesInMs, value.results.length) ??
+      checkOptional("attempts", value.attempts, given)
+    );
   },
 );
 
@@ -263,13 +258,11 @@ const entries = field.record<EntryBatch>(
     attempts: counts,
     hashes,
   },
-  (value) => {
-    const { count } = value.offsets;
-    if (value.phases.length !== count) return `${value.phases.length} phases for ${count} entries`;
-    if (!emptyOr(value.unknownRuns.length, count)) return `${value.unknownRuns.length} run counts for ${count} entries`;
-    if (!emptyOr(value.attempts.length, count)) return `${value.attempts.length} attempts for ${count} entries`;
-    return emptyOr(value.hashes.length, 2 * count) ? null : `${value.hashes.length} hash words for ${count} entries`;
-  },
+  (value) =>
+    checkColumn("phases", value.phases, value.offsets.count) ??
+    checkOptional("run counts", value.unknownRuns, value.offsets.count) ??
+    checkOptional("attempts", value.attempts, value.offsets.count) ??
+    checkOptional("hash words", value.hashes, value.offsets.count, 2),
 );
 
 const watermark = field.record<WatermarkRow>({
@@ -334,6 +327,7 @@ const answer = field.record<AnswerItem>({
   payloadLo: u32,
 });
 
+const ROW_COLUMNS = ["holderIndex", "epochs", "grantNumbers", "phases", "unknownRuns", "attempts"] as const;
 const rows = field.record<TableRows>(
   {
     partitionId,
@@ -349,15 +343,8 @@ const rows = field.record<TableRows>(
   },
   (value) => {
     const count = value.offsets.length;
-    const columns = [
-      value.holderIndex,
-      value.epochs,
-      value.grantNumbers,
-      value.phases,
-      value.unknownRuns,
-      value.attempts,
-    ];
-    for (const column of columns) if (column.length !== count) return `a column of ${column.length} for ${count} rows`;
+    for (const name of ROW_COLUMNS)
+      if (value[name].length !== count) return `a column of ${value[name].length} for ${count} rows`;
     if (value.hashes.length !== 2 * count) return `${value.hashes.length} hash words for ${count} rows`;
     for (const index of value.holderIndex) if (index >= value.holders.length) return `holder ${index} is not listed`;
     for (const each of value.epochs) if (each > EPOCH_MAX) return `epoch ${each} is too large`;
