@@ -216,10 +216,8 @@ export class Journal {
    * offset of the newest checkpoint, and `window` where the dedup window begins.
    */
   #head(): JournalHead {
-    const { newest } = this.#checkpoints;
-    const { start } = this.window;
-    const head = { ...this.#options.head, atMs: Math.floor(Date.now()), named: this.#idCount };
-    return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
+    const [newestList, window] = [this.#checkpoints.newest, this.window.start];
+    return { ...this.#options.head, atMs: Math.floor(Date.now()), named: this.#idCount, newestList, window };
   }
 
   /**

@@ -176,21 +176,15 @@ export class CellTopics {
       return list.known.filter(([node, known]) => present.has(node) && known < version).map(([node]) => nodeIdOf(node));
     };
     const ready = wanted.filter(({ task }) => lacking(task.topic).length === 0);
-    this.#logWaiting(
-      wanted.filter((topic) => !ready.includes(topic)).map(({ task: { topic } }) => [topic, lacking(topic)]),
-    );
+    const waits = wanted.flatMap(({ task: { topic } }) => {
+      const nodes = lacking(topic).join(", ");
+      return nodes === "" ? [] : `topic ${topic} is new or has changed, and waits until these nodes know it: ${nodes}`;
+    });
+    if (waits.join() !== this.#loggedWaits) for (const line of waits) this.#options.log("info", line, {});
+    this.#loggedWaits = waits.join();
     if (ready.length === this.#begun.length) return;
     this.#begun = ready.map(({ task }) => task.topic);
     begin(ready);
-  }
-
-  #logWaiting(waiting: readonly (readonly [topic: string, nodes: readonly string[]])[]): void {
-    const text = waiting.map(
-      ([topic, nodes]) =>
-        `topic ${topic} is new or has changed, and waits until these nodes know it: ${nodes.join(", ")}`,
-    );
-    if (text.join() !== this.#loggedWaits) for (const line of text) this.#options.log("info", line, {});
-    this.#loggedWaits = text.join();
   }
 }
 

@@ -176,12 +176,6 @@ export function alterCommand(name: string, changes: string): string {
   return `kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name ${name} --add-config ${changes}`;
 }
 
-interface WeakSetting {
-  readonly setting: string;
-  readonly is: number | string;
-  readonly wanted: number | string;
-}
-
 /** `bytes`: the least `retention.bytes`. Only the journal may have a limit there. */
 interface Needs {
   readonly bytes: number;
@@ -208,22 +202,31 @@ function describeWeakness(
   sources: readonly TopicDurability[],
   needs: Needs,
 ): string {
-  const most = (of: (source: TopicDurability) => number | null): number =>
-    Math.max(0, ...sources.map((source) => of(source) ?? 0));
-  const replicas = most((source) => source.replicas);
-  const minInSync = minInSyncFor(
-    own.replicas ?? replicas,
-    most((source) => source.minInSyncReplicas),
-  );
-  const recordBytes = needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES;
-  const weak = weakSettings(own, { ...needs, minInSync, recordBytes });
-  const texts = weak.map(({ setting, is, wanted }) => `${setting} is ${is}, should be ${wanted}`);
-  if (needs.bytes !== NO_LIMIT && weak.some(({ setting }) => setting === "retention.ms"))
-    texts.push(safeStopText(own.retentionMs!));
-  if (weak.length > 0) {
-    const changes = weak.map(({ setting, wanted }) => `${setting}=${wanted}`).join(",");
-    texts.push(`to do: ${alterCommand(name, changes)}`);
-  }
+  const most = (setting: "replicas" | "minInSyncReplicas" | "recordBytesMax"): number =>
+    Math.max(0, ...sources.map((source) => source[setting] ?? 0));
+  const replicas = most("replicas");
+  const minInSync = minInSyncFor(own.replicas ?? replicas, most("minInSyncReplicas"));
+  const recordBytes = needs.bytes === NO_LIMIT ? most("recordBytesMax") : JOURNAL_RECORD_BYTES;
+  const texts: string[] = [];
+  const changes: string[] = [];
+  const expect = (setting: string, is: number | string | null, wanted: number | string, isEnough: boolean): void => {
+    if (is === null || isEnough) return;
+    texts.push(`${setting} is ${is}, should be ${wanted}`);
+    changes.push(`${setting}=${wanted}`);
+  };
+  const { retentionMs, retentionBytes, cleanupPolicy, minInSyncReplicas, recordBytesMax, allowsUncleanElection } = own;
+  const keepsLongEnough = retentionMs === null || retentionMs === NO_LIMIT || needs.acceptsTimeLimit;
+  expect("retention.ms", retentionMs, NO_LIMIT, keepsLongEnough);
+  const keepsEnough = needs.bytes !== NO_LIMIT && Number(retentionBytes) >= needs.bytes;
+  expect("retention.bytes", retentionBytes, needs.bytes, retentionBytes === NO_LIMIT || keepsEnough);
+  expect("cleanup.policy", cleanupPolicy, needs.cleanup, cleanupPolicy === needs.cleanup);
+  expect("min.insync.replicas", minInSyncReplicas, minInSync, Number(minInSyncReplicas) >= minInSync);
+  expect("max.message.bytes", recordBytesMax, recordBytes, Number(recordBytesMax) >= recordBytes);
+  // A replica that is not in sync lacks acknowledged records. If it becomes the leader, they are gone.
+  expect("unclean.leader.election.enable", "true", "false", allowsUncleanElection !== true);
+
+  if (needs.bytes !== NO_LIMIT && !keepsLongEnough) texts.push(safeStopText(retentionMs));
+  if (changes.length > 0) texts.push(`to do: ${alterCommand(name, changes.join(","))}`);
   if (own.replicas !== null && own.replicas < replicas) {
     const reassign = "to do: a reassignment (kafka-reassign-partitions.sh)";
     texts.push(`the replication factor is ${own.replicas}, should be ${replicas}; ${reassign}`);
@@ -240,24 +243,4 @@ function safeStopText(retentionMs: number): string {
   const halfMs = retentionMs / 2;
   const stopMs = halfMs < 2 * DAY_MS ? halfMs : halfMs - (halfMs % DAY_MS);
   return `the longest safe stop of all nodes is ${durationText(stopMs)}, then task ids can expire`;
-}
-
-function weakSettings(
-  own: TopicDurability,
-  least: Needs & { readonly minInSync: number; readonly recordBytes: number },
-): readonly WeakSetting[] {
-  const weak: WeakSetting[] = [];
-  const expect = (setting: string, is: number | string | null, wanted: number | string, isEnough: boolean): void => {
-    if (is !== null && !isEnough) weak.push({ setting, is, wanted });
-  };
-  const { retentionMs, retentionBytes, cleanupPolicy, minInSyncReplicas, recordBytesMax, allowsUncleanElection } = own;
-  expect("retention.ms", retentionMs, NO_LIMIT, retentionMs === NO_LIMIT || least.acceptsTimeLimit);
-  const keepsEnough = least.bytes !== NO_LIMIT && Number(retentionBytes) >= least.bytes;
-  expect("retention.bytes", retentionBytes, least.bytes, retentionBytes === NO_LIMIT || keepsEnough);
-  expect("cleanup.policy", cleanupPolicy, least.cleanup, cleanupPolicy === least.cleanup);
-  expect("min.insync.replicas", minInSyncReplicas, least.minInSync, Number(minInSyncReplicas) >= least.minInSync);
-  expect("max.message.bytes", recordBytesMax, least.recordBytes, Number(recordBytesMax) >= least.recordBytes);
-  // A replica that is not in sync lacks acknowledged records. If it becomes the leader, they are gone.
-  expect("unclean.leader.election.enable", "true", "false", allowsUncleanElection !== true);
-  return weak;
 }

@@ -144,8 +144,6 @@ export type SpecialFields = {
 /** The msgpack map of a record. */
 type Fields = Readonly<Record<string, unknown>>;
 
-type Writable<T> = { -readonly [K in keyof T]: T[K] };
-
 const encoder = new Encoder({ ignoreUndefined: true });
 
 /**
@@ -318,13 +316,8 @@ function parseRecord(record: Fields): DecodedRecord | null {
   if (!isCount(atMs) || !isCount(named) || typeof hashing !== "string" || !Array.isArray(tasks)) return null;
   const rows = tasks.map(unpackRows);
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
-  const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
-  const list = record["list"] === undefined ? null : parseCheckpoint(record["list"]);
-  const { boot, newestList, formerOffset, identity, revision, tally, day } = record;
-  const snapshot = parseSnapshot(record["snapshot"]);
-  const pause = parsePause(record["pause"]);
-  const window = parseWindowStart(record["window"]);
-  const decoded: Writable<DecodedRecord> = {
+  const { closing, list, errors, boot, newestList, formerOffset, identity, revision, tally, day } = record;
+  return {
     group,
     dedupEpoch,
     node,
@@ -332,21 +325,20 @@ function parseRecord(record: Fields): DecodedRecord | null {
     hashing,
     named,
     rows: rows as NamedRows[],
-    closing,
-    list,
+    closing: isShutdownMarker(closing) ? closing : null,
+    list: parseCheckpoint(list),
+    snapshot: parseSnapshot(record["snapshot"]) ?? undefined,
+    pause: parsePause(record["pause"]) ?? undefined,
+    window: parseWindowStart(record["window"]) ?? undefined,
+    errors: errors === undefined ? undefined : parseErrors(errors),
+    tally: isTally(tally) ? tally : undefined,
+    day: isDaySum(day) ? day : undefined,
+    revision: isCount(revision) ? revision : undefined,
+    newestList: isCount(newestList) ? newestList : undefined,
+    boot: typeof boot === "string" ? boot : undefined,
+    formerOffset: isCount(formerOffset) ? formerOffset : undefined,
+    identity: hasIdentityShape(identity) ? (identity as JournalIdentity) : undefined,
   };
-  if (pause !== null) decoded.pause = pause;
-  if (record["errors"] !== undefined) decoded.errors = parseErrors(record["errors"]);
-  if (isTally(tally)) decoded.tally = tally;
-  if (isDaySum(day)) decoded.day = day;
-  if (window !== null) decoded.window = window;
-  if (snapshot !== null) decoded.snapshot = snapshot;
-  if (isCount(revision)) decoded.revision = revision;
-  if (isCount(newestList)) decoded.newestList = newestList;
-  if (typeof boot === "string") decoded.boot = boot;
-  if (isCount(formerOffset)) decoded.formerOffset = formerOffset;
-  if (hasIdentityShape(identity)) decoded.identity = identity as JournalIdentity;
-  return decoded;
 }
 
 const hasIdentityShape = tupleOf(isText, isText, listOf(tupleOf(isText, isText)), isText);
