@@ -1072,8 +1072,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r19-compared",
     bug: "a peer with other parameters is let in",
-    find: "const differing = differingParameters(self.parameters, hello.parameters, names);",
-    replace: "const differing = new Map<string, string>();",
+    find: "if (differing.length === 0) return { accepted: true, hello };",
+    replace: "if (differing.length >= 0) return { accepted: true, hello };",
   },
   {
     id: "r19-new-topic",
