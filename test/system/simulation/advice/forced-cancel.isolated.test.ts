@@ -35,7 +35,10 @@ describe("ten retries in doubt", () => {
       const stopped = { outcome: "too-late", text: expect.stringContaining("gets no further attempt") } as const;
       expect(force(cell, TEN).tasks).toEqual(TEN.map((id) => ({ id, ...stopped })));
       const state = name === "with an order" ? "in-doubt" : "delayed";
-      expect(say(cell, "list", TOPIC, "--state", state, "--json").match(/stopped by/g)).toHaveLength(10);
+      const listStopped = () => say(cell, "list", TOPIC, "--state", state, "--json").match(/stopped by/g);
+      // Each time its check is due again, a delayed task is listed as in doubt for a moment.
+      for (let tries = 0; tries < 10 && listStopped()?.length !== 10; tries++) cell.advance(500);
+      expect(listStopped()).toHaveLength(10);
       expect(say(cell, "task", "pay-1")).toContain("stopped by");
       expect(say(cell, "task", "pay-1")).not.toContain("attempt 2");
       expect(say(cell, "list", TOPIC, "--key", "pay-1", "--json")).toContain("stopped by");
