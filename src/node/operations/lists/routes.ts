@@ -99,7 +99,8 @@ function parseSince(text: string | null, nowMs: number): number | undefined {
   throw new HttpError(400, `since: expected a past time such as 2026-12-23T21:40:00Z, got ${escapedJson(text)}`);
 }
 
-function withoutProgress({ progress: _, ...rest }: ListedTask): ListedTask {
+function withoutProgress(task: ListedTask): ListedTask {
+  const { progress: _, ...rest } = task;
   return rest;
 }
 

@@ -1259,8 +1259,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r25-unconfirmed",
     bug: "a pause is reported as done before all nodes have confirmed it",
-    find: "change?.number ?? 0, needed, awaited);",
-    replace: "change?.number ?? 0, needed, []);",
+    find: "this.count(record.confirmed, change?.number ?? 0, nodes);",
+    replace: "this.count(record.confirmed, 0, nodes);",
     overrides: { operator: ["pause"], trouble: null },
   },
   {
