@@ -3,7 +3,6 @@
  * a line number. They are never replaced or guessed, because two different task ids could become one.
  */
 import { closeSync, openSync, readSync } from "node:fs";
-import { REPLACEMENT } from "../utf8.ts";
 
 export const NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)";
 
@@ -31,7 +30,7 @@ export class TextFileDecoder {
   readonly #named: string;
   /** The bytes that have come while they are too few to show the encoding. */
   #head: Buffer = Buffer.alloc(0);
-  /** The strict decoder does not say where a fault is. The lenient one marks that place with U+FFFD. */
+  /** A decoder does not say where a fault is. So one tries each chunk first, and the other can still look for it. */
   #decoders: readonly TextDecoder[] | null = null;
   /** Both kinds of line end are counted, and the larger count is taken. That is right for LF, CR and CRLF. */
   #lineFeeds = 0;
@@ -50,18 +49,17 @@ export class TextFileDecoder {
       bytes = this.#head = Buffer.concat([this.#head, bytes]);
       if (stream && bytes.length < HEAD_BYTES) return;
       const encoding = (detectEncoding(bytes) ?? this.#named) as "utf-8";
-      this.#decoders = [true, false].map((fatal) => new TextDecoder(encoding, { fatal, ignoreBOM: true }));
+      this.#decoders = Array.from({ length: 2 }, () => new TextDecoder(encoding, { fatal: true, ignoreBOM: true }));
     }
-    const [strict, lenient] = this.#decoders as [TextDecoder, TextDecoder];
-    const text = lenient.decode(bytes, { stream });
+    const [ahead, decoder] = this.#decoders as [TextDecoder, TextDecoder];
     try {
-      strict.decode(bytes, { stream });
+      ahead.decode(bytes, { stream });
     } catch {
-      yield this.#countLineEnds(text.split(REPLACEMENT, 1)[0]!);
-      const why = strict.encoding === "utf-8" ? NOT_UTF8 : `expected ${strict.encoding}, got other bytes`;
+      yield this.#countLineEnds(textBeforeFault(decoder, bytes));
+      const why = decoder.encoding === "utf-8" ? NOT_UTF8 : `expected ${decoder.encoding}, got other bytes`;
       throw new LineError(Math.max(this.#lineFeeds, this.#carriageReturns) + 1, why);
     }
-    yield this.#countLineEnds(text);
+    yield this.#countLineEnds(decoder.decode(bytes, { stream }));
   }
 
   #countLineEnds(text: string): string {
@@ -69,6 +67,16 @@ export class TextFileDecoder {
     for (let at = text.indexOf("\r"); at >= 0; at = text.indexOf("\r", at + 1)) this.#carriageReturns++;
     return text;
   }
+}
+
+function textBeforeFault(decoder: TextDecoder, bytes: Buffer): string {
+  let text = "";
+  try {
+    for (const at of bytes.keys()) text += decoder.decode(bytes.subarray(at, at + 1), { stream: true });
+  } catch {
+    // This is the fault.
+  }
+  return text;
 }
 
 /**
