@@ -6,8 +6,7 @@
  * - Bun collects garbage every second, however little there is. A pause of any node delays the grants of the whole
  *   cell.
  */
-import { readFileSync } from "node:fs";
-import { WITHOUT_ENV_FILES } from "./env-files.ts";
+import { readBunfig, WITHOUT_ENV_FILES } from "./env-files.ts";
 
 const VARIABLE = "BUN_CONFIG_MAX_HTTP_REQUESTS";
 const BUN_DEFAULT = 256;
@@ -58,11 +57,7 @@ export function restartWithoutInspector(): void {
 
 function hasPreload(): boolean {
   if (process.execArgv.some((flag) => /^(-r|--(preload|require|import)(=|$))/.test(flag))) return true;
-  try {
-    return "preload" in Bun.TOML.parse(readFileSync("bunfig.toml", "utf8"));
-  } catch {
-    return false;
-  }
+  return "preload" in readBunfig();
 }
 
 /** Starts this program again under the same process id. Returns if that would lose something. */

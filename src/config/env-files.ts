@@ -44,7 +44,9 @@ export function readEnvFiles(argv: readonly string[]): EnvFiles {
   if (usual.length > 0 && isLoadedByBun) return { variables: new Map(), warnings: checkBunsVariables(usual, given) };
   const entries = (given.length > 0 ? given : usual).flatMap(readEntries);
   const lastByName = new Map(entries.map((entry) => [entry.name, entry]));
-  const effective = entries.filter((entry) => lastByName.get(entry.name) === entry && !(entry.name in process.env));
+  const effective = entries.filter(
+    (entry) => lastByName.get(entry.name) === entry && variableOf(entry.name) === undefined,
+  );
   // After its restart, the process has all variables, and has given the warnings.
   if (effective.length === 0) return { variables: new Map(), warnings: [] };
   const warnings = [...quoteWarnings(entries), ...(given.length > 0 ? [] : overrideWarnings(entries, effective))];
@@ -54,9 +56,25 @@ export function readEnvFiles(argv: readonly string[]): EnvFiles {
   return { variables, warnings: [...new Set(warnings)] };
 }
 
+/** In Bun, `TZ` and a few other names are in `process.env` even while they are not set. */
+function variableOf(name: string): string | undefined {
+  return Object.hasOwn(process.env, name) ? process.env[name] : undefined;
+}
+
+/** Returns Bun's settings for the working directory. */
+export function readBunfig(): { readonly preload?: unknown; readonly env?: boolean | { readonly file?: boolean } } {
+  try {
+    return Bun.TOML.parse(readFileSync("bunfig.toml", "utf8"));
+  } catch {
+    return {};
+  }
+}
+
 /** Returns the files that count without `--env-file`. A later one wins. */
 function usualPaths(isLoadedByBun: boolean): string[] {
   if (Bun.isStandaloneExecutable || process.execArgv.some((flag) => flag.startsWith(ENV_FILE))) return [];
+  const { env } = readBunfig();
+  if ((typeof env === "object" ? env.file : env) === false) return [];
   const { BUN_ENV, NODE_ENV } = process.env;
   const mode = ["production", "test"].find((each) => each === (BUN_ENV ?? NODE_ENV)) ?? "development";
   const paths = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];
@@ -116,7 +134,7 @@ function expandValues(entries: readonly Entry[], onUnset: (entry: Entry) => void
     text.replaceAll(REFERENCE, (_, bare?: string, braced?: string, fallback?: string) => {
       const name = bare ?? braced;
       if (name === undefined) return "$";
-      const value = values.get(name) ?? (Object.hasOwn(process.env, name) ? process.env[name] : undefined);
+      const value = values.get(name) ?? variableOf(name);
       if (value === undefined && fallback === undefined) onUnset(entry);
       return value ?? expand(fallback ?? "", entry);
     });

@@ -89,6 +89,20 @@ test.each([
   expect(log).not.toMatch(/sword|geh/);
 });
 
+test("TZ in .env sets the time zone", async () => {
+  const files = { ".env": "TZ=Asia/Tokyo", ...saying("new Date(0).getHours()") };
+  expect((await run([...SOURCES, ...RUN], files, { TZ: undefined })).said).toEqual(["9"]);
+});
+
+test.each([
+  ["env = false", "-"],
+  ["[env]\nfile = false", "-"],
+  ['[test]\npreload = ["./first.ts"]', "a$b"],
+])("the package follows a bunfig.toml with %j", async (bunfig, value) => {
+  const files = { ".env": "A='a$b'", "bunfig.toml": bunfig, ...saying('process.env.A ?? "-"') };
+  expect((await run([join(ROOT, "bin/vouch"), ...RUN], files)).said).toEqual([value]);
+});
+
 test("the package gives the variables of .env to a preloaded script [long]", async () => {
   const files = {
     ".env": String.raw`A="a\$b"`,
