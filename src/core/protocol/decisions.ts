@@ -119,9 +119,9 @@ export function parseDecision(value: unknown): Decision | null {
   return decision;
 }
 
-/** Any safe integer is allowed, because a scheduled task has a made-up offset beyond every real one (R29). */
 const FLAGS = ["isMark", "isCheckable", "foundEffect", "isForced", "closesDead"] as const;
 
+/** Any safe integer is allowed, because a scheduled task has a made-up offset beyond every real one (R29). */
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
