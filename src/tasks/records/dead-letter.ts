@@ -164,8 +164,8 @@ export function buildDeadLetter(content: DeadLetterContent): OutgoingRecord {
     [`${CONNECT_PREFIX}exception.class.name`, error?.name],
     [`${CONNECT_PREFIX}exception.message`, error?.message],
     [STACK_HEADER, error?.stack || undefined],
-    [DeadLetterHeader.checked, content.checked?.[1]],
   ]);
+  if (content.checked !== undefined) addedHeaders.push(content.checked);
   return {
     key: record.key,
     value: record.value,

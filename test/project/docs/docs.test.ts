@@ -101,7 +101,7 @@ test("every metric and header that the documents name exists", async () => {
   const all = [...documents.values()].join("\n");
   const metrics = new Set([...all.matchAll(/\bvouch_[a-z_]+\b/g)].map(([name]) => name));
   expect(metrics.size).toBeGreaterThan(8);
-  expect([...metrics].filter((name) => !sources.includes(`"${name}"`))).toEqual([]);
+  expect([...metrics].filter((name) => !new RegExp(`"${name}"|\\b${name}: `).test(sources))).toEqual([]);
   const headers = new Set(
     [...all.matchAll(/`(vouch-(?:reason|attempts|origin|error|payload-hash|conflict-[a-z-]+))`/g)].map(
       (match) => match[1]!,
@@ -109,7 +109,9 @@ test("every metric and header that the documents name exists", async () => {
   );
   expect([...headers].filter((name) => !sources.includes(`"${name}"`))).toEqual([]);
   const values = [...all.matchAll(/vouch_[a-z_]+\{[a-z]+="([\w-]+)"\}/g)].map((match) => match[1]!);
-  expect(values.filter((value) => !new RegExp(`["\\s]${value}[":\\s+(]`).test(sources))).toEqual([]);
+  // A label's value can be the name of a counter: `by-policy` is `byPolicy`.
+  const spellings = (value: string): string => `${value}|${value.replace(/-(\w)/g, (_, first) => first.toUpperCase())}`;
+  expect(values.filter((value) => !new RegExp(`["\\s](${spellings(value)})[":\\s+(]`).test(sources))).toEqual([]);
 });
 
 test("every alarm that the source logs is in the list", async () => {
