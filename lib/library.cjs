@@ -206,6 +206,13 @@ function isObject(value) {
 function fieldsOf(value) {
   return isObject(value) ? value : {};
 }
+function urlOrNull(text) {
+  try {
+    return new URL(text);
+  } catch {
+    return null;
+  }
+}
 function parseObjectOrEmpty(text) {
   try {
     return fieldsOf(JSON.parse(text));
@@ -279,8 +286,8 @@ function describeResponse(value) {
   const urls = isAxiosRequest(config) ? [config.url, config.baseURL] : kindOf(value) === "Response" ? [url] : null;
   if (urls === null)
     return null;
-  const known = urls.map(String).find((each) => URL.canParse(each));
-  return `HTTP ${String(status)}${known === undefined ? "" : ` from ${new URL(known).origin}`}`;
+  const [known] = urls.flatMap((each) => urlOrNull(String(each)) ?? []);
+  return `HTTP ${String(status)}${known === undefined ? "" : ` from ${known.origin}`}`;
 }
 function describeData(value) {
   for (const make of [() => smallJson(value), () => plainText(value)]) {
@@ -2339,8 +2346,13 @@ class Service {
   }
   async#sendSecondCheck(url, task, context) {
     const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
-    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(limitMs)]);
-    const second = await this.#sendCheck(url, task, context, signal).catch(() => null);
+    const controller = new AbortController;
+    const abort = () => controller.abort();
+    const timer = setTimeout(abort, limitMs);
+    context.signal.addEventListener("abort", abort);
+    const second = await this.#sendCheck(url, task, context, controller.signal).catch(() => null);
+    clearTimeout(timer);
+    context.signal.removeEventListener("abort", abort);
     if (context.signal.aborted)
       this.#lockstep.forget(task.reference);
     context.signal.throwIfAborted();
@@ -2472,15 +2484,16 @@ function urlViolations(name, given) {
     return [`${expected}, got ${given === undefined ? "nothing" : `a value of type ${typeof given}`}`];
   if (!/^https?:\/\//i.test(String(given)))
     return [`${expected}, got ${given === "" ? "an empty text" : "a text that does not"}`];
-  if (!URL.canParse(String(given)))
+  const url = urlOrNull(String(given));
+  if (url === null)
     return [`${expected}, got one whose host or port is not valid`];
-  const url = new URL(given);
   if (url.username === "" && url.password === "")
     return [];
   return [`${name}: expected a URL without a user and a password; send them in the header Authorization`];
 }
 var init_http_tasks = __esm(() => {
   init_errors();
+  init_values();
   init_json();
   init_headers();
   init_service_keys();
@@ -2772,18 +2785,17 @@ class TextFileDecoder {
       if (stream && bytes.length < HEAD_BYTES)
         return;
       const encoding = detectEncoding(bytes) ?? this.#named;
-      this.#decoders = [true, false].map((fatal) => new TextDecoder(encoding, { fatal, ignoreBOM: true }));
+      this.#decoders = Array.from({ length: 2 }, () => new TextDecoder(encoding, { fatal: true, ignoreBOM: true }));
     }
-    const [strict, lenient] = this.#decoders;
-    const text = lenient.decode(bytes, { stream });
+    const [ahead, decoder] = this.#decoders;
     try {
-      strict.decode(bytes, { stream });
+      ahead.decode(bytes, { stream });
     } catch {
-      yield this.#countLineEnds(text.split(REPLACEMENT, 1)[0]);
-      const why = strict.encoding === "utf-8" ? NOT_UTF8 : `expected ${strict.encoding}, got other bytes`;
+      yield this.#countLineEnds(textBeforeFault(decoder, bytes));
+      const why = decoder.encoding === "utf-8" ? NOT_UTF8 : `expected ${decoder.encoding}, got other bytes`;
       throw new LineError(Math.max(this.#lineFeeds, this.#carriageReturns) + 1, why);
     }
-    yield this.#countLineEnds(text);
+    yield this.#countLineEnds(decoder.decode(bytes, { stream }));
   }
   #countLineEnds(text) {
     for (let at = text.indexOf(`
@@ -2794,6 +2806,14 @@ class TextFileDecoder {
       this.#carriageReturns++;
     return text;
   }
+}
+function textBeforeFault(decoder, bytes) {
+  let text = "";
+  try {
+    for (const at of bytes.keys())
+      text += decoder.decode(bytes.subarray(at, at + 1), { stream: true });
+  } catch {}
+  return text;
 }
 function detectEncoding(bytes) {
   const head = bytes.toString("hex", 0, HEAD_BYTES);
@@ -2823,7 +2843,6 @@ function readSettingsFile(path) {
 }
 var import_node_fs2, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
 var init_text_file = __esm(() => {
-  init_utf8();
   import_node_fs2 = require("node:fs");
   LineError = class LineError extends Error {
     line;
@@ -5832,16 +5851,13 @@ function kafkaViolations(config, given, nameOf = flagOf) {
   return violations;
 }
 function isUrl(address) {
-  try {
-    return new URL(address).host !== "";
-  } catch {
-    return false;
-  }
+  return Boolean(urlOrNull(address)?.host);
 }
 var secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, TOKEN_SERVICE_KEYS, TOKEN_SOURCES;
 var init_kafka_options = __esm(() => {
   init_option();
   init_option_types();
+  init_values();
   secret = {
     placeholder: "TEXT",
     parse(raw) {
@@ -6180,8 +6196,7 @@ function parseUrls(given) {
   return urls.length === list.length ? urls : undefined;
 }
 function parseUrl(address = "") {
-  const text = /^[^/]+:\d+$/.test(address) ? `http://${address}` : address;
-  const url = URL.canParse(text) ? new URL(text) : null;
+  const url = urlOrNull(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "")
     return null;
   url.pathname = url.pathname.replace(/\/*$/, "/");
@@ -6799,7 +6814,7 @@ function readCancelOptions(options) {
     throw badInput("force", "true with closeDead", shown(given["force"]));
   if (why === undefined)
     return { force, closeDead };
-  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || /\p{Surrogate}/u.test(why))
     throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
   return { force, closeDead, why };
 }

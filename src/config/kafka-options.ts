@@ -1,6 +1,7 @@
 /** How to reach Kafka. Nodes, commands and the client share these options. */
 import { flagName, type Option, type OptionValues, serverOption } from "./option.ts";
 import { addressList, choice, filePath, name, type OptionType, text, toggle } from "./option-types.ts";
+import { urlOrNull } from "../util/values.ts";
 
 /** `expiresAt` is a date, or milliseconds since 1970. Without it, a JWT says itself when it expires. */
 export type KafkaToken = string | { readonly token: string; readonly expiresAt?: Date | number | undefined };
@@ -162,11 +163,6 @@ export function kafkaViolations(
   return violations;
 }
 
-/** Early versions of Node.js 18 lack `URL.canParse`. */
 function isUrl(address: string): boolean {
-  try {
-    return new URL(address).host !== "";
-  } catch {
-    return false;
-  }
+  return Boolean(urlOrNull(address)?.host);
 }
