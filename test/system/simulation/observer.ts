@@ -12,6 +12,7 @@ import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import type { PartitionId } from "../../../src/core/protocol/identity.ts";
 import type { NodeCore } from "../../../src/core/node.ts";
 import type { Limit, Limits } from "../../../src/core/protocol/settings.ts";
+import type { Past } from "./checkers/past.ts";
 import type { CoordinatorKind } from "./coordinator.ts";
 import type { FaultKind, HistoryEvent } from "./history.ts";
 import type { TimingSettings } from "./swarm.ts";
@@ -80,6 +81,7 @@ export interface CellStep {
 export interface World {
   readonly now: number;
   readonly settings: SimulationSettings;
+  readonly past: Past;
   readonly nodes: ReadonlyMap<string, SimulatedNode>;
   readonly journalEnd: number; // how many records the cell's journal has
   readonly rows: readonly WrittenRow[]; // of tasks with an id, also those that the journal has lost since

@@ -16,6 +16,7 @@ export const NODE_NAMES: readonly string[] = ["a", "b", "c", "d", "e", "f", "g"]
 
 export const FIRST_TOPIC = "tasks";
 export const NEW_TOPIC = "tasks-new";
+export const TOPICS: readonly string[] = [FIRST_TOPIC, NEW_TOPIC];
 /** In runs with a second topic, the first one has this many partitions. */
 export const BEFORE_NEW = 4;
 /** The same for `<topic>.later`. With co-partitions, it has more partitions than its topic. */

@@ -25,7 +25,6 @@ import { Faults } from "./faults.ts";
 import { isLater } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "./partition-numbers.ts";
 import { Violation, type HistoryEvent } from "./history.ts";
-import { clocksOf } from "./checkers/clocks.ts";
 import { endsOf, unfinishedRecordsOf } from "./checkers/outcome.ts";
 import { operatorLimitsOf } from "./checkers/operator-limits.ts";
 import { freeSlotsOf } from "./checkers/free-slots.ts";
@@ -148,7 +147,7 @@ function runUntilRest(simulation: Simulation, workload: Workload, faults: Faults
   const limitMs = (): number =>
     REST_QUARANTINES_MAX * quarantineMs(timing) +
     breakerMs(simulation, quietAt) +
-    clocksOf(simulation).latenessMs(simulation.runsByTask.keys());
+    simulation.past.latenessMs(simulation.runsByTask.keys());
   const settledAt = simulation.now + settleMs(simulation, faults);
   // The cell must stay at rest this long, because the last commits and watermarks need time to arrive everywhere.
   const stillMs = 3 * timing.heartbeatMs + timing.commitIntervalMs;

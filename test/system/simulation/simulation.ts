@@ -53,6 +53,7 @@ import { journalEntries, pauseChanges } from "./operator-traces.ts";
 import type { Random } from "./random.ts";
 import { type Schedules, schedulesOfVersion, withSchedules } from "./schedules.ts";
 import { losesState } from "./checkers/checker.ts";
+import { Past } from "./checkers/past.ts";
 import { NodeInProcess } from "./simulated-node.ts";
 import { JOURNAL, SimulatedKafka } from "./task-log/kafka.ts";
 import type { AppendedRecord } from "./task-log/topic-store.ts";
@@ -102,7 +103,8 @@ export class Simulation implements World {
   pauses: PausesRecord = INITIAL_PAUSES;
   readonly lastingFaults: FaultKind[] = [];
   failure: Violation | null = null;
-  readonly #observers: Observer[] = [];
+  readonly past: Past = new Past(this);
+  readonly #observers: Observer[] = [this.past];
   readonly #rows = new WrittenRows();
   readonly #dispatch: Dispatch;
   /** By node: how far the wall clock of each new process is ahead. */

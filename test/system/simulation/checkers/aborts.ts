@@ -1,13 +1,12 @@
 /** R23h: what the answer "aborted" promises. */
-import type { HistoryEventOf } from "../history.ts";
+import type { FaultKind, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { describeRun, violated } from "./checker.ts";
+import { describeRun, REWINDING, violated } from "./checker.ts";
 import { leftWindow } from "./doubles.ts";
-import { CLEARING } from "./operator.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** The answer rests on a row and a commit. After these faults, Kafka may have lost one of them. */
-const LOSSES: readonly string[] = [...CLEARING, "journal-loss", "offsets-lost"];
+const LOSSES: readonly FaultKind[] = [...REWINDING, "journal-loss", "offsets-lost"];
 
 /**
  * A task that was answered "aborted" is parked. No record of it starts until an operator decides about it, except a
@@ -18,7 +17,6 @@ export function abortedStaysParked(world: World): Observer {
   const answers = new Map<string, { readonly at: number; readonly lastRun: Run }>();
   const decidedAt = new Map<string, number>();
   const parked = new Set<string>();
-  let isDisabled = false;
   const onAnswer = ({ ids = [], at }: HistoryEventOf<"action">): void => {
     for (const id of ids) {
       if (!parked.has(id)) violated("R23h", `${id} is answered "aborted" at ${at}, and has no row that parks it`);
@@ -37,8 +35,7 @@ export function abortedStaysParked(world: World): Observer {
   };
   return {
     onHistory(event) {
-      isDisabled ||= event.type === "fault" && LOSSES.includes(event.kind);
-      if (isDisabled) return;
+      if (world.past.hadFault(...LOSSES)) return;
       if (event.type === "action" && event.action === "abort" && event.state === "done") onAnswer(event);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "row" && event.end === "poison") parked.add(event.taskId);

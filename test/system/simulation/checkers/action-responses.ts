@@ -3,26 +3,18 @@
  * produced and the handlers that ran.
  */
 import { isTickOffset } from "../../../../src/tasks/records/tick.ts";
-import type { HistoryEventOf } from "../history.ts";
+import type { FaultKind, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { topicPartitionOf } from "../partition-numbers.ts";
-import { keyOf, describeRun, violated } from "./checker.ts";
-import { clocksOf } from "./clocks.ts";
-import { CLEARING } from "./operator.ts";
+import { describeRun, keyOf, recordKeyOf, REWINDING, violated } from "./checker.ts";
+import type { Request, Sent } from "./past.ts";
 import { DRIFT } from "./run-at.ts";
 import { zombiesOf } from "./zombies.ts";
-
-type Sent = HistoryEventOf<"produced">;
-
-export interface Request extends HistoryEventOf<"action"> {
-  /** When the response was complete. Infinity until then. */
-  endedAt: number;
-}
 
 /**
  * These faults disable the checker. A cancel marker is lost with the coordinator's data (docs/concepts/guarantees.md).
  */
-const LOSSES: readonly string[] = [...CLEARING, "coordinator-wipe"];
+const LOSSES: readonly FaultKind[] = [...REWINDING, "coordinator-wipe"];
 
 /**
  * Whether a cancel applies to this record. Near the time of the request both results are right. So `side` -1 asks
@@ -38,10 +30,9 @@ export function cancelCovers(
   if (record.at > until + side || topicPartitionOf(record.partition, world.settings.newPartitions > 0).topic !== topic)
     return false;
   if (action === "cancel") return ids!.includes(record.taskId);
-  const own = world.log[record.partition]?.[record.offset]?.key;
-  if (isTickOffset(record.offset) || (key !== undefined && key !== Buffer.from(own ?? "").toString())) return false;
+  if (isTickOffset(record.offset) || (key !== undefined && key !== (recordKeyOf(world, record) ?? ""))) return false;
   if (wasRescheduled) return side > 0;
-  return record.runAt <= Math.max(0, until + side * (1 + clocksOf(world).jumpsMs + DRIFT * until));
+  return record.runAt <= Math.max(0, until + side * (1 + world.past.jumpsMs + DRIFT * until));
 }
 
 /**
@@ -50,60 +41,37 @@ export function cancelCovers(
  */
 export function cancelsAreTrue(world: World): Observer {
   const zombies = zombiesOf(world);
-  const sent = new Map<string, Sent>();
-  const requests = new Map<string, Request>();
+  const { past } = world;
   const barred = new Map<string, Request>();
-  const rerun = new Set<string>();
-  const rescheduled = new Set<string>();
-  let isDisabled = false;
-  let areOffsetsLost = false;
-  let isTableLost = false;
-  clocksOf(world); // creates the shared observer now, so that it sees all events
   const covers = (request: Request, record: Sent, side: -1 | 1): boolean =>
-    cancelCovers(world, request, record, { side, wasRescheduled: rescheduled.has(record.taskId) });
+    cancelCovers(world, request, record, { side, wasRescheduled: past.wasAsked("reschedule", record.taskId) });
   const judge = (run: Run): void => {
     const request = barred.get(keyOf(run.partition, run.offset));
-    if (request === undefined || zombies.has(run.number) || rerun.has(run.taskId) || (areOffsetsLost && isTableLost))
-      return;
+    if (request === undefined || zombies.has(run.number) || past.hasRerun(run.taskId)) return;
+    if (past.hadFault("offsets-lost") && past.stateLostAt.length > 0) return;
     violated(
       "I37",
       `${request.by} got the response at ${request.endedAt} that ${run.taskId} is cancelled: ${describeRun(run)}`,
     );
   };
   const answered = (request: Request, ids: readonly string[]): void => {
-    request.endedAt = world.now;
-    for (const [place, record] of sent) if (covers({ ...request, ids }, record, -1)) barred.set(place, request);
+    for (const [place, record] of past.sent) if (covers({ ...request, ids }, record, -1)) barred.set(place, request);
     if (request.action !== "cancel" || !world.settings.checkIsTruthful) return;
+    const isSentOnce = (id: string): boolean =>
+      [...past.sent.values()].filter(({ taskId }) => taskId === id).length === 1;
     for (const run of ids.flatMap((id) => world.runsByTask.get(id) ?? []))
-      if (
-        run.outcome === "success" &&
-        sent
-          .values()
-          .filter(({ taskId }) => taskId === run.taskId)
-          .toArray().length === 1
-      )
-        judge(run);
+      if (run.outcome === "success" && isSentOnce(run.taskId)) judge(run);
   };
   return {
     onHistory(event) {
-      if (event.type === "fault") {
-        isDisabled ||= LOSSES.includes(event.kind);
-        areOffsetsLost ||= event.kind === "offsets-lost";
-      }
-      isTableLost ||= event.type === "state-lost";
-      if (isDisabled) return;
-      if (event.type === "produced") sent.set(keyOf(event.partition, event.offset), event);
-      else if (event.type === "handler-start") judge(world.runs[event.run - 1]!);
-      else if (event.type === "decision" && event.action.startsWith("rerun")) rerun.add(event.taskId);
-      else if (event.type === "action" && event.action === "reschedule")
-        for (const id of event.ids!) rescheduled.add(id);
-      else if (event.type === "action" && event.action.startsWith("cancel")) {
-        if (event.state === "began") requests.set(event.by, { ...event, endedAt: Infinity });
-        else if (event.state === "done") answered(requests.get(event.by)!, event.ids!);
-      } else if (event.type === "row" && event.end === "cancelled") {
+      if (past.hadFault(...LOSSES)) return;
+      if (event.type === "handler-start") judge(world.runs[event.run - 1]!);
+      else if (event.type === "action" && event.action.startsWith("cancel") && event.state === "done")
+        answered(past.cancels.get(event.by)!, event.ids!);
+      else if (event.type === "row" && event.end === "cancelled") {
         const { partition, offset, by } = event.decision!;
-        const record = sent.get(keyOf(partition, offset));
-        const request = requests.get(by);
+        const record = past.sent.get(keyOf(partition, offset));
+        const request = past.cancels.get(by);
         if (record !== undefined && request !== undefined && !covers(request, record, 1))
           violated(
             "I37",
@@ -124,31 +92,24 @@ const NOW_WITHIN_MS = 3_000;
  */
 export function newTimeHolds(world: World): Observer {
   const zombies = zombiesOf(world);
+  const { past } = world;
   const requests: Request[] = [];
-  /**
-   * By task id: the last request that got its response, when its records were produced, and when its requeued records
-   * are due.
-   */
+  /** By task id: the last request that got its response, and when its requeued records are due. */
   const answers = new Map<string, Request>();
-  const sentAt = new Map<string, number>();
   const requeued = new Map<string, HistoryEventOf<"set-aside">[]>();
-  const sent = new Map<string, Sent>();
   /** By operator and task id. */
   const decidedAt = new Map<string, number>();
-  const cancels = new Map<string, Request>();
-  let isDisabled = false;
-  const clocks = clocksOf(world);
-  const marginMs = (at: number): number => 1 + clocks.jumpsMs + (world.settings.drifts ? DRIFT * at : 0);
+  const marginMs = (at: number): number => 1 + past.jumpsMs + (world.settings.drifts ? DRIFT * at : 0);
   const mayBeStopped = (record: Sent | undefined): boolean =>
     record !== undefined &&
-    cancels.values().some((cancel) => cancelCovers(world, cancel, record, { side: 1, wasRescheduled: true }));
+    past.cancels.values().some((cancel) => cancelCovers(world, cancel, record, { side: 1, wasRescheduled: true }));
   const answered = (request: Request, id: string): void => {
     answers.set(id, request);
     const latest = Math.max(request.runAt!, world.now);
     const earliest = request.runAt! - marginMs(latest);
     const isNear = earliest <= (decidedAt.get(`${request.by} ${id}`) ?? request.at) + NOW_WITHIN_MS;
     const meansNow = ({ at, reason, partition, offset }: HistoryEventOf<"set-aside">): boolean =>
-      isNear && reason === "later-unclear" && at >= request.at && mayBeStopped(sent.get(keyOf(partition, offset)));
+      isNear && reason === "later-unclear" && at >= request.at && mayBeStopped(past.sent.get(keyOf(partition, offset)));
     const records = requeued.get(id) ?? [];
     if (
       records.some((each) => each.dueAt <= latest + marginMs(latest) + 1 && (each.dueAt >= earliest || meansNow(each)))
@@ -159,20 +120,10 @@ export function newTimeHolds(world: World): Observer {
   };
   return {
     onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind) || event.kind === "offsets-lost";
-      if (isDisabled) return;
-      if (event.type === "produced") sent.set(keyOf(event.partition, event.offset), event);
+      if (past.hadFault(...REWINDING, "offsets-lost")) return;
       if (event.type === "decision") decidedAt.getOrInsert(`${event.by} ${event.taskId}`, event.at);
-      if (event.type === "produced" || (event.type === "decision" && event.action.startsWith("rerun")))
-        sentAt.set(
-          event.taskId,
-          event.type === "produced" ? Math.max(event.at, sentAt.get(event.taskId) ?? 0) : Infinity,
-        );
       else if (event.type === "set-aside" && event.kind === "later") requeued.getOrInsert(event.taskId, []).push(event);
-      else if (event.type === "action" && event.action.startsWith("cancel")) {
-        if (event.state === "began") cancels.set(event.by, { ...event, endedAt: Infinity });
-        else if (event.state === "done") cancels.get(event.by)!.endedAt = event.at;
-      } else if (event.type === "action" && event.action === "reschedule") {
+      else if (event.type === "action" && event.action === "reschedule") {
         if (event.state === "began") requests.push({ ...event, endedAt: Infinity });
         if (event.state !== "done") return;
         const request = requests.find(({ by }) => by === event.by)!;
@@ -181,7 +132,8 @@ export function newTimeHolds(world: World): Observer {
       } else if (event.type === "handler-start") {
         const { taskId, at, run } = event;
         const last = answers.get(taskId);
-        if (last === undefined || zombies.has(run) || sentAt.get(taskId)! >= last.at) return;
+        if (last === undefined || zombies.has(run) || past.hasRerun(taskId)) return;
+        if (past.sendsOf(taskId).some((record) => record.at >= last.at)) return;
         const overlapping = requests.filter(({ ids, endedAt }) => endedAt >= last.at && ids!.includes(taskId));
         if (overlapping.every(({ runAt }) => at + marginMs(at) < runAt!))
           violated(

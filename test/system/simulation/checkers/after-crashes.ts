@@ -3,21 +3,16 @@
  * history, and takes its numbers from the rule, not from the product's code.
  */
 import type { HistoryEvent } from "../history.ts";
-import type { Observer, World } from "../observer.ts";
-import { shared } from "./checker.ts";
+import type { Observer } from "../observer.ts";
+import { shared, Tracker } from "./checker.ts";
 
 const DOUBLE_MS = 5_000;
 const WARY_MS = 120_000;
 const CRASHES_MAX = 4;
 const CRASH_COUNTS_MS = 600_000;
 
-class AfterCrashes implements Observer {
-  readonly #world: World;
+class AfterCrashes extends Tracker implements Observer {
   readonly #nodes = new Map<string, { crashedAt: number[]; startedAt: number }>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
 
   onHistory(event: HistoryEvent): void {
     if (event.type !== "process") return;
@@ -32,7 +27,7 @@ class AfterCrashes implements Observer {
    * first, 8 after 10 s, and 16 after 20 s. Infinity if no crash limits them.
    */
   slotsMin(name: string, waitedMs: number): number {
-    const { now, settings } = this.#world;
+    const { now, settings } = this.world;
     const { crashedAt = [], startedAt = 0 } = this.#nodes.get(name) ?? {};
     const crashes = Math.min(CRASHES_MAX, crashedAt.filter((at) => at > startedAt - CRASH_COUNTS_MS).length);
     if (crashes === 0 || now - waitedMs >= startedAt + crashes * WARY_MS) return Infinity;

@@ -30,6 +30,7 @@ import { SimulatedProcess, VirtualTime } from "../virtual-time.ts";
 import { invariants } from "./index.ts";
 import { putEntry } from "../../../support/entries.ts";
 import { partialFake, type PartsOf } from "../../../support/typed.ts";
+import { Past } from "./past.ts";
 
 const random = new Random(1);
 
@@ -77,13 +78,14 @@ export class Bench implements World {
   inSyncVersion = 1;
   leader: World["leader"] = null;
   readonly time = new VirtualTime(random);
-  readonly #observers: Observer[] = [];
+  readonly past: Past = new Past(this);
+  readonly #observers: Observer[] = [this.past];
   readonly #effects = new Map<string, number>();
   #checks = 0;
 
   constructor(id: string) {
-    const [, , checker] = invariants.find(([known]) => known === id)!;
-    this.attach(checker(this));
+    const [, , ...checkers] = invariants.find(([known]) => known === id)!;
+    for (const checker of checkers) this.attach(checker(this));
   }
 
   get groupMembers(): readonly SimulatedProcess[] {

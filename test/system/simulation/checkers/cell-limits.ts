@@ -35,8 +35,6 @@ export function withinCellLimits(world: World): Observer {
   const countedAt = new Map<string, number>();
   const { confirmed } = operatorLimitsOf(world);
   const buckets = new Map<Limit, { level: number; at: number }>();
-  /** After the coordinator has lost its records, there can be two leaders at once. Then nothing is checked. */
-  let isDisabled = false;
 
   /**
    * Whether the start still counts towards the limit. It does not if its process was frozen for longer than its
@@ -90,11 +88,12 @@ export function withinCellLimits(world: World): Observer {
   return {
     onHistory(event: HistoryEvent) {
       const { cellLimits, operator } = world.settings;
-      if (isDisabled || (cellLimits.length === 0 && !operator.includes("limit"))) return;
+      if (cellLimits.length === 0 && !operator.includes("limit")) return;
+      // After the coordinator has lost its records, there can be two leaders at once. Then nothing is checked.
+      if (world.past.hadFault("coordinator-wipe")) return;
       if (event.type === "handler-start" || event.type === "batch-join" || event.type === "check-start") started(event);
       else if (event.type === "handler-end") handlers.delete(event.run);
       else if (event.type === "check-end") checks.delete(event.check);
-      else if (event.type === "fault" && event.kind === "coordinator-wipe") isDisabled = true;
     },
   };
 }

@@ -1,9 +1,16 @@
 /** Helpers that all checkers use. */
+import { NO_RANGES, type Ranges } from "../../../../src/core/collections/ranges.ts";
+import { parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
+import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { AttemptResult } from "../../../../src/core/protocol/events.ts";
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
-import { nodeIdOf, type Incarnation } from "../../../../src/core/protocol/identity.ts";
-import { Violation, type HistoryEvent } from "../history.ts";
+import { nodeIdOf, type Incarnation, type PartitionId } from "../../../../src/core/protocol/identity.ts";
+import { type FaultKind, Violation } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
+import { partitionOf } from "../partition-numbers.ts";
+
+type Effect<T> = Extract<CoreEffect, { type: T }>;
+export type Commit = Effect<"commit">;
 
 export function violated(id: string, message: string): never {
   throw new Violation(id, message);
@@ -11,6 +18,17 @@ export function violated(id: string, message: string): never {
 
 export function keyOf(partition: number, offset: number): string {
   return `${partition}:${offset}`;
+}
+
+/** `keyOf` for a partition as the core names it. */
+export function placeOf(partitionId: PartitionId, offset: number): string {
+  return keyOf(partitionOf(partitionId), offset);
+}
+
+/** The key of the record that the log has at this position. */
+export function recordKeyOf({ log }: World, { partition, offset }: RecordPosition): string | null {
+  const key = log[partition]?.[offset]?.key ?? null;
+  return key === null ? null : Buffer.from(key).toString();
 }
 
 export function describeRun(run: Run): string {
@@ -29,6 +47,22 @@ export function isLive(node: SimulatedNode): boolean {
 export function nodeOf(world: World, incarnation: Incarnation): SimulatedNode | null {
   const node = world.nodes.get(nodeIdOf(incarnation));
   return node !== undefined && node.incarnation === incarnation && node.core !== null ? node : null;
+}
+
+/** A task's state in its partition on this node, and the state that the node has kept since it lost that partition. */
+export function statesOf(
+  { core }: SimulatedNode,
+  partitionId: PartitionId,
+  offset: number,
+): [here: number, kept: number] {
+  const { partitions, revoked } = core!.member.state;
+  const here = partitions.get(partitionId)?.stateOf(offset) ?? LocalTaskState.absent;
+  return [here, revoked.get(partitionId, offset)?.state ?? LocalTaskState.absent];
+}
+
+/** The offsets that a commit reserves. */
+export function reservedBy({ metadata, position }: { readonly metadata: string; readonly position: number }): Ranges {
+  return parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
 }
 
 /** The living members of the in-sync set that have a replica of the grant table. */
@@ -67,34 +101,42 @@ export function shared<T extends Observer>(make: (world: World) => T): (world: W
   };
 }
 
+/** Calls `judge` for each effect of this type that a core has. */
+export function observeEffects<T extends CoreEffect["type"]>(
+  type: T,
+  judge: (node: SimulatedNode, effect: Effect<T>) => void,
+): Observer {
+  return {
+    quietSteps: [],
+    onStep(node, _event, effects) {
+      for (const effect of effects) if (effect.type === type) judge(node, effect as Effect<T>);
+    },
+  };
+}
+
 export interface RecordPosition {
   readonly partition: number;
   readonly offset: number;
 }
 
-/** The positions of all records that were produced with each task id. */
-class Records implements Observer {
-  readonly #world: World;
-  readonly #byTask = new Map<string, RecordPosition[]>();
+/** The base of classes that follow a world. Their fields can be initialised from it. */
+export abstract class Tracker {
+  protected readonly world: World;
 
   constructor(world: World) {
-    this.#world = world;
-  }
-
-  onHistory(event: HistoryEvent): void {
-    if (event.type !== "produced") return;
-    const known = this.#byTask.get(event.taskId);
-    if (known === undefined) this.#byTask.set(event.taskId, [event]);
-    else known.push(event);
-  }
-
-  of(taskId: string): readonly RecordPosition[] {
-    const places = this.#byTask.get(taskId) ?? [];
-    return places.filter(({ partition, offset }) => this.#world.taskIdOf(partition, offset) === taskId);
+    this.world = world;
   }
 }
 
-export const recordsOf = shared((world) => new Records(world));
+/** After these faults an offset can have another task, or an operator has asked for everything to run again. */
+export const REWINDING: readonly FaultKind[] = ["truncation", "replay"];
+/** After these faults, a new owner may not read the last commit. */
+export const LOSING_COMMITS: readonly FaultKind[] = [
+  ...REWINDING,
+  "foreign-commit",
+  "offsets-lost",
+  "stale-commit-accepted",
+];
 
 /**
  * Returns a function to call after each step of a leader. It returns the leader's grant number at the previous call, so

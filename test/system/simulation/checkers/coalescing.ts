@@ -7,7 +7,7 @@
 import { isGenerated } from "../coalescing.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { describeRun, violated } from "./checker.ts";
+import { describeRun, recordKeyOf, violated } from "./checker.ts";
 import { leftWindow } from "./doubles.ts";
 import { DRIFT } from "./run-at.ts";
 
@@ -16,10 +16,6 @@ type Send = HistoryEventOf<"produced"> & { readonly key: string | null };
 export function coveredTasksHaveARun(world: World): Observer {
   /** The first record of each task. A further one with its id is no new send. */
   const sends = new Map<string, Send>();
-  /** A node trusts its own clock, and clocks were set forward by this much. */
-  let setForwardMs = 0;
-  /** An operator has set the offsets back with a new dedup epoch, which makes every record a new task. */
-  let rewoundAt = 0;
 
   /** The runs of the tasks that were covered afterwards. */
   const superseded = new Set<number>();
@@ -38,7 +34,9 @@ export function coveredTasksHaveARun(world: World): Observer {
       .slice(lastSuccess + 1)
       .find((each) => each === run || (each.snoozeMs === undefined && isSinceRewind(each)))!;
   };
-  const isSinceRewind = ({ startedAt }: Run): boolean => rewoundAt <= startedAt && startedAt < Infinity;
+  /** An operator has set the offsets back with a new dedup epoch, which makes every record a new task. */
+  const isSinceRewind = ({ startedAt }: Run): boolean =>
+    world.past.lastAt("replay") <= startedAt && startedAt < Infinity;
 
   const whyNot = (send: Send, last: Run | undefined): string | null => {
     if (!isGenerated(send.taskId)) return "its sender has chosen its id";
@@ -51,7 +49,7 @@ export function coveredTasksHaveARun(world: World): Observer {
       ?.find((run) => isUnreported(run) && last.startedAt < run.effectAt && run.effectAt < Infinity);
     if (late !== undefined) return `its own run had an effect after the covering run began: ${describeRun(late)}`;
     const first = firstAttemptOf(last);
-    const dueAt = send.runAt - 2 - setForwardMs - (world.settings.drifts ? DRIFT * send.runAt : 0);
+    const dueAt = send.runAt - 2 - world.past.setForwardMs - (world.settings.drifts ? DRIFT * send.runAt : 0);
     if (first.startedAt >= Math.max(send.at, dueAt)) return null;
     return `it was sent at ${send.at} for ${send.runAt}, after the first attempt of its key's last run: ${describeRun(first)}`;
   };
@@ -68,12 +66,7 @@ export function coveredTasksHaveARun(world: World): Observer {
 
   return {
     onHistory(event) {
-      if (event.type === "produced") {
-        const key = world.log[event.partition]?.[event.offset]?.key ?? null;
-        sends.getOrInsert(event.taskId, { ...event, key: key && Buffer.from(key).toString() });
-      } else if (event.type === "fault" && event.kind === "clock-jump")
-        setForwardMs += Math.max(0, Number.parseInt(event.detail));
-      else if (event.type === "fault" && event.kind === "replay") rewoundAt = event.at;
+      if (event.type === "produced") sends.getOrInsert(event.taskId, { ...event, key: recordKeyOf(world, event) });
       else if (event.type === "dropped" && event.reason === "coalesced") judge(event);
       else if (event.type === "effect" && superseded.has(event.run))
         violated("R30", `${event.taskId} has an effect at ${event.at}, after it was coalesced`);

@@ -1,14 +1,11 @@
 /** I18, I19 and I25: the commits to Kafka, and the watermark that follows them. */
-import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { LATER_FROM, type PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { bitAt, parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import { covers } from "../../../../src/core/collections/ranges.ts";
 import { Flag } from "../../../../src/core/member/partition/task-life.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
-import { inSyncReplicas, keyOf, describeRun, violated } from "./checker.ts";
-
-type Commit = Extract<CoreEffect, { type: "commit" }>;
+import { type Commit, describeRun, inSyncReplicas, keyOf, placeOf, violated } from "./checker.ts";
 
 /** I18: within an epoch a partition's watermark (W) never falls, and it never passes the highest commit. */
 export function watermarkFollowsCommits(world: World): Observer {
@@ -22,8 +19,7 @@ export function watermarkFollowsCommits(world: World): Observer {
     onStep(node) {
       const state = node.core!.leader?.state;
       if (state === undefined || !state.active) return;
-      let known = watermarks.get(state.epoch);
-      if (known === undefined) watermarks.set(state.epoch, (known = new Map()));
+      const known = watermarks.getOrInsertComputed(state.epoch, () => new Map());
       for (const [partitionId, table] of node.core!.replica.table.partitions) {
         const before = known.get(partitionId) ?? 0;
         if (table.watermark === before) continue;
@@ -114,7 +110,6 @@ export function coldStartIsSafe(world: World): Observer {
   const checked = new Set<string>();
   const nameOf = ({ incarnation }: SimulatedNode, partitionId: PartitionId, offset: number): string =>
     `${incarnation}|${keyOf(partitionId, offset)}`;
-  let isCut = false;
   let read = 0;
   const readRuns = (): void => {
     for (; read < world.runs.length; read++) {
@@ -141,7 +136,7 @@ export function coldStartIsSafe(world: World): Observer {
       ? checked.has(nameOf(node, partitionId, offset))
       : onUnknown === "execute" || partition.requeued.decisionAt(offset) !== undefined;
     if (mayBeCleared && partition.has(offset, Flag.checked)) return;
-    const key = keyOf(partitionOf(partitionId), offset);
+    const key = placeOf(partitionId, offset);
     for (const inSyncNode of inSyncReplicas(world))
       if (inSyncNode.core!.replica.table.partition(partitionId).isDirty(offset))
         violated(
@@ -172,7 +167,7 @@ export function coldStartIsSafe(world: World): Observer {
         open[event.partition]!.delete(event.offset);
       } else if (event.type === "committed") {
         const { partition, position, node } = event;
-        if (node === world.owner[partition] && !isCut) {
+        if (node === world.owner[partition] && !world.past.hadFault("truncation")) {
           foreign.delete(partition);
           misled[partition]!.delete(node);
         } else {
@@ -186,7 +181,6 @@ export function coldStartIsSafe(world: World): Observer {
           else judgeReserved(partition, run);
         }
       } else if (event.type === "fault" && CLEARING.includes(event.kind)) {
-        isCut ||= event.kind === "truncation";
         read = world.runs.length;
         for (const [partition, runs] of open.entries()) {
           runs.clear();

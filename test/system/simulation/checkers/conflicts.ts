@@ -1,16 +1,15 @@
 /** J9: records with the same task id and different payloads. */
-import type { HistoryEventOf } from "../history.ts";
+import type { FaultKind, HistoryEventOf } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
 import { keyOf, describeRun, violated } from "./checker.ts";
 
-const OF_HANDLERS: readonly string[] = ["slow-handlers", "failing-handlers", "check-trouble"];
+const OF_HANDLERS: readonly FaultKind[] = ["slow-handlers", "failing-handlers", "check-trouble"];
 
 /**
  * J9: no record is dropped because a run of another payload is in doubt. Judges only until a node or a service has a
  * fault, because then a record that never ran can be in doubt itself.
  */
 export function conflictsAreNotDropped(world: World): Observer {
-  let isDisturbed = false;
   /** The tasks that have a dead letter. Such a task may be sent again with a repaired payload. */
   const died = new Set<string>();
   const payloadOf = ({ partition, offset }: { partition: number; offset: number }): number | undefined =>
@@ -24,10 +23,9 @@ export function conflictsAreNotDropped(world: World): Observer {
   };
   return {
     onHistory(event) {
-      if (event.type === "fault") isDisturbed ||= !OF_HANDLERS.includes(event.kind);
-      else if (event.type === "process") isDisturbed ||= event.what !== "started";
-      else if (event.type === "set-aside" && event.kind === "dead") died.add(event.taskId);
-      if (event.type !== "dropped" || isDisturbed || died.has(event.taskId)) return;
+      if (event.type === "set-aside" && event.kind === "dead") died.add(event.taskId);
+      if (event.type !== "dropped" || died.has(event.taskId)) return;
+      if (world.past.hadFaultExcept(...OF_HANDLERS) || world.past.interruptions.size > 0) return;
       if (event.reason === "unknown" || event.reason === "checked") judge(event);
     },
   };

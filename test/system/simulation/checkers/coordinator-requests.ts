@@ -1,6 +1,6 @@
 /** R1, R3 and R19: what nodes request from the coordinator, and who may be in the in-sync set. */
 import type { Observer, World } from "../observer.ts";
-import { inSyncReplicas, violated } from "./checker.ts";
+import { inSyncReplicas, observeEffects, violated } from "./checker.ts";
 
 interface InSyncWriteState {
   readonly epoch: number;
@@ -10,19 +10,10 @@ interface InSyncWriteState {
 
 /** R1: a candidate passes the highest epoch that it knows, so that the next epoch is above it. */
 export function candidatesNameTheirEpoch(world: World): Observer {
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects) {
-        if (effect.type !== "compete" || effect.highestKnownEpoch >= node.core!.epoch) continue;
-        const named = effect.highestKnownEpoch;
-        violated(
-          "R1",
-          `${node.name} competes at ${world.now} as if it knew epoch ${named}; it knows ${node.core!.epoch}`,
-        );
-      }
-    },
-  };
+  return observeEffects("compete", ({ name, core }, { highestKnownEpoch: named }) => {
+    if (named < core!.epoch)
+      violated("R1", `${name} competes at ${world.now} as if it knew epoch ${named}; it knows ${core!.epoch}`);
+  });
 }
 
 /**

@@ -13,8 +13,7 @@ export function keepsItsShare(world: World): Observer {
     onStep(node, event) {
       if (event.type !== "journal-read") return;
       const { ids } = node.core!.replica;
-      const topics = nodes.get(ids) ?? new Map<number, Newest>();
-      nodes.set(ids, topics);
+      const topics = nodes.getOrInsert(ids, new Map());
       for (const { partitionId, hashes } of event.entries.flatMap(({ rows }) => rows)) {
         const newest: Newest = topics.get(topicIndexOf(partitionId)) ?? new Map();
         for (let i = 0; i < hashes.length; i += 2) {

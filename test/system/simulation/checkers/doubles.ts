@@ -12,9 +12,9 @@
  */
 import { DedupClass, toDedupClass } from "../../../../src/core/protocol/outcomes.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
-import type { HistoryEvent, HistoryEventOf } from "../history.ts";
+import type { HistoryEvent } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World, WrittenRow } from "../observer.ts";
-import { keyOf, shared } from "./checker.ts";
+import { keyOf, shared, Tracker } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** Under faults, the leader may need this long to read a row. */
@@ -26,29 +26,21 @@ interface AskedCheck {
   truth: boolean;
 }
 
-class Doubles implements Observer {
-  readonly #world: World;
-  readonly #zombies: ReturnType<typeof zombiesOf>;
+function between(first: Run, second: Run): (at: number) => boolean {
+  return (at) => at >= first.startedAt && at <= second.startedAt;
+}
+
+class Doubles extends Tracker implements Observer {
+  readonly #past = this.world.past;
+  readonly #zombies = zombiesOf(this.world);
   readonly #checks = new Map<number, AskedCheck>();
   readonly #checksOfRecord = new Map<string, AskedCheck[]>();
   /** The ids of tasks whose requeued record was due before a replay, and so has no verified journal offset. */
   readonly #withoutOffset = new Set<string>();
-  readonly #lostAt: number[] = []; // the times at which the cell lost its grant table
-  readonly #replayedAt: number[] = [];
-  readonly #rowsLostAt: number[] = [];
   readonly #rebalancedAt: number[] = [];
-  readonly #cutAt: number[] = []; // the times at which Kafka lost its newest records and commits
-  readonly #skipped: HistoryEventOf<"committed">[] = []; // commits of another client
   // The numbers of second runs that began while no leader was connected to the node of the first run.
   readonly #besideSilent = new Set<number>();
   readonly #gone = new Set<string>();
-  readonly #incarnations = new Map<number, string>();
-  readonly #ended = new Set<number>();
-
-  constructor(world: World) {
-    this.#world = world;
-    this.#zombies = zombiesOf(world);
-  }
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "check-start") {
@@ -58,35 +50,23 @@ class Doubles implements Observer {
     } else if (event.type === "check-end") {
       Object.assign(this.#checks.get(event.check)!, { answer: event.answer, truth: event.truth });
       this.#checks.delete(event.check);
-    } else if (event.type === "handler-start") {
-      if (this.#cutAt.length > 0) this.#noteSilent(this.#world.runs[event.run - 1]!);
-    } else if (event.type === "committed") {
-      if (event.node === "") this.#skipped.push(event);
-    } else if (event.type === "state-lost") {
-      this.#lostAt.push(event.at);
-    } else if (event.type === "fault") {
-      if (event.kind === "replay") this.#replayedAt.push(event.at);
-      else if (event.kind === "journal-loss") this.#rowsLostAt.push(event.at);
-      else if (event.kind === "truncation") this.#cutAt.push(event.at);
-    } else if (event.type === "process") {
-      if (event.what === "started") this.#incarnations.set(event.pid, event.detail);
-      else if (event.what === "killed" || event.what === "exited") this.#ended.add(event.pid);
-    }
+    } else if (event.type === "handler-start" && this.#past.hadFault("truncation"))
+      this.#noteSilent(this.world.runs[event.run - 1]!);
   }
 
   #noteSilent(run: Run): void {
-    const leaders = [...this.#world.nodes.values()].flatMap(({ core }) => core?.leader?.state ?? []);
+    const leaders = [...this.world.nodes.values()].flatMap(({ core }) => core?.leader?.state ?? []);
     const isHeard = ({ pid }: Run): boolean =>
-      leaders.some((leader) => leader.active && leader.connected(this.#incarnations.get(pid) ?? ""));
-    const others = (this.#world.runsByTask.get(run.taskId) ?? []).filter((other) => other.pid !== run.pid);
+      leaders.some((leader) => leader.active && leader.connected(this.#past.incarnations.get(pid) ?? ""));
+    const others = (this.world.runsByTask.get(run.taskId) ?? []).filter((other) => other.pid !== run.pid);
     if (others.some((other) => !isHeard(other))) this.#besideSilent.add(run.number);
   }
 
   onStep(node: SimulatedNode, event: CoreEvent): void {
     const leader = node.core!.leader;
     if (leader !== null && leader.state.gone.size > 0) for (const gone of leader.state.gone) this.#gone.add(gone);
-    if (event.type === "assigned") this.#rebalancedAt.push(this.#world.now);
-    if (event.type !== "delivered" || event.batch.ids === null || this.#replayedAt.length === 0) return;
+    if (event.type === "assigned") this.#rebalancedAt.push(this.world.now);
+    if (event.type !== "delivered" || event.batch.ids === null || !this.#past.hadFault("replay")) return;
     const { offsets, ids, dueRecords } = event.batch;
     for (const [i, id] of ids.entries())
       if (id !== null && dueRecords?.get(offsets[i]!)?.checkedTo === null) this.#withoutOffset.add(id);
@@ -103,7 +83,7 @@ class Doubles implements Observer {
   }
 
   #allowedByReplay(first: Run, second: Run): string | null {
-    return this.#replayedAt.some((at) => at >= first.startedAt && at <= second.startedAt) ? "replay" : null;
+    return this.#past.timesOf("replay").some(between(first, second)) ? "replay" : null;
   }
 
   /**
@@ -122,11 +102,11 @@ class Doubles implements Observer {
   }
 
   #allowedByLostLog(first: Run, second: Run): string | null {
-    const heardMs = this.#world.settings.timing.kafkaHeartbeatMs;
-    const isBetween = (at: number): boolean => at >= first.startedAt && at <= second.startedAt;
-    const isLost = this.#cutAt.some((at) => isBetween(at) || isBetween(at + heardMs));
+    const heardMs = this.world.settings.timing.kafkaHeartbeatMs;
+    const isBetween = between(first, second);
+    const isLost = this.#past.timesOf("truncation").some((at) => isBetween(at) || isBetween(at + heardMs));
     if (!isLost) return null;
-    if (this.#lostAt.some(isBetween)) return "the log and all nodes lost it";
+    if (this.#past.stateLostAt.some(isBetween)) return "the log and all nodes lost it";
     return this.#besideSilent.has(second.number) ? "the log lost it, and its node was silent" : null;
   }
 
@@ -134,7 +114,7 @@ class Doubles implements Observer {
   #allowedByDedupWindow(first: Run, second: Run): string | null {
     const isSame = first.partition === second.partition && first.offset === second.offset;
     if (isSame && !second.hasWaited) return null;
-    return leftWindow(this.#world, first, second) ? "forgotten" : null;
+    return leftWindow(this.world, first, second) ? "forgotten" : null;
   }
 
   /**
@@ -143,12 +123,12 @@ class Doubles implements Observer {
    */
   #allowedByOldRequeue(first: Run, second: Run): string | null {
     const isOld = second.hasWaited && this.#withoutOffset.has(second.taskId);
-    return isOld && leftWindow(this.#world, first, second) ? "a requeued record from before the replay" : null;
+    return isOld && leftWindow(this.world, first, second) ? "a requeued record from before the replay" : null;
   }
 
   /** R7: when another client's commit skips a record whose handler runs, the cell forgets its task. */
   #allowedBySkippingCommit({ partition, offset, startedAt }: Run, second: Run): string | null {
-    const skips = this.#skipped.some(
+    const skips = this.#past.foreignCommits.some(
       (commit) =>
         commit.partition === partition &&
         commit.position > offset &&
@@ -163,15 +143,17 @@ class Doubles implements Observer {
    * the replay.
    */
   #isOfEarlierEpoch(first: Run, second: Run): boolean {
-    const hasId = this.#world.log[first.partition]?.[first.offset]?.taskId !== "";
-    return !hasId && !first.hasWaited && second.hasWaited && this.#replayedAt.some((at) => at <= first.startedAt);
+    const hasId = this.world.log[first.partition]?.[first.offset]?.taskId !== "";
+    return (
+      !hasId && !first.hasWaited && second.hasWaited && this.#past.timesOf("replay").some((at) => at <= first.startedAt)
+    );
   }
 
   /** When the journal accepted the row that records this run's task as executed. */
   #recordedAt(run: Run): number {
     const isIts = ({ taskId, at, end }: WrittenRow): boolean =>
       taskId === run.taskId && at >= run.endedAt && toDedupClass(end) === DedupClass.executed;
-    return this.#world.rows.find(isIts)?.at ?? Infinity;
+    return this.world.rows.find(isIts)?.at ?? Infinity;
   }
 
   /**
@@ -179,18 +161,21 @@ class Doubles implements Observer {
    * rows. Then a duplicate is in doubt.
    */
   #mayMissFirstRow(first: Run, second: Run): boolean {
-    const isBetween = (at: number): boolean => at >= first.startedAt && at <= second.startedAt;
+    const isBetween = between(first, second);
     const rowWrittenAt = this.#recordedAt(first) + READ_MS;
-    return this.#rowsLostAt.some(isBetween) || this.#rebalancedAt.some((at) => isBetween(at) && at <= rowWrittenAt);
+    return (
+      this.#past.timesOf("journal-loss").some(isBetween) ||
+      this.#rebalancedAt.some((at) => isBetween(at) && at <= rowWrittenAt)
+    );
   }
 
   #allowedByDoubt(first: Run, second: Run): string | null {
-    const { onUnknown, checkIsTruthful, hasCheck } = this.#world.settings;
+    const { onUnknown, checkIsTruthful, hasCheck } = this.world.settings;
     const sameRecord = first.partition === second.partition && first.offset === second.offset;
     const wasLost =
-      this.#ended.has(first.pid) ||
-      this.#gone.has(this.#incarnations.get(first.pid) ?? "") ||
-      this.#lostAt.some((at) => at >= first.startedAt && at <= second.startedAt);
+      this.#past.ended.has(first.pid) ||
+      this.#gone.has(this.#past.incarnations.get(first.pid) ?? "") ||
+      this.#past.stateLostAt.some(between(first, second));
     const inDoubt =
       (!sameRecord && this.#mayMissFirstRow(first, second)) ||
       this.#isOfEarlierEpoch(first, second) ||

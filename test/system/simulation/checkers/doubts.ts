@@ -6,9 +6,9 @@ import type { MemberState } from "../../../../src/core/member/state/state.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { isFinalPhase } from "../../../../src/core/replica/partition-table.ts";
 import { isSuspect } from "../../../../src/core/leader/grants/cold-start.ts";
-import type { HistoryEvent } from "../history.ts";
+import type { FaultKind, HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { inSyncReplicas, keyOf, trackPreviousGrantNumber, violated } from "./checker.ts";
+import { inSyncReplicas, observeEffects, placeOf, statesOf, trackPreviousGrantNumber, violated } from "./checker.ts";
 import { returnedMeanwhile } from "./late-report.ts";
 
 /** The states that a task may have on a node that answers the leader with this status. */
@@ -66,14 +66,13 @@ export function answersAreTrue(world: World): Observer {
     for (const { partitionId, offset, status } of items) {
       const allowed = STATES_BY_STATUS[status];
       if (allowed === undefined) continue;
-      const here = state.partitions.get(partitionId)?.stateOf(offset) ?? LocalTaskState.absent;
-      const kept = state.revoked.get(partitionId, offset)?.state ?? LocalTaskState.absent;
+      const [here, kept] = statesOf(node, partitionId, offset);
       if (allowed.includes(here) || allowed.includes(kept)) continue;
       if (status === "pending" && takenBack(state, partitionId, offset)) continue;
       if (status === "pending" && lastStatus(items, partitionId, offset) === "refused") continue;
       violated(
         "I21",
-        `${node.name} says "${status}" of ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, in state ${here}`,
+        `${node.name} says "${status}" of ${placeOf(partitionId, offset)} at ${world.now}, in state ${here}`,
       );
     }
   };
@@ -92,7 +91,7 @@ export function answersAreTrue(world: World): Observer {
       const table = replica.table.partition(partitionId);
       const entry = table.read(offset);
       if (entry === null || isFinalPhase(entry.phase) || entry.epoch !== epoch || entry.grantNumber <= before) continue;
-      const name = `${node.name} changes ${keyOf(partitionOf(partitionId), offset)} at ${world.now} on "${status}"`;
+      const name = `${node.name} changes ${placeOf(partitionId, offset)} at ${world.now} on "${status}"`;
       const knowsNothing = status === "absent" || status === "pending" || status === "running";
       if (knowsNothing && table.isFree(offset)) violated("I21", `${name}: its entry is free`);
       if (status === "unknown" && !entry.dirty) violated("R11", `${name}: its entry is clean`);
@@ -115,7 +114,7 @@ export function answersAreTrue(world: World): Observer {
 }
 
 /** These faults put no task in doubt: no process is killed or paused, and no node is cut off. */
-const HARMLESS = new Set([
+const HARMLESS: readonly FaultKind[] = [
   "move",
   "rebalance-storm",
   "drain",
@@ -123,28 +122,26 @@ const HARMLESS = new Set([
   "slow-log",
   "set-aside-trouble",
   "check-trouble",
-]);
+];
 
 /** I23: without a check, `onUnknown` decides about a task only after a harmful fault, or a run that ended unknown. */
 export function noNeedlessDoubt(world: World): Observer {
-  let worse = false;
+  const { past } = world;
   const decided = new Map<string, number>();
   // A node that is slow to reach Kafka is then as slow to reach its coordinator, and can lose its session.
-  const isHarmless = (kind: string): boolean =>
-    HARMLESS.has(kind) && !(kind === "slow-log" && world.settings.coordinator === "kafka");
+  const isCutOff = (): boolean => world.settings.coordinator === "kafka" && past.hadFault("slow-log");
+  const isHarmed = (): boolean => past.interruptions.size > 0 || past.hadFaultExcept(...HARMLESS) || isCutOff();
   const keysOnly = world.settings.headerIds === 0;
   return {
     onHistory(event: HistoryEvent) {
-      if ((event.type === "fault" && !isHarmless(event.kind)) || (event.type === "process" && event.what !== "started"))
-        worse = true;
-      if (worse || world.settings.hasCheck || event.type !== "set-aside" || event.reason !== "unknown") return;
+      if (world.settings.hasCheck || event.type !== "set-aside" || event.reason !== "unknown" || isHarmed()) return;
       if ((world.runsByTask.get(event.taskId) ?? []).some((run) => run.outcome === "unknown")) return;
       violated("I23", `${event.taskId} was parked at ${event.at} on ${event.node}, and nothing had happened to it`);
     },
     onStep(node) {
-      if (worse || world.settings.hasCheck || !keysOnly) return;
+      if (world.settings.hasCheck || !keysOnly) return;
       const { byPolicy } = node.core!.ctx.settled;
-      if (byPolicy === (decided.get(node.incarnation) ?? 0)) return;
+      if (byPolicy === (decided.get(node.incarnation) ?? 0) || isHarmed()) return;
       decided.set(node.incarnation, byPolicy);
       if (!world.runs.some((run) => run.outcome === "unknown"))
         violated("I23", `${node.name} let onUnknown decide at ${world.now}, and nothing had happened`);
@@ -154,24 +151,14 @@ export function noNeedlessDoubt(world: World): Observer {
 
 /** I24: a task without an id of its own is checked only if its entry is dirty or suspect in every replica. */
 export function noCheckWithoutEvidence(world: World): Observer {
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects) {
-        if (effect.type !== "check") continue;
-        const partition = partitionOf(effect.partitionId);
-        if (world.log[partition]?.[effect.offset]?.taskId !== "") continue;
-        for (const inSyncNode of inSyncReplicas(world)) {
-          const table = inSyncNode.core!.replica.table.partition(effect.partitionId);
-          if (table.isDirty(effect.offset) || isSuspect(table, effect.offset)) continue;
-          if (returnedMeanwhile(world, node, inSyncNode, effect.partitionId, effect.offset)) continue;
-          violated(
-            "I24",
-            `${node.name} checks ${keyOf(partition, effect.offset)} at ${world.now}; at ${inSyncNode.name} its entry is ` +
-              JSON.stringify(table.read(effect.offset)),
-          );
-        }
-      }
-    },
-  };
+  return observeEffects("check", (node, { partitionId, offset }) => {
+    if (world.log[partitionOf(partitionId)]?.[offset]?.taskId !== "") return;
+    for (const inSyncNode of inSyncReplicas(world)) {
+      const table = inSyncNode.core!.replica.table.partition(partitionId);
+      if (table.isDirty(offset) || isSuspect(table, offset)) continue;
+      if (returnedMeanwhile(world, node, inSyncNode, partitionId, offset)) continue;
+      const what = `${node.name} checks ${placeOf(partitionId, offset)} at ${world.now}`;
+      violated("I24", `${what}; at ${inSyncNode.name} its entry is ${JSON.stringify(table.read(offset))}`);
+    }
+  });
 }

@@ -5,8 +5,9 @@
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import { isLater, type PartitionId, topicIndexOf } from "../../../../src/core/protocol/identity.ts";
-import type { Observer, SimulatedNode, World } from "../observer.ts";
+import type { Observer, SimulatedNode } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
+import { type Commit, shared, Tracker } from "./checker.ts";
 import type { Loss } from "./working.ts";
 
 interface Delivery {
@@ -18,16 +19,11 @@ interface Delivery {
   readonly taskId: string;
 }
 
-export class DueRecords implements Observer {
+class DueRecords extends Tracker implements Observer {
   readonly quietSteps = ["delivered", "commit-result"] as const;
-  readonly #world: World;
   #open: Delivery[] = [];
   /** By process. */
-  readonly #commitsInFlight = new Map<number, Extract<CoreEffect, { type: "commit" }>>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
+  readonly #commitsInFlight = new Map<number, Commit>();
 
   /** The uncommitted records that the node had received when it was lost. */
   heldAt({ node, at }: Loss): readonly Delivery[] {
@@ -38,8 +34,8 @@ export class DueRecords implements Observer {
     if (event.type === "delivered" && isLater(event.batch.partitionId)) {
       const { partitionId, offsets } = event.batch;
       for (const offset of offsets) {
-        const taskId = this.#world.taskIdOf(partitionOf(partitionId), offset);
-        this.#open.push({ node, at: this.#world.now, topic: topicIndexOf(partitionId), partitionId, offset, taskId });
+        const taskId = this.world.taskIdOf(partitionOf(partitionId), offset);
+        this.#open.push({ node, at: this.world.now, topic: topicIndexOf(partitionId), partitionId, offset, taskId });
       }
     } else if (event.type === "commit-result" && event.outcome === "committed") {
       for (const { partitionId, position } of this.#commitsInFlight.get(process.pid)?.commits ?? [])
@@ -49,3 +45,5 @@ export class DueRecords implements Observer {
     for (const effect of effects) if (effect.type === "commit") this.#commitsInFlight.set(process.pid, effect);
   }
 }
+
+export const dueRecordsOf = shared((world) => new DueRecords(world));

@@ -3,11 +3,9 @@
  * no task is lost or runs twice as a result.
  */
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
-import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
-import { type CoreEvent } from "../../../../src/core/protocol/events.ts";
+import type { EventOf } from "../../../../src/core/protocol/events.ts";
 import { nodeIdOf, toPartitionId, type PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../partition-numbers.ts";
-import { parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import { isDeadOrDelayed, LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { FREE_FLAG, PHASE_MASK, GrantPhase } from "../../../../src/core/protocol/messages.ts";
 import { offsetAt } from "../../../../src/core/protocol/offsets.ts";
@@ -15,7 +13,18 @@ import { covers, NO_RANGES, type Ranges } from "../../../../src/core/collections
 import { isFinalPhase } from "../../../../src/core/replica/partition-table.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, nodeOf, recordsOf, trackPreviousGrantNumber, UNCERTAIN, violated } from "./checker.ts";
+import {
+  type Commit,
+  keyOf,
+  nodeOf,
+  observeEffects,
+  placeOf,
+  reservedBy,
+  statesOf,
+  trackPreviousGrantNumber,
+  UNCERTAIN,
+  violated,
+} from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** After these faults the cell cannot know which tasks ran before. */
@@ -61,11 +70,10 @@ export function checkedBeforeAnotherRun(world: World): Observer {
 
 /** J5: while a node holds one record of a task, no node is given another record of the same task. */
 export function oneRecordPerId(world: World): Observer {
-  const records = recordsOf(world);
   return observeGrants((node, partitionId, offset) => {
     const partition = partitionOf(partitionId);
     const given = node.core!.replica.table.partition(partitionId).read(offset);
-    for (const other of records.of(world.taskIdOf(partition, offset))) {
+    for (const other of world.past.recordsOf(world.taskIdOf(partition, offset))) {
       if (other.partition === partition && other.offset === offset) continue;
       const entry = node.core!.replica.table.partition(toPartitionId(0, other.partition)).read(other.offset);
       if (entry === null || isFinalPhase(entry.phase) || entry.holder === "") continue;
@@ -124,17 +132,12 @@ interface Deadlines {
 export function goneIsGone(world: World): Observer {
   const ended = new Map<string, { readonly at: number; readonly by: number }>();
   const deadlines = new Map<string, Deadlines>();
-  const running = new Map<number, string>();
   const known = new Map<object, number>();
   const settles = world.settings.effectSettleMs * 0.97;
   const look = ({ incarnation, core }: SimulatedNode): void => {
     const until = core!.member.isolationDeadline;
     const { epoch } = core!;
-    const last = deadlines.get(incarnation);
-    if (last === undefined) {
-      deadlines.set(incarnation, { epoch, until, before: [] });
-      return;
-    }
+    const last = deadlines.getOrInsertComputed(incarnation, () => ({ epoch, until, before: [] }));
     if (last.epoch !== epoch) last.before.push({ epoch: last.epoch, until: last.until });
     last.epoch = epoch;
     last.until = until;
@@ -161,10 +164,8 @@ export function goneIsGone(world: World): Observer {
   };
   return {
     onHistory(event) {
-      if (event.type !== "process") return;
-      if (event.what === "started") running.set(event.pid, event.detail);
-      if (event.what !== "killed" && event.what !== "exited") return;
-      const gone = running.get(event.pid) ?? "";
+      if (event.type !== "process" || (event.what !== "killed" && event.what !== "exited")) return;
+      const gone = world.past.incarnations.get(event.pid) ?? "";
       ended.set(gone, { at: event.at, by: nodeOf(world, gone)?.process.monotonicMs() ?? -Infinity });
     },
     onStep(node) {
@@ -182,12 +183,11 @@ export function goneIsGone(world: World): Observer {
  * must reserve it too, because Kafka may have stored either.
  */
 export function startsAreReserved(world: World): Observer {
-  type Commit = Extract<CoreEffect, { type: "commit" }>;
   const sent = new Map<string, Commit>();
   const reserved = new Map<string, Ranges>();
   const rangesOf = (commit: Commit | undefined, partitionId: PartitionId): Ranges | null => {
     const entry = commit?.commits.find((each) => each.partitionId === partitionId);
-    return entry === undefined ? null : (parseMetadata(entry.metadata, entry.position)?.mayRun ?? NO_RANGES);
+    return entry === undefined ? null : reservedBy(entry);
   };
   return {
     quietSteps: ["commit-result", "assigned"],
@@ -197,7 +197,7 @@ export function startsAreReserved(world: World): Observer {
         for (const { partitionId, committed, metadata } of event.partitions)
           reserved.set(
             `${node.incarnation}|${event.generation}|${partitionId}`,
-            parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES,
+            reservedBy({ metadata, position: committed ?? 0 }),
           );
       }
       if (event.type === "commit-result") {
@@ -217,7 +217,7 @@ export function startsAreReserved(world: World): Observer {
           if (!covers(acknowledged, offset) || (later !== null && !covers(later, offset)))
             violated(
               "R15",
-              `${node.name} starts ${keyOf(partitionOf(effect.partitionId), offset)} at ${world.now}; acknowledged is ${acknowledged.join()}, sent ${later?.join()}`,
+              `${node.name} starts ${placeOf(effect.partitionId, offset)} at ${world.now}; acknowledged is ${acknowledged.join()}, sent ${later?.join()}`,
             );
       }
     },
@@ -226,17 +226,10 @@ export function startsAreReserved(world: World): Observer {
 
 /** R14: a node seeks only to the position right after its last delivery. */
 export function seeksWhereItIs(world: World): Observer {
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects) {
-        if (effect.type !== "seek") continue;
-        const at = node.core!.member.state.partitions.get(effect.partitionId)?.fetchPosition ?? effect.position;
-        if (at !== effect.position)
-          violated("R14", `${node.name} seeks ${effect.position} at ${world.now}; it has delivered up to ${at}`);
-      }
-    },
-  };
+  return observeEffects("seek", ({ name, core }, { partitionId, position }) => {
+    const at = core!.member.state.partitions.get(partitionId)?.fetchPosition ?? position;
+    if (at !== position) violated("R14", `${name} seeks ${position} at ${world.now}; it has delivered up to ${at}`);
+  });
 }
 
 /**
@@ -244,23 +237,17 @@ export function seeksWhereItIs(world: World): Observer {
  * Kafka has acknowledged its record in the side topic. A task that has reached `unknownMax` does not start again.
  */
 export function endsAreCertain(world: World): Observer {
-  const onSideTopicResult = (node: SimulatedNode, event: Extract<CoreEvent, { type: "side-topic-result" }>): void => {
-    if (event.acknowledged) return;
-    const { partitions, revoked } = node.core!.member.state;
-    const here = partitions.get(event.partitionId)?.stateOf(event.offset) ?? LocalTaskState.absent;
-    const kept = revoked.get(event.partitionId, event.offset)?.state ?? LocalTaskState.absent;
-    if (
-      isDeadOrDelayed(here) ||
-      here === LocalTaskState.parked ||
-      isDeadOrDelayed(kept) ||
-      kept === LocalTaskState.parked
-    )
-      violated(
-        "R23",
-        `${keyOf(partitionOf(event.partitionId), event.offset)} counts as moved to a side topic on ${node.name} at ${world.now}, but the write failed`,
-      );
+  const isSetAside = (state: number): boolean => isDeadOrDelayed(state) || state === LocalTaskState.parked;
+  const fail = (node: SimulatedNode, partitionId: PartitionId, offset: number, what: string): never =>
+    violated("R23", `${placeOf(partitionId, offset)} on ${node.name} at ${world.now} ${what}`);
+  const onSideTopicResult = (
+    node: SimulatedNode,
+    { partitionId, offset, acknowledged }: EventOf<"side-topic-result">,
+  ): void => {
+    if (!acknowledged && statesOf(node, partitionId, offset).some(isSetAside))
+      fail(node, partitionId, offset, "counts as moved to a side topic, but the write failed");
   };
-  const results = (node: SimulatedNode, event: Extract<CoreEvent, { type: "results" }>): void => {
+  const results = (node: SimulatedNode, event: EventOf<"results">): void => {
     const partition = node.core!.member.state.partitions.get(event.partitionId);
     event.offsets.forEach((offset, i) => {
       const outcome = event.outcomes[i];
@@ -270,10 +257,7 @@ export function endsAreCertain(world: World): Observer {
       const written = partition.writes.get(offset)?.outcome;
       if (written === JournalOutcome.postponedUnclear || written === JournalOutcome.hanging) return;
       if (state === LocalTaskState.granted || state === LocalTaskState.writing || state === LocalTaskState.executed)
-        violated(
-          "R23",
-          `${keyOf(partitionOf(event.partitionId), offset)} may have happened on ${node.name} at ${world.now}, and is in state ${state}`,
-        );
+        fail(node, event.partitionId, offset, `may have happened, and is in state ${state}`);
     });
   };
   return {
@@ -283,22 +267,15 @@ export function endsAreCertain(world: World): Observer {
       else if (event.type === "results") results(node, event);
       for (const effect of effects) {
         if (effect.type === "side-topic-write") {
-          const here =
-            node.core!.member.state.partitions.get(effect.partitionId)?.stateOf(effect.offset) ?? LocalTaskState.absent;
-          if (isDeadOrDelayed(here) || here === LocalTaskState.parked)
-            violated(
-              "R23",
-              `${keyOf(partitionOf(effect.partitionId), effect.offset)} is ${effect.kind} on ${node.name} at ${world.now}, and its record is yet to be written`,
-            );
+          const [here] = statesOf(node, effect.partitionId, effect.offset);
+          if (isSetAside(here))
+            fail(node, effect.partitionId, effect.offset, `is ${effect.kind}, and its record is yet to be written`);
         } else if (effect.type === "execute" || effect.type === "check") {
           const { replica, ctx } = node.core!;
           const table = replica.table.partition(effect.partitionId);
           for (const offset of effect.type === "check" ? [effect.offset] : effect.offsets)
             if (table.holderOf(offset) === node.incarnation && table.unknownRunsOf(offset) >= ctx.settings.unknownMax)
-              violated(
-                "R23",
-                `${keyOf(partitionOf(effect.partitionId), offset)} is begun once more on ${node.name} at ${world.now}: poison`,
-              );
+              fail(node, effect.partitionId, offset, "is begun once more: poison");
         }
       }
     },
@@ -328,7 +305,7 @@ export function formerOwnersGetNothing(world: World): Observer {
           if (isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) === owner.incarnation) continue;
           violated(
             "R24",
-            `${node.name} gives ${keyOf(partitionOf(partitionId), offset)} at ${world.now} to generation ${generation}; ${owner.incarnation} has ${owner.generation}`,
+            `${node.name} gives ${placeOf(partitionId, offset)} at ${world.now} to generation ${generation}; ${owner.incarnation} has ${owner.generation}`,
           );
         }
       }

@@ -2,28 +2,47 @@
  * Tracks which topics count as failing in which processes (R23d), and checks that nodes report this truthfully (I39).
  */
 import { topicIndexOf } from "../../../../src/core/protocol/identity.ts";
+import type { HistoryEventOf } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
-import { shared, violated } from "./checker.ts";
+import { observeEffects, shared, violated } from "./checker.ts";
 
 /** So many tasks must fail before their topic counts as failing. */
 const FAILURES_MIN = 20;
 /** A result can take this long from its handler to the core. */
 const RESULT_MS = 10;
 
-interface FailingTopics extends Observer {
-  has(where: { readonly pid: number; readonly partition: number }): boolean;
+interface PacedChecks extends Observer {
+  /** The checks that began while their topic was failing on their node, and that no handler has followed. */
+  readonly withoutHandler: ReadonlySet<HistoryEventOf<"check-start">>;
 }
 
-export const failingTopicsOf = shared((world: World): FailingTopics => {
+/**
+ * In a failing topic, a check uses up a start just as an attempt does, even if no handler follows it (R23d). This tracks
+ * such checks, so that V6 can allow for them.
+ */
+export const pacedChecksOf = shared((world: World): PacedChecks => {
+  const withoutHandler = new Set<HistoryEventOf<"check-start">>();
+  /** By process and topic. */
   const failing = new Set<string>();
+  /** By process and record. */
+  const lastChecks = new Map<string, HistoryEventOf<"check-start">>();
   return {
-    has: ({ pid, partition }) => failing.has(`${pid}|${topicOf(partition, world.settings)}`),
-    quietSteps: [],
-    onStep({ process }, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "topic-fails")
-          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.partitionId)}`);
+    withoutHandler,
+    ...observeEffects("topic-fails", ({ process }, { isOver, partitionId }) => {
+      failing[isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(partitionId)}`);
+    }),
+    onHistory(event) {
+      if (event.type !== "check-start" && event.type !== "handler-start") return;
+      const name = `${event.pid}|${event.partition}:${event.offset}`;
+      const last = lastChecks.get(name);
+      lastChecks.delete(name);
+      if (event.type === "handler-start") {
+        if (last !== undefined) withoutHandler.delete(last);
+      } else if (failing.has(`${event.pid}|${topicOf(event.partition, world.settings)}`)) {
+        lastChecks.set(name, event);
+        withoutHandler.add(event);
+      }
     },
   };
 });
@@ -49,11 +68,7 @@ export function outagesAreReal(world: World): Observer {
     );
     if (!hasRecovered) violated("I39", `${what}, as at ${before}, and no task has succeeded since`);
   };
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "topic-fails" && !effect.isOver) judge(node, topicIndexOf(effect.partitionId));
-    },
-  };
+  return observeEffects("topic-fails", (node, { isOver, partitionId }) => {
+    if (!isOver) judge(node, topicIndexOf(partitionId));
+  });
 }

@@ -17,17 +17,15 @@ import type { Limit } from "../../../../src/core/protocol/settings.ts";
 import { isTickOffset } from "../../../../src/tasks/records/tick.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { afterCrashesOf } from "./after-crashes.ts";
-import { shared, violated } from "./checker.ts";
-import { DueRecords } from "./due-records.ts";
+import { recordKeyOf, shared, Tracker, violated } from "./checker.ts";
+import { dueRecordsOf } from "./due-records.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { waitAt } from "./liveness.ts";
+import { schedulerRulesOf, startOverheadMs } from "./scheduler-rules.ts";
 import { type UnfinishedTask, UnfinishedTasks, type SlotUse } from "./unfinished-tasks.ts";
-import { keyDelaysOf } from "./key-delays.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
-import { isCommitted, keyWaitsOf } from "./order.ts";
-import { refusedCallsOf } from "./refused-calls.ts";
+import { isCommitted } from "./order.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { type Loss, workingOf } from "./working.ts";
 
@@ -35,23 +33,19 @@ const POLL_MS = 200;
 /** The time allowed for delivery, claim and commit, for the trip through `<topic>.later`, and for slow start. */
 const PATIENCE_MS = 5_000;
 
-class FreeSlots implements Observer {
+class FreeSlots extends Tracker implements Observer {
   readonly everyMs = POLL_MS;
   /** How many handlers have started while the wait of their task was judged. */
   judged = 0;
-  readonly #world: World;
-  readonly #tasks: UnfinishedTasks;
-  readonly #dueRecords: DueRecords;
-  readonly #working: ReturnType<typeof workingOf>;
-  readonly #stopped: ReturnType<typeof stoppedPartitions>;
-  readonly #limits: ReturnType<typeof operatorLimitsOf>;
-  readonly #order: ReturnType<typeof keyWaitsOf>;
-  readonly #keyDelays: ReturnType<typeof keyDelaysOf>;
-  readonly #refusedCalls: ReturnType<typeof refusedCallsOf>;
-  readonly #afterCrashes: ReturnType<typeof afterCrashesOf>;
+  readonly #tasks = new UnfinishedTasks(this.world);
+  readonly #dueRecords = dueRecordsOf(this.world);
+  readonly #working = workingOf(this.world);
+  readonly #stopped = stoppedPartitions(this.world);
+  readonly #limits = operatorLimitsOf(this.world);
+  readonly #rules = schedulerRulesOf(this.world);
+  readonly #afterCrashes = afterCrashesOf(this.world);
   /** Since when each task could have started. Each start of another task moves this time by one claim and commit. */
   #idleSince = new Map<UnfinishedTask, number>();
-  readonly #paused = new Set<number>();
   /** The partitions whose last commit is that of another client, which has moved the offset ahead. */
   readonly #movedAhead = new Set<number>();
   /** By partition: the cell's own last commit, while that of another client has replaced it. */
@@ -66,42 +60,22 @@ class FreeSlots implements Observer {
   #workedAt = 0;
   /** When the cell began to work after its last election. Only then can the leader hear of all runs in doubt. */
   #informedAt = 0;
-  #hasClockJumped = false;
-  #offsetsLostAt = -Infinity;
-
-  constructor(world: World) {
-    this.#world = world;
-    this.#tasks = new UnfinishedTasks(world);
-    this.#dueRecords = new DueRecords(world);
-    world.attach(this.#dueRecords);
-    this.#working = workingOf(world);
-    this.#stopped = stoppedPartitions(world);
-    this.#limits = operatorLimitsOf(world);
-    this.#order = keyWaitsOf(world);
-    this.#keyDelays = keyDelaysOf(world);
-    this.#refusedCalls = refusedCallsOf(world);
-    this.#afterCrashes = afterCrashesOf(world);
-  }
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "handler-start") {
       const task = this.#tasks.byId.get(event.taskId);
       if (task !== undefined && task.dueAt < Infinity && this.#working.canStartTasks() && this.#canJudge(task))
         this.judged++;
-    } else if (event.type === "pause")
-      this.#paused[event.action === "pause" ? "add" : "delete"](event.topic === FIRST_TOPIC ? 0 : 1);
-    else if (event.type === "fault") this.#hasClockJumped ||= event.kind === "clock-jump";
-    else if (event.type === "committed") this.#onCommit(event);
+    } else if (event.type === "committed") this.#onCommit(event);
     else if (event.type === "dropped") this.#drops.push(event);
     else if (event.type === "process" && event.what === "killed") this.#onKill(event.pid);
     if (event.type === "handler-start" || event.type === "check-start") this.#starts++;
-    if (event.type === "fault" && event.kind === "offsets-lost") this.#offsetsLostAt = event.at;
     this.#tasks.note(event);
   }
 
   #onKill(pid: number): void {
-    for (const run of this.#world.runs)
-      if (run.pid === pid && run.outcome === "success" && !isCommitted(this.#world, run))
+    for (const run of this.world.runs)
+      if (run.pid === pid && run.outcome === "success" && !isCommitted(this.world, run))
         this.#uncommittedAtKill.push(run);
   }
 
@@ -117,11 +91,11 @@ class FreeSlots implements Observer {
   }
 
   afterEvent(): void {
-    const { now, owner, settings } = this.#world;
+    const { now, owner, settings } = this.world;
     const isWorking = this.#working.canStartTasks();
     const uses = this.#tasks.takeUses();
     const before = this.#idleSince;
-    const busyMs = this.#starts * (settings.timing.commitIntervalMs + 8 * settings.latencyMs[1]);
+    const busyMs = this.#starts * startOverheadMs(settings);
     this.#starts = 0;
     this.#idleSince = new Map();
     for (const task of this.#tasks.byId.values()) {
@@ -136,7 +110,7 @@ class FreeSlots implements Observer {
       if (lateMs <= 0 || this.#awaitsSlowStart(task, uses, lateMs)) continue;
       const waits = task.hasMoved
         ? "it has moved"
-        : task.positions.map(({ partition, offset }) => waitAt(this.#world, partition, offset)).join(", ");
+        : task.positions.map(({ partition, offset }) => waitAt(this.world, partition, offset)).join(", ");
       violated("V10", `${task.id} could use a free slot since ${since}, and has not started at ${now}; ${waits}`);
     }
     if (this.#working.electedAt > this.#workedAt) this.#informedAt = now;
@@ -145,11 +119,11 @@ class FreeSlots implements Observer {
 
   /** Whether the true state is enough to decide if the task could start. */
   #canJudge(task: UnfinishedTask): boolean {
-    const { now, owner, committed, logStart } = this.#world;
+    const { now, owner, committed, logStart } = this.world;
     const { positions, hasMoved } = task;
     if (positions.some(({ partition }) => this.#stopped.has(partition) || this.#awaitsHandlers(partition)))
       return false;
-    if (this.#hasClockJumped && (hasMoved || task.dueAt > task.producedAt)) return false;
+    if (this.world.past.hadFault("clock-jump") && (hasMoved || task.dueAt > task.producedAt)) return false;
     if (this.#maySettle(task)) return false;
     if (this.#tasks.mayAwaitProbe(task) || this.#mayAwaitQuarantine(task) || this.#isSuspect(task)) return false;
     if (hasMoved) return this.#working.wholeAt === now && this.#stopped.current.size === 0;
@@ -167,7 +141,7 @@ class FreeSlots implements Observer {
    * know since when, and counts anew.
    */
   #maySettle({ isInDoubt, doubtedAt, touchedAt, holders }: UnfinishedTask): boolean {
-    const { now, settings } = this.#world;
+    const { now, settings } = this.world;
     if (settings.effectSettleMs <= EARLY_CHECK_MS) return false;
     const wasLost = this.#working.losses.values().some(({ node, at }) => touchedAt <= at && holders.has(node));
     if (!isInDoubt && !wasLost) return false;
@@ -177,7 +151,7 @@ class FreeSlots implements Observer {
   /** R7: after another client has moved the offset ahead, a partition goes on only when its handlers have ended. */
   #awaitsHandlers(partition: number): boolean {
     if (!this.#movedAhead.has(partition)) return false;
-    return this.#world.runs.some((run) => run.partition === partition && run.endedAt === Infinity);
+    return this.world.runs.some((run) => run.partition === partition && run.endedAt === Infinity);
   }
 
   /** R15d: a task that was in doubt when all nodes stopped waits for the quarantine, even if they drained. */
@@ -187,13 +161,13 @@ class FreeSlots implements Observer {
     return (
       (isInDoubt || this.#hasLostItsCommit(task)) &&
       (touchedAt <= allLostAt || this.#hasSuspectLeft(task)) &&
-      this.#world.now < this.#working.quarantineEnd(allLostAt)
+      this.world.now < this.#working.quarantineEnd(allLostAt)
     );
   }
 
   /** R15c: lost offsets concern every record that is written before the partition has a commit again. */
   #hasLostItsCommit({ producedAt, positions }: UnfinishedTask): boolean {
-    const lostAt = this.#offsetsLostAt;
+    const lostAt = this.world.past.lastAt("offsets-lost");
     if (lostAt === -Infinity) return false;
     const restoredAts = positions.map(({ partition }) => this.#lackedCommitAt.get(partition) ?? lostAt);
     return producedAt <= Math.max(lostAt, ...restoredAts);
@@ -206,7 +180,7 @@ class FreeSlots implements Observer {
   #hasSuspectLeft({ id, positions, touchedAt }: UnfinishedTask): boolean {
     const { allLostAt, electedAt } = this.#working;
     if (positions.length < 2 || electedAt <= touchedAt) return false;
-    const runs = this.#world.runsByTask.get(id) ?? [];
+    const runs = this.world.runsByTask.get(id) ?? [];
     return positions.some(({ partition, offset }) => {
       const last = runs.findLast((run) => run.partition === partition && run.offset === offset);
       return last !== undefined && last.startedAt <= allLostAt;
@@ -217,7 +191,7 @@ class FreeSlots implements Observer {
    * How many tasks of the key are in doubt after a loss of all nodes. They count towards the key's concurrency (R28).
    */
   #suspectsOf(topic: number, key: unknown): number {
-    if (this.#world.now >= this.#working.quarantineEnd(this.#working.allLostAt)) return 0;
+    if (this.world.now >= this.#working.quarantineEnd(this.#working.allLostAt)) return 0;
     const isOfKey = (task: UnfinishedTask): boolean =>
       task.topic === topic && task.positions.some((place) => place.key === key);
     return [...this.#tasks.byId.values()].filter((task) => this.#isSuspect(task) && isOfKey(task)).length;
@@ -228,19 +202,21 @@ class FreeSlots implements Observer {
    * too if that commit is lost (R15c), or if a kill came before it (R15d). They hold their key (R26, R28). Returns their
    * offsets.
    */
-  #finishedSuspects(partition: number, key: unknown): number[] {
-    const { now, runs, log, committed } = this.#world;
+  #finishedSuspects(partition: number, key: string): number[] {
+    const { now, runs, committed } = this.world;
     const { allLostAt } = this.#working;
     if (now >= this.#working.quarantineEnd(allLostAt)) return [];
     // `allLostAt` is the poll that saw the in-sync set replaced. Offsets that expire during the stop are lost earlier.
-    const goneUntil = Math.max(this.#offsetsLostAt, (this.#lackedCommitAt.get(partition) ?? -Infinity) + POLL_MS);
+    const goneUntil = Math.max(
+      this.world.past.lastAt("offsets-lost"),
+      (this.#lackedCommitAt.get(partition) ?? -Infinity) + POLL_MS,
+    );
     const isCommitLost = goneUntil >= allLostAt;
-    const unmarked = isCommitLost ? runs : this.#uncommittedAtKill.filter((run) => !isCommitted(this.#world, run));
+    const unmarked = isCommitLost ? runs : this.#uncommittedAtKill.filter((run) => !isCommitted(this.world, run));
     const ofKey = unmarked.filter((run) => run.partition === partition && run.key === key && run.endedAt <= allLostAt);
-    const dropped = (isCommitLost ? this.#drops : []).filter((drop) => {
-      const bytes = drop.partition === partition && drop.at <= allLostAt ? log[partition]?.[drop.offset]?.key : null;
-      return bytes != null && Buffer.from(bytes).toString() === key;
-    });
+    const dropped = (isCommitLost ? this.#drops : []).filter(
+      (drop) => drop.partition === partition && drop.at <= allLostAt && recordKeyOf(this.world, drop) === key,
+    );
     const finished = [...ofKey, ...dropped].filter(
       ({ taskId, offset }) => !this.#tasks.byId.has(taskId) && offset >= (committed[partition] ?? 0),
     );
@@ -249,13 +225,13 @@ class FreeSlots implements Observer {
 
   /** R12: a lost node may have the task, or slots that the task needs. */
   #mayAwaitQuarantine(task: UnfinishedTask): boolean {
-    const { perKey } = this.#world.settings;
+    const { perKey } = this.world.settings;
     const sharesSlots = (this.#limits.strictest(task.topic).concurrency ?? perKey?.concurrency) !== undefined;
     return this.#quarantined.some((loss) => sharesSlots || this.#mayHold(loss, task));
   }
 
   get #quarantined(): IteratorObject<Loss> {
-    return this.#working.losses.values().filter(({ at }) => this.#world.now < this.#working.quarantineEnd(at));
+    return this.#working.losses.values().filter(({ at }) => this.world.now < this.#working.quarantineEnd(at));
   }
 
   #mayHold(loss: Loss, { id, hasMoved, holders, positions, isInDoubt, touchedAt }: UnfinishedTask): boolean {
@@ -263,15 +239,15 @@ class FreeSlots implements Observer {
     if (loss.at === this.#working.allLostAt) return true;
     if (!hasMoved) return holders.has(loss.node);
     // A requeued record waits for the commit of its original record, and for the end of a run that hangs.
-    const isUncommitted = positions.some(({ partition, offset }) => offset >= (this.#world.committed[partition] ?? 0));
+    const isUncommitted = positions.some(({ partition, offset }) => offset >= (this.world.committed[partition] ?? 0));
     if (holders.has(loss.node) && (isUncommitted || isInDoubt)) return true;
     // Otherwise the quarantine explains the wait only if Kafka had delivered the moved task to the lost node.
     return this.#dueRecords.heldAt(loss).some(({ taskId }) => taskId === id);
   }
 
   #isLimited(task: UnfinishedTask, uses: readonly SlotUse[]): boolean {
-    const { settings } = this.#world;
-    if (this.#paused.has(task.topic) || this.#mayBeUnread(task, uses)) return true;
+    const { settings } = this.world;
+    if (this.#mayBeUnread(task, uses)) return true;
     const ofTopic = uses.filter(({ topic }) => topic === task.topic);
     if (
       ofTopic.some(({ taskId }) => taskId === task.id) ||
@@ -279,24 +255,23 @@ class FreeSlots implements Observer {
     )
       return true;
     const nodes = this.#nodesOf(task);
-    if (nodes.some((node) => this.#isFull(task, node, uses) || this.#refusedCalls.holdsBack(task.topic, node)))
-      return true;
+    if (nodes.some((node) => this.#isFull(task, node, uses) || this.#rules.holdsTopic(task.topic, node))) return true;
     return task.positions.some(({ partition, offset, key }) => {
       if (key === null) return false;
       const ofKey = ofTopic.filter((use) => use.key === key);
       if (this.#tasks.isKeyBreakerOpen(task.topic, key, ofKey.length > 0)) return true;
-      if (this.#keyDelays.isDelayed(partition, offset)) return true;
+      if (this.#rules.holdsKey({ partition, offset })) return true;
       const finished = this.#finishedSuspects(partition, key);
       if (settings.isOrdered && finished.some((earlier) => earlier < offset)) return true;
       const suspects = this.#suspectsOf(task.topic, key) + finished.length;
       if (ofKey.length + suspects >= (settings.perKey?.concurrency ?? Infinity)) return true;
-      return this.#isReached(settings.perKey, ofKey) || this.#order.isBehind(partition, offset);
+      return this.#isReached(settings.perKey, ofKey);
     });
   }
 
   /** Any node may get a task that has moved. */
   #nodesOf({ hasMoved, positions }: UnfinishedTask): (string | null | undefined)[] {
-    const { owner, groupMembers } = this.#world;
+    const { owner, groupMembers } = this.world;
     return hasMoved ? groupMembers.map(({ name }) => name) : positions.map(({ partition }) => owner[partition]);
   }
 
@@ -309,7 +284,7 @@ class FreeSlots implements Observer {
   #isReached(limit: Limit | null | undefined, uses: readonly SlotUse[]): boolean {
     const { concurrency = Infinity, perSecond } = limit ?? {};
     if (uses.length >= concurrency) return true;
-    return perSecond !== undefined && uses.some(({ at }) => at + POLL_MS + 1_000 / perSecond > this.#world.now);
+    return perSecond !== undefined && uses.some(({ at }) => at + POLL_MS + 1_000 / perSecond > this.world.now);
   }
 
   /**
@@ -317,7 +292,7 @@ class FreeSlots implements Observer {
    * the partition's share, so only the first unfinished record must start.
    */
   #mayBeUnread(task: UnfinishedTask, uses: readonly SlotUse[]): boolean {
-    const { committed, owner, settings } = this.#world;
+    const { committed, owner, settings } = this.world;
     const span = settings.recordBytes > 0 ? 1 : settings.spanMax;
     if (task.positions.some(({ partition }) => owner[partition] === null)) return true; // no node has the topic
     // The owner learns of another client's commit only at its next assignment, so it reads ahead from its own.
@@ -342,7 +317,7 @@ class FreeSlots implements Observer {
     const losses = [...this.#working.losses.values()];
     const doubts = ids.map((id) => {
       const since = this.#tasks.byId.get(id)?.producedAt ?? 0;
-      const unknown = this.#world.runsByTask.get(id)?.filter(({ outcome }) => outcome === "unknown") ?? [];
+      const unknown = this.world.runsByTask.get(id)?.filter(({ outcome }) => outcome === "unknown") ?? [];
       return losses.filter(({ at }) => at >= since).length + unknown.length;
     });
     return Math.min(...doubts) > 0 && Math.max(...doubts) > 1;
@@ -358,10 +333,10 @@ class FreeSlots implements Observer {
     all: readonly SlotUse[],
     slotsMax = Infinity,
   ): boolean {
-    const { concurrency, topicConcurrency, newPartitions, checkConcurrency } = this.#world.settings;
+    const { concurrency, topicConcurrency, newPartitions, checkConcurrency } = this.world.settings;
     const uses = all.filter((use) => use.node === node);
     const topics = newPartitions > 0 ? 2 : 1;
-    const mayBeTried = this.#world.runsByTask.has(task.id) || this.#working.doubtedAt >= task.producedAt;
+    const mayBeTried = this.world.runsByTask.has(task.id) || this.#working.doubtedAt >= task.producedAt;
     const usable = (slots: number): number => Math.max(1, mayBeTried ? slots - Math.ceil(slots / 10) : slots);
     const topicSlots = Math.min(slotsMax, topicConcurrency, this.#limits.strictest(task.topic).concurrency ?? Infinity);
     const checks = Math.min(checkConcurrency, Math.ceil(concurrency / 2)) / topics;

@@ -10,11 +10,10 @@ import { AttemptResult, type CoreEvent } from "../../../../src/core/protocol/eve
 import type { CommitEntry } from "../../../../src/core/protocol/effects.ts";
 import { isLater, LATER_FROM } from "../../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../partition-numbers.ts";
-import { parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../../src/core/collections/ranges.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, recordsOf, UNCERTAIN, violated } from "./checker.ts";
+import { keyOf, reservedBy, UNCERTAIN, violated } from "./checker.ts";
 import { endsOf } from "./outcome.ts";
 
 /** How many runs started and failed between two commits. */
@@ -44,6 +43,14 @@ interface ProcessRecord {
 type Reservation = readonly [partition: number, mayRun: Ranges];
 
 const newInterval = (): Interval => ({ started: 0, failed: 0 });
+const newShare = (): Share => ({ mayRun: NO_RANGES, intervals: [newInterval(), newInterval()], mostStarted: 0 });
+const newProcess = (): ProcessRecord => ({
+  shares: new Map(),
+  laterCommits: new Map(),
+  isCommitting: false,
+  hasEnded: false,
+  isLost: false,
+});
 
 class ProcessRecords {
   readonly #lives = new Map<number, ProcessRecord>();
@@ -56,27 +63,16 @@ class ProcessRecords {
   }
 
   of({ pid }: { readonly pid: number }): ProcessRecord {
-    let life = this.#lives.get(pid);
-    if (life === undefined) {
-      life = { shares: new Map(), laterCommits: new Map(), isCommitting: false, hasEnded: false, isLost: false };
-      this.#lives.set(pid, life);
-    }
-    return life;
+    return this.#lives.getOrInsertComputed(pid, newProcess);
   }
 
   shareOf(process: { readonly pid: number }, partition: number): Share {
-    const { shares } = this.of(process);
-    let share = shares.get(partition);
-    if (share === undefined) {
-      share = { mayRun: NO_RANGES, intervals: [newInterval(), newInterval()], mostStarted: 0 };
-      shares.set(partition, share);
-    }
-    return share;
+    return this.of(process).shares.getOrInsertComputed(partition, newShare);
   }
 
   committed(event: HistoryEventOf<"committed">): void {
     const share = this.shareOf(event, event.partition);
-    share.mayRun = parseMetadata(event.metadata, event.position)?.mayRun ?? NO_RANGES;
+    share.mayRun = reservedBy(event);
     share.mostStarted = Math.max(share.mostStarted, share.intervals[0].started);
     share.intervals = [newInterval(), share.intervals[0]];
   }
@@ -96,8 +92,7 @@ class ProcessRecords {
     for (const { shares, laterCommits } of this.#lives.values()) {
       for (const [partition, { mayRun }] of shares) yield [partition, mayRun];
       for (const [partition, entries] of laterCommits)
-        for (const { metadata, position } of entries)
-          yield [partition, parseMetadata(metadata, position)?.mayRun ?? NO_RANGES];
+        for (const entry of entries) yield [partition, reservedBy(entry)];
     }
   }
 
@@ -165,16 +160,13 @@ class ProcessRecords {
 
 export function onlyWhatMayHaveRun(world: World): Observer {
   const lives = new ProcessRecords(world.settings.concurrency);
+  const { past } = world;
   const runs = new Map<string, number>();
-  const records = recordsOf(world);
   const ends = endsOf(world);
   const givenUp = new Set<string>();
-  /** A rerun is always checked first (J14), so its check needs no other reason. */
-  const rerun = new Set<string>();
   let version = -1;
   /** Partitions whose commit was lost or overwritten. Every task in their log may have run (rule C4). */
-  const foreign = new Set<number>();
-  let areOffsetsLost = false;
+  const isForeign = (partition: number): boolean => past.foreignCommits.some((each) => each.partition === partition);
 
   const count = (partition: number, offset: number, change: number): void => {
     const taskId = world.taskIdOf(partition, offset);
@@ -190,10 +182,11 @@ export function onlyWhatMayHaveRun(world: World): Observer {
 
   const judge = (partition: number, offset: number, how: string): void => {
     const taskId = world.taskIdOf(partition, offset);
-    if (how === "checked" && partition >= LATER_FROM && rerun.has(taskId)) return;
+    // A rerun is always checked first (J14), so its check needs no other reason.
+    if (how === "checked" && partition >= LATER_FROM && past.hasRerun(taskId)) return;
     countEvicted();
-    if ((runs.get(taskId) ?? 0) > 0 || areOffsetsLost || foreign.has(partition)) return;
-    const places = records.of(taskId);
+    if ((runs.get(taskId) ?? 0) > 0 || past.hadFault("offsets-lost", "truncation") || isForeign(partition)) return;
+    const places = past.recordsOf(taskId);
     // A tick has no record in the log, but its redriven dead letter can have one.
     const payloads = places.flatMap((place) => world.log[place.partition]![place.offset]?.payload ?? []);
     if (new Set(payloads).size > 1) return;
@@ -201,17 +194,17 @@ export function onlyWhatMayHaveRun(world: World): Observer {
     // If another record with this task id is in doubt, this record is in doubt too (J5).
     const mayHaveRun = places.some(
       (place) =>
-        foreign.has(place.partition) ||
+        isForeign(place.partition) ||
         lives.isReserved(place.partition, place.offset) ||
         givenUp.has(keyOf(place.partition, place.offset)),
     );
     const wasRequeued =
       partition >= LATER_FROM || places.some((place) => ends.isPostponed(place.partition, place.offset));
-    if (wasRequeued && places.some((place) => foreign.has(place.partition))) return;
+    if (wasRequeued && places.some((place) => isForeign(place.partition))) return;
     // A rerun is a requeued record too (J14), and its dead letter has the position of the original record.
     const fits = (inPartition: number, at: number): boolean =>
       (wasRequeued || inPartition >= LATER_FROM) && world.taskIdOf(inPartition, at) === taskId;
-    if (!mayHaveRun && !((wasRequeued || rerun.has(taskId)) && lives.wasReserved(fits)))
+    if (!mayHaveRun && !((wasRequeued || past.hasRerun(taskId)) && lives.wasReserved(fits)))
       violated("I26", `${name}, and no last commit of a node reserved it`);
     const first = partition >= LATER_FROM ? places[0] : undefined;
     givenUp.add(keyOf(first?.partition ?? partition, first?.offset ?? offset));
@@ -230,12 +223,8 @@ export function onlyWhatMayHaveRun(world: World): Observer {
   };
 
   const recordEvent = (event: HistoryEvent): void => {
-    if (event.type === "committed" && event.node === "") foreign.add(event.partition);
-    else if (event.type === "committed") lives.committed(event);
-    else if (event.type === "fault" && (event.kind === "offsets-lost" || event.kind === "truncation"))
-      areOffsetsLost = true;
+    if (event.type === "committed" && event.node !== "") lives.committed(event);
     else if (event.type === "process" && (event.what === "killed" || event.what === "exited")) lives.ended(event);
-    else if (event.type === "decision" && event.action.startsWith("rerun")) rerun.add(event.taskId);
     else if (event.type === "state-lost") lives.allAreLost();
     else if (event.type === "set-aside") onSideTopicWrite(event);
     else if (event.type === "dropped" && event.reason === "unknown") judge(event.partition, event.offset, "dropped");

@@ -3,12 +3,13 @@
  * no effect, if its definition has `onError: "retry"` (R23b). That guess can be wrong, so the number of such runs
  * must be limited.
  */
-import type { FaultKind } from "../history.ts";
-import type { Observer, Run, World } from "../observer.ts";
-import { recordsOf, describeRun, violated } from "./checker.ts";
+import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
+import type { FaultKind, HistoryEvent } from "../history.ts";
+import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
+import { describeRun, shared, Tracker, violated } from "./checker.ts";
 
 /** In these faults no node loses its state, and no task gets two requeued records. */
-export const HARMLESS: ReadonlySet<FaultKind> = new Set([
+const HARMLESS: readonly FaultKind[] = [
   "drain",
   "move",
   "rebalance-storm",
@@ -16,7 +17,7 @@ export const HARMLESS: ReadonlySet<FaultKind> = new Set([
   "failing-handlers",
   "nothing-succeeds",
   "slow-watches",
-]);
+];
 /** Clocks drift, and a due time loses a little precision on its trip through `<topic>.later`. */
 const SNOOZE_SHARE = 0.9;
 /** R23i: a wait up to this length need not be stored before its partition moves. */
@@ -29,24 +30,21 @@ const RUNNER_MS = 10;
  * so if the wait is at most 5 s and has no record in `<topic>.later` yet, if the handler ends after the move, or, with a
  * check, if the move comes within `effectSettleMs`. A process that gets its partition back still knows the wait.
  */
-export class Moves {
-  readonly #world: World;
+class Moves extends Tracker implements Observer {
+  readonly quietSteps = ["revoked", "group-left"] as const;
   /** By process: when Kafka took its partitions. */
   readonly #revokedAt = new Map<number, number[]>();
   /** By run: when Kafka accepted the requeued record for the wait that follows it. */
   readonly #storedAt = new Map<Run, number>();
 
-  constructor(world: World) {
-    this.#world = world;
+  onStep({ process }: SimulatedNode, { type }: CoreEvent): void {
+    if (type === "revoked" || type === "group-left") this.#revokedAt.getOrInsert(process.pid, []).push(this.world.now);
   }
 
-  revoked(pid: number): void {
-    this.#revokedAt.getOrInsert(pid, []).push(this.#world.now);
-  }
-
-  stored(taskId: string): void {
-    const run = this.#world.runsByTask.get(taskId)?.at(-1);
-    if (run !== undefined) this.#storedAt.getOrInsert(run, this.#world.now);
+  onHistory(event: HistoryEvent): void {
+    if (event.type !== "set-aside" || event.kind !== "later") return;
+    const run = this.world.runsByTask.get(event.taskId)?.at(-1);
+    if (run !== undefined) this.#storedAt.getOrInsert(run, this.world.now);
   }
 
   hasRevokedSince({ startedAt }: Run): boolean {
@@ -59,7 +57,7 @@ export class Moves {
 
   mayCutShort(snoozed: Run, next: Run): boolean {
     if (next.pid === snoozed.pid) return false;
-    const { hasCheck, effectSettleMs } = this.#world.settings;
+    const { hasCheck, effectSettleMs } = this.world.settings;
     const endedAt = snoozed.endedAt + RUNNER_MS + (hasCheck ? effectSettleMs : 0);
     const isShort = snoozed.snoozeMs! <= UNSTORED_WAIT_MS_MAX;
     const unstoredUntil = isShort ? Math.max(endedAt, this.#storedAt.get(snoozed) ?? Infinity) : endedAt;
@@ -68,19 +66,23 @@ export class Moves {
   }
 }
 
+export const movesOf = shared((world) => new Moves(world));
+
+/** Whether a crash, a fault or an operator may have changed the count of the task's attempts. */
+export function mayLoseCount({ past }: World, taskId: string): boolean {
+  return past.hadFaultExcept(...HARMLESS) || past.interruptions.has("killed") || past.decisionsOf(taskId).length > 0;
+}
+
 /**
  * I36: unless a node crashes, a task has at most `retry.attempts` guessed failures for each time that it was produced.
  * A snooze uses no attempt, and lasts as long as it asked for.
  */
 export function guessesUseAttempts(world: World): Observer {
-  const records = recordsOf(world);
-  const decided = new Set<string>();
-  const moves = new Moves(world);
-  let isDisturbed = false;
+  const moves = movesOf(world);
   const judge = (run: Run): void => {
     const { attempts, onUnknown } = world.settings;
-    if (isDisturbed || decided.has(run.taskId)) return;
-    const sent = Math.max(1, records.of(run.taskId).length);
+    if (mayLoseCount(world, run.taskId)) return;
+    const sent = Math.max(1, world.past.recordsOf(run.taskId).length);
     const runs = world.runsByTask.get(run.taskId)!;
     const last = runs.at(-2);
     // A run that died with its process never threw the snooze that was planned for it.
@@ -95,16 +97,8 @@ export function guessesUseAttempts(world: World): Observer {
       violated("I36", `${run.taskId} may have had ${guessed.length} effects, and runs again: ${describeRun(run)}`);
   };
   return {
-    quietSteps: ["revoked", "group-left"],
-    onStep({ process }, { type }) {
-      if (type === "revoked" || type === "group-left") moves.revoked(process.pid);
-    },
     onHistory(event) {
-      if (event.type === "fault") isDisturbed ||= !HARMLESS.has(event.kind);
-      else if (event.type === "process") isDisturbed ||= event.what === "killed";
-      else if (event.type === "decision") decided.add(event.taskId);
-      else if (event.type === "set-aside" && event.kind === "later") moves.stored(event.taskId);
-      else if (event.type === "handler-start") judge(world.runs[event.run - 1]!);
+      if (event.type === "handler-start") judge(world.runs[event.run - 1]!);
     },
   };
 }

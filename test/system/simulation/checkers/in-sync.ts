@@ -5,7 +5,7 @@ import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { compareGrants } from "../../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, nodeOf, violated } from "./checker.ts";
+import { nodeOf, observeEffects, placeOf, violated } from "./checker.ts";
 import { releasedOf, type Activated } from "./released.ts";
 
 type WriteInSync = Extract<CoreEffect, { type: "write-in-sync" }>;
@@ -77,11 +77,8 @@ export function setChanges(world: World): Observer {
       violated("I13", `a write of epoch ${write.epoch} was made at ${world.now}, in epoch ${world.epoch}`);
   };
   return {
-    quietSteps: [],
+    ...observeEffects("write-in-sync", asked),
     worldOnly: true,
-    onStep(node, _event, effects) {
-      for (const effect of effects) if (effect.type === "write-in-sync") asked(node, effect);
-    },
     afterEvent() {
       if (world.inSyncVersion !== version) changed();
     },
@@ -120,7 +117,7 @@ function judgeTable(world: World, { node, epoch }: Activated): void {
       const isNewer =
         compareGrants(mine.epochOf(offset), mine.grantNumberOf(offset), entry.epoch, entry.grantNumber) >= 0;
       if (mine.has(offset) && (isFinal || (isNewer && !entry.isFinal))) continue;
-      const key = keyOf(partitionOf(partitionId), offset);
+      const key = placeOf(partitionId, offset);
       violated(
         "I12",
         `${where}, entry ${key}: ${JSON.stringify(entry)} was released, it has ${JSON.stringify(mine.read(offset))}`,

@@ -64,7 +64,7 @@ import { conflictsAreNotDropped } from "./conflicts.ts";
 import { noDouble, noLoss, noOverlap, nothingSkipped, everyTaskEnds } from "./outcome.ts";
 import { keysKeepTheirLimits } from "./per-key.ts";
 import { onlyKillersArePoison } from "./poison.ts";
-import { electionsHaveReasons } from "./replacements.ts";
+import { lastSetIsAwaited, onlyMajoritiesReplace } from "./replacements.ts";
 import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { replicasAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
@@ -78,7 +78,7 @@ import { healthyTasksStart, neverStalled, noWakeUpIsMissed } from "./waits.ts";
 import { keepsItsShare } from "./dedup-window.ts";
 import { cancelsAreTrue, newTimeHolds } from "./action-responses.ts";
 
-type Row = readonly [id: string, invariant: string, checker: ObserverFactory];
+type Row = readonly [id: string, invariant: string, ...checkers: ObserverFactory[]];
 
 export const invariants: readonly Row[] = [
   ["I1", "a commit passes only records that were executed, or that a check or a policy decided about", noLoss],
@@ -155,7 +155,8 @@ export const invariants: readonly Row[] = [
   [
     "R4",
     "only a majority replaces a living leader, and a new leader waits for a living last set",
-    electionsHaveReasons,
+    lastSetIsAwaited,
+    onlyMajoritiesReplace,
   ],
   ["J2", "a commit passes a record only after its row is in the journal", rowsComeFirst],
   ["J3", "a task is not given to a node when the journal says that it was executed", executedIsExecuted],
@@ -166,22 +167,13 @@ export const invariants: readonly Row[] = [
   [
     "J13",
     "a task that was produced once runs once, with a `remember` of a few ids; a snapshot has only compared entries",
-    (world) => {
-      world.attach(snapshotsAreCompared(world));
-      return noDouble(world);
-    },
+    snapshotsAreCompared,
+    noDouble,
   ],
   ["J14", "one decision counts for each dead or parked record", decisionsCountOnce],
   ["R9", "a lease is counted from its report, and no older grant starts under a new lease", leasesRunFromTheReport],
   ["R11", "a released entry keeps what its holder said", answersAreTrue],
-  [
-    "R12",
-    "a node that counts as gone cannot run anything",
-    (world) => {
-      world.attach(deadlinesHold(world));
-      return goneIsGone(world);
-    },
-  ],
+  ["R12", "a node that counts as gone cannot run anything", deadlinesHold, goneIsGone],
   ["R14", "a node reads on right after its last delivery", seeksWhereItIs],
   ["R15", "a task starts only if the commits that may be read after a crash reserve it", startsAreReserved],
   ["R16", "a node without a lease fetches nothing, and a node that drains starts nothing", idleWithoutALease],
@@ -205,4 +197,4 @@ export const invariants: readonly Row[] = [
   ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
 ];
 
-export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.map(([, , checker]) => checker));
+export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.flatMap(([, , ...each]) => each));

@@ -59,12 +59,10 @@ function describeEnd(event: HistoryEvent): string | null {
 export function earlyAnswersCountForNothing(world: World): Observer {
   const zombies = zombiesOf(world);
   const doubles = doublesOf(world);
+  const { past } = world;
   /** By task id: when its last check began, and the cancels of it that got the response "cancelled". */
   const checkedAt = new Map<string, number>();
   const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
-  /** By operator, and by record. */
-  const actionBeganAt = new Map<string, number>();
-  const producedAt = new Map<string, number>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
     for (const run of world.runsByTask.get(taskId) ?? []) {
@@ -80,7 +78,7 @@ export function earlyAnswersCountForNothing(world: World): Observer {
     judge(second.taskId, "starts", (first) => doubles.reasonForOverlap(first, second) !== null);
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
     const run = world.runs[number - 1]!;
-    const sentAt = producedAt.get(keyOf(run.partition, run.offset)) ?? -Infinity;
+    const sentAt = past.sent.get(keyOf(run.partition, run.offset))?.at ?? -Infinity;
     const cancel = cancels
       .get(taskId)
       ?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
@@ -99,11 +97,9 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
-      else if (event.type === "produced") producedAt.set(keyOf(event.partition, event.offset), event.at);
-      else if (event.type === "action" && event.state === "began") actionBeganAt.set(event.by, event.at);
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")
         for (const id of event.ids!)
-          cancels.getOrInsert(id, []).push({ beganAt: actionBeganAt.get(event.by) ?? event.at, answeredAt: event.at });
+          cancels.getOrInsert(id, []).push({ beganAt: past.beganAt.get(event.by) ?? event.at, answeredAt: event.at });
     },
   };
 }

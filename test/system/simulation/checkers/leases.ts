@@ -86,12 +86,13 @@ export function leasesRunFromTheReport(world: World): Observer {
     onStep(node, event, effects, now) {
       const { leader, member } = node.core!;
       const { lease, leaseGeneration, epoch, partitions } = member.state;
-      let known = nodes.get(node.incarnation);
-      if (known === undefined)
-        nodes.set(
-          node.incarnation,
-          (known = { led: false, until: lease.until, leaseGeneration, epoch, reports: new Map() }),
-        );
+      const known = nodes.getOrInsertComputed(node.incarnation, () => ({
+        led: false,
+        until: lease.until,
+        leaseGeneration,
+        epoch,
+        reports: new Map(),
+      }));
       const leads = leader !== null || known.led;
       known.led = leader !== null;
       if (lease.until > known.until && !leads && now < lease.until) granted(node, known, event, lease.until);

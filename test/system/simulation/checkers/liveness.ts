@@ -8,8 +8,8 @@ import { describeWait } from "../../../../src/node/inspect/task-waits.ts";
 import { WaitFinder } from "../../../../src/node/inspect/why-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { isLive, keyOf, type RecordPosition, recordsOf, violated } from "./checker.ts";
-import { clocksOf } from "./clocks.ts";
+import { isLive, keyOf, placeOf, type RecordPosition, violated } from "./checker.ts";
+import { hasBreaker } from "./scheduler-rules.ts";
 import { stoppedPartitions } from "./stopped.ts";
 
 /** V1: at rest there is one active leader, and every live node is in its in-sync set and has all released deltas. */
@@ -40,30 +40,19 @@ export function cellIsWhole(world: World): Observer {
   };
 }
 
-/** Notes the highest commit of each partition, even if the group's offsets are lost later. */
-function recordHighestCommit(world: World, event: HistoryEvent, reached: number[]): void {
-  if (event.type === "committed") reached[event.partition] = Math.max(reached[event.partition] ?? 0, event.position);
-  else if (event.type === "fault" && event.kind === "truncation")
-    world.committed.forEach((position, partition) => (reached[partition] = position ?? 0));
-}
-
 /** V2: at rest all work is finished. Stopped partitions are not checked, because they wait for an operator. */
 export function everythingIsFinished(world: World): Observer {
   const stopped = stoppedPartitions(world);
-  const reached: number[] = [];
   const judge = (partition: number): void => {
     const records = world.log[partition]!;
     let end = records.length;
     while (end > 0 && records[end - 1]!.isGap) end--;
-    const committed = reached[partition] ?? 0;
+    const committed = world.past.reached[partition] ?? 0;
     const start = world.logStart[partition] ?? 0;
     if (committed < end && end > start)
       violated("V2", `at rest (${world.now}): partition ${partition} is committed to ${committed} of ${end}`);
   };
   return {
-    onHistory(event) {
-      recordHighestCommit(world, event, reached);
-    },
     atRest() {
       for (let partition = 0; partition < world.log.length; partition++) if (!stopped.has(partition)) judge(partition);
       for (const node of world.nodes.values()) {
@@ -101,7 +90,7 @@ export function waitAt(world: World, partition: number, offset: number): string 
 
 /** R23e: only runs that park or drop their tasks open a circuit breaker, and a success closes it. */
 function mayHaveOpenBreaker({ runs, settings }: World, { process }: SimulatedNode, partition: number): boolean {
-  if (settings.hasCheck || settings.onUnknown === "execute") return false;
+  if (!hasBreaker(settings)) return false;
   const topic = topicOf(partition, settings);
   const own = runs.filter((run) => run.pid === process.pid && topicOf(run.partition, settings) === topic);
   const succeededAt = own.reduce((at, run) => (run.outcome === "success" ? Math.max(at, run.endedAt) : at), -Infinity);
@@ -159,14 +148,9 @@ export function noStandstill(world: World): Observer {
     4 * timing.handlerTimeoutMs +
     6 * timing.checkTimeoutMs +
     10_000;
+  const { past } = world;
   const progress: number[] = [];
-  /** By partition and offset. */
-  const producedAt: number[][] = [];
-  const reached: number[] = [];
   const stopped = stoppedPartitions(world);
-  const records = recordsOf(world);
-  const clocks = clocksOf(world);
-  const paused = new Set<string>();
   let disturbedAt = 0;
   const healthy = (): number => {
     const live = [...world.nodes.values()].filter(
@@ -183,29 +167,22 @@ export function noStandstill(world: World): Observer {
     if (advances || event.type === "set-aside" || event.type === "dropped") progress[event.partition] = event.at;
     else if (event.type === "handler-end" && event.outcome === "success")
       progress[world.runs[event.run - 1]!.partition] = event.at;
-    else if (event.type === "produced") (producedAt[event.partition] ??= [])[event.offset] = event.at;
-    else if (event.type === "fault" || event.type === "heal" || event.type === "process") disturbedAt = event.at;
-    else if (event.type === "pause") {
-      paused[event.action === "pause" ? "add" : "delete"](event.topic);
-      disturbedAt = event.at;
-    }
+    else if (["fault", "heal", "process", "pause"].includes(event.type)) disturbedAt = event.at;
   };
   return {
-    onHistory(event) {
-      recordHighestCommit(world, event, reached);
-      moved(event);
-    },
+    onHistory: moved,
     everyMs: 2_000,
     afterEvent() {
-      if (world.now - disturbedAt < boundMs || paused.size > 0 || healthy() < minInSync) return;
+      const isPaused = past.pausedUntil.values().some((until) => until === Infinity);
+      if (world.now - disturbedAt < boundMs || isPaused || healthy() < minInSync) return;
       for (let partition = 0; partition < world.log.length; partition++) {
-        const from = Math.max(reached[partition] ?? 0, world.logStart[partition] ?? 0);
+        const from = Math.max(past.reached[partition] ?? 0, world.logStart[partition] ?? 0);
         const open = world.log[partition]!.findIndex((record, offset) => offset >= from && !record.isGap);
         if (open < 0 || stopped.has(partition)) continue;
-        const since = Math.max(progress[partition] ?? 0, disturbedAt, producedAt[partition]?.[open] ?? 0);
+        const since = Math.max(progress[partition] ?? 0, disturbedAt, past.sent.get(keyOf(partition, open))?.at ?? 0);
         const taskId = world.taskIdOf(partition, open);
-        const overMs = world.now - since - boundMs - clocks.latenessMs([taskId]);
-        if (isGrantedBehindBreaker(world, records.of(taskId), partition)) progress[partition] = world.now;
+        const overMs = world.now - since - boundMs - past.latenessMs([taskId]);
+        if (isGrantedBehindBreaker(world, past.recordsOf(taskId), partition)) progress[partition] = world.now;
         else if (overMs >= 0 && overMs >= usedAttemptsMs(world, partition, since))
           violated(
             "V3",
@@ -226,11 +203,6 @@ interface Asked {
  */
 export function oneOutcomeEach(world: World): Observer {
   const all = new Map<string, Asked>();
-  const of = (node: SimulatedNode): Asked => {
-    let asked = all.get(node.incarnation);
-    if (asked === undefined) all.set(node.incarnation, (asked = { node, open: new Map() }));
-    return asked;
-  };
   const ask = ({ open }: Asked, what: string): void => void open.set(what, (open.get(what) ?? 0) + 1);
   const answer = ({ node, open }: Asked, what: string): void => {
     const count = open.get(what) ?? 0;
@@ -241,27 +213,26 @@ export function oneOutcomeEach(world: World): Observer {
   };
   const answered = (asked: Asked, event: CoreEvent): void => {
     if (event.type === "results")
-      for (const offset of event.offsets) answer(asked, `run ${keyOf(partitionOf(event.partitionId), offset)}`);
+      for (const offset of event.offsets) answer(asked, `run ${placeOf(event.partitionId, offset)}`);
     else if (event.type === "commit-result") answer(asked, `commit ${event.number}`);
-    else if (event.type === "check-result")
-      answer(asked, `check ${keyOf(partitionOf(event.partitionId), event.offset)}`);
+    else if (event.type === "check-result") answer(asked, `check ${placeOf(event.partitionId, event.offset)}`);
     else if (event.type === "side-topic-result")
-      answer(asked, `side-topic write ${keyOf(partitionOf(event.partitionId), event.offset)}`);
+      answer(asked, `side-topic write ${placeOf(event.partitionId, event.offset)}`);
     else if (event.type === "in-sync-written") answer(asked, `set of epoch ${event.epoch}`);
   };
   const asks = (asked: Asked, effect: CoreEffect): void => {
     if (effect.type === "execute")
-      for (const offset of effect.offsets) ask(asked, `run ${keyOf(partitionOf(effect.partitionId), offset)}`);
+      for (const offset of effect.offsets) ask(asked, `run ${placeOf(effect.partitionId, offset)}`);
     else if (effect.type === "commit") ask(asked, `commit ${effect.number}`);
-    else if (effect.type === "check") ask(asked, `check ${keyOf(partitionOf(effect.partitionId), effect.offset)}`);
+    else if (effect.type === "check") ask(asked, `check ${placeOf(effect.partitionId, effect.offset)}`);
     else if (effect.type === "side-topic-write")
-      ask(asked, `side-topic write ${keyOf(partitionOf(effect.partitionId), effect.offset)}`);
+      ask(asked, `side-topic write ${placeOf(effect.partitionId, effect.offset)}`);
     else if (effect.type === "write-in-sync") ask(asked, `set of epoch ${effect.epoch}`);
   };
   return {
     quietSteps: ["results", "commit-result", "check-result", "side-topic-result", "in-sync-written"],
     onStep(node, event, effects) {
-      const asked = of(node);
+      const asked = all.getOrInsertComputed(node.incarnation, () => ({ node, open: new Map() }));
       answered(asked, event);
       for (const effect of effects) asks(asked, effect);
     },

@@ -2,16 +2,11 @@
 import { topicIndexOf } from "../../../../src/core/protocol/identity.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { FIRST_TOPIC, NEW_TOPIC, partitionOf } from "../partition-numbers.ts";
-import { keyOf, describeRun, violated } from "./checker.ts";
+import { TOPICS } from "../partition-numbers.ts";
+import { describeRun, keyOf, placeOf, REWINDING, violated } from "./checker.ts";
 import { leftWindow } from "./doubles.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { zombiesOf } from "./zombies.ts";
-
-const TOPICS: readonly string[] = [FIRST_TOPIC, NEW_TOPIC];
-
-/** After these faults an offset can have another task, or an operator has asked for everything to run again. */
-export const CLEARING: readonly string[] = ["truncation", "replay"];
 
 const CLOSED: readonly string[] = ["happened", "notHappened", "dismissed"];
 const ANNOUNCEMENTS: readonly string[] = ["decided", "cancelling"];
@@ -49,10 +44,7 @@ export function nothingStartsInAPause(world: World): Observer {
         if (effect.type !== "execute" && effect.type !== "check") continue;
         const pause = confirmed.get(TOPICS[topicIndexOf(effect.partitionId)]!);
         if (pause === undefined) continue;
-        const position = keyOf(
-          partitionOf(effect.partitionId),
-          "offset" in effect ? effect.offset : effect.offsets[0]!,
-        );
+        const position = placeOf(effect.partitionId, "offset" in effect ? effect.offset : effect.offsets[0]!);
         const what = `${node.name} ${effect.type}s ${position} at ${world.now}`;
         violated("R25", `${what}; the pause of ${pause.topic} was confirmed at ${pause.at}`);
       }
@@ -65,8 +57,7 @@ export function pausesCountOnce(world: World): Observer {
   const paused = new Set<string>();
   const changes = new Set<string>();
   const entries = new Map<string, number>();
-  let isDisturbed = false;
-  let isWiped = false;
+  const { past } = world;
   const changed = ({ topic, action, by }: HistoryEventOf<"pause">): void => {
     if (by !== "" && (changes.has(by) || paused.has(topic) === (action === "pause")))
       violated("I32", `the ${action} of ${topic} by ${by} is stored at ${world.now}, and has had its effect before`);
@@ -77,15 +68,12 @@ export function pausesCountOnce(world: World): Observer {
     onHistory(event) {
       if (event.type === "pause") changed(event);
       else if (event.type === "pause-entry") entries.set(event.by, (entries.get(event.by) ?? 0) + 1);
-      else if (event.type === "fault") {
-        isDisturbed = true;
-        isWiped ||= event.kind === "coordinator-wipe";
-      } else if (event.type === "process" && event.what !== "started") isDisturbed = true;
     },
     atRest() {
+      const isDisturbed = past.hadAnyFault || past.interruptions.size > 0;
       for (const by of changes) {
         const count = entries.get(by) ?? 0;
-        if ((count === 0 && !isWiped) || (count > 1 && !isDisturbed))
+        if ((count === 0 && !past.hadFault("coordinator-wipe")) || (count > 1 && !isDisturbed))
           violated("I32", `at rest, the journal has ${count} entries of the change by ${by}`);
       }
     },
@@ -97,8 +85,6 @@ export function cancelledNeverRuns(world: World): Observer {
   const zombies = zombiesOf(world);
   const isFirstResult = firstResults();
   const cancelledAt = new Map<string, number>();
-  /** By operator: when the action began. */
-  const beganAt = new Map<string, number>();
   /** By the record that died or was parked: when its last rerun was announced. */
   const rerunAt = new Map<string, number>();
   /**
@@ -106,44 +92,37 @@ export function cancelledNeverRuns(world: World): Observer {
    * after that cancel, and a marker covers no rerun (J16).
    */
   const rerunAfterCancel = new Set<string>();
-  let isDisabled = false;
-  let areOffsetsLost = false;
+  const { past } = world;
   let isTableLost = false;
   /** The table is lost, and the cell has not yet built it again from the commits. */
   let needsCommits = false;
-  let hasJournalLostRows = false;
   let rowsLostAt = -Infinity;
-  let stateLostAt = -Infinity;
   const judge = (run: Run): void => {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
     if (at === undefined || zombies.has(run.number)) return;
     if (run.hasWaited && rerunAfterCancel.has(keyOf(run.partition, run.offset))) return;
     // Without a row under the record's own id, only a commit records that it has moved. So if the table and the commits
     // are lost, the original record may run (docs/reference/known-gaps.md).
-    const isForgotten = stateLostAt > at && leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
+    const isForgotten =
+      past.stateLostAt.some((lostAt) => lostAt > at) && leftWindow(world, { taskId: run.taskId, startedAt: at }, run);
     const hasNoRow = world.log[run.partition]?.[run.offset]?.taskId === "" || rowsLostAt > at || isForgotten;
     if (run.hasWaited || !hasNoRow || !isTableLost)
       violated("I33", `${run.taskId} was cancelled at ${at}, and now, at ${world.now}: ${describeRun(run)}`);
   };
   return {
     onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
-      areOffsetsLost ||= event.type === "fault" && event.kind === "offsets-lost";
       needsCommits = event.type === "state-lost" || (needsCommits && event.type !== "committed");
-      if (event.type === "state-lost") stateLostAt = event.at;
-      isTableLost ||= areOffsetsLost && needsCommits;
-      hasJournalLostRows ||= event.type === "fault" && event.kind === "journal-loss";
-      if (event.type === "alarm" && event.code === "journal" && hasJournalLostRows) rowsLostAt = event.at;
-      if (isDisabled) return;
+      isTableLost ||= past.hadFault("offsets-lost") && needsCommits;
+      if (event.type === "alarm" && event.code === "journal" && past.hadFault("journal-loss")) rowsLostAt = event.at;
+      if (past.hadFault(...REWINDING)) return;
       if (event.type === "handler-start" || event.type === "effect") judge(world.runs[event.run - 1]!);
-      if (event.type === "action" && event.state === "began") beganAt.set(event.by, event.at);
       if (event.type !== "row" || event.decision === undefined) return;
       const position = keyOf(event.decision.partition, event.decision.offset);
       if (event.end === "decided" && event.decision.action.startsWith("rerun")) rerunAt.set(position, event.at);
       if (!isFirstResult(event) || event.end !== "cancelled") return;
       cancelledAt.set(position, event.at);
       const isOfOriginal = keyOf(event.partition, event.offset) === position;
-      const isRerunNewer = (rerunAt.get(position) ?? -Infinity) > (beganAt.get(event.decision.by) ?? Infinity);
+      const isRerunNewer = (rerunAt.get(position) ?? -Infinity) > (past.beganAt.get(event.decision.by) ?? Infinity);
       rerunAfterCancel[isOfOriginal && isRerunNewer ? "add" : "delete"](position);
       for (const run of world.runsByTask.get(event.taskId) ?? [])
         if (
@@ -163,13 +142,11 @@ export function decisionsCountOnce(world: World): Observer {
   const counted = new Map<string, Set<string>>();
   /** By the record of a decision. */
   const announced = new Map<string, HistoryEventOf<"row">>();
-  let isDisabled = false;
   const counts = (position: string): void => {
     const { decision, taskId } = announced.get(position) ?? {};
-    if (decision === undefined || isDisabled) return;
+    if (decision === undefined || world.past.hadFault(...REWINDING)) return;
     const answers = keyOf(decision.partition, decision.offset);
-    const all = (counted.get(answers) ?? new Set<string>()).add(position);
-    counted.set(answers, all);
+    const all = counted.getOrInsert(answers, new Set()).add(position);
     if (all.size > Math.max(1, rows.get(answers) ?? 0))
       violated(
         "J14",
@@ -179,7 +156,6 @@ export function decisionsCountOnce(world: World): Observer {
   return {
     quietSteps: [],
     onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
       if (event.type !== "row") return;
       const position = keyOf(event.partition, event.offset);
       if (event.decision === undefined) rows.set(position, (rows.get(position) ?? 0) + 1);
@@ -191,7 +167,7 @@ export function decisionsCountOnce(world: World): Observer {
       for (const effect of effects) {
         if (effect.type !== "execute" && effect.type !== "check") continue;
         for (const offset of "offset" in effect ? [effect.offset] : effect.offsets)
-          counts(keyOf(partitionOf(effect.partitionId), offset));
+          counts(placeOf(effect.partitionId, offset));
       }
     },
   };
@@ -204,10 +180,8 @@ export function decisionsEnd(world: World): Observer {
   /** A rerun that is cancelled gets no row of its own. */
   const cancelled = new Set<string>();
   let mayWait = false;
-  let replayedAt = -Infinity;
   const recordEvent = (event: HistoryEvent): void => {
     if (event.type === "decision") open.set(keyOf(event.partition, event.offset), event);
-    else if (event.type === "fault" && event.kind === "replay") replayedAt = event.at;
     else if (event.type === "alarm") mayWait ||= stopped.has(event.partition);
     else if (event.type === "row" && !ANNOUNCEMENTS.includes(event.end)) {
       open.delete(keyOf(event.partition, event.offset));
@@ -215,7 +189,8 @@ export function decisionsEnd(world: World): Observer {
       // J14: after a replay, an older reschedule is only a requeued record of its task, and one row ends all of those.
       if (event.end === "cancelled" || event.end === "rescheduled")
         for (const [position, { taskId, action, at }] of open)
-          if (taskId === event.taskId && action === "reschedule" && at < replayedAt) open.delete(position);
+          if (taskId === event.taskId && action === "reschedule" && at < world.past.lastAt("replay"))
+            open.delete(position);
     }
   };
   return {

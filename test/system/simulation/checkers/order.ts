@@ -1,20 +1,12 @@
 /** R26: order by key, judged by the real starts and ends of the handlers. */
 import { bitAt, parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import type { FaultKind } from "../history.ts";
-import type { LogRecordTruth, Observer, Run, World } from "../observer.ts";
-import { topicOf } from "../partition-numbers.ts";
-import { keyOf, shared, describeRun, violated } from "./checker.ts";
+import type { Observer, Run, World } from "../observer.ts";
+import { describeRun, LOSING_COMMITS, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** After these faults, an acknowledged commit may be lost or overwritten, so the order is no longer checked. */
-const FORGETTING: readonly FaultKind[] = [
-  "replay",
-  "truncation",
-  "foreign-commit",
-  "offsets-lost",
-  "coordinator-wipe",
-  "stale-commit-accepted",
-];
+const FORGETTING: readonly FaultKind[] = [...LOSING_COMMITS, "coordinator-wipe"];
 
 /** Whether the stored commit has the task as finished. If not, it would be a suspect if all nodes died now (R15d). */
 export function isCommitted(world: World, { partition, offset }: Run): boolean {
@@ -30,7 +22,6 @@ export function isCommitted(world: World, { partition, offset }: Run): boolean {
 export function keysKeepTheirOrder(world: World): Observer {
   const zombies = zombiesOf(world);
   const byKey = new Map<string, Run[]>();
-  let hasForgotten = false;
 
   const runs = ({ node, pid, endedAt }: Run): boolean => {
     const process = world.nodes.get(node)?.process;
@@ -58,62 +49,18 @@ export function keysKeepTheirOrder(world: World): Observer {
 
   return {
     onHistory(event) {
-      if (event.type === "fault") hasForgotten ||= FORGETTING.includes(event.kind);
       // A run from `<topic>.later` counts as a rerun here, so no ordered task may move there for another reason.
       if (event.type === "set-aside" && event.kind === "later" && world.settings.isOrdered) {
         const { partition, offset, taskId } = event;
         const hasKey = world.log[partition]?.[offset]?.key != null && world.taskIdOf(partition, offset) === taskId;
         if (hasKey) violated("R26", `${taskId} has a key, and moves to <topic>.later at ${world.now}`);
       }
-      if (event.type !== "handler-start" || !world.settings.isOrdered || hasForgotten) return;
+      if (event.type !== "handler-start" || !world.settings.isOrdered || world.past.hadFault(...FORGETTING)) return;
       const run = world.runs[event.run - 1]!;
       if (run.key === null || zombies.has(run.number)) return;
-      const before = byKey.get(`${run.partition} ${run.key}`) ?? [];
+      const before = byKey.getOrInsert(`${run.partition} ${run.key}`, []);
       judge(run, before);
-      byKey.set(`${run.partition} ${run.key}`, [...before, run]);
+      before.push(run);
     },
   };
 }
-
-class KeyWaits implements Observer {
-  readonly #world: World;
-  readonly #ended = new Set<string>();
-  /** An operator has decided about these tasks, so they may hold their keys at any time. */
-  readonly #decided = new Set<string>();
-  /** The tasks with a rerun that has not ended. It holds its key in all partitions. */
-  readonly #rerun = new Set<string>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
-
-  onHistory: NonNullable<Observer["onHistory"]> = (event) => {
-    const run = event.type === "handler-end" && event.outcome === "success" ? this.#world.runs[event.run - 1]! : null;
-    const ended = event.type === "set-aside" || event.type === "dropped" ? event : run;
-    if (ended !== null) this.#ended.add(keyOf(ended.partition, ended.offset));
-    else if (event.type === "decision") this.#decided.add(event.taskId);
-    if (event.type === "decision" && event.action.startsWith("rerun")) this.#rerun.add(event.taskId);
-    else if (ended !== null && !(event.type === "set-aside" && event.kind === "later"))
-      this.#rerun.delete(ended.taskId);
-  };
-
-  /** Whether another task of its key explains why this record has not started. */
-  isBehind(partition: number, offset: number): boolean {
-    const { log, committed, settings } = this.#world;
-    const key = log[partition]?.[offset]?.key ?? null;
-    if (!settings.isOrdered || key === null) return false;
-    const hasKey = (other: LogRecordTruth): boolean => other.key != null && Buffer.compare(other.key, key) === 0;
-    const isOpen = (at: number): boolean =>
-      at < offset && at >= (committed[partition] ?? 0) && !this.#ended.has(keyOf(partition, at));
-    const isDecided = (at: number): boolean => this.#decided.has(this.#world.taskIdOf(partition, at));
-    if (log[partition]!.some((other, at) => hasKey(other) && (isOpen(at) || isDecided(at)))) return true;
-    if (this.#rerun.size === 0) return false;
-    return log.some(
-      (records, each) =>
-        topicOf(each, settings) === topicOf(partition, settings) &&
-        records.some((other, at) => hasKey(other) && this.#rerun.has(this.#world.taskIdOf(each, at))),
-    );
-  }
-}
-
-export const keyWaitsOf = shared((world) => new KeyWaits(world));

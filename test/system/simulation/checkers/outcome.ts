@@ -2,7 +2,7 @@
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
-import { keyOf, shared, describeRun, violated } from "./checker.ts";
+import { describeRun, keyOf, shared, Tracker, violated } from "./checker.ts";
 import { doublesOf } from "./doubles.ts";
 import { stoppedPartitions } from "./stopped.ts";
 
@@ -10,8 +10,7 @@ import { stoppedPartitions } from "./stopped.ts";
 const SOON_MS = 60_000;
 
 /** The records that may be committed (G0): the task was executed, or a check or a policy decided against a run. */
-class Ends implements Observer {
-  readonly #world: World;
+class Ends extends Tracker implements Observer {
   /** The records whose tasks wait in `<topic>.later`. */
   readonly #postponed = new Map<string, HistoryEventOf<"set-aside">>();
   readonly #decided = new Set<string>();
@@ -20,16 +19,8 @@ class Ends implements Observer {
   /** R30 fails at once unless a real run stands for each of these. */
   readonly #coalesced = new Set<string>();
   readonly #checks = new Map<number, string>();
-  /** Clocks of nodes were set back by this much, and a delayed task is due by the clock of its node. */
-  #setBackMs = 0;
-
-  constructor(world: World) {
-    this.#world = world;
-  }
 
   onHistory(event: HistoryEvent): void {
-    if (event.type === "fault" && event.kind === "clock-jump")
-      this.#setBackMs += Math.max(0, -Number.parseInt(event.detail));
     if (event.type === "set-aside" && event.kind === "later") {
       const key = keyOf(event.partition, event.offset);
       // After a crash, a requeued record with an older time can be written again. Only the newest time counts (J14).
@@ -65,7 +56,8 @@ class Ends implements Observer {
   }
 
   #isDue({ dueAt }: HistoryEventOf<"set-aside">): boolean {
-    return dueAt + this.#setBackMs <= this.#world.now + SOON_MS;
+    // A delayed task is due by the clock of its node.
+    return dueAt + this.world.past.setBackMs <= this.world.now + SOON_MS;
   }
 
   #isOver({ partition, offset, taskId }: HistoryEventOf<"set-aside">): boolean {
@@ -80,11 +72,11 @@ class Ends implements Observer {
   }
 
   has(partition: number, offset: number): boolean {
-    return this.#wasExecuted(this.#world.taskIdOf(partition, offset)) || this.#decided.has(keyOf(partition, offset));
+    return this.#wasExecuted(this.world.taskIdOf(partition, offset)) || this.#decided.has(keyOf(partition, offset));
   }
 
   #wasExecuted(taskId: string): boolean {
-    return this.#world.effects(taskId) > 0 || this.#checked.has(taskId) || this.#coalesced.has(taskId);
+    return this.world.effects(taskId) > 0 || this.#checked.has(taskId) || this.#coalesced.has(taskId);
   }
 }
 
@@ -122,11 +114,9 @@ export function noLoss(world: World): Observer {
 /** I2 and J13: a task has a second effect only for a reason that doubles.ts accepts. */
 export function noDouble(world: World): Observer {
   const doubles = doublesOf(world);
-  const records = new Map<string, number>();
   const effects = new Map<string, Run[]>();
   const effect = (run: Run): void => {
-    const runs = effects.get(run.taskId) ?? [];
-    effects.set(run.taskId, runs);
+    const runs = effects.getOrInsert(run.taskId, []);
     runs.push(run);
     runs.sort((a, b) => a.startedAt - b.startedAt || a.number - b.number);
     const at = runs.indexOf(run);
@@ -138,14 +128,13 @@ export function noDouble(world: World): Observer {
       const describeEffects = (): string =>
         `two effects: ${describeRun(first)}; ${describeRun(second)}; now ${world.now}`;
       if (doubles.reasonForSecondRun(first, second) === null) violated("I2", `${run.taskId} has ${describeEffects()}`);
-      else if (records.get(run.taskId) === 1 && doubles.reasonForSecondRun(first, second, false) === null)
+      else if (world.past.sendsOf(run.taskId).length === 1 && doubles.reasonForSecondRun(first, second, false) === null)
         violated("J13", `${run.taskId} was produced once, and has ${describeEffects()}`);
     }
   };
   return {
     onHistory(event) {
       if (event.type === "effect") effect(world.runs[event.run - 1]!);
-      else if (event.type === "produced") records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
     },
   };
 }
@@ -226,18 +215,11 @@ export function nothingSkipped(world: World): Observer {
 }
 
 /** The records that must end before the cell is at rest. What waits for a stopped partition is not among them. */
-class UnfinishedRecords implements Observer {
-  readonly #world: World;
-  readonly #ends: Ends;
-  readonly #stopped: ReturnType<typeof stoppedPartitions>;
+class UnfinishedRecords extends Tracker implements Observer {
+  readonly #ends = endsOf(this.world);
+  readonly #stopped = stoppedPartitions(this.world);
   /** Another client's commit has skipped the records below these offsets (R7). */
   readonly #skipped: number[] = [];
-
-  constructor(world: World) {
-    this.#world = world;
-    this.#ends = endsOf(world);
-    this.#stopped = stoppedPartitions(world);
-  }
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "committed" && event.node === "")
@@ -249,7 +231,7 @@ class UnfinishedRecords implements Observer {
   }
 
   list(): [partition: number, offset: number][] {
-    const world = this.#world;
+    const world = this.world;
     const ends = this.#ends;
     const open: [number, number][] = [];
     const held = this.#stopped.heldTaskIds();
@@ -271,11 +253,9 @@ export const unfinishedRecordsOf = shared((world) => new UnfinishedRecords(world
 /** I5: at rest every produced task has ended, and only produced tasks have had an effect. */
 export function everyTaskEnds(world: World): Observer {
   const open = unfinishedRecordsOf(world);
-  const produced = new Set<string>();
   return {
     onHistory(event) {
-      if (event.type === "produced") produced.add(event.taskId);
-      else if (event.type === "effect" && !produced.has(event.taskId))
+      if (event.type === "effect" && world.past.sendsOf(event.taskId).length === 0)
         violated("I5", `run ${event.run} had an effect for ${event.taskId}, which nobody produced`);
     },
     atRest() {

@@ -1,18 +1,11 @@
 /** R28: the limits per key. `BusyKeys` also lets V6 allow for the waits that these limits cause. */
-import type { HistoryEventOf } from "../history.ts";
+import type { FaultKind, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { shared, describeRun, startEventOf, violated } from "./checker.ts";
+import { describeRun, LOSING_COMMITS, recordKeyOf, shared, startEventOf, Tracker, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** After these faults two nodes can own a partition, or its new owner cannot know what the former one runs. */
-const CONFUSING: readonly string[] = [
-  "truncation",
-  "replay",
-  "foreign-commit",
-  "offsets-lost",
-  "stale-commit-accepted",
-  "coordinator-wipe",
-];
+const CONFUSING: readonly FaultKind[] = [...LOSING_COMMITS, "coordinator-wipe"];
 const FREEZING: readonly string[] = ["stop", "stop-before-handler", "block"];
 const DRIFT = 1.02;
 /** The interval at which V6 checks. */
@@ -28,7 +21,7 @@ export function keysKeepTheirLimits(world: World): Observer {
   const frozen = new Set<string>();
   const checked = new Set<string>();
   const zombies = zombiesOf(world);
-  let isConfused = false;
+  const isConfused = (): boolean => world.past.hadFault(...CONFUSING);
 
   const pay = (name: string, perSecond: number, most: number): void => {
     const at = Math.max(paidAt.get(name) ?? 0, world.now) + 1_000 / (DRIFT * perSecond);
@@ -46,7 +39,7 @@ export function keysKeepTheirLimits(world: World): Observer {
     // bursts.
     pay(`${name} in process ${event.pid}`, perSecond, (frozen.has(event.node) ? 2 : 1) * burst + 0.1);
     // A former owner that is cut off can still start what it has reserved.
-    if (!isConfused) pay(name, perSecond, 4 * burst);
+    if (!isConfused()) pay(name, perSecond, 4 * burst);
   };
 
   /**
@@ -58,7 +51,7 @@ export function keysKeepTheirLimits(world: World): Observer {
     const { process } = world.nodes.get(other.node)!;
     const isFrozen = process.pid !== other.pid || process.state === "stopped" || zombies.has(other.number);
     return (
-      !isConfused &&
+      !isConfused() &&
       !isFrozen &&
       !zombies.has(run.number) &&
       world.now < other.startedAt + world.settings.timing.handlerTimeoutMs
@@ -81,10 +74,8 @@ export function keysKeepTheirLimits(world: World): Observer {
   return {
     onHistory(event) {
       if (world.settings.perKey === null) return;
-      if (event.type === "fault") {
-        isConfused ||= CONFUSING.includes(event.kind);
-        if (FREEZING.includes(event.kind)) frozen.add(event.node);
-      } else if (event.type === "process" && event.what === "stopped") frozen.add(event.node);
+      if (event.type === "fault" && FREEZING.includes(event.kind)) frozen.add(event.node);
+      else if (event.type === "process" && event.what === "stopped") frozen.add(event.node);
       if (event.type !== "handler-start" && event.type !== "batch-join" && event.type !== "check-start") return;
       const name = countedAs(world, event);
       if (name === null || (event.type === "check-start" && event.isForCancel)) return;
@@ -97,39 +88,29 @@ export function keysKeepTheirLimits(world: World): Observer {
   };
 }
 
-function nameOf(world: World, { partition, offset }: { partition: number; offset: number }): string | null {
-  const key = world.log[partition]?.[offset]?.key ?? null;
-  return key === null ? null : Buffer.from(key).toString();
-}
-
 /** A key that lies in several partitions has its limits in each. */
 function countedAs(world: World, place: { partition: number; offset: number }): string | null {
-  const name = nameOf(world, place);
+  const name = recordKeyOf(world, place);
   return name === null ? null : `${name} of partition ${place.partition}`;
 }
 
-class BusyKeys implements Observer {
-  readonly #world: World;
+class BusyKeys extends Tracker implements Observer {
   /** By key: until when its rate, a check or a move explains a wait. */
   readonly #until = new Map<string | null, number>();
 
-  constructor(world: World) {
-    this.#world = world;
-  }
-
   onHistory: NonNullable<Observer["onHistory"]> = (event) => {
-    const { perKey, timing } = this.#world.settings;
+    const { perKey, timing } = this.world.settings;
     if (perKey === null) return;
     if (event.type !== "set-aside" && event.type !== "check-start" && event.type !== "handler-start") return;
     const until = event.at + (event.type === "check-start" ? timing.checkTimeoutMs : 0);
-    const name = nameOf(this.#world, event);
+    const name = recordKeyOf(this.world, event);
     this.#until.set(name, Math.max(this.#until.get(name) ?? 0, until + 1_000 / (perKey.perSecond ?? Infinity)));
   };
 
   /** Whether the other tasks of its key explain why this record has not started. */
   isLimited(partition: number, offset: number): boolean {
-    const { settings, runs, now } = this.#world;
-    const name = nameOf(this.#world, { partition, offset });
+    const { settings, runs, now } = this.world;
+    const name = recordKeyOf(this.world, { partition, offset });
     if (settings.perKey === null || name === null) return false;
     // docs/tasks/retries.md: with limits per key and no order, all tasks of the key wait for a Retry-After.
     const pauseMs = (run: Run): number => (settings.isOrdered ? 0 : DRIFT * (run.retryAfterMs ?? 0));

@@ -1,38 +1,24 @@
 /** I34: what becomes of tasks that kill their process, and of the tasks that run beside them (R23g). */
 import { parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
-import type { FaultKind, HistoryEventOf } from "../history.ts";
+import type { HistoryEventOf } from "../history.ts";
 import { KILLED_BY } from "../killers.ts";
 import type { Observer, World } from "../observer.ts";
-import { violated } from "./checker.ts";
+import { LOSING_COMMITS, Tracker, violated } from "./checker.ts";
 
 /** The first death, plus the default of `unknownMax`. */
 export const DEATHS_MAX = 4;
-
-/** After these faults, a new owner may not read the last commit. */
-const LOSES_COMMITS: ReadonlySet<FaultKind> = new Set<FaultKind>([
-  "offsets-lost",
-  "foreign-commit",
-  "stale-commit-accepted",
-  "truncation",
-  "replay",
-]);
 
 /**
  * Runs that a kill has cut off: Kafka had stored the commit that counts the run, and its answer had not reached the
  * process. A task that kills at once leaves the same commit behind, so no survivor can tell the two apart (R23g).
  */
-class CutOffRuns {
-  readonly #world: World;
+class CutOffRuns extends Tracker {
   /** By partition: the counts in the commit that Kafka has. */
   readonly #stored = new Map<number, ReadonlyMap<number, number> | undefined>();
   /** By process: the tasks to which its unanswered commit adds one run, and their new counts. */
   readonly #unanswered = new Map<number, Map<string, number>>();
   /** By process that has ended. Its last commit can reach Kafka after that. */
   readonly #diedWaiting = new Map<number, Map<string, number>>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
 
   sent(pid: number): void {
     this.#unanswered.set(pid, new Map());
@@ -43,7 +29,7 @@ class CutOffRuns {
     const raised = this.#unanswered.get(pid) ?? this.#diedWaiting.get(pid);
     for (const [offset, count] of counts ?? [])
       if (count === 1 + (this.#stored.get(partition)?.get(offset) ?? 0))
-        raised?.set(this.#world.taskIdOf(partition, offset), count);
+        raised?.set(this.world.taskIdOf(partition, offset), count);
     this.#stored.set(partition, counts);
   }
 
@@ -74,15 +60,11 @@ class CutOffRuns {
  */
 export function onlyKillersArePoison(world: World): Observer {
   const killers = new Set<string>();
-  /** A task whose attempt an operator aborts is parked with the reason "poison" too (R23h). */
-  const aborted = new Set<string>();
   /**
    * By task: the processes that it has killed since it was last cancelled, or moved to a side topic for another reason
    * than poison.
    */
   const deaths = new Map<string, number>();
-  /** By task: how many decisions operators have made about it. */
-  const requests = new Map<string, number>();
   /** By task: how many of its cancels have not killed a process yet. */
   const cancels = new Map<string, number>();
   const lastStarts = new Map<string, Pick<HistoryEventOf<"check-start">, "pid" | "at" | "isForCancel">>();
@@ -90,13 +72,12 @@ export function onlyKillersArePoison(world: World): Observer {
   /** The processes that known killers have ended since the last death with another cause. */
   const victims = new Set<number>();
   const cutOff = new CutOffRuns(world);
-  let mayLoseCommits = false;
 
   const killed = (taskId: string): void => {
     const { pid, at, isForCancel = false } = lastStarts.get(taskId)!;
     const before = deaths.get(taskId);
     killers.add(taskId);
-    const asked = requests.get(taskId) ?? 0;
+    const asked = world.past.decisionsOf(taskId).filter((each) => each !== "cancel" && each !== "reschedule").length;
     if (before !== undefined && asked === 0) victims.add(pid);
     const isInterrupted = (revokedAt.get(pid) ?? -1) >= at && before !== undefined;
     const isOfCancel = isForCancel && (cancels.get(taskId) ?? 0) > 0;
@@ -112,7 +93,8 @@ export function onlyKillersArePoison(world: World): Observer {
     if (world.runsByTask.get(taskId)?.some(({ outcome }) => outcome === "unknown") === true) return;
     const pid = lastStarts.get(taskId)?.pid ?? cutOff.lastProcess(taskId);
     if (pid === undefined) violated("I34", `${taskId} is poison at ${world.now}, and has never begun`);
-    if (victims.has(pid) && !aborted.has(taskId))
+    // A task whose attempt an operator aborts is parked with the reason "poison" too (R23h).
+    if (victims.has(pid) && !world.past.wasAsked("abort", taskId))
       violated("I34", `${taskId} is poison at ${world.now}: a task that had killed before ended process ${pid}`);
   };
   return {
@@ -123,17 +105,13 @@ export function onlyKillersArePoison(world: World): Observer {
       for (const effect of effects) if (effect.type === "commit") cutOff.sent(process.pid);
     },
     onHistory(event) {
-      mayLoseCommits ||= event.type === "fault" && LOSES_COMMITS.has(event.kind);
-      if (mayLoseCommits) return;
+      if (world.past.hadFault(...LOSING_COMMITS)) return;
       if (event.type === "committed") cutOff.stored(event);
       else if (event.type === "process" && event.what === "killed") cutOff.killed(event.pid);
       if (event.type === "handler-start" || event.type === "check-start") lastStarts.set(event.taskId, event);
       else if (event.type === "decision" && event.action === "cancel")
         cancels.set(event.taskId, (cancels.get(event.taskId) ?? 0) + 1);
-      else if (event.type === "decision" && event.action !== "reschedule")
-        requests.set(event.taskId, (requests.get(event.taskId) ?? 0) + 1);
       else if (event.type === "row" && event.end === "cancelled") deaths.delete(event.taskId);
-      else if (event.type === "action" && event.action === "abort") for (const id of event.ids!) aborted.add(id);
       else if (event.type === "set-aside") onSideTopicWrite(event);
       else if (event.type === "process" && event.what === "killed" && !victims.has(event.pid)) victims.clear();
       else if (event.type === "fault" && event.detail.startsWith(KILLED_BY))

@@ -6,8 +6,8 @@
 import type { Observer, Run, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { shared } from "./checker.ts";
-import { FREE_BACKOFF } from "./retry-policy.ts";
 
+export const FREE_BACKOFF_MS_MAX = 10_000;
 const PROBE_INTERVAL_MS = 5_000;
 const QUOTA_PAUSE_MS_MAX = 120_000;
 const UNTHROTTLED_MS = 10_000;
@@ -41,7 +41,7 @@ export const refusedCallsOf = shared((world: World): RefusedCalls => {
     const { now, settings } = world;
     const before = pauses.get(placeOf(run));
     if (run.isCallRefused === true) {
-      const until = Math.max(before?.until ?? 0, now + (run.retryAfterMs || FREE_BACKOFF.maxMs));
+      const until = Math.max(before?.until ?? 0, now + (run.retryAfterMs || FREE_BACKOFF_MS_MAX));
       lastPauseEnds.set(placeOf(run), until);
       pauses.set(placeOf(run), {
         node: run.node,

@@ -92,12 +92,7 @@ class Released implements Observer {
   }
 
   partition(partitionId: PartitionId): ReleasedPartition {
-    let partition = this.partitions.get(partitionId);
-    if (partition === undefined) {
-      partition = { from: -1, watermark: 0, entries: new Map() };
-      this.partitions.set(partitionId, partition);
-    }
-    return partition;
+    return this.partitions.getOrInsertComputed(partitionId, () => ({ from: -1, watermark: 0, entries: new Map() }));
   }
 
   #apply(delta: Delta): void {

@@ -4,7 +4,7 @@
  */
 import { nodeIdOf } from "../../../../src/core/protocol/identity.ts";
 import type { Observer, World } from "../observer.ts";
-import { isLive, losesState, nodeOf, shared, violated } from "./checker.ts";
+import { isLive, losesState, nodeOf, shared, Tracker, violated } from "./checker.ts";
 
 interface Replacement {
   readonly at: number;
@@ -12,20 +12,15 @@ interface Replacement {
   readonly epoch: number;
 }
 
-class Replacements implements Observer {
+class Replacements extends Tracker implements Observer {
   readonly worldOnly = true;
   /** By the epoch of the replaced leader. */
   readonly byEpoch = new Map<number, Replacement>();
   readonly listeners: ((replacement: Replacement) => void)[] = [];
-  readonly #world: World;
   #last: World["leader"] = null;
 
-  constructor(world: World) {
-    this.#world = world;
-  }
-
   afterEvent(): void {
-    const { leader, now } = this.#world;
+    const { leader, now } = this.world;
     const last = this.#last;
     this.#last = leader;
     if (last === null || leader === null || leader.epoch <= last.epoch) return;
@@ -41,7 +36,7 @@ export const replacementsOf = shared((world) => new Replacements(world));
  * A living leader is replaced only if a majority suspects it. That is a majority of the nodes that were registered when
  * the candidate counted, including the leader. Of two nodes one is enough, if it may work alone.
  */
-function onlyMajoritiesReplace(world: World): Observer {
+export function onlyMajoritiesReplace(world: World): Observer {
   const epochs = new Map<number, { readonly suspecting: Set<string>; fewestRegistered: number }>();
   replacementsOf(world).listeners.push(({ at, leader, epoch }) => {
     const node = nodeOf(world, leader);
@@ -57,8 +52,7 @@ function onlyMajoritiesReplace(world: World): Observer {
     onStep(node, event, effects) {
       for (const effect of effects) {
         if (effect.type !== "suspect-leader" || effect.epoch === null) continue;
-        const known = epochs.get(effect.epoch) ?? { suspecting: new Set(), fewestRegistered: Infinity };
-        epochs.set(effect.epoch, known);
+        const known = epochs.getOrInsert(effect.epoch, { suspecting: new Set(), fewestRegistered: Infinity });
         known.suspecting.add(node.incarnation);
       }
       if (event.type !== "suspicions" || event.count === null) return;
@@ -72,7 +66,7 @@ function onlyMajoritiesReplace(world: World): Observer {
  * A leader may start without state sooner than `syncMaxMs` after its election only if no member of the last in-sync set
  * still works.
  */
-function lastSetIsAwaited(world: World): Observer {
+export function lastSetIsAwaited(world: World): Observer {
   const electedAt = new Map<string, number>();
   return {
     quietSteps: ["election"],
@@ -87,9 +81,4 @@ function lastSetIsAwaited(world: World): Observer {
       }
     },
   };
-}
-
-export function electionsHaveReasons(world: World): Observer {
-  world.attach(lastSetIsAwaited(world));
-  return onlyMajoritiesReplace(world);
 }

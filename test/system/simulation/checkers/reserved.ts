@@ -1,15 +1,12 @@
 /** I31: a commit reserves few tasks that have not started. */
-import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { isLater, topicIndexOf, type PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { bitAt, parseMetadata } from "../../../../src/core/member/partition/metadata.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../../src/core/collections/ranges.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
-import { keyOf, violated } from "./checker.ts";
+import { type Commit, keyOf, LOSING_COMMITS, placeOf, reservedBy, violated } from "./checker.ts";
 
-/** After these faults a new owner reserves everything that may have run (rule C2). */
-const CLEARING: readonly string[] = ["truncation", "replay", "foreign-commit", "offsets-lost", "stale-commit-accepted"];
 /** A node judges the pace of a topic by the handlers that ended in this time. */
 const PACE_MS = 1_000;
 
@@ -36,18 +33,10 @@ export function fewAreReserved(world: World): Observer {
   const touched = new Set<string>();
   /** The ids of the tasks to which anything has happened since they were produced. */
   const mayBeFinished = new Set<string>();
-  let isDisabled = false;
-  const of = ({ incarnation }: SimulatedNode): Reserving => {
-    let found = nodes.get(incarnation);
-    if (found === undefined) nodes.set(incarnation, (found = { paces: new Map(), carried: new Map() }));
-    return found;
-  };
-  const paceOf = (node: SimulatedNode, partitionId: PartitionId): Pace => {
-    const { paces } = of(node);
-    let pace = paces.get(topicIndexOf(partitionId));
-    if (pace === undefined) paces.set(topicIndexOf(partitionId), (pace = { ended: [], running: 0 }));
-    return pace;
-  };
+  const of = ({ incarnation }: SimulatedNode): Reserving =>
+    nodes.getOrInsertComputed(incarnation, () => ({ paces: new Map(), carried: new Map() }));
+  const paceOf = (node: SimulatedNode, partitionId: PartitionId): Pace =>
+    of(node).paces.getOrInsert(topicIndexOf(partitionId), { ended: [], running: 0 });
 
   /** How many tasks of the topic can start, if all handlers are as quick as the quickest recent one. */
   const mostOf = (node: SimulatedNode, partitionId: PartitionId): number => {
@@ -88,7 +77,7 @@ export function fewAreReserved(world: World): Observer {
     return count;
   };
 
-  const judge = (node: SimulatedNode, { commits }: Extract<CoreEffect, { type: "commit" }>): void => {
+  const judge = (node: SimulatedNode, { commits }: Commit): void => {
     const counts = new Map<number, number>();
     for (const { partitionId, position, metadata } of commits) {
       const read = parseMetadata(metadata, position);
@@ -111,14 +100,14 @@ export function fewAreReserved(world: World): Observer {
   return {
     quietSteps: ["assigned", "results"],
     onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
-      else if ("taskId" in event && event.type !== "produced") mayBeFinished.add(event.taskId);
+      if ("taskId" in event && event.type !== "produced") mayBeFinished.add(event.taskId);
     },
     onStep(node, event, effects) {
-      if (isDisabled) return;
+      // After these faults a new owner reserves everything that may have run (rule C2).
+      if (world.past.hadFault(...LOSING_COMMITS)) return;
       if (event.type === "assigned") {
         for (const { partitionId, committed, metadata } of event.partitions)
-          of(node).carried.set(partitionId, parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES);
+          of(node).carried.set(partitionId, reservedBy({ metadata, position: committed ?? 0 }));
       } else if (event.type === "results") {
         const pace = paceOf(node, event.partitionId);
         pace.running -= event.offsets.length;
@@ -127,9 +116,9 @@ export function fewAreReserved(world: World): Observer {
       for (const effect of effects) {
         if (effect.type === "commit") judge(node, effect);
         else if (effect.type === "check" || effect.type === "side-topic-write")
-          touched.add(keyOf(partitionOf(effect.partitionId), effect.offset));
+          touched.add(placeOf(effect.partitionId, effect.offset));
         else if (effect.type === "execute" || effect.type === "no-run") {
-          for (const offset of effect.offsets) touched.add(keyOf(partitionOf(effect.partitionId), offset));
+          for (const offset of effect.offsets) touched.add(placeOf(effect.partitionId, offset));
           if (effect.type === "execute") paceOf(node, effect.partitionId).running += effect.offsets.length;
         }
       }

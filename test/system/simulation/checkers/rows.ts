@@ -10,16 +10,16 @@ import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import type { PartitionId } from "../../../../src/core/protocol/identity.ts";
 import type { Delta } from "../../../../src/core/protocol/messages.ts";
 import { offsetAt } from "../../../../src/core/protocol/offsets.ts";
-import type { HistoryEvent } from "../history.ts";
+import type { FaultKind, HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, violated } from "./checker.ts";
+import { keyOf, placeOf, Tracker, violated } from "./checker.ts";
 import { observeGrants } from "./evidence.ts";
 
 /**
  * After these faults, an offset can have another task, or another program has committed it. So older observations no
  * longer count.
  */
-const CLEARING: readonly string[] = ["truncation", "replay", "foreign-commit", "offsets-lost", "retention"];
+const CLEARING: readonly FaultKind[] = ["truncation", "replay", "foreign-commit", "offsets-lost", "retention"];
 
 /** J2: a node commits a record only after the journal has acknowledged the record's row. */
 export function rowsComeFirst(world: World): Observer {
@@ -27,11 +27,9 @@ export function rowsComeFirst(world: World): Observer {
   const recorded = new Set<string>();
   const passed: number[] = [];
   const lastMetadata: (FullCommitMetadata | null)[] = []; // the metadata of each partition's last commit
-  let isDisabled = false;
   return {
     quietSteps: ["rows-written"],
     onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
       // J16: the leader can read this row even if its writer died before Kafka's response. Then it is not written
       // again.
       if (event.type === "row" && event.end === "cancelled") recorded.add(keyOf(event.partition, event.offset));
@@ -41,7 +39,7 @@ export function rowsComeFirst(world: World): Observer {
       const before = lastMetadata[partition];
       lastMetadata[partition] = parseMetadata(event.metadata, position);
       passed[partition] = Math.max(from, position);
-      if (isDisabled || node === "") return;
+      if (node === "" || world.past.hadFault(...CLEARING)) return;
       for (let offset = from; offset < position; offset++) {
         const record = world.log[partition]![offset];
         if (record === undefined || record.isGap || recorded.has(keyOf(partition, offset))) continue;
@@ -52,7 +50,7 @@ export function rowsComeFirst(world: World): Observer {
     onStep(node, event, effects) {
       if (event.type === "rows-written" && event.rows !== null) {
         for (const { partitionId, offsets } of writing.get(`${node.incarnation}|${event.number}`) ?? [])
-          for (let i = 0; i < offsets.count; i++) recorded.add(keyOf(partitionOf(partitionId), offsetAt(offsets, i)));
+          for (let i = 0; i < offsets.count; i++) recorded.add(placeOf(partitionId, offsetAt(offsets, i)));
       }
       for (const effect of effects)
         if (effect.type === "write-rows") writing.set(`${node.incarnation}|${effect.number}`, effect.rows);
@@ -91,13 +89,9 @@ export function indexTakesOver(world: World): Observer {
   const hashes = new Map<string, readonly [number, number]>();
   // Hashes depend on the filter's seed. With `minInSync` 1, a node with another seed can form the cell.
   const hashKeyOf = (node: SimulatedNode, partitionId: number, offset: number): string =>
-    `${node.core!.ctx.settings.filter.seed}|${keyOf(partitionOf(partitionId), offset)}`;
+    `${node.core!.ctx.settings.filter.seed}|${placeOf(partitionId, offset)}`;
   const passed = new Map<string, number>();
-  let isDisabled = false;
   return {
-    onHistory(event) {
-      if (event.type === "fault") isDisabled ||= CLEARING.includes(event.kind);
-    },
     onStep(node, event) {
       if (event.type === "delivered" && event.batch.ids !== null) {
         const { partitionId, offsets, ids, hashes: words } = event.batch;
@@ -110,7 +104,8 @@ export function indexTakesOver(world: World): Observer {
         const key = `${leader.epoch}|${partitionId}`;
         const before = passed.get(key) ?? (from < 0 ? 0 : watermark);
         passed.set(key, Math.max(before, watermark));
-        if (isDisabled || !leader.journalBarrier.isComplete(partitionId)) continue;
+        if (before >= watermark || world.past.hadFault(...CLEARING) || !leader.journalBarrier.isComplete(partitionId))
+          continue;
         for (let offset = before; offset < watermark; offset++) {
           const hash = hashes.get(hashKeyOf(node, partitionId, offset));
           const { ids } = node.core!.replica;
@@ -118,7 +113,7 @@ export function indexTakesOver(world: World): Observer {
           if (Math.min(ids.count, world.rows.length) >= world.settings.remember) continue;
           violated(
             "J4",
-            `the watermark of ${node.name} passes ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, and its index has no row of the task`,
+            `the watermark of ${node.name} passes ${placeOf(partitionId, offset)} at ${world.now}, and its index has no row of the task`,
           );
         }
       }
@@ -146,18 +141,13 @@ function knowsAsExecuted({ core }: SimulatedNode, hash: readonly [number, number
  * grant. It is none if a handler or a check of this very record has begun on the holder, and no delta has taken the
  * record from that holder since.
  */
-class BegunRecords {
-  readonly #world: World;
+class BegunRecords extends Tracker {
   /** By process and task id: the record that the node has last handed to its runner. */
   readonly #handedOver = new Map<string, { readonly place: string; readonly holder: string }>();
   /** By record. */
   readonly #holders = new Map<string, string>();
   /** By epoch. A delta is sent once for each member, and again after a reconnect. */
   readonly #lastSeq = new Map<number, number>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
 
   isHeldBy(holder: string, partitionId: PartitionId, offset: number): boolean {
     return this.#holders.get(keyOf(partitionId, offset)) === holder;
@@ -173,7 +163,7 @@ class BegunRecords {
     if (effect.type === "send" && effect.message.kind === "delta") this.#noteDelta(effect.message.delta);
     if (effect.type !== "execute" && effect.type !== "check") return;
     for (const offset of effect.type === "check" ? [effect.offset] : effect.offsets) {
-      const taskId = this.#world.taskIdOf(partitionOf(effect.partitionId), offset);
+      const taskId = this.world.taskIdOf(partitionOf(effect.partitionId), offset);
       this.#handedOver.set(`${process.pid}|${taskId}`, { place: keyOf(effect.partitionId, offset), holder });
     }
   }
@@ -261,7 +251,7 @@ export function executedIsExecuted(world: World): Observer {
     if (mayBeForgotten(world, taskId) && !knowsAsExecuted(node, row.hash)) return;
     violated(
       "J3",
-      `${node.name} gives ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, and the journal says below ${row.end} that ` +
+      `${node.name} gives ${placeOf(partitionId, offset)} at ${world.now}, and the journal says below ${row.end} that ` +
         `${taskId} was executed`,
     );
   });

@@ -10,11 +10,9 @@ export const DRIFT = 0.01;
 /** I29: no task starts or is checked before its time, and a task whose time is far ahead is never given up. */
 export function nothingBeforeItsTime(world: World): Observer {
   const times = new Map<string, { readonly runAt: number; readonly earliestAt: number }>();
-  /** A node trusts its own clock, and clocks were set forward by this much. */
-  let setForwardMs = 0;
   const judge = (taskId: string, what: string, marginMs: number): void => {
     const time = times.get(taskId);
-    if (time === undefined || world.now + setForwardMs + marginMs >= time.earliestAt) return;
+    if (time === undefined || world.now + world.past.setForwardMs + marginMs >= time.earliestAt) return;
     violated("I29", `${taskId} ${what} at ${world.now}; its time is ${time.runAt}`);
   };
   return {
@@ -28,9 +26,7 @@ export function nothingBeforeItsTime(world: World): Observer {
         const runAt = event.runAt!;
         for (const id of event.ids!)
           if (runAt < (times.get(id)?.runAt ?? 0)) times.set(id, { runAt, earliestAt: runAt - 1 - DRIFT * runAt });
-      } else if (event.type === "fault" && event.kind === "clock-jump")
-        setForwardMs += Math.max(0, Number.parseInt(event.detail));
-      else if (event.type === "handler-start") judge(event.taskId, `starts on ${event.node}`, 0);
+      } else if (event.type === "handler-start") judge(event.taskId, `starts on ${event.node}`, 0);
       else if (event.type === "check-start" && !event.isForCancel)
         judge(event.taskId, `is checked on ${event.node}`, 0);
       else if (event.type === "set-aside" && event.kind !== "later")

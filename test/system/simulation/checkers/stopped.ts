@@ -9,7 +9,7 @@ import type { PartitionState } from "../../../../src/core/member/partition/parti
 import { isLater } from "../../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
-import { shared } from "./checker.ts";
+import { shared, Tracker } from "./checker.ts";
 
 /** After these faults, the log, the group's offsets and the coordinator can contradict each other. */
 const MEDDLING: readonly FaultKind[] = ["foreign-commit", "offsets-lost", "truncation", "coordinator-wipe", "replay"];
@@ -22,21 +22,14 @@ const CAUSES_OF_STOP = new Map<string, readonly FaultKind[]>([
   ["commit-fatal", ["fatal-commit"]],
 ]);
 
-class StoppedPartitions implements Observer {
-  readonly #world: World;
+class StoppedPartitions extends Tracker implements Observer {
   readonly #partitions = new Set<number>();
-  readonly #faults = new Set<FaultKind>();
   readonly quietSteps = [];
   /** The coordinator has recorded that the journal lacks rows. So nodes that start later know it too. */
   #isRecorded = false;
 
-  constructor(world: World) {
-    this.#world = world;
-  }
-
   onHistory(event: HistoryEvent): void {
-    if (event.type === "fault") this.#faults.add(event.kind);
-    else if (event.type === "alarm" && CAUSES_OF_STOP.get(event.code)?.some((kind) => this.#faults.has(kind)) === true)
+    if (event.type === "alarm" && this.world.past.hadFault(...(CAUSES_OF_STOP.get(event.code) ?? [])))
       this.#partitions.add(event.partition);
   }
 
@@ -47,7 +40,7 @@ class StoppedPartitions implements Observer {
 
   #partitionStates(): PartitionState[] {
     if (this.#partitions.size === 0) return [];
-    return [...this.#world.nodes.values()]
+    return [...this.world.nodes.values()]
       .flatMap(({ core }) => [...(core?.member.state.partitions.values() ?? [])])
       .filter(({ partitionId, stopped }) => stopped !== "" && this.#partitions.has(partitionOf(partitionId)));
   }
@@ -61,10 +54,10 @@ class StoppedPartitions implements Observer {
    * operator acts (J10). The leader or a partition's owner has the alarm.
    */
   get lacksRows(): boolean {
-    if (!this.#faults.has("journal-loss")) return false;
+    if (!this.world.past.hadFault("journal-loss")) return false;
     const hasAlarm = ({ core }: SimulatedNode): boolean =>
       core !== null && (core.leader?.state.journalBarrier.hasLost === true || core.member.state.rows.lost.size > 0);
-    return this.#isRecorded || this.#world.nodes.values().some(hasAlarm);
+    return this.#isRecorded || this.world.nodes.values().some(hasAlarm);
   }
 
   has(partition: number): boolean {
@@ -72,8 +65,8 @@ class StoppedPartitions implements Observer {
     if (this.#partitions.size === 0) return false;
     return (
       this.#partitions.has(partition) ||
-      awaitsSuspectIds(this.#world) ||
-      waitsForStoppedPartition(this.#world, this.#partitions, partition)
+      awaitsSuspectIds(this.world) ||
+      waitsForStoppedPartition(this.world, this.#partitions, partition)
     );
   }
 
@@ -82,7 +75,7 @@ class StoppedPartitions implements Observer {
    * of it. With limits per key, the other tasks of their keys return through the same partition (R28).
    */
   heldTaskIds(): Set<string> {
-    const world = this.#world;
+    const world = this.world;
     const ids = this.#dueTaskIds();
     if (ids.size === 0 || world.settings.perKey === null) return ids;
     world.log.forEach((records, partition) => {
@@ -99,7 +92,7 @@ class StoppedPartitions implements Observer {
     const ids = new Set<string>();
     for (const { partitionId, committed, log } of this.#partitionStates()) {
       if (!isLater(partitionId)) continue;
-      const idAt = (offset: number): string => this.#world.taskIdOf(partitionOf(partitionId), offset);
+      const idAt = (offset: number): string => this.world.taskIdOf(partitionOf(partitionId), offset);
       for (let offset = Math.max(0, committed); offset < log.end || idAt(offset) !== ""; offset++)
         ids.add(idAt(offset));
     }

@@ -3,7 +3,7 @@ import { partitionOf } from "../partition-numbers.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { isFinalPhase } from "../../../../src/core/replica/partition-table.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
-import { actingLeader, inSyncReplicas, keyOf, violated } from "./checker.ts";
+import { actingLeader, inSyncReplicas, keyOf, placeOf, statesOf, violated } from "./checker.ts";
 import { releasedOf } from "./released.ts";
 
 /** Comparing is costly. So `compare` runs only every `everyMs`, when the in-sync set changes, and at rest. */
@@ -38,7 +38,7 @@ export function noFalseNegative(world: World): Observer {
           if (ids.find(hi, lo).length > 0 && !ids.has(hi, lo))
             violated(
               "I14",
-              `the filter of ${inSyncNode.name} does not know ${keyOf(partitionOf(partitionId), offset)} at ${world.now}`,
+              `the filter of ${inSyncNode.name} does not know ${placeOf(partitionId, offset)} at ${world.now}`,
             );
     }
   };
@@ -90,17 +90,9 @@ export function executedIsKnown(world: World): Observer {
     const node = world.nodes.get(run.node);
     if (node === undefined || node.process.pid !== run.pid || node.process.state === "dead" || node.core === null)
       return true;
-    const { state } = node.core.member;
     const partitionId = world.partitionIdOf(run.partition);
-    const here = state.partitions.get(partitionId)?.stateOf(run.offset) ?? LocalTaskState.absent;
-    const kept = state.revoked.get(partitionId, run.offset)?.state ?? LocalTaskState.absent;
-    if (
-      here === LocalTaskState.executed ||
-      here === LocalTaskState.executing ||
-      kept === LocalTaskState.executed ||
-      kept === LocalTaskState.executing
-    )
-      return true;
+    const states = statesOf(node, partitionId, run.offset);
+    if (states.includes(LocalTaskState.executed) || states.includes(LocalTaskState.executing)) return true;
     return inSyncReplicas(world).every((inSyncNode) => {
       const table = inSyncNode.core!.replica.table.partition(partitionId);
       return run.offset < table.watermark || isFinalPhase(table.phaseOf(run.offset));

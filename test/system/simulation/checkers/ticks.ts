@@ -4,7 +4,7 @@ import { tickId } from "../../../../src/tasks/records/tick.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { BEGINS_AT_MS, LASTING, SKIPPING, tickIn } from "../schedules.ts";
-import { recordsOf, shared, describeRun, violated } from "./checker.ts";
+import { describeRun, shared, Tracker, violated } from "./checker.ts";
 import { doublesOf } from "./doubles.ts";
 import { zombiesOf } from "./zombies.ts";
 
@@ -12,53 +12,43 @@ import { zombiesOf } from "./zombies.ts";
 const AWAITED_MS = 120_000;
 const CRONS = Object.entries(LASTING).map(([name, text]) => [name, new Cron(text, "UTC")] as const);
 
-class Ticks implements Observer {
-  readonly #world: World;
-  readonly #doubles: ReturnType<typeof doublesOf>;
-  readonly #zombies: ReturnType<typeof zombiesOf>;
-  readonly #records: ReturnType<typeof recordsOf>;
+class Ticks extends Tracker implements Observer {
+  readonly #doubles = doublesOf(this.world);
+  readonly #zombies = zombiesOf(this.world);
   /** By schedule: the times of the ticks that Kafka has. */
   readonly #sent = new Map<string, Set<number>>();
   #skipping: Run | null = null;
-  #setForwardMs = 0;
-  /** A clock has jumped, or the coordinator has lost its records. Then a schedule need not reach its last tick. */
-  #mayEndEarly = false;
   #mayMiss = false;
   #quietAt = Infinity;
 
-  constructor(world: World) {
-    this.#world = world;
-    this.#doubles = doublesOf(world);
-    this.#zombies = zombiesOf(world);
-    this.#records = recordsOf(world);
-  }
-
   onHistory(event: HistoryEvent): void {
     if (event.type === "quiet") this.#quietAt = event.at;
-    else if (event.type === "pause" || (event.type === "process" && event.at > 0)) this.#mayMiss = true;
-    else if (event.type === "fault") {
+    else if (event.type === "pause" || event.type === "fault" || (event.type === "process" && event.at > 0))
       this.#mayMiss = true;
-      this.#mayEndEarly ||= event.kind === "clock-jump" || event.kind === "coordinator-wipe";
-      if (event.kind === "clock-jump") this.#setForwardMs += Math.max(0, Number.parseInt(event.detail));
-    } else if (event.type === "produced") {
+    else if (event.type === "produced") {
       const tick = tickIn(event.taskId);
       if (tick !== null) this.#sent.getOrInsert(tick.name, new Set()).add(tick.at);
-    } else if (event.type === "handler-start") this.#started(this.#world.runs[event.run - 1]!);
+    } else if (event.type === "handler-start") this.#started(this.world.runs[event.run - 1]!);
+  }
+
+  /** A clock has jumped, or the coordinator has lost its records. Then a schedule need not reach its last tick. */
+  get #mayEndEarly(): boolean {
+    return this.world.past.hadFault("clock-jump", "coordinator-wipe");
   }
 
   #started(run: Run): void {
     const tick = tickIn(run.taskId);
     if (tick === null) return;
-    if (tick.at % 1_000 === 0 && run.startedAt + this.#setForwardMs < tick.at)
+    if (tick.at % 1_000 === 0 && run.startedAt + this.world.past.setForwardMs < tick.at)
       violated("R29", `${run.taskId} starts early: ${describeRun(run)}`);
     if (tick.name === SKIPPING && !this.#mayEndEarly) this.#startsAlone(run);
-    const mayForget = this.#records.of(run.taskId).length > 1;
-    const done = this.#world.runsByTask.get(run.taskId)!.findLast(({ outcome }) => outcome === "success");
+    const mayForget = this.world.past.recordsOf(run.taskId).length > 1;
+    const done = this.world.runsByTask.get(run.taskId)!.findLast(({ outcome }) => outcome === "success");
     if (
       done !== undefined &&
       !this.#zombies.has(run.number) && // I2 judges its effect
       this.#doubles.reasonForSecondRun(done, run, mayForget) === null &&
-      !this.#world.settings.sinkChecksTokens
+      !this.world.settings.sinkChecksTokens
     )
       violated("R29", `${run.taskId} starts again: ${describeRun(done)}; ${describeRun(run)}`);
   }
@@ -71,11 +61,11 @@ class Ticks implements Observer {
       before === null ||
       before.taskId === run.taskId ||
       this.#mayMiss ||
-      this.#world.settings.operator.includes("rerun")
+      this.world.settings.operator.includes("rerun")
     )
       return;
-    if ([before, run].some(({ taskId }) => this.#records.of(taskId).length > 1)) return;
-    const hangs = run.startedAt > before.startedAt + this.#world.settings.timing.handlerTimeoutMs;
+    if ([before, run].some(({ taskId }) => this.world.past.recordsOf(taskId).length > 1)) return;
+    const hangs = run.startedAt > before.startedAt + this.world.settings.timing.handlerTimeoutMs;
     if (before.taskId > run.taskId || (before.endedAt > run.startedAt && !hangs))
       violated("R29", `ticks overlap: ${describeRun(before)}; ${describeRun(run)}`);
   }
@@ -90,7 +80,7 @@ class Ticks implements Observer {
       const sent = this.#sent.get(name);
       if (sent === undefined) return [];
       const owed: number[] = [];
-      for (let ms = BEGINS_AT_MS + Math.min(...sent); ms <= BEGINS_AT_MS + this.#world.now; ms = cron.after(ms))
+      for (let ms = BEGINS_AT_MS + Math.min(...sent); ms <= BEGINS_AT_MS + this.world.now; ms = cron.after(ms))
         owed.push(ms);
       const missing = owed.slice(this.#mayMiss ? -1 : 0).filter((ms) => !sent.has(ms - BEGINS_AT_MS));
       return missing.map((ms) => tickId(name, ms));
@@ -98,7 +88,7 @@ class Ticks implements Observer {
   }
 
   get areAwaited(): boolean {
-    return this.#world.now < this.#quietAt + AWAITED_MS && this.#owed().length > 0;
+    return this.world.now < this.#quietAt + AWAITED_MS && this.#owed().length > 0;
   }
 
   atRest(): void {

@@ -8,7 +8,7 @@ import type { PartitionState } from "../../../../src/core/member/partition/parti
 import { isFinalPhase } from "../../../../src/core/replica/partition-table.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
-import { inSyncReplicas, isLive, keyOf, recordsOf, violated } from "./checker.ts";
+import { inSyncReplicas, isLive, keyOf, observeEffects, placeOf, violated } from "./checker.ts";
 import { returnedMeanwhile } from "./late-report.ts";
 import { provenLeasesOf } from "./proven-leases.ts";
 import { zombiesOf } from "./zombies.ts";
@@ -126,10 +126,9 @@ interface Started {
  */
 export function oneGrant(world: World): Observer {
   const last = new Map<string, Started>();
-  const records = recordsOf(world);
   const others = (node: SimulatedNode, partitionId: PartitionId, offset: number): void => {
     const taskId = world.taskIdOf(partitionOf(partitionId), offset);
-    for (const record of records.of(taskId)) {
+    for (const record of world.past.recordsOf(taskId)) {
       for (const other of world.nodes.values()) {
         if (other === node && record.offset === offset && record.partition === partitionOf(partitionId)) continue;
         if (!couldStart(other, world.partitionIdOf(record.partition), record.offset)) continue;
@@ -140,7 +139,7 @@ export function oneGrant(world: World): Observer {
   };
   const rises = (node: SimulatedNode, effect: Execute, i: number): void => {
     const offset = effect.offsets[i]!;
-    const key = keyOf(partitionOf(effect.partitionId), offset);
+    const key = placeOf(effect.partitionId, offset);
     const taskId = world.taskIdOf(partitionOf(effect.partitionId), offset);
     const { incarnation } = node;
     const next = {
@@ -167,18 +166,12 @@ export function oneGrant(world: World): Observer {
         `${before.incarnation}), then ${next.epoch}-${next.grantNumber} (attempt ${next.attempt}, ${key} at ${incarnation}) at ${world.now}`,
     );
   };
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects) {
-        if (effect.type !== "execute") continue;
-        for (let i = 0; i < effect.offsets.length; i++) {
-          others(node, effect.partitionId, effect.offsets[i]!);
-          rises(node, effect, i);
-        }
-      }
-    },
-  };
+  return observeEffects("execute", (node, effect) => {
+    for (let i = 0; i < effect.offsets.length; i++) {
+      others(node, effect.partitionId, effect.offsets[i]!);
+      rises(node, effect, i);
+    }
+  });
 }
 
 /**
@@ -200,7 +193,7 @@ export function startsAreGranted(world: World): Observer {
     if (!revokedChecks.delete(checkName(node, answer.partitionId, answer.offset))) return;
     const effect = effects.find((each) => followsAnswer(each, answer));
     if (effect === undefined) return;
-    const place = keyOf(partitionOf(answer.partitionId), answer.offset);
+    const place = placeOf(answer.partitionId, answer.offset);
     violated("I9", `${node.name} acts on a revoked check of ${place} at ${world.now}: ${effect.type}`);
   };
   const check = (
@@ -213,7 +206,7 @@ export function startsAreGranted(world: World): Observer {
     suspendsLater: boolean,
   ): void => {
     const { state } = node.core!.member;
-    const name = `${what} of ${keyOf(partitionOf(partitionId), offset)} on ${node.name} at ${world.now}`;
+    const name = `${what} of ${placeOf(partitionId, offset)} on ${node.name} at ${world.now}`;
     const partition = state.partitions.get(partitionId);
     const isLeader = elected.get(epoch) === node.incarnation;
     if (epoch !== node.core!.epoch) violated("I9", `${name}: epoch ${epoch}, the node is in ${node.core!.epoch}`);
@@ -276,9 +269,7 @@ function followsAnswer(effect: CoreEffect, { partitionId, offset, grantNumber }:
  */
 export function tableNamesHolders(world: World): Observer {
   const isolated = new Map<string, number>();
-  let cutAt = -Infinity; // when the brokers last lost their newest commits
   const commits: HistoryEventOf<"committed">[] = [];
-  let lostAt = -Infinity; // when the group last lost its offsets
   const zombies = zombiesOf(world);
   const leases = provenLeasesOf(world);
   /**
@@ -291,7 +282,7 @@ export function tableNamesHolders(world: World): Observer {
       commit.partition === run.partition &&
       commit.position > run.offset &&
       commit.at >= endedAt &&
-      commit.at <= Math.min(lostAt, run.startedAt);
+      commit.at <= Math.min(world.past.lastAt("offsets-lost"), run.startedAt);
     return runs.some(
       (first) =>
         first.pid !== run.pid &&
@@ -321,6 +312,7 @@ export function tableNamesHolders(world: World): Observer {
     // even if another node holds the task now (R5).
     if (runs.some((other) => zombies.has(other.number))) return;
     // If the lost commits reserved the task, its next owner believes that it never started (rule C5).
+    const cutAt = world.past.lastAt("truncation");
     if (cutAt > -Infinity && (runs.length > 1 || runs.some(({ startedAt }) => startedAt <= cutAt))) return;
     let mayBePassed = false;
     if (state === LocalTaskState.executing) {
@@ -344,8 +336,6 @@ export function tableNamesHolders(world: World): Observer {
   return {
     everyMs: 1_000,
     onHistory(event) {
-      if (event.type === "fault" && event.kind === "truncation") cutAt = event.at;
-      if (event.type === "fault" && event.kind === "offsets-lost") lostAt = event.at;
       if (event.type === "committed") commits.push(event);
     },
     afterEvent() {

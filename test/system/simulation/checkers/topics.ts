@@ -8,7 +8,7 @@ import { isLater, topicIndexOf, type PartitionId } from "../../../../src/core/pr
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
-import { keyOf, violated } from "./checker.ts";
+import { keyOf, recordKeyOf, violated } from "./checker.ts";
 import { refusedCallsOf } from "./refused-calls.ts";
 
 /**
@@ -54,29 +54,21 @@ export function failingTopicsSlowDown(world: World): Observer {
   const topics = new Map<string, Topic>();
   const tried = new Set<string>();
   const refusedCalls = refusedCallsOf(world);
-  const topicOf = ({ incarnation }: SimulatedNode, partitionId: PartitionId): Topic => {
-    const name = `${incarnation}|${topicIndexOf(partitionId)}`;
-    let topic = topics.get(name);
-    if (topic === undefined) {
-      const starts = { attempts: [], checks: [] };
-      topic = {
-        firsts: new Set(),
-        index: topicIndexOf(partitionId),
-        checked: new Set(),
-        starts,
-        succeededAt: -Infinity,
-        failed: 0,
-        failedKeys: new Map(),
-        isFailing: false,
-      };
-      topics.set(name, topic);
-    }
-    return topic;
-  };
+  const topicOf = ({ incarnation }: SimulatedNode, partitionId: PartitionId): Topic =>
+    topics.getOrInsertComputed(`${incarnation}|${topicIndexOf(partitionId)}`, () => ({
+      firsts: new Set(),
+      index: topicIndexOf(partitionId),
+      checked: new Set(),
+      starts: { attempts: [], checks: [] },
+      succeededAt: -Infinity,
+      failed: 0,
+      failedKeys: new Map(),
+      isFailing: false,
+    }));
 
-  const recordKeyOf = (partitionId: PartitionId, offset: number): string => {
-    const key = isLater(partitionId) ? null : world.log[partitionOf(partitionId)]?.[offset]?.key;
-    return key ? Buffer.from(key).toString() : keyOf(partitionId, offset);
+  const keyNameOf = (partitionId: PartitionId, offset: number): string => {
+    const key = isLater(partitionId) ? null : recordKeyOf(world, { partition: partitionOf(partitionId), offset });
+    return key ?? keyOf(partitionId, offset);
   };
 
   /**
@@ -85,7 +77,7 @@ export function failingTopicsSlowDown(world: World): Observer {
    */
   const judgeKey = (topic: Topic, partitionId: PartitionId, offset: number): void => {
     const { concurrency, topicConcurrency, spanMax, recordBytes, faults } = world.settings;
-    const key = recordKeyOf(partitionId, offset);
+    const key = keyNameOf(partitionId, offset);
     const { failed = 0, starts = [] } = topic.failedKeys.get(key) ?? {};
     if (failed < FAILED_MAX || recordBytes + faults.length > 0) return;
     if (world.log[partitionOf(partitionId)]!.length >= spanMax) return;
@@ -107,7 +99,7 @@ export function failingTopicsSlowDown(world: World): Observer {
       const isFirst = topic.firsts.delete(keyOf(partitionId, offset));
       if (isFirst && FAILURES.has(outcomes[i]!) && node.core!.member.state.partitions.has(partitionId)) {
         topic.failed++;
-        topic.failedKeys.getOrInsert(recordKeyOf(partitionId, offset), { failed: 0, starts: [] }).failed++;
+        topic.failedKeys.getOrInsert(keyNameOf(partitionId, offset), { failed: 0, starts: [] }).failed++;
       }
       if (outcomes[i] === AttemptResult.success) succeeded(node, topic);
     });

@@ -3,12 +3,12 @@
  * from its record and its runs, never from a time that a node has written.
  */
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
-import type { Run, World } from "../observer.ts";
+import type { Run } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
-import type { RecordPosition } from "./checker.ts";
+import { recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
-import { delayAfter, FREE_BACKOFF, mayBeFreeRepeat } from "./retry-policy.ts";
+import { delayAfter, freeBackoffMs, hasBreaker, mayBeFreeRepeat } from "./scheduler-rules.ts";
 
 /** R23d: so many failures in a row are an outage. */
 const OUTAGE_FAILURES = 20;
@@ -62,10 +62,9 @@ export interface SlotUse extends KeyedPosition {
   until: number;
 }
 
-export class UnfinishedTasks {
+export class UnfinishedTasks extends Tracker {
   readonly byId = new Map<string, UnfinishedTask>();
   moves = 0;
-  readonly #world: World;
   /** A further record with one of these ids need not run. */
   readonly #known = new Set<string>();
   /** By task id: all its records, also the finished ones. */
@@ -76,27 +75,18 @@ export class UnfinishedTasks {
   readonly #failures = new Map<string, number>();
   /** By topic and key, and by process: the failures since the last success, and until when they make the key wait. */
   readonly #keys = new Map<string, Map<number, { failures: number; until: number }>>();
-  /** By task id: when its last run joined a batch. Its time limit counts from then. */
-  readonly #joinedAt = new Map<string, number>();
   readonly #hadOutage = new Set<number>();
-  readonly #draining = new Set<number>();
   #unknownRuns = 0;
 
   /** The tasks whose run from `<topic>.later` is in doubt, and has no end. `byId` lacks those that an operator has touched. */
   readonly inDoubtInLater = new Set<string>();
-
-  constructor(world: World) {
-    this.#world = world;
-  }
 
   note(event: HistoryEvent): void {
     if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event)
       this.inDoubtInLater.delete(event.taskId);
     if (event.type === "produced") this.#produced(event);
     else if (event.type === "handler-start" || event.type === "check-start") this.#began(event);
-    else if (event.type === "batch-join") this.#joinedAt.set(event.taskId, event.at);
-    else if (event.type === "handler-end") this.#ended(this.#world.runs[event.run - 1]!);
-    else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
+    else if (event.type === "handler-end") this.#ended(this.world.runs[event.run - 1]!);
     else if (event.type === "check-end") this.#checked(event);
     else if (event.type === "set-aside") this.#onSideTopicWrite(event);
     else if (event.type === "fault" && event.kind === "replay") this.#rewound();
@@ -112,7 +102,7 @@ export class UnfinishedTasks {
 
   /** The slots that were in use at any time since the last call. */
   takeUses(): readonly SlotUse[] {
-    const { now, nodes } = this.#world;
+    const { now, nodes } = this.world;
     const uses = [...this.#uses.values()];
     for (const [number, { until, node, pid }] of this.#uses)
       if (until <= now || nodes.get(node)?.process.pid !== pid) this.#uses.delete(number);
@@ -120,18 +110,16 @@ export class UnfinishedTasks {
   }
 
   backoffMs({ id }: UnfinishedTask): number {
-    const runs = this.#world.runsByTask.get(id) ?? [];
+    const runs = this.world.runsByTask.get(id) ?? [];
     if (runs.length === 0) return 0;
-    const delayMs = DELAY_JITTER_MAX * delayAfter(this.#world.settings, runs.at(-1)!.attempt);
+    const delayMs = DELAY_JITTER_MAX * delayAfter(this.world.settings, runs.at(-1)!.attempt);
     if (!runs.some(mayBeFreeRepeat)) return delayMs;
-    return Math.max(delayMs, JITTER_MAX * Math.min(FREE_BACKOFF.maxMs, FREE_BACKOFF.firstMs * 2 ** (runs.length - 1)));
+    return Math.max(delayMs, JITTER_MAX * freeBackoffMs(runs.length - 1));
   }
 
   /** R23e: behind a circuit breaker, all tasks wait for a probe. */
   mayAwaitProbe({ topic }: UnfinishedTask): boolean {
-    const { settings } = this.#world;
-    if (!this.#hadOutage.has(topic) || settings.hasCheck || settings.onUnknown === "execute") return false;
-    return this.#unknownRuns >= OUTAGE_FAILURES;
+    return this.#hadOutage.has(topic) && hasBreaker(this.world.settings) && this.#unknownRuns >= OUTAGE_FAILURES;
   }
 
   /**
@@ -141,17 +129,17 @@ export class UnfinishedTasks {
   isKeyBreakerOpen(topic: number, key: string, isAtWork: boolean): boolean {
     const breakers = this.#keys.get(`${topic}|${key}`)?.values();
     return (
-      breakers?.some(({ failures, until }) => this.#world.now < until || (isAtWork && failures >= OUTAGE_FAILURES)) ??
+      breakers?.some(({ failures, until }) => this.world.now < until || (isAtWork && failures >= OUTAGE_FAILURES)) ??
       false
     );
   }
 
   #noteForKey({ key, pid, outcome, retryAfterMs = 0, snoozeMs }: Run, topic: number): void {
     if (key === null || snoozeMs !== undefined) return;
-    const { now, settings } = this.#world;
+    const { now, settings } = this.world;
     const breaker = this.#keys.getOrInsert(`${topic}|${key}`, new Map()).getOrInsert(pid, { failures: 0, until: 0 });
     breaker.failures = outcome === "success" ? 0 : breaker.failures + 1;
-    const isCostly = outcome === "unknown" && !settings.hasCheck && settings.onUnknown !== "execute";
+    const isCostly = outcome === "unknown" && hasBreaker(settings);
     const pauseMs = breaker.failures < OUTAGE_FAILURES ? 0 : isCostly ? PROBE_PAUSE_MS : FAILING_PACE_MS;
     breaker.until = Math.max(breaker.until, now + Math.max(pauseMs, settings.perKey === null ? 0 : retryAfterMs));
   }
@@ -159,7 +147,7 @@ export class UnfinishedTasks {
   #produced(event: HistoryEventOf<"produced">): void {
     const { taskId: id, partition, at, runAt } = event;
     if (!this.#known.has(id)) {
-      const topic = topicOf(partition, this.#world.settings);
+      const topic = topicOf(partition, this.world.settings);
       const times = { producedAt: at, touchedAt: at, dueAt: Math.max(at, runAt), notBefore: 0, doubtedAt: -Infinity };
       const flags = { hasMoved: false, isBack: false, isInDoubt: false };
       this.byId.set(id, { id, topic, positions: [], holders: new Set(), ...times, ...flags });
@@ -167,7 +155,7 @@ export class UnfinishedTasks {
     }
     this.#records.getOrInsert(id, []).push(this.#withKey(event));
     this.byId.get(id)?.positions.push(this.#withKey(event));
-    this.byId.get(id)?.holders.add(this.#world.owner[partition]);
+    this.byId.get(id)?.holders.add(this.world.owner[partition]);
   }
 
   /** An operator has set the offsets back. So a task's dead records are read again, and it may run from one of them. */
@@ -188,19 +176,19 @@ export class UnfinishedTasks {
       task.holders.add(event.node);
     }
     const isCheck = event.type === "check-start";
-    const topic = topicOf(event.partition, this.#world.settings);
+    const topic = topicOf(event.partition, this.world.settings);
     this.#uses.set(isCheck ? -event.check : event.run, {
       ...event,
       ...this.#withKey(event),
       topic,
       isCheck,
-      generation: this.#world.groupGeneration,
+      generation: this.world.groupGeneration,
       until: Infinity,
     });
   }
 
   #ended(run: Run): void {
-    const { now, settings } = this.#world;
+    const { now, settings } = this.world;
     const use = this.#uses.get(run.number);
     const task = this.byId.get(run.taskId);
     if (use === undefined) return;
@@ -220,10 +208,11 @@ export class UnfinishedTasks {
     this.#free(use);
     if (task === undefined) return;
     // R22: if all nodes drain, a task that fails in their rebalance can be in doubt.
-    const isLeftBehind = use.generation !== this.#world.groupGeneration && this.#doAllDrain;
+    const isLeftBehind = use.generation !== this.world.groupGeneration && this.#doAllDrain;
     const isClear = run.outcome === "failure" && run.needsCheck !== true && !isLeftBehind;
-    task.isInDoubt = !isClear || (task.isInDoubt && this.#world.owner[run.partition] !== run.node);
-    const calledAt = Math.min(run.startedAt, this.#joinedAt.get(run.taskId) ?? Infinity);
+    task.isInDoubt = !isClear || (task.isInDoubt && this.world.owner[run.partition] !== run.node);
+    // In a batch, the time limit counts from when the run joined it.
+    const calledAt = Math.min(run.startedAt, this.world.past.joinedAt.get(run.taskId) ?? Infinity);
     const hasHung = now >= calledAt + settings.timing.handlerTimeoutMs + settings.timing.abortGraceMs / 2;
     const pauseMs = Math.max(
       run.retryAfterMs ?? run.snoozeMs ?? 0,
@@ -236,9 +225,9 @@ export class UnfinishedTasks {
   }
 
   get #doAllDrain(): boolean {
-    return this.#world.nodes
+    return this.world.nodes
       .values()
-      .every(({ process }) => process.state === "dead" || this.#draining.has(process.pid));
+      .every(({ process }) => process.state === "dead" || this.world.past.draining.has(process.pid));
   }
 
   #checked({ check, answer, at }: HistoryEventOf<"check-end">): void {
@@ -252,7 +241,7 @@ export class UnfinishedTasks {
   }
 
   #free(use: SlotUse): void {
-    use.until = Math.max(this.#world.now, this.#hadOutage.has(use.topic) ? use.at + FAILING_PACE_MS : 0);
+    use.until = Math.max(this.world.now, this.#hadOutage.has(use.topic) ? use.at + FAILING_PACE_MS : 0);
   }
 
   #onSideTopicWrite(event: HistoryEventOf<"set-aside">): void {
@@ -266,7 +255,6 @@ export class UnfinishedTasks {
   }
 
   #withKey({ partition, offset }: RecordPosition): KeyedPosition {
-    const key = this.#world.log[partition]?.[offset]?.key ?? null;
-    return { partition, offset, key: key === null ? null : Buffer.from(key).toString() };
+    return { partition, offset, key: recordKeyOf(this.world, { partition, offset }) };
   }
 }

@@ -3,15 +3,13 @@ import { MISSED_WAKE_UP } from "../../../../src/core/member/sweep.ts";
 import { quarantineMs } from "../../../../src/core/protocol/settings.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulationSettings, World } from "../observer.ts";
-import { FIRST_TOPIC, partitionOf, topicOf } from "../partition-numbers.ts";
+import { partitionOf, topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
-import { keyOf, recordsOf, violated } from "./checker.ts";
-import { keyDelaysOf } from "./key-delays.ts";
+import { keyOf, observeEffects, violated } from "./checker.ts";
+import { pacedChecksOf } from "./failing.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
-import { keyWaitsOf } from "./order.ts";
-import { pacedChecksOf } from "./paced-checks.ts";
 import { busyKeysOf } from "./per-key.ts";
-import { refusedCallsOf } from "./refused-calls.ts";
+import { hasBreaker, schedulerRulesOf, startOverheadMs } from "./scheduler-rules.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { REQUEST_MS } from "./working.ts";
 
@@ -56,24 +54,16 @@ function slotsOf({ concurrency, topicConcurrency, newPartitions }: SimulationSet
  */
 export function healthyTasksStart(world: World): Observer {
   const stopped = stoppedPartitions(world);
-  const records = recordsOf(world);
-  const keys = keyWaitsOf(world);
+  const { past } = world;
+  const rules = schedulerRulesOf(world);
   const busyKeys = busyKeysOf(world);
-  const keyDelays = keyDelaysOf(world);
   const pacedChecks = pacedChecksOf(world);
-  const refusedCalls = refusedCallsOf(world);
   const limits = operatorLimitsOf(world);
   const waiting = new Map<string, Waiting>();
-  /** By the topic's index. A pause explains no wait in the other topic. */
-  const pausedUntil = [0, 0];
-  /** A rerun begins as an untried task. */
-  const rerun = new Set<string>();
   /** The tasks that have a requeued record in `<topic>.later`. */
   const moved = new Set<string>();
-  /** By partition: the position of the last commit of another client. The cell skips the records below it (R7). */
-  const skippedBelow: number[] = [];
-  /** A task has its slot while its batch fills. By task id until its run begins, and then by the run's number. */
-  const joinedAt = new Map<string | number, number>();
+  /** A task has its slot while its batch fills. By the run's number. */
+  const joinedAt = new Map<number, number>();
   const slotTakenAt = ({ number, startedAt }: Run): number =>
     Math.max(joinedAt.get(number) ?? startedAt, startedAt - REGROUP_MS_MAX);
   let calmFrom = world.settings.timing.sessionMs;
@@ -86,8 +76,9 @@ export function healthyTasksStart(world: World): Observer {
     // With so few slots that retries and checks cannot have their own, all work takes turns.
     const takesTurns = slotsOf(world.settings) < 1 && (isOwnTopic || world.settings.concurrency < 2);
     if (!isOwnTopic) return isTroubled && !takesTurns ? 0 : ms;
-    const isFirst =
-      world.runsByTask.get(run.taskId)![0] === run || records.of(run.taskId).length > 1 || rerun.has(run.taskId);
+    // A rerun begins as an untried task.
+    const isRerun = past.decisionsOf(run.taskId).some((action) => action !== "cancel");
+    const isFirst = world.runsByTask.get(run.taskId)![0] === run || past.recordsOf(run.taskId).length > 1 || isRerun;
     if (isTroubled && !isFirst && !takesTurns) return 0;
     return run.outcome === "success" && !isTroubled ? ms : Math.max(ms, FAILING_PACE_MS + overheadMs);
   };
@@ -121,9 +112,8 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   const boundOf = (task: Waiting): number => {
-    const { timing, latencyMs } = world.settings;
     const { partition, runAt } = task.record;
-    const overheadMs = timing.commitIntervalMs + 8 * latencyMs[1];
+    const overheadMs = startOverheadMs(world.settings);
     let workMs = 0;
     let longestMs = 0;
     for (const run of world.runs) {
@@ -147,19 +137,20 @@ export function healthyTasksStart(world: World): Observer {
    * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28, R30), a refused batch
    * (R23d), or the circuit breaker (R23e).
    */
-  const isLimited = ({ record: { partition, offset, runAt, taskId } }: Waiting): boolean => {
-    const { spanMax, trouble, hasCheck, onUnknown } = world.settings;
-    if (world.now < pausedUntil[topicOf(partition, world.settings)]!) return true;
-    if (stopped.has(partition) || offset >= (world.committed[partition] ?? 0) + spanMax) return true;
-    if (runAt === 0 && offset < Math.max(world.committed[partition] ?? 0, world.logStart[partition] ?? 0)) return true;
-    if (!moved.has(taskId) && offset < Math.min(skippedBelow[partition] ?? 0, world.committed[partition] ?? 0))
-      return true;
-    if (keys.isBehind(partition, offset) || busyKeys.isLimited(partition, offset)) return true;
-    if (keyDelays.isDelayed(partition, offset)) return true;
+  const isLimited = ({ record }: Waiting): boolean => {
+    const { partition, offset, runAt, taskId } = record;
+    const { spanMax, trouble } = world.settings;
+    const topic = topicOf(partition, world.settings);
+    const committed = world.committed[partition] ?? 0;
+    if (stopped.has(partition) || offset >= committed + spanMax) return true;
+    if (runAt === 0 && offset < Math.max(committed, world.logStart[partition] ?? 0)) return true;
+    // The cell skips the records below the last commit of another client (R7).
+    const skippedBelow = past.foreignCommits.findLast((commit) => commit.partition === partition)?.position ?? 0;
+    if (!moved.has(taskId) && offset < Math.min(skippedBelow, committed)) return true;
     const node = runAt > 0 || moved.has(taskId) ? undefined : world.owner[partition];
-    if (refusedCalls.holdsBack(topicOf(partition, world.settings), node)) return true;
-    const hasBreaker = trouble?.kind === "timeout" && !hasCheck && onUnknown !== "execute";
-    return hasBreaker && (trouble.scope === "node" || topicOf(partition, world.settings) === 0);
+    if (rules.holdsTopic(topic, node, RESUME_MS) || rules.holdsKey(record)) return true;
+    if (busyKeys.isLimited(partition, offset)) return true;
+    return trouble?.kind === "timeout" && hasBreaker(world.settings) && (trouble.scope === "node" || topic === 0);
   };
 
   const lacksHandler = ({ record }: Waiting): boolean =>
@@ -178,23 +169,18 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   const recordEvent = (event: HistoryEvent): void => {
-    if (event.type === "batch-join") joinedAt.set(event.taskId, event.at);
-    else if (event.type === "handler-start") joinedAt.set(event.run, joinedAt.get(event.taskId) ?? event.at);
+    if (event.type === "handler-start") joinedAt.set(event.run, past.joinedAt.get(event.taskId) ?? event.at);
     if (event.type === "produced") {
       // Records with the same task id wait for each other (J5).
-      if (event.isTroubled || records.of(event.taskId).length > 1) waiting.delete(event.taskId);
+      if (event.isTroubled || past.recordsOf(event.taskId).length > 1) waiting.delete(event.taskId);
       else waiting.set(event.taskId, { record: event, since: Math.max(event.at, event.runAt) });
     } else if (event.type === "handler-start" || event.type === "check-start" || event.type === "dropped")
       waiting.delete(event.taskId);
     else if (event.type === "set-aside" && event.kind !== "later") waiting.delete(event.taskId);
     else if (event.type === "set-aside") moved.add(event.taskId);
-    else if (event.type === "committed" && event.node === "") skippedBelow[event.partition] = event.position;
-    else if (event.type === "pause")
-      pausedUntil[event.topic === FIRST_TOPIC ? 0 : 1] = event.action === "pause" ? Infinity : event.at + RESUME_MS;
     else if (event.type === "decision" && event.action === "cancel") waiting.delete(event.taskId);
     else if (event.type === "row" && event.end === "cancelled") waiting.delete(event.taskId);
     else if (event.type === "action" && event.runAt !== undefined) postpone(event.ids!, event.runAt);
-    else if (event.type === "decision") rerun.add(event.taskId);
     else if (disturbs(event)) {
       calmFrom = event.at + recoveryMs(world.settings);
       // The record may be gone, or a node's clock may say that its time has not come.
@@ -231,17 +217,9 @@ export function healthyTasksStart(world: World): Observer {
  * reason.
  */
 export function neverStalled(world: World): Observer {
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "stalled" && !effect.isOver)
-          violated(
-            "V7",
-            `${node.name} says at ${world.now} that partition ${partitionOf(effect.partitionId)} has stalled`,
-          );
-    },
-  };
+  return observeEffects("stalled", ({ name }, { isOver, partitionId }) => {
+    if (!isOver) violated("V7", `${name} says at ${world.now} that partition ${partitionOf(partitionId)} has stalled`);
+  });
 }
 
 /**
@@ -249,12 +227,7 @@ export function neverStalled(world: World): Observer {
  * find no work.
  */
 export function noWakeUpIsMissed(world: World): Observer {
-  return {
-    quietSteps: [],
-    onStep(node, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "log" && effect.message.startsWith(MISSED_WAKE_UP))
-          violated("V11", `${node.name} at ${world.now}: ${effect.message}`);
-    },
-  };
+  return observeEffects("log", ({ name }, { message }) => {
+    if (message.startsWith(MISSED_WAKE_UP)) violated("V11", `${name} at ${world.now}: ${message}`);
+  });
 }

@@ -6,8 +6,8 @@ import { quarantineDelayMs } from "../../../../src/backends/coordinator/replacem
 import { nodeIdOf } from "../../../../src/core/protocol/identity.ts";
 import { quarantineMs } from "../../../../src/core/protocol/settings.ts";
 import type { FaultKind, HistoryEvent, HistoryEventOf } from "../history.ts";
-import type { Observer, World } from "../observer.ts";
-import { shared } from "./checker.ts";
+import type { Observer } from "../observer.ts";
+import { shared, Tracker } from "./checker.ts";
 
 /** A request to Kafka that a fault has hit ends after this time. */
 export const REQUEST_MS = 15_000;
@@ -47,14 +47,11 @@ export interface Loss {
   readonly at: number;
 }
 
-class Working implements Observer {
-  readonly #world: World;
-  readonly #draining = new Set<number>();
+class Working extends Tracker implements Observer {
   #calmFrom = 0;
   #inSync: readonly string[] = [];
   #generation = 0;
   electedAt = 0;
-  readonly #incarnations = new Map<number, string>();
   readonly #drained = new Set<string>();
   /** The last rebalance, election or change of the in-sync set. */
   changedAt = 0;
@@ -64,23 +61,17 @@ class Working implements Observer {
   wholeAt = -Infinity;
   allLostAt = -Infinity;
 
-  constructor(world: World) {
-    this.#world = world;
-  }
-
   onHistory(event: HistoryEvent): void {
     if (event.type === "fault" || event.type === "heal") {
       if (!VISIBLE.has(event.kind)) this.#calmFrom = Math.max(this.#calmFrom, event.at + this.#aftermathMs(event));
-    } else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
-    else if (event.type === "leads") this.changedAt = this.electedAt = event.at;
+    } else if (event.type === "leads") this.changedAt = this.electedAt = event.at;
     else if (event.type === "process") this.#processChanged(event);
   }
 
   #processChanged({ what, pid, node, detail, at }: HistoryEventOf<"process">): void {
-    if (what === "started") this.#incarnations.set(pid, detail);
     if (what !== "killed" && what !== "exited") return;
-    const incarnation = this.#incarnations.get(pid)!;
-    const isBusy = this.#world.runs.some((run) => run.pid === pid && run.endedAt === Infinity);
+    const incarnation = this.world.past.incarnations.get(pid)!;
+    const isBusy = this.world.runs.some((run) => run.pid === pid && run.endedAt === Infinity);
     if (detail.startsWith("drained") && !isBusy && !this.#isDisturbed) {
       this.#drained.add(incarnation);
       this.losses.delete(incarnation);
@@ -93,12 +84,12 @@ class Working implements Observer {
   }
 
   get #isDisturbed(): boolean {
-    return this.#world.now < this.#calmFrom || this.#world.lastingFaults.some((kind) => !VISIBLE.has(kind));
+    return this.world.now < this.#calmFrom || this.world.lastingFaults.some((kind) => !VISIBLE.has(kind));
   }
 
   /** Whether the node is in the in-sync set, and no former process of it is in the group. */
   works(name: string): boolean {
-    const { nodes, inSync, groupMembers } = this.#world;
+    const { nodes, inSync, groupMembers } = this.world;
     const node = nodes.get(name);
     if (node === undefined || !inSync.includes(node.incarnation)) return false;
     return (
@@ -108,7 +99,7 @@ class Working implements Observer {
   }
 
   #aftermathMs({ kind, detail }: HistoryEventOf<"fault" | "heal">): number {
-    const { sessionMs } = this.#world.settings.timing;
+    const { sessionMs } = this.world.settings.timing;
     if (kind === "truncation") return Infinity; // other records have the offsets of the known ones
     if (kind === "block" || kind === "stop-before-handler") return (Number.parseInt(detail) || 0) + sessionMs;
     return OF_LOG.has(kind) ? REQUEST_MS : sessionMs;
@@ -116,14 +107,14 @@ class Working implements Observer {
 
   /** R12: until then, a node that was lost at this time may still run what it was given. */
   quarantineEnd(lostAt: number): number {
-    const { timing, effectSettleMs } = this.#world.settings;
+    const { timing, effectSettleMs } = this.world.settings;
     const notBefore = this.electedAt + quarantineDelayMs(timing.sessionMs, timing.leaseMs);
     return Math.max(lostAt, notBefore) + quarantineMs(timing) + effectSettleMs;
   }
 
   /** Returns whether tasks can start now. Call this regularly. */
   canStartTasks(): boolean {
-    const { now, inSync, groupGeneration, groupMembers, nodes, settings } = this.#world;
+    const { now, inSync, groupGeneration, groupMembers, nodes, settings } = this.world;
     if (inSync.join() !== this.#inSync.join() || groupGeneration !== this.#generation) this.changedAt = now;
     const lost = this.#inSync.filter((incarnation) => !inSync.includes(incarnation));
     for (const incarnation of lost)
@@ -134,11 +125,13 @@ class Working implements Observer {
     const runs = (incarnation: string): boolean => {
       const node = nodes.get(nodeIdOf(incarnation));
       return (
-        node?.incarnation === incarnation && node.process.state === "running" && !this.#draining.has(node.process.pid)
+        node?.incarnation === incarnation &&
+        node.process.state === "running" &&
+        !this.world.past.draining.has(node.process.pid)
       );
     };
     if (inSync.length < settings.minInSync || !inSync.every(runs)) return false;
-    if (!inSync.includes(this.#world.leader?.incarnation ?? "")) return false;
+    if (!inSync.includes(this.world.leader?.incarnation ?? "")) return false;
     if (groupMembers.length === 0) return false;
     if (groupMembers.every(({ name }) => this.works(name))) this.wholeAt = now;
     return this.wholeAt >= this.allLostAt; // R15e: after a loss of all nodes, each partition must be read first

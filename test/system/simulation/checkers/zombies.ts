@@ -3,21 +3,15 @@
  * process, so such a run may overlap with another run of the task (G2). Many checkers exempt these runs.
  */
 import type { HistoryEvent } from "../history.ts";
-import type { Observer, Run, World } from "../observer.ts";
-import { shared } from "./checker.ts";
+import type { Observer, Run } from "../observer.ts";
+import { shared, Tracker } from "./checker.ts";
 import { provenLeasesOf } from "./proven-leases.ts";
 
-class Zombies implements Observer {
-  readonly #world: World;
-  readonly #leases: ReturnType<typeof provenLeasesOf>;
+class Zombies extends Tracker implements Observer {
+  readonly #leases = provenLeasesOf(this.world);
   readonly #stopped = new Map<number, number>();
   readonly #frozen = new Map<number, number>(); // for each process that died while it was stopped: when it was stopped
   readonly #runs = new Set<number>();
-
-  constructor(world: World) {
-    this.#world = world;
-    this.#leases = provenLeasesOf(world);
-  }
 
   has(run: number): boolean {
     return this.#runs.has(run);
@@ -34,7 +28,7 @@ class Zombies implements Observer {
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "fault" && event.kind === "stop-before-handler") {
-      const pid = this.#world.nodes.get(event.node)?.process.pid;
+      const pid = this.world.nodes.get(event.node)?.process.pid;
       if (pid !== undefined) this.#stopped.set(pid, event.at);
     } else if (event.type === "process" && event.what === "stopped") this.#stopped.set(event.pid, event.at);
     else if (event.type === "process" && event.what === "continued") this.#continued(event.node, event.pid);
@@ -45,7 +39,7 @@ class Zombies implements Observer {
       this.#continued(event.node, event.pid);
     // So does an end. A batch has no further start.
     else if (event.type === "handler-end" && event.outcome !== "died") {
-      const { node, pid } = this.#world.runs[event.run - 1]!;
+      const { node, pid } = this.world.runs[event.run - 1]!;
       if (event.at > (this.#stopped.get(pid) ?? Infinity)) this.#continued(node, pid);
     }
   }
@@ -54,10 +48,10 @@ class Zombies implements Observer {
     const since = this.#stopped.get(pid);
     if (since === undefined) return;
     this.#stopped.delete(pid);
-    const node = this.#world.nodes.get(name);
+    const node = this.world.nodes.get(name);
     if (node === undefined || node.process.pid !== pid || node.core === null) return;
     if (!this.#leases.isIsolated(node)) return;
-    for (const run of this.#world.runs) if (run.pid === pid && run.endedAt > since) this.#runs.add(run.number);
+    for (const run of this.world.runs) if (run.pid === pid && run.endedAt > since) this.#runs.add(run.number);
   }
 }
 
