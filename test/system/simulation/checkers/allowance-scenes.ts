@@ -6,17 +6,26 @@ import { Flag, LocalTaskState } from "../../../../src/core/member/partition/task
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import { LATER_FROM, type PartitionId } from "../../../../src/core/protocol/identity.ts";
-import { GrantPhase } from "../../../../src/core/protocol/messages.ts";
+import { DIRTY_FLAG, GrantPhase } from "../../../../src/core/protocol/messages.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
-import { DIRTY_FLAG } from "../../../../src/core/protocol/messages.ts";
 import { offsetsOf } from "../../../core/support.ts";
-import { type Bench, type BenchNode, deltaTo, entryOf, executeOf } from "./bench.ts";
-import { givenAfterRow, reportOf, type Scene } from "./rule-scenes.ts";
-import { duplicateWaits, names, owner } from "./scheduler-scenes.ts";
+import {
+  type Bench,
+  type BenchNode,
+  CHECK,
+  commitOf,
+  COMMITTED,
+  deltaTo,
+  electionOf,
+  entryOf,
+  executeOf,
+  type Scene,
+  TOPIC_FAILS,
+} from "./bench.ts";
+import { givenAfterRow, reportOf } from "./rule-scenes.ts";
+import { duplicateWaits, names, owner, watch } from "./scheduler-scenes.ts";
 
 const DUE = LATER_FROM + 1;
-const CHECK = { partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 } as const;
-const TOPIC_FAILS: CoreEffect = { type: "topic-fails", partitionId: 0, offset: 0, isOver: false };
 
 function begins(bench: Bench, node: BenchNode, offset: number): void {
   bench.tick(node, executeOf(offset, 7));
@@ -30,10 +39,12 @@ function reportsPause(bench: Bench, leader: BenchNode): void {
 
 /** The leader gives the node a lease of `leaseMs`. The node then says that it has never had one. */
 function deniesLease(bench: Bench, node: BenchNode, leaseMs: number): void {
-  const report = (number: number): CoreEffect => {
-    const message = reportOf(number);
-    return { type: "send", connection: 1, to: "leader", message };
-  };
+  const report = (number: number): CoreEffect => ({
+    type: "send",
+    connection: 1,
+    to: "leader",
+    message: reportOf(number),
+  });
   bench.tick(node, report(1));
   bench.message(node, { kind: "ack", epoch: 1, number: 1, leaseMs });
   bench.tick(node, report(2));
@@ -49,18 +60,12 @@ function runsWithoutGrant(bench: Bench): BenchNode {
   return a;
 }
 
-function elects(bench: Bench, node: BenchNode): void {
-  const inSync = { incarnations: [], version: 1 };
-  const watermarks = { clean: false, written: false, partitions: [] };
-  bench.step(node, { type: "election", outcome: "won", epoch: 1, inSync, watermarks });
-}
-
 /** The node begins a check, and its own table has no holder after that step. It says that it awaits no answer. */
 function revokesOwnCheck(bench: Bench, node: BenchNode): void {
   bench.partition(node, 1, LocalTaskState.adopted);
   bench.given(0, node);
   node.core.replica.table.partition(0).holderOf = () => "";
-  bench.tick(node, { type: "check", ...CHECK });
+  bench.tick(node, CHECK);
 }
 
 function delivers(bench: Bench, node: BenchNode, partitionId: PartitionId, offset: number): void {
@@ -82,7 +87,7 @@ function snoozeEndsEarly(bench: Bench, { ms, moves, returns = false }: Snooze): 
   bench.configure({ hasCheck: false });
   const [a, b] = bench.cell();
   bench.produce("");
-  bench.emit({ type: "fault", kind: "move", node: "a", detail: "" });
+  bench.fault("move", "a");
   const run = Object.assign(bench.run(a, 0), { snoozeMs: ms });
   if (moves === "while it runs") bench.step(a, { type: "revoked" });
   bench.finish(run, "failure");
@@ -106,11 +111,7 @@ function movedTaskWaits(bench: Bench, spanMax: number, meanwhile: (lost: BenchNo
   meanwhile(c);
   bench.process(c, "killed");
   bench.nodes.delete("c");
-  bench.leader = { incarnation: a.incarnation, epoch: 1 };
-  for (let second = 0; second < 30; second++) {
-    bench.pass(1_000);
-    bench.afterEvent();
-  }
+  watch(bench);
 }
 
 function fails(bench: Bench, node: BenchNode, count: number): void {
@@ -145,19 +146,19 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
   },
   "I9: a node that was not elected checks a task whose entry it has freed": (bench, isBad) => {
     const [a, b] = bench.cell();
-    elects(bench, isBad ? b : a);
+    bench.step(isBad ? b : a, electionOf(1, 1));
     revokesOwnCheck(bench, a);
   },
   "I9: a leader drops a task on the answer of a check that it has revoked": (bench, isBad) => {
     const [a] = bench.cell();
-    elects(bench, a);
+    bench.step(a, electionOf(1, 1));
     revokesOwnCheck(bench, a);
     const drop: CoreEffect = { type: "no-run", partitionId: 0, reason: "checked", offsets: [0], firsts: [null] };
-    bench.step(a, { type: "check-result", ...CHECK, answer: "executed" }, isBad ? [drop] : []);
+    bench.step(a, { ...CHECK, type: "check-result", answer: "executed" }, isBad ? [drop] : []);
   },
   "I9: a member that is not admitted starts a task, and then says that it is suspended": (bench, isBad) => {
     const [a, b] = bench.cell();
-    elects(bench, isBad ? a : b);
+    bench.step(isBad ? a : b, electionOf(1, 1));
     bench.partition(b, 1, LocalTaskState.executing);
     bench.given(0, b);
     b.core.member.state.admitted = false;
@@ -191,7 +192,7 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
   "V2: a node has stopped a partition with unfinished tasks, and no fault can have caused that": (bench, isBad) => {
     const a = bench.node("a");
     bench.partition(a, 1).stop("the task log refuses commits");
-    bench.emit({ type: "fault", kind: isBad ? "move" : "fatal-commit", node: "", detail: "" });
+    bench.fault(isBad ? "move" : "fatal-commit");
     bench.emit({ type: "alarm", code: "commit-fatal", message: "", partition: 0, node: "a", pid: a.process.pid });
     bench.rest();
   },
@@ -204,9 +205,8 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
   "V10: a moved task waits in the quarantine of a node that holds up no commit of <topic>.later": (bench, isBad) =>
     movedTaskWaits(bench, 1, (lost) => {
       delivers(bench, lost, DUE, 1);
-      const commits = [{ partitionId: DUE, position: isBad ? 2 : 1, metadata: "" }];
-      bench.tick(lost, { type: "commit", number: 1, generation: 1, commits });
-      bench.step(lost, { type: "commit-result", number: 1, outcome: "committed", reason: "" });
+      bench.tick(lost, commitOf(DUE, isBad ? 2 : 1, ""));
+      bench.step(lost, COMMITTED);
     }),
   "I16: a node says that it has no lease, and the leader's answer has given it one": (bench, isBad) => {
     deniesLease(bench, runsWithoutGrant(bench), isBad ? 1_000 : 10);
@@ -229,7 +229,7 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
     const [a] = bench.cell();
     bench.partition(a, 1, LocalTaskState.executing).setFlags(0, Flag.checked);
     bench.given(0, a, DIRTY_FLAG);
-    if (!isBad) bench.tick(a, { type: "check", ...CHECK });
+    if (!isBad) bench.tick(a, CHECK);
     bench.tick(a, executeOf(0, 7));
   },
   "R16: a node without a lease says that it reads for its last commit, and was not told to drain": (bench, isBad) => {

@@ -7,13 +7,13 @@ import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { NO_ROWS } from "../../../../src/core/protocol/rows.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { PartitionState } from "../../../../src/core/member/partition/partition-state.ts";
-import type { EntryBatch, PeerMessage } from "../../../../src/core/protocol/messages.ts";
+import type { AnswerItem, EntryBatch, PeerMessage } from "../../../../src/core/protocol/messages.ts";
 import { NodeCore } from "../../../../src/core/node.ts";
 import { offsetsOf, settingsOf } from "../../../core/support.ts";
 import type { FaultKind, HistoryEvent } from "../history.ts";
 import type { PartitionId } from "../../../../src/core/protocol/identity.ts";
 import type { LeaderState } from "../../../../src/core/leader/leader-state.ts";
-import { partitionIdOf } from "../partition-numbers.ts";
+import { FIRST_TOPIC, partitionIdOf } from "../partition-numbers.ts";
 import type {
   CellStep,
   LogRecordTruth,
@@ -27,6 +27,7 @@ import type {
 import { Random } from "../random.ts";
 import { swarmSettings } from "../swarm.ts";
 import { SimulatedProcess, VirtualTime } from "../virtual-time.ts";
+import type { Commit } from "./checker.ts";
 import { invariants } from "./index.ts";
 import { putEntry } from "../../../support/entries.ts";
 import { partialFake, type PartsOf } from "../../../support/typed.ts";
@@ -35,6 +36,9 @@ import { Past } from "./past.ts";
 const random = new Random(1);
 
 export type BenchNode = SimulatedNode & { readonly core: NodeCore };
+
+/** Plays a situation in which the invariant is broken if `isBad`, and kept otherwise. */
+export type Scene = (bench: Bench, isBad: boolean) => void;
 
 type UntimedEvent = HistoryEvent extends infer E ? (E extends HistoryEvent ? Omit<E, "at"> : never) : never;
 
@@ -126,6 +130,10 @@ export class Bench implements World {
     for (const observer of this.#observers) observer.onHistory?.({ at: this.now, ...event } as HistoryEvent);
   }
 
+  fault(kind: FaultKind, node = "", detail = ""): void {
+    this.emit({ type: "fault", kind, node, detail });
+  }
+
   process({ name, process }: SimulatedNode, what: "killed" | "stopped" | "continued" | "exited", detail = ""): void {
     if (what === "stopped") process.stop();
     if (what === "continued") process.state = "running";
@@ -174,9 +182,13 @@ export class Bench implements World {
     return node;
   }
 
+  /** Two nodes that have no leader and no in-sync set. */
+  pair(): [BenchNode, BenchNode] {
+    return [this.node("a"), this.node("b")];
+  }
+
   cell(): [BenchNode, BenchNode] {
-    const a = this.node("a");
-    const b = this.node("b");
+    const [a, b] = this.pair();
     this.set(a, b);
     this.leads(a, 1);
     return [a, b];
@@ -304,11 +316,38 @@ export class Bench implements World {
     this.committed[0] = position;
   }
 
-  moveToSideTopic(offset = 0, kind: "dead" | "parked" | "later" = "parked", reason = "unknown"): void {
-    const { name: node, process } = this.nodes.get("a") ?? this.node("a");
-    const taskId = this.taskIdOf(0, offset);
-    this.emit({ type: "set-aside", dueAt: 0, kind, reason, taskId, node, pid: process.pid, partition: 0, offset });
+  moveToSideTopic(offset = 0, kind: "dead" | "parked" | "later" = "parked", reason = "unknown", dueAt = 0): void {
+    this.emit({ type: "set-aside", dueAt, kind, reason, ...this.#onFirstNode(offset) });
   }
+
+  drop(offset: number, reason: string): void {
+    this.emit({ type: "dropped", reason, ...this.#onFirstNode(offset) });
+  }
+
+  #onFirstNode(offset: number) {
+    const { name: node, process } = this.nodes.get("a") ?? this.node("a");
+    return { taskId: this.taskIdOf(0, offset), node, pid: process.pid, partition: 0, offset };
+  }
+}
+
+export const CHECK = { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 } as const;
+export const COMMITTED = { type: "commit-result", number: 1, outcome: "committed", reason: "" } as const;
+export const TOPIC_FAILS = { type: "topic-fails", partitionId: 0, offset: 0, isOver: false } as const;
+/** The common part of an operator's requests and their responses. */
+export const ASKED = { type: "action", node: "a", pid: 1, topic: FIRST_TOPIC, by: "ann", message: "" } as const;
+
+export function commitOf(partitionId: PartitionId, position: number, metadata: string): Commit {
+  return { type: "commit", number: 1, generation: 1, commits: [{ partitionId, position, metadata }] };
+}
+
+export function electionOf(epoch: number, version: number): CoreEvent {
+  const watermarks = { clean: false, written: false, partitions: [] };
+  return { type: "election", outcome: "won", epoch, inSync: { incarnations: [], version }, watermarks };
+}
+
+export function answerOf(status: AnswerItem["status"], attempts = 0): PeerMessage {
+  const item = { partitionId: 0, offset: 0, grantNumber: 1, status, attempts, taskId: "", idKnown: true };
+  return { kind: "answer", epoch: 1, number: 1, items: [{ ...item, payloadHi: 0, payloadLo: 0 }] };
 }
 
 export function entryOf(offset: number, holder: SimulatedNode, grantNumber: number): EntryBatch {

@@ -1,7 +1,6 @@
 /** Scenes for the invariants about the steps in the cell's topic. */
 import type { CellStep } from "../observer.ts";
-import type { Bench } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Bench, Scene } from "./bench.ts";
 
 function store(bench: Bench, step: Pick<CellStep, "pid" | "number"> & Partial<CellStep>): void {
   bench.cellSteps.push({ at: bench.now, counts: true, expires: null, ...step });

@@ -1,16 +1,29 @@
 /** Plays each scene twice: with the invariant broken, which the checker must report, and with the invariant kept. */
 import { expect, test } from "bun:test";
+import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { AttemptResult, type CoreEvent } from "../../../../src/core/protocol/events.ts";
 import { LATER_FROM, toPartitionId } from "../../../../src/core/protocol/identity.ts";
 import { Flag, LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { PartitionState } from "../../../../src/core/member/partition/partition-state.ts";
-import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../../src/core/protocol/messages.ts";
+import { DIRTY_FLAG, FREE_FLAG } from "../../../../src/core/protocol/messages.ts";
 import { SNAPSHOT_LIMITS } from "../../../../src/node/delay/snapshot-writer.ts";
 import { NO_PROGRESS } from "../../../../src/node/unresolved/reconciler.ts";
 import { metadataOf } from "../../../core/one-member.ts";
 import { ONE_ROW } from "../../../core/support.ts";
 import { allowanceScenes } from "./allowance-scenes.ts";
-import { Bench, type BenchNode, deltaTo, entryOf, executeOf, resultOf } from "./bench.ts";
+import {
+  answerOf,
+  Bench,
+  type BenchNode,
+  CHECK,
+  commitOf,
+  COMMITTED,
+  deltaTo,
+  entryOf,
+  executeOf,
+  resultOf,
+  type Scene,
+} from "./bench.ts";
 import { invariants } from "./index.ts";
 import { cellStepScenes } from "./cell-step-scenes.ts";
 import { coalescingScenes } from "./coalescing-scenes.ts";
@@ -23,7 +36,7 @@ import { poisonScenes } from "./poison-scenes.ts";
 import { perKeyScenes } from "./per-key-scenes.ts";
 import { refusalScenes } from "./refusal-scenes.ts";
 import { retryScenes } from "./retry-scenes.ts";
-import { ruleScenes, type Scene } from "./rule-scenes.ts";
+import { ruleScenes } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
 import { tickScenes } from "./tick-scenes.ts";
 import { putEntry } from "../../../support/entries.ts";
@@ -35,8 +48,6 @@ function readsRow({ core }: BenchNode, id: number): void {
   ids.read([{ offset: ids.readTo, atMs: 0, rows }], ids.readTo + 1);
 }
 
-type Effect = Parameters<Bench["tick"]>[1];
-
 function delivered(offsets: readonly number[], end: number, ids: string[] | null = null): CoreEvent {
   const range = { fetchedFrom: 0, nextPosition: end, logEnd: end };
   const hashes = Uint32Array.from({ length: 2 * offsets.length }, (_, word) => (ids === null ? 0 : word & 1));
@@ -44,18 +55,8 @@ function delivered(offsets: readonly number[], end: number, ids: string[] | null
   return { type: "delivered", batch: { ...range, ...rest, offsets: Float64Array.from(offsets) } };
 }
 
-function answerOf(status: AnswerItem["status"]) {
-  const item = { partitionId: 0, offset: 0, grantNumber: 1, status, attempts: 0, taskId: "", idKnown: true };
-  return { kind: "answer", epoch: 1, number: 1, items: [{ ...item, payloadHi: 0, payloadLo: 0 }] } as const;
-}
-
-function commitOf(position: number, generation = 1): Effect {
-  return {
-    type: "commit",
-    number: 1,
-    generation,
-    commits: [{ partitionId: 0, position, metadata: metadataOf({ position }) }],
-  };
+function commitAt(position: number, generation = 1): CoreEffect {
+  return { ...commitOf(0, position, metadataOf({ position })), generation };
 }
 
 /** One node ends a task and commits it. Then another node runs the task, and the watermark passes it. */
@@ -64,14 +65,14 @@ function runsBelowWatermark(bench: Bench, first: "success" | "failure", areOffse
   bench.produce("");
   bench.finish(bench.run(b, 0), first);
   bench.commit(b, 1);
-  if (areOffsetsLost) bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+  if (areOffsetsLost) bench.fault("offsets-lost");
   bench.partition(a, 1, LocalTaskState.granted).set(0, LocalTaskState.executing);
   bench.run(a, 0);
   for (const { core } of [a, b]) core.replica.table.partition(0).advanceWatermark(1);
   bench.afterEvent();
 }
 
-function writesSet(bench: Bench, ...nodes: readonly BenchNode[]): Effect {
+function writesSet(bench: Bench, ...nodes: readonly BenchNode[]): CoreEffect {
   const incarnations = nodes.map(({ incarnation }) => incarnation);
   return { type: "write-in-sync", epoch: 1, incarnations, evicted: [], version: bench.inSyncVersion };
 }
@@ -104,8 +105,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.commit(a, 3);
   },
   "I2: two runs of one record have an effect": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     const run = bench.run(a, 0);
     bench.land(run);
@@ -114,8 +114,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   "I2: a task runs again because a check that should be truthful missed its effect": (bench, isBad) => {
     bench.configure({ onUnknown: "execute" });
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     const run = bench.run(a, 0);
     bench.land(run);
@@ -157,8 +156,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.afterEvent();
   },
   "I2: a process was stopped past its quarantine, and its run adds a second effect": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     const first = bench.run(a, 0);
     bench.process(a, "stopped");
@@ -192,16 +190,14 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.tick(a);
   },
   "I3: two handlers of one task id run on two nodes": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("x", "x");
     if (isBad) bench.run(a, 0);
     else bench.executed(a, 0);
     bench.run(b, 1);
   },
   "I3: a process was stopped for a moment, and goes on with a task that another node runs by now": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     bench.run(a, 0);
     bench.process(a, "stopped");
@@ -228,8 +224,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.executed(bench.node("a"), 0);
   },
   "I6: two nodes act as leaders of one epoch": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.leads(a, 2);
     bench.tick(a);
     bench.leads(b, isBad ? 2 : 3);
@@ -252,16 +247,14 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.message(a, { kind: "admitted", epoch: 2 });
   },
   "I8: a task starts while another node may start it too": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     bench.partition(b, 1, LocalTaskState.granted);
     if (!isBad) b.core.member.state.lease.until = 0;
     bench.tick(a, executeOf(0, 2));
   },
   "I8: the token of a task does not rise": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     bench.tick(a, executeOf(0, 5));
     bench.tick(a, executeOf(0, 5, 2));
@@ -372,12 +365,12 @@ const scenes: Readonly<Record<string, Scene>> = {
   "I19: a node commits in another group generation than the one that it joined": (bench, isBad) => {
     const a = bench.node("a");
     bench.partition(a, 1, LocalTaskState.executed).advanceCommittable();
-    bench.tick(a, commitOf(1, isBad ? 2 : 1));
+    bench.tick(a, commitAt(1, isBad ? 2 : 1));
   },
   "I19: a commit passes the first unfinished record": (bench, isBad) => {
     const a = bench.node("a");
     Object.assign(bench.partition(a, 2, LocalTaskState.executed), { committable: isBad ? 1 : 2 });
-    bench.tick(a, commitOf(2));
+    bench.tick(a, commitAt(2));
   },
   "I21: a node reports that it will run a task, although the task is in doubt": (bench, isBad) => {
     const a = bench.node("a");
@@ -392,16 +385,14 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.message(a, answerOf("absent"));
   },
   "I22: a task is checked while it runs": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     if (isBad) bench.run(a, 0);
     else bench.executed(a, 0);
     bench.check(b, 0, "unknown");
   },
   "I22: a process died with a running task, and the check comes before the effect has settled": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     bench.finish(bench.run(a, 0), "died");
     bench.pass(isBad ? 300 : 400);
@@ -418,7 +409,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     const [a] = bench.cell();
     bench.produce("");
     bench.given(0, a, isBad ? 0 : DIRTY_FLAG);
-    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 });
+    bench.tick(a, CHECK);
   },
   "I25: a task runs, and the stored commit does not reserve it": (bench, isBad) => {
     const [a] = bench.cell();
@@ -427,8 +418,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.tick(a);
   },
   "I25: the owner's next commit does not reserve a task that still runs": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("", "", "", "");
     bench.partition(a, 3, LocalTaskState.executing);
     bench.metadata[0] = metadataOf({ position: 0, mayRun: [2, 3] });
@@ -439,8 +429,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.commit(isBad ? a : b, 0);
   },
   "I25: a leader that lost its table has no entry for a task that ran": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("", "", "", "");
     bench.metadata[0] = metadataOf({ position: 0, mayRun: [2, 3] });
     bench.run(a, 2);
@@ -453,7 +442,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     const [a] = bench.cell();
     bench.partition(a, 1, LocalTaskState.executing).flags[0] = isBad ? 0 : Flag.checked;
     bench.given(0, a, DIRTY_FLAG);
-    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 }, executeOf(0, 7));
+    bench.tick(a, CHECK, executeOf(0, 7));
   },
   "I26: a task that never started is parked, and no node was lost": (bench, isBad) => {
     leaves(bench, 1, isBad ? "drained" : "killed");
@@ -486,23 +475,21 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.produce(taskId);
     bench.emit({ type: "decision", action: "rerun", by: "person", taskId, partition: LATER_FROM, offset: 0 });
     const metadata = metadataOf({ position: 0, mayRun: isBad ? [1, 2] : [0, 1] });
-    const commits = [{ partitionId: LATER_FROM, position: 0, metadata }];
-    bench.tick(a, { type: "commit", number: 1, generation: 1, commits });
+    bench.tick(a, commitOf(LATER_FROM, 0, metadata));
     bench.process(a, "killed");
     bench.moveToSideTopic();
   },
   "I26: a policy drops a task that never started": (bench, isBad) => {
-    const a = bench.node("a");
+    bench.node("a");
     bench.produce("");
-    const where = { node: "a", pid: a.process.pid, partition: 0, offset: 0, taskId: bench.taskIdOf(0, 0) };
-    bench.emit({ type: "dropped", reason: isBad ? "unknown" : "duplicate", ...where });
+    bench.drop(0, isBad ? "unknown" : "duplicate");
   },
   "I26: a task that never started is checked": (bench, isBad) => {
     const a = bench.node("a");
     bench.produce("");
     if (!isBad) bench.tick(a, executeOf(0, 7));
     bench.partition(a, 1, LocalTaskState.adopted).doubts.get(0)!.adopt();
-    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 });
+    bench.tick(a, CHECK);
   },
   "I26: a task is dead although it never started": (bench, isBad) => {
     bench.produce("");
@@ -520,11 +507,8 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.configure({ topicConcurrency: 2, concurrency: 2 });
     const a = bench.node("a");
     bench.partition(a, 2);
-    if (isBad)
-      a.core.member.state.partitions.set(
-        toPartitionId(1, 0),
-        new PartitionState(toPartitionId(1, 0), 1, 1, { position: 0 }),
-      );
+    const other = new PartitionState(toPartitionId(1, 0), 1, 1, { position: 0 });
+    if (isBad) a.core.member.state.partitions.set(other.partitionId, other);
     bench.tick(a, executeOf(0, 7));
     bench.tick(a, executeOf(1, 8));
   },
@@ -547,14 +531,13 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   "V4: a request is answered twice": (bench, isBad) => {
     const a = bench.node("a");
-    bench.tick(a, commitOf(0));
-    for (let i = 0; i < (isBad ? 2 : 1); i++)
-      bench.step(a, { type: "commit-result", number: 1, outcome: "committed", reason: "" });
+    bench.tick(a, commitAt(0));
+    for (let i = 0; i < (isBad ? 2 : 1); i++) bench.step(a, COMMITTED);
   },
   "V4: a request is never answered": (bench, isBad) => {
     const a = bench.node("a");
-    bench.tick(a, commitOf(0));
-    if (!isBad) bench.step(a, { type: "commit-result", number: 1, outcome: "committed", reason: "" });
+    bench.tick(a, commitAt(0));
+    if (!isBad) bench.step(a, COMMITTED);
     bench.rest();
   },
   "V5: a leader is elected again and again without a reason": (bench, isBad) => {
@@ -611,8 +594,7 @@ test("a delayed task is due until its requeued record has run, also if the log h
   const a = bench.node("a");
   const ends = endsOf(bench);
   bench.produce("t");
-  const task = { partition: 0, offset: 0, taskId: "t", dueAt: 0 };
-  bench.emit({ type: "set-aside", kind: "later", reason: "later", node: "a", pid: a.process.pid, ...task });
+  bench.moveToSideTopic(0, "later", "later");
   const run = bench.run(a, 0);
   bench.log[0]!.length = 0;
   expect(ends.anyIsDue).toBe(true);

@@ -1,14 +1,10 @@
 /** Scenes for `coalesce`. */
-import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import type { Run } from "../observer.ts";
-import type { Bench, BenchNode } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Bench, BenchNode, Scene } from "./bench.ts";
 
 /** Without an id, unless one is given. */
 function send(bench: Bench, taskId = ""): void {
-  const offset = bench.log[0]!.push({ taskId, payload: 1, key: Buffer.from("k"), isGap: false }) - 1;
-  const task = { partition: 0, offset, taskId: bench.taskIdOf(0, offset) };
-  bench.emit({ type: "produced", ...task, payload: 1, runAt: 0, isTroubled: false });
+  bench.produceOne({ taskId, key: "k" });
 }
 
 function start(bench: Bench, node: BenchNode, payload = 1): Run {
@@ -18,25 +14,20 @@ function start(bench: Bench, node: BenchNode, payload = 1): Run {
   return run;
 }
 
-function coalesceSecond(bench: Bench, { name, process }: BenchNode): void {
-  const task = { partition: 0, offset: 1, taskId: bench.taskIdOf(0, 1) };
-  bench.emit({ type: "dropped", reason: "coalesced", node: name, pid: process.pid, ...task });
-}
-
 export const coalescingScenes: Record<string, Scene> = {
   "R30: a run with another payload covers a task": (bench, isBad) => {
     const a = bench.node("a");
     send(bench);
     send(bench);
     bench.finish(start(bench, a, isBad ? 2 : 1), "success");
-    coalesceSecond(bench, a);
+    bench.drop(1, "coalesced");
   },
   "R30: a task with a chosen id is covered": (bench, isBad) => {
     const a = bench.node("a");
     send(bench);
     send(bench, isBad ? "payment-7" : "");
     bench.finish(start(bench, a), "success");
-    coalesceSecond(bench, a);
+    bench.drop(1, "coalesced");
   },
   "R30: a run covers a task that was sent after a remembered run of another record with its id": (bench, isBad) => {
     bench.configure({ remember: isBad ? 2 : 1 });
@@ -44,13 +35,12 @@ export const coalescingScenes: Record<string, Scene> = {
     send(bench);
     const first = start(bench, a);
     bench.finish(first, "success");
-    for (const taskId of [first.taskId, "other"])
-      bench.rows.push({ at: bench.now, topic: "tasks", taskId, end: JournalOutcome.executed });
+    bench.writeRows(first.taskId, "other");
     send(bench);
     send(bench, first.taskId);
     bench.pass(10);
     bench.finish(Object.assign(bench.run(a, 2, "k"), { payload: 1 }), "success");
-    coalesceSecond(bench, a);
+    bench.drop(1, "coalesced");
   },
   "R30: a task in doubt is covered by a run that began before its effect": (bench, isBad) => {
     const a = bench.node("a");
@@ -61,7 +51,7 @@ export const coalescingScenes: Record<string, Scene> = {
     const covering = start(bench, a);
     doubtful.effectAt = covering.startedAt + (isBad ? 1 : -1);
     bench.finish(covering, "success");
-    coalesceSecond(bench, a);
+    bench.drop(1, "coalesced");
   },
   "R30: a retry covers a task that was sent after the first attempt": (bench, isBad) => {
     const a = bench.node("a");
@@ -70,6 +60,6 @@ export const coalescingScenes: Record<string, Scene> = {
     bench.finish(start(bench, a), "failure");
     if (isBad) send(bench);
     bench.finish(start(bench, a), "success");
-    coalesceSecond(bench, a);
+    bench.drop(1, "coalesced");
   },
 };

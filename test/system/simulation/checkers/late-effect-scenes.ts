@@ -1,8 +1,6 @@
 /** Scenes for the effects that land after their runs. */
 import type { Run } from "../observer.ts";
-import { FIRST_TOPIC as topic } from "../partition-numbers.ts";
-import type { Bench, BenchNode } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { ASKED, type Bench, type BenchNode, type Scene } from "./bench.ts";
 
 const SETTLE_MS = 30_000;
 
@@ -46,8 +44,7 @@ export const lateEffectScenes: Readonly<Record<string, Scene>> = {
   },
   'R31: an effect lands after the response "cancelled"': (bench, isBad) => {
     const [, run] = endInDoubt(bench);
-    const request = { node: "a", pid: 1, action: "cancel", topic, by: "ann", message: "" };
-    bench.emit({ type: "action", ...request, state: "done", ids: isBad ? ["t"] : [] });
+    bench.emit({ ...ASKED, action: "cancel", state: "done", ids: isBad ? ["t"] : [] });
     bench.land(run);
   },
 };

@@ -1,6 +1,6 @@
 /** Scenes for the limits of a topic in the whole cell. */
 import { FIRST_TOPIC } from "../partition-numbers.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { ASKED, type Scene } from "./bench.ts";
 
 export const limitScenes: Readonly<Record<string, Scene>> = {
   "R27: two nodes run one handler each, and the limit is 1": (bench, isBad) => {
@@ -16,10 +16,8 @@ export const limitScenes: Readonly<Record<string, Scene>> = {
     const [a, b] = bench.cell();
     bench.produce("", "");
     bench.run(a, 0);
-    const who = { topic: FIRST_TOPIC, by: "ann" };
-    bench.emit({ type: "limit", ...who, concurrency: 1 });
-    const state = isBad ? "done" : "failed";
-    bench.emit({ type: "action", ...who, node: "a", pid: 1, action: "limit", state, message: "" });
+    bench.emit({ type: "limit", topic: FIRST_TOPIC, by: ASKED.by, concurrency: 1 });
+    bench.emit({ ...ASKED, action: "limit", state: isBad ? "done" : "failed" });
     bench.run(b, 1);
   },
   "R27: handlers start twice as often as the rate allows": (bench, isBad) => {

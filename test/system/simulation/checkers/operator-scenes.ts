@@ -2,11 +2,9 @@
 import { LATER_FROM } from "../../../../src/core/protocol/identity.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { FIRST_TOPIC as topic } from "../partition-numbers.ts";
-import { type Bench, executeOf } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { ASKED, type Bench, executeOf, type Scene } from "./bench.ts";
 
 const DUE = LATER_FROM + 1;
-const ASKED = { type: "action", node: "a", pid: 1, topic, by: "ann", message: "" } as const;
 
 /** A row of the decision at this offset of a due partition, about the task "t" at 0:0. */
 function decided(bench: Bench, offset: number, end: string, action = "happened"): void {
@@ -21,18 +19,16 @@ function dueAtOnce(bench: Bench, { cancelledId, aheadMs }: { cancelledId: string
   bench.emit({ ...ASKED, action: "cancel", ids: [cancelledId], state: "began" });
   const asked = { ...ASKED, action: "reschedule", ids: ["t"], runAt: bench.now + aheadMs };
   bench.emit({ ...asked, state: "began" });
-  const record = { partition: 0, offset: 0, taskId: "t", reason: "later-unclear", dueAt: bench.now };
-  bench.emit({ ...ASKED, ...record, type: "set-aside", kind: "later" });
+  bench.moveToSideTopic(0, "later", "later-unclear", bench.now);
   bench.emit({ ...asked, state: "done" });
 }
 
 export const operatorScenes: Record<string, Scene> = {
   "R25: a handler starts after a pause was confirmed, and before the resume": (bench, isBad) => {
     const a = bench.node("a");
-    const action = { type: "action", node: "a", pid: 1, action: "pause", topic, by: "ann", message: "" } as const;
-    bench.emit({ ...action, state: "began" });
+    bench.emit({ ...ASKED, action: "pause", state: "began" });
     bench.tick(a, executeOf(0, 1));
-    bench.emit({ ...action, state: "done" });
+    bench.emit({ ...ASKED, action: "pause", state: "done" });
     if (!isBad) bench.emit({ type: "pause", topic, action: "resume", by: "bob" });
     bench.tick(a, executeOf(1, 2));
   },
@@ -68,9 +64,9 @@ export const operatorScenes: Record<string, Scene> = {
     bench.produce("t");
     decided(bench, 0, "cancelled", "cancel");
     bench.pass(1);
-    if (!isBad) bench.emit({ type: "fault", kind: "journal-loss", node: "", detail: "" });
+    if (!isBad) bench.fault("journal-loss");
     bench.emit({ type: "alarm", code: "journal", message: "", partition: 0, ...who });
-    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.fault("offsets-lost");
     bench.emit({ type: "state-lost", ...who });
     bench.run(bench.node("a"), 0);
   },
@@ -82,10 +78,9 @@ export const operatorScenes: Record<string, Scene> = {
     bench.produce("t");
     decided(bench, 0, "cancelled", "cancel");
     bench.rows.push({ at: bench.now, topic, taskId: "t", end: JournalOutcome.cancelled });
-    for (const taskId of isBad ? ["u"] : ["u", "v"])
-      bench.rows.push({ at: bench.now, topic, taskId, end: JournalOutcome.executed });
+    bench.writeRows(...(isBad ? ["u"] : ["u", "v"]));
     bench.pass(1);
-    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.fault("offsets-lost");
     bench.emit({ type: "state-lost", node: "a", pid: 1 });
     bench.run(bench.node("a"), 0);
   },
@@ -110,7 +105,7 @@ export const operatorScenes: Record<string, Scene> = {
     decided(bench, 0, "cancelled", "cancel");
     bench.emit({ type: "state-lost", ...who });
     if (isBad) bench.emit({ type: "committed", partition: 0, position: 0, before: 0, metadata: "", ...who });
-    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.fault("offsets-lost");
     bench.run(bench.node("a"), 0);
   },
   "I37: a task that waited starts after the response to a cancel of all": (bench, isBad) => {
@@ -130,19 +125,10 @@ export const operatorScenes: Record<string, Scene> = {
     bench.pass(5);
     const asked = { ...ASKED, action: "reschedule", ids: ["t"], runAt: bench.now + 500 };
     bench.emit({ ...asked, state: "began" });
-    bench.emit({
-      ...ASKED,
-      type: "set-aside",
-      kind: "later",
-      reason: "later",
-      dueAt: asked.runAt,
-      partition: 0,
-      offset: 0,
-      taskId: "t",
-    });
+    bench.moveToSideTopic(0, "later", "later", asked.runAt);
     bench.emit({ ...asked, state: "done" });
     bench.pass(isBad ? 100 : 500);
-    bench.run(bench.node("a"), 0);
+    bench.run(bench.nodes.get("a")!, 0);
   },
   "I38: a task in doubt is due before its new time, and no cancel has stopped it": (bench, isBad) =>
     dueAtOnce(bench, { cancelledId: isBad ? "u" : "t", aheadMs: 500 }),

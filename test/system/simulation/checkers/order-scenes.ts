@@ -1,6 +1,5 @@
 /** Scenes for order by key. */
-import type { Bench } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Bench, Scene } from "./bench.ts";
 
 function twoTasks(bench: Bench): void {
   bench.configure({ isOrdered: true });

@@ -1,10 +1,8 @@
 /** Scenes for the limits per key. */
-import type { Bench } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Bench, Scene } from "./bench.ts";
 
 function threeTasks(bench: Bench): void {
-  bench.produce("first", "second", "third");
-  for (const record of bench.log[0]!) Object.assign(record, { key: Buffer.from("k") });
+  for (const taskId of ["first", "second", "third"]) bench.produceOne({ taskId, key: "k" });
 }
 
 export const perKeyScenes: Record<string, Scene> = {

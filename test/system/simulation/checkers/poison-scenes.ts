@@ -1,8 +1,7 @@
 /** Scenes for tasks that kill their process. */
 import { metadataOf } from "../../../core/one-member.ts";
 import { KILLED_BY } from "../killers.ts";
-import type { Bench } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { type Bench, commitOf, COMMITTED, type Scene } from "./bench.ts";
 
 function dieTogether(bench: Bench, deaths: number): void {
   bench.produce("killer", "healthy", "killer");
@@ -10,7 +9,7 @@ function dieTogether(bench: Bench, deaths: number): void {
     const node = bench.node(`n${death}`);
     bench.run(node, 0);
     bench.run(node, 1);
-    bench.emit({ type: "fault", kind: "kill", node: node.name, detail: `${KILLED_BY}killer` });
+    bench.fault("kill", node.name, `${KILLED_BY}killer`);
     bench.process(node, "killed");
   }
 }
@@ -23,7 +22,7 @@ function dieInChecks(bench: Bench, checks: readonly { readonly isForCancel?: tru
   for (const [check, purpose] of checks.entries()) {
     const node = bench.node(`c${check}`);
     bench.emit({ type: "check-start", check, node: node.name, pid: node.process.pid, ...task, ...purpose });
-    bench.emit({ type: "fault", kind: "kill", node: node.name, detail: `${KILLED_BY}killer` });
+    bench.fault("kill", node.name, `${KILLED_BY}killer`);
     bench.process(node, "killed");
   }
 }
@@ -34,15 +33,9 @@ function dieBeforeRuns(bench: Bench, counts: readonly number[], reached: "sent" 
   counts.forEach((count, death) => {
     const node = bench.node(`n${death}`);
     const metadata = metadataOf({ position: 0, mayRun: [0, 1], unknownRuns: new Map([[0, count]]) });
-    bench.tick(node, {
-      type: "commit",
-      number: 1,
-      generation: 1,
-      commits: [{ partitionId: 0, position: 0, metadata }],
-    });
+    bench.tick(node, commitOf(0, 0, metadata));
     if (reached !== "sent") bench.commit(node, 0, metadata);
-    if (reached === "answered")
-      bench.step(node, { type: "commit-result", number: 1, outcome: "committed", reason: "" });
+    if (reached === "answered") bench.step(node, COMMITTED);
     bench.process(node, "killed");
   });
   bench.moveToSideTopic(0, "parked", "poison");
@@ -64,8 +57,6 @@ export const poisonScenes: Record<string, Scene> = {
     dieInChecks(bench, [isBad ? {} : { isForCancel: true }]),
   "I34: a task is parked because it ran beside a killer": (bench, isBad) => {
     dieTogether(bench, 4);
-    const task = isBad ? { offset: 1, taskId: "healthy" } : { offset: 0, taskId: "killer" };
-    const letter = { kind: "parked", reason: "poison", dueAt: 0, partition: 0 } as const;
-    bench.emit({ type: "set-aside", node: "a", pid: 1, ...letter, ...task });
+    bench.moveToSideTopic(isBad ? 1 : 0, "parked", "poison");
   },
 };

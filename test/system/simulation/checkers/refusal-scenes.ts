@@ -1,6 +1,5 @@
 /** Scenes for what the refused call of a `batched` function allows (R23d). */
-import { type Bench, executeOf } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { type Bench, executeOf, type Scene, TOPIC_FAILS } from "./bench.ts";
 
 /** A call gets `Retry-After: 1`. Later the topic counts as failing, and starts attempts without a throttle. */
 function startsFastAfterRefusal(bench: Bench, { hasCheck = true, afterMs = 8_000 }): void {
@@ -9,7 +8,7 @@ function startsFastAfterRefusal(bench: Bench, { hasCheck = true, afterMs = 8_000
   bench.produce("");
   bench.finish(Object.assign(bench.run(a, 0), { isCallRefused: true, retryAfterMs: 1_000 }), "failure");
   bench.pass(afterMs);
-  bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: false });
+  bench.tick(a, TOPIC_FAILS);
   for (let offset = 0; offset < 10; offset++) {
     bench.tick(a, executeOf(offset, 7));
     bench.pass(200);

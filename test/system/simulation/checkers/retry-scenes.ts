@@ -1,6 +1,5 @@
 /** Scenes for the promises of `retry`. */
-import type { Bench, BenchNode } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Bench, BenchNode, Scene } from "./bench.ts";
 
 function failOnce(bench: Bench, attempts: number): BenchNode {
   bench.configure({ retryDelaysMs: [10_000], attempts });

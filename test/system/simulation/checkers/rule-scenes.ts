@@ -1,4 +1,5 @@
 /** Scenes for the invariants that are named after a rule. checkers.isolated.test.ts plays them. */
+import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { AttemptResult, type CoreEvent } from "../../../../src/core/protocol/events.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import type { JournalRows } from "../../../../src/core/protocol/rows.ts";
@@ -14,32 +15,36 @@ import type { Ranges } from "../../../../src/core/collections/ranges.ts";
 import type { LeaderState } from "../../../../src/core/leader/leader-state.ts";
 import { metadataOf } from "../../../core/one-member.ts";
 import { offsetsOf, ONE_ROW } from "../../../core/support.ts";
-import { deltaTo, entryOf, executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";
+import {
+  answerOf,
+  type Bench,
+  type BenchNode,
+  commitOf,
+  deltaTo,
+  electionOf,
+  entryOf,
+  executeOf,
+  resultOf,
+  type Scene,
+} from "./bench.ts";
 import { putEntry } from "../../../support/entries.ts";
 import { partialFake, type PartsOf } from "../../../support/typed.ts";
-
-/** Plays a situation in which the invariant is broken if `isBad`, and kept otherwise. */
-export type Scene = (bench: Bench, isBad: boolean) => void;
-
-type Effect = Parameters<Bench["tick"]>[1];
 
 export function reportOf(number: number, more: Partial<ReportMessage> = {}): ReportMessage {
   return partialFake<ReportMessage>({ kind: "report", epoch: 1, number, claims: [], doubts: [], ...more });
 }
 
-function sends(message: ReportMessage | { kind: "ack"; epoch: number; number: number; leaseMs: number }): Effect {
+function sends(message: ReportMessage | { kind: "ack"; epoch: number; number: number; leaseMs: number }): CoreEffect {
   return { type: "send", connection: 1, to: "x/1", message };
 }
 
-function writes(version: number): Effect {
+function writes(version: number): CoreEffect {
   return { type: "write-in-sync", epoch: 2, incarnations: [], evicted: [], version };
 }
 
 function elected(bench: Bench): BenchNode {
   const a = bench.node("a");
-  const inSync = { incarnations: [], version: 5 };
-  const watermarks = { clean: false, written: false, partitions: [] };
-  bench.step(a, { type: "election", outcome: "won", epoch: 2, inSync, watermarks });
+  bench.step(a, electionOf(2, 5));
   return a;
 }
 
@@ -70,8 +75,7 @@ function released(bench: Bench, status: AnswerItem["status"], flags: number, att
   const { table } = a.core.replica;
   table.partition(0).restartAt(0);
   putEntry(table.partition(0), 0, { grantNumber: 9, phaseByte: FREE_FLAG | flags, attempts });
-  const item = { partitionId: 0, offset: 0, grantNumber: 1, status, attempts: 2, taskId: "", idKnown: true };
-  bench.message(a, { kind: "answer", epoch: 1, number: 1, items: [{ ...item, payloadHi: 0, payloadLo: 0 }] });
+  bench.message(a, answerOf(status, 2));
 }
 
 function rowOf(id: string, end: JournalOutcome): JournalRows {
@@ -90,10 +94,10 @@ function rowOf(id: string, end: JournalOutcome): JournalRows {
 function startsAfter(bench: Bench, outcome: "committed" | "unknown", later: Ranges | null): void {
   const a = bench.node("a");
   bench.partition(a, 1, LocalTaskState.executing);
-  const commit = (number: number, mayRun: Ranges): Effect => {
-    const metadata = metadataOf({ position: 0, mayRun });
-    return { type: "commit", number, generation: 1, commits: [{ partitionId: 0, position: 0, metadata }] };
-  };
+  const commit = (number: number, mayRun: Ranges): CoreEffect => ({
+    ...commitOf(0, 0, metadataOf({ position: 0, mayRun })),
+    number,
+  });
   bench.tick(a, commit(1, [0, 1]));
   bench.step(a, { type: "commit-result", number: 1, outcome, reason: "" });
   if (later !== null) bench.tick(a, commit(2, later));
@@ -129,7 +133,7 @@ function decides(bench: Bench, action: string): void {
 }
 
 function replays(bench: Bench): void {
-  bench.emit({ type: "fault", kind: "replay", node: "", detail: "dedup epoch 1" });
+  bench.fault("replay", "", "dedup epoch 1");
 }
 
 export const ruleScenes: Readonly<Record<string, Scene>> = {
@@ -172,8 +176,7 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     bench.step(a, { type: "journal-read", entries, next: 1 });
   },
   "J5: a record is given while a node holds another record of the same task": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.leads(a, 1);
     bench.produce("x", "x");
     if (isBad) bench.given(0, b);
@@ -264,23 +267,20 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     bench.tick(a, { type: "log", level: "info", message: "every member of the last in-sync set is gone" });
   },
   "R4: one suspicion replaces a living leader": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     const c = bench.node("c");
     for (const node of isBad ? [b] : [b, c]) bench.tick(node, { type: "suspect-leader", epoch: 1 });
     bench.step(b, { type: "suspicions", epoch: 1, count: { suspecting: 2, registered: 3, inSync: [] } });
     replace(bench, a);
   },
   "R19: a member has other filter parameters than the rest": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     if (isBad) Object.assign(b.core.ctx.settings, { filter: { ...b.core.ctx.settings.filter, seed: 1 } });
     bench.set(a, b);
     bench.afterEvent();
   },
   "R20: a process died while it ran a task, and the task runs again without a check": (bench, isBad) => {
-    const a = bench.node("a");
-    const b = bench.node("b");
+    const [a, b] = bench.pair();
     bench.produce("");
     bench.finish(bench.run(a, 0), "died");
     bench.pass(10);
@@ -307,8 +307,8 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     const a = bench.node("a");
     bench.produce("t");
     bench.log[0]!.push({ taskId: "t", payload: isBad ? 2 : 1, isGap: false });
-    const { node, pid } = bench.run(a, 0);
-    bench.emit({ type: "dropped", reason: "checked", taskId: "t", partition: 0, offset: 1, node, pid });
+    bench.run(a, 0);
+    bench.drop(1, "checked");
   },
   "R24: a former owner is given a task": (bench, isBad) => {
     const a = leader(bench, { owners: { of: () => ({ generation: 3, incarnation: "c/1" }) } });

@@ -6,10 +6,10 @@ import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import { AttemptResult } from "../../../../src/core/protocol/events.ts";
 import { LATER_FROM } from "../../../../src/core/protocol/identity.ts";
 import { metadataOf } from "../../../core/one-member.ts";
+import type { FaultKind } from "../history.ts";
 import type { Trouble } from "../observer.ts";
 import { BEFORE_NEW } from "../partition-numbers.ts";
-import { executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";
-import type { Scene } from "./rule-scenes.ts";
+import { ASKED, type Bench, type BenchNode, commitOf, executeOf, resultOf, type Scene, TOPIC_FAILS } from "./bench.ts";
 
 const TROUBLE: Trouble = { scope: "key", kind: "error", ms: 1_000, tasks: 1 };
 
@@ -38,8 +38,7 @@ export function watch(bench: Bench): void {
 }
 
 export function names(count: number, partitionId = 0): CoreEffect {
-  const metadata = metadataOf({ position: 0, mayRun: [0, count] });
-  return { type: "commit", number: 1, generation: 1, commits: [{ partitionId, position: 0, metadata }] };
+  return commitOf(partitionId, 0, metadataOf({ position: 0, mayRun: [0, count] }));
 }
 
 /** Partition 1 stands at a duplicate. By default, the task's other record has its grant behind an open circuit breaker. */
@@ -75,7 +74,7 @@ function checksTakeTurns(
 ): void {
   const a = owner(bench);
   bench.configure({ topicConcurrency });
-  bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: !isFailing });
+  bench.tick(a, { ...TOPIC_FAILS, isOver: !isFailing });
   for (let i = 0; i < 21; i++) bench.produceOne({ isTroubled: true });
   bench.produce("");
   for (let offset = 0; offset < 20; offset++) {
@@ -88,10 +87,28 @@ function checksTakeTurns(
   bench.afterEvent();
 }
 
+/** A poll finds the in-sync set empty. Then its members are back. */
+function losesInSyncSet(bench: Bench): void {
+  const { inSync } = bench;
+  bench.set();
+  bench.afterEvent();
+  bench.inSync = inSync;
+}
+
+/** After this fault, the owner reports that a partition of `<topic>.later` has stopped. */
+function duePartitionStops(bench: Bench, fault: FaultKind): void {
+  const { name: node, process, core } = owner(bench);
+  const partition = new PartitionState(LATER_FROM + 1, 1, 1, { position: 0 });
+  partition.stopped = "the task log refuses commits";
+  bench.fault(fault);
+  bench.emit({ type: "alarm", code: "commit-fatal", message: "", partition: LATER_FROM + 1, node, pid: process.pid });
+  core.member.state.partitions.set(partition.partitionId, partition);
+}
+
 export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "I27: a slot starts many attempts in one second while all tasks fail": (bench, isBad) => {
     const a = bench.node("a");
-    bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: false });
+    bench.tick(a, TOPIC_FAILS);
     for (let offset = 0; offset < 10; offset++) {
       bench.tick(a, executeOf(offset, 7));
       bench.pass(isBad ? 200 : 334);
@@ -128,7 +145,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   },
   "I29: a task is checked before its time, and no clock was set forward": (bench, isBad) => {
     bench.produceOne({ runAt: 1_000 });
-    bench.emit({ type: "fault", kind: "clock-jump", node: "a", detail: isBad ? "-5000 ms" : "5000 ms" });
+    bench.fault("clock-jump", "a", isBad ? "-5000 ms" : "5000 ms");
     bench.check(bench.node("a"), 0, "not-executed");
   },
   "I29: a task is parked although its time is so far ahead that it cannot have run": (bench, isBad) => {
@@ -209,7 +226,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "V6: a healthy task waits on an idle node, and no fault explains it": (bench, isBad) => {
     owner(bench);
     bench.produce("");
-    if (!isBad) bench.emit({ type: "fault", kind: "move", node: "a", detail: "" });
+    if (!isBad) bench.fault("move", "a");
     bench.pass(5_000);
     bench.afterEvent();
   },
@@ -246,32 +263,20 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.afterEvent();
   },
   "V6: a task is due in a partition of <topic>.later that has stopped without a cause": (bench, isBad) => {
-    const { name: node, process, core } = owner(bench);
-    const partition = new PartitionState(LATER_FROM + 1, 1, 1, { position: 0 });
-    partition.stopped = "the task log refuses commits";
-    bench.emit({ type: "fault", kind: isBad ? "move" : "fatal-commit", node: "", detail: "" });
-    bench.emit({ type: "alarm", code: "commit-fatal", message: "", partition: LATER_FROM + 1, node, pid: process.pid });
-    core.member.state.partitions.set(partition.partitionId, partition);
+    duePartitionStops(bench, isBad ? "move" : "fatal-commit");
     bench.taskIdOf = (_partition, offset) => (offset === 0 ? "delayed" : "");
     bench.produceOne({ runAt: 20_000 });
-    const task = { taskId: "delayed", partition: 0, offset: 0, dueAt: 20_000 };
-    bench.emit({ type: "set-aside", kind: "later", reason: "later", node, pid: process.pid, ...task });
+    bench.moveToSideTopic(0, "later", "later", 20_000);
     bench.pass(200_000);
     bench.afterEvent();
   },
   "V6: a moved task waits for a stopped partition of <topic>.later that has no task of its key": (bench, isBad) => {
     bench.configure({ perKey: { concurrency: 5 }, isOrdered: false });
-    const { name: node, process, core } = owner(bench);
-    const partition = new PartitionState(LATER_FROM + 1, 1, 1, { position: 0 });
-    partition.stopped = "the task log refuses commits";
-    bench.emit({ type: "fault", kind: "fatal-commit", node: "", detail: "" });
-    bench.emit({ type: "alarm", code: "commit-fatal", message: "", partition: LATER_FROM + 1, node, pid: process.pid });
-    core.member.state.partitions.set(partition.partitionId, partition);
+    duePartitionStops(bench, "fatal-commit");
     bench.taskIdOf = (from, offset) => (from === 0 ? ["due", "behind"] : ["due"])[offset] ?? "";
     for (const [offset, key] of ["shop", isBad ? "bank" : "shop"].entries()) {
       bench.produceOne({ runAt: 20_000, key });
-      const task = { taskId: bench.taskIdOf(0, offset), partition: 0, offset, dueAt: 20_000 };
-      bench.emit({ type: "set-aside", kind: "later", reason: "later", node, pid: process.pid, ...task });
+      bench.moveToSideTopic(offset, "later", "later", 20_000);
     }
     bench.pass(200_000);
     bench.afterEvent();
@@ -286,10 +291,9 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.afterEvent();
   },
   "V10: a task is late, because its node has written a later time into its requeued record": (bench, isBad) => {
-    const { name: node, process } = owner(bench);
+    owner(bench);
     bench.produceOne({ taskId: "x", runAt: isBad ? 11_000 : 71_000 });
-    const task = { taskId: "x", partition: 0, offset: 0, dueAt: 71_000 };
-    bench.emit({ type: "set-aside", kind: "later", reason: "later", node, pid: process.pid, ...task });
+    bench.moveToSideTopic(0, "later", "later", 71_000);
     watch(bench);
   },
   "V10: a retry waits while only one of three slots is in use": (bench, isBad) => {
@@ -329,24 +333,13 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   ) => {
     bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
     const a = owner(bench);
-    const { inSync } = bench;
     bench.produceOne({ taskId: "x", key: "shop" });
-    bench.emit({
-      type: "dropped",
-      reason: "duplicate",
-      taskId: "x",
-      partition: 0,
-      offset: 0,
-      node: a.name,
-      pid: a.process.pid,
-    });
+    bench.drop(0, "duplicate");
     bench.afterEvent();
-    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.fault("offsets-lost");
     if (isBad) bench.commit(a, 0);
     bench.pass(bench.settings.timing.sessionMs);
-    bench.set();
-    bench.afterEvent();
-    bench.inSync = inSync;
+    losesInSyncSet(bench);
     bench.commit(a, 0);
     bench.pass(1);
     bench.produceOne({ taskId: "y", key: "shop" });
@@ -358,9 +351,8 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   ) => {
     bench.configure({ effectSettleMs: 60_000 });
     const a = owner(bench);
-    const { inSync } = bench;
     bench.afterEvent();
-    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.fault("offsets-lost");
     bench.committed[0] = null;
     bench.pass(100);
     if (isBad) bench.commit(a, 0);
@@ -374,23 +366,18 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
       bench.emit({ type: "process", what: "started", ...who, detail: node.incarnation });
       bench.process(node, "exited", "drained");
     }
-    bench.set();
-    bench.afterEvent();
-    bench.inSync = inSync;
+    losesInSyncSet(bench);
     watch(bench);
   },
   "V10: after a loss of all nodes, a task waits behind one that was committed before the kill": (bench, isBad) => {
     bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
     const a = owner(bench);
-    const { inSync } = bench;
     bench.produceOne({ taskId: "x", key: "shop" });
     bench.finish(bench.run(a, 0, "shop"), "success");
     bench.metadata[0] = metadataOf({ position: 0, mayRun: [0, 1], finals: Uint8Array.of(isBad ? 1 : 0) });
     bench.process(a, "killed");
     bench.afterEvent();
-    bench.set();
-    bench.afterEvent();
-    bench.inSync = inSync;
+    losesInSyncSet(bench);
     bench.pass(1);
     bench.produceOne({ taskId: "y", key: "shop" });
     watch(bench);
@@ -398,13 +385,10 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "V10: a task waits after a second election, although its suspect has run again": (bench, isBad) => {
     bench.configure({ effectSettleMs: 0 });
     const a = owner(bench);
-    const { inSync } = bench;
     bench.produce("x", "x");
     bench.finish(bench.run(a, 0), "unknown");
     bench.afterEvent();
-    bench.set();
-    bench.afterEvent();
-    bench.inSync = inSync;
+    losesInSyncSet(bench);
     bench.pass(1);
     bench.finish(bench.run(a, isBad ? 0 : 1), "unknown");
     bench.pass(1);
@@ -426,7 +410,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "V10: a node reports that the journal lacks rows, and none were lost": (bench, isBad) => {
     const a = owner(bench);
     bench.produce("x");
-    if (!isBad) bench.emit({ type: "fault", kind: "journal-loss", node: "", detail: "" });
+    if (!isBad) bench.fault("journal-loss");
     bench.tick(a, { type: "journal-lacks", rows: { end: 1, atMs: 0 } });
     watch(bench);
   },
@@ -437,11 +421,8 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.tick(bench.node("a"), { type: "stalled", partitionId: 0, isOver: !isBad });
   },
   "V11: the sweep of a node finds work": (bench, isBad) => {
-    bench.tick(bench.node("a"), {
-      type: "log",
-      level: "warn",
-      message: isBad ? `${MISSED_WAKE_UP}: a start` : "other",
-    });
+    const message = isBad ? `${MISSED_WAKE_UP}: a start` : "other";
+    bench.tick(bench.node("a"), { type: "log", level: "warn", message });
   },
   "V8: at rest a task that always fails is parked instead of dead": (bench, isBad) => {
     bench.configure({ trouble: TROUBLE });
@@ -451,10 +432,8 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   },
   "V8: a task that always times out is parked, and was sent after the only cancel": (bench, isBad) => {
     bench.configure({ trouble: { ...TROUBLE, kind: "timeout" }, hasCheck: false, onUnknown: "execute" });
-    const by = { node: "a", pid: 100, topic: "tasks", by: "person" };
     if (!isBad) bench.produceOne({ isTroubled: true });
-    for (const state of ["began", "done"] as const)
-      bench.emit({ type: "action", ...by, action: "cancel-waiting", state, ids: [], message: "" });
+    for (const state of ["began", "done"] as const) bench.emit({ ...ASKED, action: "cancel-waiting", state, ids: [] });
     bench.pass(1_000);
     if (isBad) bench.produceOne({ isTroubled: true });
     bench.moveToSideTopic(0, "parked");
@@ -464,26 +443,8 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.configure({ trouble: TROUBLE });
     bench.produceOne({ taskId: "x", isTroubled: true });
     const dueAt = 86_400_000;
-    const by = { node: "a", pid: 100, topic: "tasks", by: "person" };
-    bench.emit({
-      type: "action",
-      ...by,
-      action: "reschedule",
-      state: "began",
-      ids: ["x"],
-      runAt: isBad ? 0 : dueAt,
-      message: "",
-    });
-    bench.emit({
-      type: "set-aside",
-      ...by,
-      kind: "later",
-      reason: "later",
-      dueAt,
-      partition: 0,
-      offset: 0,
-      taskId: "x",
-    });
+    bench.emit({ ...ASKED, action: "reschedule", state: "began", ids: ["x"], runAt: isBad ? 0 : dueAt });
+    bench.moveToSideTopic(0, "later", "later", dueAt);
     bench.rest();
   },
   "V8: a dead letter that was redriven is dropped, and nobody has said that its task happened": (bench, isBad) => {
@@ -491,9 +452,15 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produceOne({ taskId: "x", isTroubled: true });
     bench.moveToSideTopic(0, "dead");
     bench.produceOne({ taskId: "x", isTroubled: true });
-    const task = { taskId: "x", partition: 0, offset: 1 };
-    bench.emit({ type: "decision", ...task, action: isBad ? "rerun" : "happened", by: "person" });
-    bench.emit({ type: "dropped", ...task, reason: "duplicate", node: "a", pid: 100 });
+    bench.emit({
+      type: "decision",
+      taskId: "x",
+      partition: 0,
+      offset: 1,
+      action: isBad ? "rerun" : "happened",
+      by: "ann",
+    });
+    bench.drop(1, "duplicate");
     bench.rest();
   },
 };

@@ -1,7 +1,7 @@
 /** Scenes for the invariant about schedules. */
 import { tickId } from "../../../../src/tasks/records/tick.ts";
 import { BEGINS_AT_MS } from "../schedules.ts";
-import type { Scene } from "./rule-scenes.ts";
+import type { Scene } from "./bench.ts";
 
 const early = (second: number): string => tickId("early", BEGINS_AT_MS + 1_000 * second);
 
