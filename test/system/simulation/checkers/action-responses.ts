@@ -6,9 +6,8 @@ import { isTickOffset } from "../../../../src/tasks/records/tick.ts";
 import type { FaultKind, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { topicPartitionOf } from "../partition-numbers.ts";
-import { describeRun, keyOf, recordKeyOf, REWINDING, violated } from "./checker.ts";
+import { describeRun, DRIFT, keyOf, recordKeyOf, REWINDING, violated } from "./checker.ts";
 import type { Request, Sent } from "./past.ts";
-import { DRIFT } from "./run-at.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /**

@@ -210,8 +210,7 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
     }),
   "I16: a node says that it has no lease, and the leader's answer has given it one": (bench, isBad) => {
     deniesLease(bench, runsWithoutGrant(bench), isBad ? 1_000 : 10);
-    bench.pass(100);
-    bench.afterEvent();
+    bench.lookAfter(100);
   },
   "I16: a process says that a stop has taken it past its isolation deadline, and the stop was short": (
     bench,

@@ -2,7 +2,7 @@
  * A small fake world for testing one checker. The cores are real, but the scenes set their state and emit the events.
  */
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
-import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
+import type { CoreEvent, EventOf } from "../../../../src/core/protocol/events.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { NO_ROWS } from "../../../../src/core/protocol/rows.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
@@ -154,6 +154,12 @@ export class Bench implements World {
 
   afterEvent(): void {
     for (const observer of this.#observers) observer.afterEvent?.(null);
+  }
+
+  /** Lets the checkers look at the world after this time. */
+  lookAfter(ms: number): void {
+    this.pass(ms);
+    this.afterEvent();
   }
 
   rest(): void {
@@ -383,7 +389,7 @@ export function deltaTo(to: SimulatedNode, seq: number, entries: readonly EntryB
   return { type: "send", connection: 2, to: to.incarnation, message: { kind: "delta", epoch: 1, delta } };
 }
 
-export function resultOf(outcome: number, runMs = 0): CoreEvent {
+export function resultOf(outcome: number, runMs = 0): EventOf<"results"> {
   return {
     type: "results",
     partitionId: 0,

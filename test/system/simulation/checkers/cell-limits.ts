@@ -6,13 +6,11 @@ import type { Limit } from "../../../../src/core/protocol/settings.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
-import { startEventOf, violated } from "./checker.ts";
+import { DRIFT, startEventOf, violated } from "./checker.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
 import { zombiesOf } from "./zombies.ts";
 
 type Start = HistoryEventOf<"handler-start" | "check-start">;
-
-const DRIFT = 0.01;
 
 /**
  * The burst that docs/tasks/ordering.md allows beyond the rate: the leader and each node may have saved the tokens

@@ -3,12 +3,7 @@
  * these checkers compare that with when each step was really sent and stored.
  */
 import type { CellStep, Observer, World } from "../observer.ts";
-import { violated } from "./checker.ts";
-
-/** Simulated clocks count fractions of a millisecond, so sums are not exact. */
-const ROUNDING_MS = 1e-6;
-/** The fastest clock. */
-const DRIFT_MAX = 1.01;
+import { DRIFT, ROUNDING_MS, violated } from "./checker.ts";
 
 function onEachStep(world: World, judge: (step: CellStep) => void): Observer {
   let read = 0;
@@ -43,7 +38,7 @@ export function sessionsOutlastTheirUse(world: World): Observer {
       if (counts) storedAt.set(pid, at);
       if (expires === null) return;
       const silentMs = at - storedAt.get(expires)!;
-      if (silentMs * DRIFT_MAX < sessionMs)
+      if (silentMs * (1 + DRIFT) < sessionMs)
         violated("I41", `the session of process ${expires} expires at ${at}, ${silentMs} ms after its last step`);
     }),
     quietSteps: ["coordinator-deadline"],

@@ -12,6 +12,11 @@ import { partitionOf } from "../partition-numbers.ts";
 type Effect<T> = Extract<CoreEffect, { type: T }>;
 export type Commit = Effect<"commit">;
 
+/** Simulated clocks count fractions of a millisecond, so sums are not exact. */
+export const ROUNDING_MS = 1e-6;
+/** Each clock may be wrong by 1 %. */
+export const DRIFT = 0.01;
+
 export function violated(id: string, message: string): never {
   throw new Violation(id, message);
 }

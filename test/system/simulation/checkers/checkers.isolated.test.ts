@@ -26,15 +26,11 @@ import {
 } from "./bench.ts";
 import { invariants } from "./index.ts";
 import { cellStepScenes } from "./cell-step-scenes.ts";
-import { coalescingScenes } from "./coalescing-scenes.ts";
-import { lateEffectScenes } from "./late-effect-scenes.ts";
+import { keyScenes } from "./key-scenes.ts";
 import { limitScenes } from "./limit-scenes.ts";
 import { operatorScenes } from "./operator-scenes.ts";
-import { orderScenes } from "./order-scenes.ts";
 import { endsOf } from "./outcome.ts";
 import { poisonScenes } from "./poison-scenes.ts";
-import { perKeyScenes } from "./per-key-scenes.ts";
-import { refusalScenes } from "./refusal-scenes.ts";
 import { retryScenes } from "./retry-scenes.ts";
 import { ruleScenes } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
@@ -568,13 +564,9 @@ const all = Object.entries({
   ...scenes,
   ...ruleScenes,
   ...schedulerScenes,
-  ...orderScenes,
-  ...perKeyScenes,
-  ...coalescingScenes,
+  ...keyScenes,
   ...poisonScenes,
-  ...refusalScenes,
   ...retryScenes,
-  ...lateEffectScenes,
   ...tickScenes,
   ...operatorScenes,
   ...limitScenes,

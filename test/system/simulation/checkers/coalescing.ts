@@ -7,9 +7,8 @@
 import { isGenerated } from "../coalescing.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { describeRun, recordKeyOf, violated } from "./checker.ts";
+import { describeRun, DRIFT, recordKeyOf, violated } from "./checker.ts";
 import { leftWindow } from "./doubles.ts";
-import { DRIFT } from "./run-at.ts";
 
 type Send = HistoryEventOf<"produced"> & { readonly key: string | null };
 

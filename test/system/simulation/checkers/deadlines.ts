@@ -5,10 +5,8 @@
 import { quarantineEnd } from "../../../../src/core/leader/quarantine/quarantine.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { aloneGraceOf } from "../swarm.ts";
-import { actingLeader, isLive, violated } from "./checker.ts";
+import { actingLeader, DRIFT, isLive, violated } from "./checker.ts";
 
-/** The slowest clock, as a share of the true time. */
-const SLOWEST = 0.99;
 const ROUNDING_MS = 1;
 
 function hasSlots({ core }: SimulatedNode): boolean {
@@ -22,7 +20,7 @@ export function deadlinesHold(world: World): Observer {
 
   const judgeMeeting = ({ name, incarnation }: SimulatedNode, leftMs: number, graceMs: number): void => {
     const agoMs = world.now - (sentAt.get(incarnation) ?? -Infinity);
-    if (leftMs > world.settings.timing.leaseMs + graceMs - SLOWEST * agoMs + ROUNDING_MS)
+    if (leftMs > world.settings.timing.leaseMs + graceMs - (1 - DRIFT) * agoMs + ROUNDING_MS)
       violated("R12", `${name} may run for ${leftMs} ms from ${world.now}, by a message that is ${agoMs} ms old`);
   };
 

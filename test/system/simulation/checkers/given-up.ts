@@ -36,7 +36,6 @@ interface ProcessRecord {
   /** By partition of `<topic>.later`: the last two commits that were sent. Kafka has stored one of them. */
   readonly laterCommits: Map<number, readonly CommitEntry[]>;
   isCommitting: boolean;
-  hasEnded: boolean;
   isLost: boolean;
 }
 
@@ -48,7 +47,6 @@ const newProcess = (): ProcessRecord => ({
   shares: new Map(),
   laterCommits: new Map(),
   isCommitting: false,
-  hasEnded: false,
   isLost: false,
 });
 
@@ -114,7 +112,6 @@ class ProcessRecords {
    */
   ended(event: HistoryEventOf<"process">): void {
     const life = this.of(event);
-    life.hasEnded = true;
     const failedSince = [...life.shares.values()].some(({ intervals }) => intervals[0].failed > 0);
     life.isLost = event.what === "killed" || !event.detail.startsWith("drained") || life.isCommitting || failedSince;
     if (life.isLost) this.#noteLoss();
@@ -122,7 +119,7 @@ class ProcessRecords {
 
   evicted(process: { readonly pid: number }): void {
     const life = this.of(process);
-    if (life.hasEnded || life.shares.size === 0) return;
+    if (life.shares.size === 0) return;
     life.isLost = true;
     this.#noteLoss();
   }
@@ -177,7 +174,7 @@ export function onlyWhatMayHaveRun(world: World): Observer {
     if (world.inSyncVersion === version) return;
     version = world.inSyncVersion;
     for (const { incarnation, process } of world.nodes.values())
-      if (!world.inSync.includes(incarnation)) lives.evicted(process);
+      if (!world.inSync.includes(incarnation) && !past.ended.has(process.pid)) lives.evicted(process);
   };
 
   const judge = (partition: number, offset: number, how: string): void => {

@@ -17,6 +17,8 @@
  * - The node has no lease, or has passed its isolation deadline: the leader's answers and its own starts must agree.
  * - It has checked a task, drains, or has paused a partition: its events and effects must agree.
  *
+ * Checkers take the facts of the history from `world.past` (past.ts), and the rules of waits from scheduler-rules.ts.
+ *
  * Each invariant needs a scene in checkers.isolated.test.ts or in a `*-scenes.ts` file, which shows that its checker
  * can fail.
  */

@@ -3,11 +3,8 @@ import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import type { PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { isLive, nodeOf, violated } from "./checker.ts";
+import { ROUNDING_MS, violated } from "./checker.ts";
 import { replacementsOf } from "./replacements.ts";
-
-/** Simulated clocks count fractions of a millisecond, so sums are not exact. */
-const ROUNDING_MS = 1e-6;
 
 /**
  * R17: a leader gives no lease that outlasts its own deadline, and that deadline is at most one lease after the leader
@@ -24,10 +21,7 @@ export function leasesAreTheLeadersToGive(world: World): Observer {
     if (afterMs > leaseMs + ROUNDING_MS)
       violated("R17", `${node.name} was replaced at ${replacedAt}, and may lead for ${afterMs} ms after that`);
   };
-  replacements.listeners.push(({ leader }) => {
-    const node = nodeOf(world, leader);
-    if (node !== null && isLive(node)) endsWithinALease(node, node.process.monotonicMs());
-  });
+  replacements.listeners.push((node) => endsWithinALease(node, node.process.monotonicMs()));
   return {
     quietSteps: ["coordinator-deadline"],
     onStep(node, event, effects, now) {

@@ -9,10 +9,7 @@
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
 import type { Observer, SimulatedNode } from "../observer.ts";
-import { shared } from "./checker.ts";
-
-/** Simulated clocks count fractions of a millisecond, so sums are not exact. */
-const ROUNDING_MS = 1e-6;
+import { ROUNDING_MS, shared } from "./checker.ts";
 
 /** Times are those of the node's own clock. */
 interface Proof {

@@ -7,6 +7,7 @@ import type { Observer, Run, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { shared } from "./checker.ts";
 
+/** R23i: the longest back-off of a repeat that uses no attempt. */
 export const FREE_BACKOFF_MS_MAX = 10_000;
 const PROBE_INTERVAL_MS = 5_000;
 const QUOTA_PAUSE_MS_MAX = 120_000;

@@ -3,12 +3,11 @@
  * coordinator, with no time without a leader in between.
  */
 import { nodeIdOf } from "../../../../src/core/protocol/identity.ts";
-import type { Observer, World } from "../observer.ts";
+import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { isLive, losesState, nodeOf, shared, Tracker, violated } from "./checker.ts";
 
 interface Replacement {
   readonly at: number;
-  readonly leader: string;
   readonly epoch: number;
 }
 
@@ -16,7 +15,8 @@ class Replacements extends Tracker implements Observer {
   readonly worldOnly = true;
   /** By the epoch of the replaced leader. */
   readonly byEpoch = new Map<number, Replacement>();
-  readonly listeners: ((replacement: Replacement) => void)[] = [];
+  /** They hear only of leaders that are alive. */
+  readonly listeners: ((leader: SimulatedNode, replacement: Replacement) => void)[] = [];
   #last: World["leader"] = null;
 
   afterEvent(): void {
@@ -24,9 +24,10 @@ class Replacements extends Tracker implements Observer {
     const last = this.#last;
     this.#last = leader;
     if (last === null || leader === null || leader.epoch <= last.epoch) return;
-    const replacement = { at: now, leader: last.incarnation, epoch: last.epoch };
+    const replacement = { at: now, epoch: last.epoch };
     this.byEpoch.set(last.epoch, replacement);
-    for (const listener of this.listeners) listener(replacement);
+    const node = nodeOf(this.world, last.incarnation);
+    if (node !== null && isLive(node)) for (const listener of this.listeners) listener(node, replacement);
   }
 }
 
@@ -38,9 +39,7 @@ export const replacementsOf = shared((world) => new Replacements(world));
  */
 export function onlyMajoritiesReplace(world: World): Observer {
   const epochs = new Map<number, { readonly suspecting: Set<string>; fewestRegistered: number }>();
-  replacementsOf(world).listeners.push(({ at, leader, epoch }) => {
-    const node = nodeOf(world, leader);
-    if (node === null || !isLive(node)) return;
+  replacementsOf(world).listeners.push((node, { at, epoch }) => {
     const { suspecting = new Set<string>(), fewestRegistered = 0 } = epochs.get(epoch) ?? {};
     const areEnough = fewestRegistered === 2 || 2 * suspecting.size > fewestRegistered;
     if (suspecting.size >= world.settings.minInSync && areEnough) return;

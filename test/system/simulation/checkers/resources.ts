@@ -1,8 +1,7 @@
 /** X1 to X3: queues, tables and traffic stay within their limits, and nothing is left over at rest. */
-import { LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
-import { isFinal, isUnstarted } from "../../../../src/core/member/partition/task-life.ts";
+import { isFinal, isUnstarted, LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import { isIdle } from "../../../../src/core/member/partition/active-partitions.ts";
 import { estimateBytesMax } from "../../../../src/core/protocol/message-size.ts";
 import type { NodeCore } from "../../../../src/core/node.ts";

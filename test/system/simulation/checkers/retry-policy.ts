@@ -1,8 +1,7 @@
 /** R23i: the two promises of `retry`, and that each failure of a task's own uses an attempt. */
 import type { Observer, Run, World } from "../observer.ts";
-import { describeRun, violated } from "./checker.ts";
+import { describeRun, DRIFT, violated } from "./checker.ts";
 import { mayLoseCount, movesOf } from "./guesses.ts";
-import { DRIFT } from "./run-at.ts";
 import { delayAfter, mayBeFreeRepeat } from "./scheduler-rules.ts";
 
 /**

@@ -1,11 +1,10 @@
 /** I29: delayed tasks do not start early. */
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
-import { violated } from "./checker.ts";
+import { DRIFT, violated } from "./checker.ts";
 
 /** A task whose time lies further ahead cannot have run, whatever the clocks of the nodes say. */
 const CLOCKS_DIFFER_MS = 60_000;
-export const DRIFT = 0.01;
 
 /** I29: no task starts or is checked before its time, and a task whose time is far ahead is never given up. */
 export function nothingBeforeItsTime(world: World): Observer {

@@ -31,10 +31,7 @@ export function owner(bench: Bench): BenchNode {
 
 export function watch(bench: Bench): void {
   bench.leader = { incarnation: bench.inSync[0]!, epoch: 1 };
-  for (let second = 0; second < 30; second++) {
-    bench.pass(1_000);
-    bench.afterEvent();
-  }
+  for (let second = 0; second < 30; second++) bench.lookAfter(1_000);
 }
 
 export function names(count: number, partitionId = 0): CoreEffect {
@@ -87,6 +84,15 @@ function checksTakeTurns(
   bench.afterEvent();
 }
 
+/** The first forty tasks start, and all fail but `successful`. */
+function runForty(bench: Bench, node: BenchNode, successful: number | null): void {
+  const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
+  for (const offset of offsets) bench.tick(node, executeOf(offset, 7));
+  const outcomes = new Uint8Array(40).fill(AttemptResult.failure);
+  if (successful !== null) outcomes[successful] = AttemptResult.success;
+  bench.step(node, { type: "results", partitionId: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
+}
+
 /** A poll finds the in-sync set empty. Then its members are back. */
 function losesInSyncSet(bench: Bench): void {
   const { inSync } = bench;
@@ -117,26 +123,15 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "I27: many tasks fail and none succeeds, and the node goes on as before": (bench, isBad) => {
     const a = bench.node("a");
     bench.partition(a, 40);
-    const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
-    for (const offset of offsets) bench.tick(a, executeOf(offset, 7));
-    const outcomes = new Uint8Array(40).fill(AttemptResult.failure);
-    if (!isBad) outcomes[20] = AttemptResult.success;
-    bench.step(a, { type: "results", partitionId: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
+    runForty(bench, a, isBad ? null : 20);
   },
   "I27: many tasks that began later than the last success fail, and the node goes on as before": (bench, isBad) => {
     const a = bench.node("a");
     bench.partition(a, 41);
-    const end = (offsets: Float64Array, outcome: AttemptResult): void => {
-      const outcomes = new Uint8Array(offsets.length).fill(outcome);
-      const runMs = new Uint32Array(offsets.length);
-      bench.step(a, { type: "results", partitionId: 0, offsets, outcomes, runMs, handlerMs: 0 });
-    };
     bench.tick(a, executeOf(40, 7));
-    end(Float64Array.of(40), AttemptResult.success);
+    bench.step(a, { ...resultOf(AttemptResult.success), offsets: Float64Array.of(40) });
     if (isBad) bench.pass(2);
-    const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
-    for (const offset of offsets) bench.tick(a, executeOf(offset, 7));
-    end(offsets, AttemptResult.failure);
+    runForty(bench, a, null);
   },
   "I29: a task starts before its time": (bench, isBad) => {
     bench.produceOne({ runAt: 1_000 });
@@ -227,15 +222,13 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     owner(bench);
     bench.produce("");
     if (!isBad) bench.fault("move", "a");
-    bench.pass(5_000);
-    bench.afterEvent();
+    bench.lookAfter(5_000);
   },
   "V6: a healthy task waits, and no node has begun to drain": (bench, isBad) => {
     const { name, process } = owner(bench);
     bench.produce("");
     bench.emit({ type: "role", role: isBad ? "member" : "draining", epoch: 1, node: name, pid: process.pid });
-    bench.pass(5_000);
-    bench.afterEvent();
+    bench.lookAfter(5_000);
   },
   "V6: a healthy task waits long after a node's death, although `minInSync` nodes are left": (bench, isBad) => {
     owner(bench);
@@ -244,8 +237,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     b.process.state = "dead";
     bench.process(b, "killed");
     bench.produce("");
-    bench.pass(1_000_000);
-    bench.afterEvent();
+    bench.lookAfter(1_000_000);
   },
   "V6: a task of the new topic waits, although a node has a handler for it": (bench, isBad) => {
     bench.configure({ newPartitions: 1 });
@@ -253,22 +245,19 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.node("b", isBad);
     const task = { taskId: "new", payload: 1, runAt: 0, isTroubled: false };
     bench.emit({ type: "produced", partition: BEFORE_NEW, offset: 0, ...task });
-    bench.pass(20_000);
-    bench.afterEvent();
+    bench.lookAfter(20_000);
   },
   "V6: a delayed task does not start when its time has come": (bench, isBad) => {
     owner(bench);
     bench.produceOne({ runAt: 20_000 });
-    bench.pass(isBad ? 20_000 : 10_000);
-    bench.afterEvent();
+    bench.lookAfter(isBad ? 20_000 : 10_000);
   },
   "V6: a task is due in a partition of <topic>.later that has stopped without a cause": (bench, isBad) => {
     duePartitionStops(bench, isBad ? "move" : "fatal-commit");
     bench.taskIdOf = (_partition, offset) => (offset === 0 ? "delayed" : "");
     bench.produceOne({ runAt: 20_000 });
     bench.moveToSideTopic(0, "later", "later", 20_000);
-    bench.pass(200_000);
-    bench.afterEvent();
+    bench.lookAfter(200_000);
   },
   "V6: a moved task waits for a stopped partition of <topic>.later that has no task of its key": (bench, isBad) => {
     bench.configure({ perKey: { concurrency: 5 }, isOrdered: false });
@@ -278,8 +267,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
       bench.produceOne({ runAt: 20_000, key });
       bench.moveToSideTopic(offset, "later", "later", 20_000);
     }
-    bench.pass(200_000);
-    bench.afterEvent();
+    bench.lookAfter(200_000);
   },
   "V6: a task of a key with limits waits beyond the Retry-After of that key": (bench, isBad) => {
     bench.configure({ perKey: { perSecond: 10 }, isOrdered: false });
@@ -287,8 +275,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produce("", "");
     for (const record of bench.log[0]!) Object.assign(record, { key: Buffer.from("shop") });
     bench.finish(Object.assign(bench.run(a, 0, "shop"), { retryAfterMs: isBad ? 1_000 : 30_000 }), "failure");
-    bench.pass(20_000);
-    bench.afterEvent();
+    bench.lookAfter(20_000);
   },
   "V10: a task is late, because its node has written a later time into its requeued record": (bench, isBad) => {
     owner(bench);
@@ -401,8 +388,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     const a = owner(bench);
     bench.produce("x");
     bench.finish(bench.run(a, 0), "unknown");
-    bench.pass(1);
-    bench.afterEvent();
+    bench.lookAfter(1);
     bench.pass(59_000);
     if (!isBad) bench.emit({ type: "leads", epoch: 3, node: a.name, pid: a.process.pid });
     watch(bench);

@@ -1,6 +1,15 @@
-/** Scenes for `coalesce`. */
+/** Scenes for keys: their order, their limits, and `coalesce`. */
 import type { Run } from "../observer.ts";
 import type { Bench, BenchNode, Scene } from "./bench.ts";
+
+function twoTasks(bench: Bench): void {
+  bench.configure({ isOrdered: true });
+  bench.produce("first", "second");
+}
+
+function threeTasks(bench: Bench): void {
+  for (const taskId of ["first", "second", "third"]) bench.produceOne({ taskId, key: "k" });
+}
 
 /** Without an id, unless one is given. */
 function send(bench: Bench, taskId = ""): void {
@@ -14,7 +23,37 @@ function start(bench: Bench, node: BenchNode, payload = 1): Run {
   return run;
 }
 
-export const coalescingScenes: Record<string, Scene> = {
+export const keyScenes: Readonly<Record<string, Scene>> = {
+  "R26: a task starts while the one before it runs": (bench, isBad) => {
+    twoTasks(bench);
+    bench.run(bench.node("a"), 0, "k");
+    bench.run(bench.node("b"), 1, isBad ? "k" : "other");
+  },
+  "R26: a task starts after the next one": (bench, isBad) => {
+    twoTasks(bench);
+    const a = bench.node("a");
+    bench.finish(bench.run(a, 1, "k"), "failure");
+    bench.run(a, isBad ? 0 : 1, "k");
+  },
+  "R26: a key goes on after a failed task that no commit has ended": (bench, isBad) => {
+    twoTasks(bench);
+    const a = bench.node("a");
+    bench.finish(bench.run(a, 0, "k"), "failure");
+    if (!isBad) bench.committed[0] = 1;
+    bench.run(a, 1, "k");
+  },
+  "R28: two nodes together run more tasks of a key than its limit": (bench, isBad) => {
+    bench.configure({ perKey: { concurrency: isBad ? 1 : 2 } });
+    threeTasks(bench);
+    bench.run(bench.node("a"), 0, "k");
+    bench.run(bench.node("b"), 1, "k");
+  },
+  "R28: a key starts more tasks than its rate has saved up": (bench, isBad) => {
+    bench.configure({ perKey: { perSecond: isBad ? 10 : 20 } });
+    threeTasks(bench);
+    const a = bench.node("a");
+    for (const offset of [0, 1, 2]) bench.run(a, offset, "k");
+  },
   "R30: a run with another payload covers a task": (bench, isBad) => {
     const a = bench.node("a");
     send(bench);
