@@ -2,6 +2,8 @@ import { Database } from "bun:sqlite";
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeStatus } from "../../../../src/admin/api/node-status.ts";
+import type { ListedTask } from "../../../../src/admin/api/task-list.ts";
+import { runHere } from "../../../cli/run-here.ts";
 import { defineCase } from "../harness/case.ts";
 import { firstHas, Service, type ServiceFault } from "../outside/service.ts";
 
@@ -11,6 +13,14 @@ const FAULTS: readonly ServiceFault[] = ["late", "", "breaks", "500", "", "503",
 const NAMES = "accounts bookings exports mails orders payments points refunds reminders webhooks".split(" ");
 /** No service can tell whether an e-mail was sent. So these topics have no check, and doubts in them are parked. */
 const UNCHECKED = new Set(["mails", "webhooks"]);
+
+/** By default, a task waits five minutes after its fourth attempt. Retries that are due sooner must come by themselves. */
+async function shortenLongWaits(node: string): Promise<void> {
+  await Bun.sleep(2_000);
+  const { out } = await runHere(["list", "--state", "delayed", "--limit", "10000", "--json", "--node", node]);
+  const far = (Bun.JSONL.parse(out) as ListedTask[]).filter(({ at }) => Date.parse(at!) > Date.now() + 120_000);
+  for (const { topic, id } of far) await runHere(["reschedule", topic, id, "--now", "--node", node]);
+}
 
 /** The authors of the ten modules knew only the guide for beginners. We added only the required `onError`. */
 defineCase({
@@ -57,7 +67,11 @@ defineCase({
     // A task whose second attempt fails too waits in `.later`, so the commits do not show when all have ended.
     const waitsInLater = ({ waitingTasks }: NodeStatus): boolean =>
       Object.values(waitingTasks).some((count) => count > 0);
-    await cell.waitFor("the retries", async () => !(await cell.statuses()).some(waitsInLater), 300_000);
+    const haveRetriesEnded = async (): Promise<boolean> => {
+      await shortenLongWaits(cell.alive()[0]!.url);
+      return !(await cell.statuses()).some(waitsInLater);
+    };
+    await cell.waitFor("the retries", haveRetriesEnded, 300_000);
     await cell.committed();
     world.did(
       `${tasks} tasks in each of 10 topics, a service that fails in many ways, ${kills} times kill -9 of a node`,

@@ -98,6 +98,8 @@ defineCase({
     world.did(`3 nodes, ${tasks} tasks of 100 ms, 5 % throw once; SIGTERM to all (${retries}), started again`);
     world.expectEqual("exit codes", codes.join(" "), "0 0 0");
     await cell.restartAll({ handlerMs: 0 });
+    // A retry after more than 5 s waits in `.later`, so the commits do not show when all have ended.
+    await cell.waitFor("the retries", () => cell.record.effects.size === tasks, 120_000);
     await expectAllDone(world, cell);
     const retried = waiting.filter((task) => cell.record.starts.get(task) === 2);
     world.expectEqual("retried as attempt 2", retried.length, waiting.length);
