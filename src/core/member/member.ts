@@ -34,7 +34,7 @@ import { applyVerdicts } from "./verdicts.ts";
 import { Commits } from "./commits/commits.ts";
 import { HandOver } from "./commits/hand-over.ts";
 import { assign, deliver, takePartitionInfo } from "./intake.ts";
-import { isFullOfDoubts, mayFetch, resumePartition, setSuspended } from "./back-pressure.ts";
+import { pausePartition, isFullOfDoubts, mayFetch, resumePartition, setSuspended } from "./back-pressure.ts";
 import { stopIfFinished, takePartitionProblem } from "./stopped-partitions.ts";
 import { takeCheckResult } from "./check-results.ts";
 import { cancelMarkedTasks } from "./decisions.ts";
@@ -253,8 +253,7 @@ export class Member {
       case "drain":
         state.drain();
         this.reports.announceDrain();
-        for (const partition of state.partitions.values())
-          this.#ctx.emit({ type: "pause", partitionId: partition.partitionId });
+        for (const partition of state.partitions.values()) pausePartition(state, partition);
         return;
       default:
         event satisfies never;

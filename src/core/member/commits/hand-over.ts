@@ -25,6 +25,7 @@ import type { PartitionId } from "../../protocol/identity.ts";
 import { LastRunEnd, type PeerMessage } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
 import { answerQuestion } from "../answers.ts";
+import { resumePartition } from "../back-pressure.ts";
 import { isPoisonInTable, wasAbortedHere } from "./aborted-runs.ts";
 import type { Commits } from "./commits.ts";
 import type { MemberState } from "../state/state.ts";
@@ -110,7 +111,7 @@ export class HandOver {
     else if (group.standing === "away") this.#comeBackIfNeeded();
     else if (group.isMember && this.#mayLeave()) {
       // The node has not read what it got at the rebalances since its drain began, and it may be the last to commit.
-      if (!group.readsToCommit && this.#state.handlersToEnd === 0 && this.#lacksRecords) group.readAgain();
+      if (!group.readsToCommit && this.#state.handlersToEnd === 0 && this.#lacksRecords) this.#readAgain();
       else this.#leave();
     }
   }
@@ -124,8 +125,14 @@ export class HandOver {
     const { group } = this.#state;
     if (group.standing === "away") return this.#comeBack();
     if (group.standing !== "in" || group.barrier) return;
-    if (this.#lacksRecords) group.readAgain();
+    if (this.#lacksRecords) this.#readAgain();
     takeOutcomesFromTable(this.#state);
+  }
+
+  /** A partition that was assigned just before the drain has no tasks, so no visit would resume it. */
+  #readAgain(): void {
+    this.#state.group.readAgain();
+    for (const partition of this.#state.partitions.values()) resumePartition(this.#state, partition);
   }
 
   /**
