@@ -69,10 +69,10 @@ test("all wrong task modules are reported at once, with exit code 2, before the 
   ).toEqual([
     "4 task module errors:",
     `  - ${throws}: throws while it is imported: PAYMENT_URL is not set (at ${throws}:2)`,
-    `  - ${gone}: no such file (looked for ${gone})`,
     `  - ${idle}: execute: expected a function, got nothing`,
     `  - ${silent}: onUnknown: expected "execute", "drop" or "park", got nothing; it says what happens to a task of ` +
       'which nobody knows whether it ran, and has no default. Beside "park" or "drop", write a check or onError too',
+    `  - ${gone}: no such file (looked for ${gone})`,
   ]);
   expect(existsSync(dataDir)).toBe(false);
 });

@@ -91,7 +91,7 @@ test.each(["zookeeper", "kafka"] as const)(
       cell.advance(5_000);
       expect(countWaiting(cell)).toBe(100 - cancelled.length);
       for (const { node, failed } of aliveIn(cell).map((name) => servicesOf(cell, name)))
-        expect([node.parts.later.wholeReads.get(FIRST_TOPIC), failed.indexOf(FIRST_TOPIC).updatedAtMs]).toEqual([
+        expect([node.parts.later.wholeReads.get(FIRST_TOPIC), failed.indexOf(FIRST_TOPIC).index.updatedAtMs]).toEqual([
           0,
           -Infinity,
         ]);
