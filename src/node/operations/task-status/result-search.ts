@@ -102,7 +102,7 @@ export class ResultSearch {
     });
     const due = tasks.filter((_, at) => kept[at] === null).map(({ id }) => id);
     const ends = await states.find(topic, due, { wants: "end" });
-    garbage.scanned(GARBAGE_PER_ID * due.length);
+    garbage.scanned(tasks.length + GARBAGE_PER_ID * due.length);
     return tasks.map((task, at) => {
       if (kept[at]) return kept[at];
       const [found, newestRow] = [ends.get(task.id)!, rows[at]!];
