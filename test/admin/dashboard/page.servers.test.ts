@@ -342,7 +342,7 @@ test("a task that has succeeded is replayed from its page, which then shows who 
   expect(tab.actions.splice(0).at(-1)).toMatchObject({ action: "replay", ids: ["replayed"], again: true });
 });
 
-test("a task's page says that it is marked as cancelled, and later that its replay has failed", async () => {
+test("a task's page says that it is marked as cancelled, and later that its replay has failed [long]", async () => {
   const act = async (action: object) => {
     const body = JSON.stringify({ topic: payments, ids: ["leaver"], by: "Ada", ...action });
     const headers = { "content-type": "application/json" };

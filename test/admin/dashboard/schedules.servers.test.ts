@@ -38,7 +38,7 @@ test("a failing payout is the headline, and the trigger dialog has no default th
   expect([tab.actions, tab.faults]).toEqual([[], []]);
 });
 
-test("the dialog offers the missed runs, but none that was cancelled or closed, or was never due", async () => {
+test("the dialog offers the missed runs, but none that was cancelled or closed, or was never due [long]", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("payouts", []);
   await using node = await startPayouts(cell);

@@ -48,7 +48,7 @@ async function attachTo(dev: Dev): Promise<Debugger> {
 }
 
 test.concurrent(
-  "after a long stop at a breakpoint, tasks end in their first attempt, and time limits still hold",
+  "after a long stop at a breakpoint, tasks end in their first attempt, and time limits still hold [long]",
   async () => {
     await using project = newProject();
     const dev = project.dev(["--inspect=" + ANY_PORT, "payments.ts"]);
@@ -75,7 +75,7 @@ test.concurrent(
 );
 
 test.concurrent(
-  "after a kill -9 at a breakpoint, tasks run again, and the line of the parked id has its command",
+  "after a kill -9 at a breakpoint, tasks run again, and the line of the parked id has its command [long]",
   async () => {
     await using project = newProject();
     const argv = ["payments.ts", "--inspect=" + ANY_PORT, "--effect-settle-ms=0", "--data-dir=my data"];

@@ -30,7 +30,7 @@ test("a missed run is a warning but no alarm, and the command in its advice clea
   expect(node.bank.paid).toEqual(["2100-03-02T03:00", "2100-03-04T03:00", "2100-03-03T03:00"]);
 });
 
-test("with hashed ids, a dead run is a warning until it is closed, and only five runs are shown", async () => {
+test("with hashed ids, a dead run is a warning until it is closed, and only five runs are shown [long]", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("payouts", []);
   await using node = await startPayouts(cell, {}, { journalIds: "hashed" });
@@ -83,7 +83,7 @@ test("the missed runs of two outages add up, stay for a day, and those that were
   expect((await node.overview()).problems[0]!.advice).toEndWith("--at 2100-03-01T13:00:00Z");
 });
 
-test("a run that is skipped for a retrying one is not called missed", async () => {
+test("a run that is skipped for a retrying one is not called missed [long]", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("payouts", []);
   await using node = await startPayouts(cell, { schedules: { often: { cron: "* * * * *", overlap: "skip" } } });

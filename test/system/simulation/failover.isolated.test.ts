@@ -15,11 +15,8 @@ const COORDINATORS = ["zookeeper", "kafka"] as const;
 describe.each([
   ["zookeeper", 1, ""],
   ["zookeeper", 2, " [long]"],
-  ["kafka", 1, ""],
+  ["kafka", 1, " [long]"],
 ] as const)("with %s as the coordinator and seed %d%s, every new task starts", (coordinator, seed) => {
-  /** The coordinators differ mostly in how they replace a leader. */
-  const memberTag = coordinator === "kafka" ? " [long]" : "";
-
   /** The longest wait of a task that is sent after the fault has begun. */
   function longestWaitMs(fault: (loaded: LoadedCell) => void, load: Load = {}): number {
     return underLoad({ seed, coordinator, ...load }, (loaded) => {
@@ -30,11 +27,11 @@ describe.each([
     });
   }
 
-  test(`R16: within 1 s after a member is killed${memberTag}`, () => {
+  test("R16: within 1 s after a member is killed", () => {
     expect(longestWaitMs((loaded) => (kill(loaded, loaded.member), loaded.work(2_000)))).toBeLessThan(1_000);
   });
 
-  test(`R16: within 3.5 s after a member has frozen${memberTag}`, () => {
+  test("R16: within 3.5 s after a member has frozen", () => {
     expect(longestWaitMs((loaded) => (freeze(loaded, loaded.member), loaded.work(4_000)))).toBeLessThan(3_500);
   });
 
@@ -47,7 +44,7 @@ describe.each([
   });
 
   test.each(HANDLER_TIMES)(
-    `R22: within 0.3 s while a member stops and joins, with handlers of %d ms%s${memberTag}`,
+    "R22: within 0.3 s while a member stops and joins, with handlers of %d ms%s",
     (handlerMs) => {
       expect(longestWaitMs((loaded) => deploy(loaded, loaded.member), { handlerMs })).toBeLessThan(300);
     },

@@ -167,7 +167,7 @@ describe("reruns of thirty parked tasks", () => {
   });
 });
 
-test("250 forced cancels with long reasons all stop their tasks in doubt", () => {
+test("250 forced cancels with long reasons all stop their tasks in doubt [long]", () => {
   withBank(WEEKLY, (cell, bank) => {
     const ids = idsOf("pay", 250);
     bank.isCheckDown = true;

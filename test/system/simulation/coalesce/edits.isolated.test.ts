@@ -184,7 +184,7 @@ test.each([{}, { retry: { attempts: 5, delaysMs: [1_000] } }])("a debounce index
 });
 
 test.each<[string, object]>([
-  ["a long delay", { retry: { attempts: 5, delaysMs: [20_000] } }],
+  ["a long delay [long]", { retry: { attempts: 5, delaysMs: [20_000] } }],
   ["a short delay", { retry: { attempts: 5, delaysMs: [4_000] } }],
 ])(
   "after a restart, no retry covers a later edit, although no commit could list them all: %s",

@@ -104,7 +104,7 @@ const INCIDENTS: Record<string, (cell: Simulation) => void> = {
 
 describe.each([
   ["without an order", {}],
-  ["with an order", ORDERED],
+  ["with an order [long]", ORDERED],
 ])("%s", (_, options) => {
   test.each(Object.keys(INCIDENTS).flatMap((name) => [[name, 100] as const, [name, 4_000] as const]))(
     "ten payments that are booked 25 s after a 504 are made once, with %s after %d ms, and duplicates",

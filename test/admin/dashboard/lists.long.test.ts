@@ -225,7 +225,7 @@ test("the cancel of retrying tasks that may have had their effect warns that it 
   await tab.press("Back");
 });
 
-test("a selection's rerun leaves out a task that is marked as cancelled [long]", async () => {
+test("a selection's rerun leaves out a task that is marked as cancelled", async () => {
   const tasks = tasksOf(2, (index) => ({ id: `letter-${index}`, fails: "unknown", error: "silence", succeedsAt: 100 }));
   await send(cell, "mails", tasks);
   await tab.page.goto(`${url()}/#/failed`);
@@ -241,7 +241,7 @@ test("a selection's rerun leaves out a task that is marked as cancelled [long]",
   expect(tasks.map(({ id }) => cell.starts(id).length)).toEqual([1, 2]);
 });
 
-test("the tasks of a group's other pages are selected only on request [long]", async () => {
+test("the tasks of a group's other pages are selected only on request", async () => {
   await send(
     cell,
     "payments",
