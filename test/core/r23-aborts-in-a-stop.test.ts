@@ -72,7 +72,7 @@ test("an abort is committed while its effects settle, and other nodes' handlers 
   for (const name of NAMES) cell.drainNode(name);
   cell.advance(10_000);
   abortOn(cell, "owner");
-  cell.advance(10_000);
+  cell.advance(1_000); // after 2 s, the leader takes the task back anyway (R31)
   const counts = cell.metadata.map((text) => parseMetadata(text, 0)!.unknownRuns?.get(0) ?? 0);
   expect(counts).toEqual([0, 3, 0]);
 });
