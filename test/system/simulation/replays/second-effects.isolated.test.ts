@@ -303,6 +303,26 @@ test.each([
   });
 });
 
+test.each(["id", "period"])("in a pause, a replay by %s blocks an --again before it has a row", (how) => {
+  inShop({ nodes: 3 }, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(["pay"]));
+    const selection = how === "id" ? { ids: ["pay"] } : period;
+    await shop.act({ action: "pause", why: "a test" });
+    // Without a leader, the first replay gets no row. The requests go to a random node, until one is alive.
+    const [, ...others] = shop.cell.names;
+    for (const name of others) shop.cell.kill(name);
+    const replay = (request: typeof selection): Promise<{ outcomes: object }> =>
+      shop.replay(request).catch(() => Bun.sleep(1).then(() => replay(request)));
+    expect((await replay(selection)).outcomes).toEqual({ pending: 1 });
+    expect((await replay({ ...selection, again: true } as typeof selection)).outcomes).toEqual({ refused: 1 });
+    for (const name of others) shop.cell.start(name);
+    await Bun.sleep(30_000);
+    await shop.act({ action: "resume" });
+    await Bun.sleep(15_000);
+    expect(shop.paid).toEqual(["pay"]);
+  });
+});
+
 test("a plain cancel or a rerun of the first id says that it does not reach the replay", () => {
   inShop({ config: { journalIds: "hashed" } }, async (shop) => {
     await shop.badDeploy(() => shop.send(["pay"]));

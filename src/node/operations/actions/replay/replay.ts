@@ -261,10 +261,18 @@ export class Replay {
   /**
    * Refuses the tasks that have any other replay which can still run. Example: a plain replay is parked, and `--again`
    * pays the task. A later `rerun --all` asks the check about the first reference, finds nothing, and pays it too.
+   *
+   * A replay that was just stored has no row yet, and in a pause its command has answered already. So its record is
+   * looked for. A period does that only in a pause, because otherwise each batch would search the period's own replays.
    */
   async #withoutBlocked(runs: readonly FirstRun[], replaysOf: (run: FirstRun) => RowsById): Promise<FirstRun[]> {
-    const suspectsOf = (run: FirstRun): string[] =>
-      [...replaysOf(run)].flatMap(([id, rows]) => (isOpen(deriveReplayState(rows)) ? id : []));
+    const { view } = this.#context;
+    const seeksRecords = this.#period === null || view.node.parts.pauses.has(view.topic);
+    const suspectsOf = (run: FirstRun): string[] => {
+      const withRows = [...replaysOf(run)].flatMap(([id, rows]) => (isOpen(deriveReplayState(rows)) ? id : []));
+      const otherKind = this.#replayIdOf(run, this.#request.again !== true);
+      return seeksRecords && !replaysOf(run).get(otherKind)?.length ? [...withRows, otherKind] : withRows;
+    };
     const open = await findOpenReplays(this.#context, new Set(runs.flatMap(suspectsOf)));
     return runs.filter((run) => {
       const blocker = suspectsOf(run).find((id) => open.has(id));
@@ -395,7 +403,7 @@ export class Replay {
 
 function describeBlocker(id: string, replays: RowsById): string {
   const remedy =
-    deriveReplayState(replays.get(id)!) === "failed"
+    deriveReplayState(replays.get(id) ?? []) === "failed"
       ? "has failed: end that one first, with `vouch rerun`, or with `vouch close --did-not-happen` if it had no effect"
       : "has not ended: wait for it, or take it back with `vouch cancel --reruns`";
   return `its earlier replay ${idText(id)} ${remedy}`;
