@@ -295,17 +295,17 @@ const dying: readonly (readonly [name: string, tricks: Partial<Record<HandlerTri
     },
   ],
   [
-    "a handler that kills its process, and a check that blocks the event loop [long]",
-    {
-      "check-blocks": watchdogSays("the check of jobs:\\d:\\d+ neither ended in its time"),
-      "kills-itself": /a task is parked: its runs took their process down/,
-    },
-  ],
-  [
     "a handler that calls process.exit [long]",
     {
       "exits-with-0":
         /vouch: this process ends while the handler of jobs:\d:\d+ ran, and nobody stopped the node: .* To do: /,
+    },
+  ],
+  [
+    "a handler that kills its process, and a check that blocks the event loop [long]",
+    {
+      "check-blocks": watchdogSays("the check of jobs:\\d:\\d+ neither ended in its time"),
+      "kills-itself": /a task is parked: its runs took their process down/,
     },
   ],
 ];
@@ -317,6 +317,11 @@ function watchdogSays(what: string): RegExp {
 describe("R23g: a task that takes down its process is parked as poison, and all others run once:", () => {
   test.each(dying)("%s", async (_, tricks) => {
     const names = Object.keys(tricks) as (HandlerTrick | "check-blocks")[];
+    if (names.includes("check-blocks")) {
+      // The check's time must run out before the lease does. This row is the last, so no other test gets this cell.
+      await cell[Symbol.asyncDispose]();
+      cell = await openCell(400);
+    }
     const work = (name: HandlerTrick | "check-blocks"): TaskWork =>
       name === "check-blocks" ? { handler: "kills-itself", runs: 1, check: "blocks" } : { handler: name };
     const earlier = await foundIn("parked");

@@ -167,7 +167,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   duplicate: { ...busy(), begin: inTurn(send, send) },
   "read-ahead": { work: takes(10_000), begin: inTurn(restartWith(SHORT_READ_AHEAD), behind(16)) },
   key: { ...busy(ORDERED), begin: behind(1, "acme") },
-  "call-refused": { work: askForPause, isBatched: true, begin: inTurn(others(3), send) },
+  "call-refused": { work: askForPause, isBatched: true, begin: after(others(3), send) },
   "key-breaker": {
     work: (_, { key }) => String(key) === "acme" && refuseConnection(),
     options: { concurrency: 2 },
