@@ -23,6 +23,8 @@ export async function refuseWhileRunning(recovery: Recovery): Promise<void> {
 
 /** @throws VouchError if a node runs, or a server fails */
 export async function carryOut(plan: Plan, facts: Facts, recovery: Recovery): Promise<void> {
+  // The first leader takes the epoch of the next second (`epochAt`). So no later recovery may begin in this second.
+  if (plan.kind === "cell") await Bun.sleep(1_000 - (facts.nowMs % 1_000));
   // Reading a large journal takes minutes.
   await refuseWhileRunning(recovery);
   const commits = plan.kind === "topics" ? plan.renewals.flatMap((renewal) => renewal.commits) : plan.commits;
