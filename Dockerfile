@@ -7,7 +7,7 @@
 #   docker run --read-only -v "$PWD:/tasks:ro" -v vouch:/data vouch run payments.ts --single-node
 
 # To build with: Node, npm, a shell, glibc, and either apt-get or /usr/bin/tini-static.
-ARG BUILD_BASE=node:22-bookworm-slim
+ARG BUILD_BASE=node:26-bookworm-slim
 # To run on: glibc is enough for both images.
 ARG BASE=debian:bookworm-slim
 

@@ -3,8 +3,8 @@
 try {
   require("node:buffer");
 } catch {
-  const entry = process.getBuiltinModule?.("node:path").resolve(process.argv[1] ?? "index.js");
-  if (entry !== undefined) globalThis.require ??= process.getBuiltinModule("node:module").createRequire(entry);
+  const entry = process.getBuiltinModule("node:path").resolve(process.argv[1] ?? "index.js");
+  globalThis.require ??= process.getBuiltinModule("node:module").createRequire(entry);
 }
 var __create = Object.create;
 var __getProtoOf = Object.getPrototypeOf;
@@ -56,17 +56,12 @@ var __toCommonJS = (from) => {
   return entry;
 };
 var __moduleCache;
-var __returnValue = (v) => v;
-function __exportSetter(name, newValue) {
-  this[name] = __returnValue.bind(null, newValue);
-}
 var __export = (target, all) => {
   for (var name in all)
     __defProp(target, name, {
       get: all[name],
       enumerable: true,
-      configurable: true,
-      set: __exportSetter.bind(all, name)
+      configurable: true
     });
 };
 var __esm = (fn, res, err) => () => {
@@ -144,7 +139,7 @@ function parseKeepingDigits(text) {
   return JSON.parse(text, keepDigits);
 }
 function isRawNumber(value) {
-  return RAW.isRawJSON?.(value) === true;
+  return RAW.isRawJSON(value);
 }
 function asDigits(value) {
   return typeof value === "bigint" ? RAW.rawJSON(String(value)) : value;
@@ -155,10 +150,9 @@ function keepDigits(_name, value, context) {
   const { source } = context;
   return source === String(value) && Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : RAW.rawJSON(source);
 }
-var RAW, CAN_WRITE_BIGINT;
+var RAW;
 var init_exact_numbers = __esm(() => {
   RAW = JSON;
-  CAN_WRITE_BIGINT = RAW.rawJSON !== undefined;
 });
 
 // src/util/values.ts
@@ -205,13 +199,6 @@ function isObject(value) {
 }
 function fieldsOf(value) {
   return isObject(value) ? value : {};
-}
-function urlOrNull(text) {
-  try {
-    return new URL(text);
-  } catch {
-    return null;
-  }
 }
 function parseObjectOrEmpty(text) {
   try {
@@ -286,7 +273,7 @@ function describeResponse(value) {
   const urls = isAxiosRequest(config) ? [config.url, config.baseURL] : kindOf(value) === "Response" ? [url] : null;
   if (urls === null)
     return null;
-  const [known] = urls.flatMap((each) => urlOrNull(String(each)) ?? []);
+  const [known] = urls.flatMap((each) => URL.parse(String(each)) ?? []);
   return `HTTP ${String(status)}${known === undefined ? "" : ` from ${known.origin}`}`;
 }
 function describeData(value) {
@@ -909,16 +896,16 @@ function isNothingHappened(thrown) {
   return JUDGED.get(thrown)?.isNothingHappened ?? readOutcomeMarker(thrown) === "failed";
 }
 function isShared(thrown) {
-  return JUDGED.get(thrown)?.isShared ?? orNull(() => (SHARED in Object(thrown))) === true;
+  return JUDGED.get(thrown)?.isShared ?? orNull(() => SHARED in Object(thrown)) === true;
 }
 function isNotStarted(thrown) {
-  return JUDGED.get(thrown)?.isNotStarted ?? orNull(() => (NOT_STARTED in Object(thrown))) === true;
+  return JUDGED.get(thrown)?.isNotStarted ?? orNull(() => NOT_STARTED in Object(thrown)) === true;
 }
 function isFreeRepeat(thrown) {
-  return JUDGED.get(thrown)?.isFreeRepeat ?? orNull(() => (FREE_REPEAT in Object(thrown))) === true;
+  return JUDGED.get(thrown)?.isFreeRepeat ?? orNull(() => FREE_REPEAT in Object(thrown)) === true;
 }
 function isReturned(thrown) {
-  return JUDGED.get(thrown)?.isReturned ?? orNull(() => (RETURNED in Object(thrown))) === true;
+  return JUDGED.get(thrown)?.isReturned ?? orNull(() => RETURNED in Object(thrown)) === true;
 }
 function hasRefusal(thrown) {
   return JUDGED.get(thrown)?.hasRefusal ?? findLongestRefusal(collectErrors(thrown)) !== null;
@@ -1044,7 +1031,7 @@ function isSettledResult(value) {
     return false;
   if (Object.keys(value).length !== 2)
     return false;
-  return value.status === "fulfilled" ? "value" in value : value.status === "rejected" && ("reason" in value);
+  return value.status === "fulfilled" ? "value" in value : value.status === "rejected" && "reason" in value;
 }
 function findFailedStatus(returned) {
   try {
@@ -1163,7 +1150,7 @@ function clockedController(clocked) {
 }
 var CLOCKED, native, prototype;
 var init_clocked_signal = __esm(() => {
-  CLOCKED = Symbol("clocked");
+  CLOCKED = /* @__PURE__ */ Symbol("clocked");
   native = Object.getOwnPropertyDescriptors(AbortSignal.prototype);
   prototype = Object.create(AbortSignal.prototype, {
     aborted: {
@@ -1399,17 +1386,6 @@ var init_settings = __esm(() => {
   };
 });
 
-// src/util/group-by.ts
-function groupBy(items, keyOf) {
-  const groups = new Map;
-  items.forEach((item, index) => {
-    const key = keyOf(item, index);
-    if (groups.get(key)?.push(item) === undefined)
-      groups.set(key, [item]);
-  });
-  return groups;
-}
-
 // src/tasks/batches/refused-keys.ts
 class RefusedKeys {
   #suspected = new Map;
@@ -1431,7 +1407,7 @@ class RefusedKeys {
     }
     this.#refusedAtMs = now;
     const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
-    for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
+    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
         this.#suspected.set(key, untilMs);
     }
@@ -1457,7 +1433,7 @@ class RefusedKeys {
   }
   split(runs) {
     this.#isolated.clearIfExpired();
-    return this.#isolated.isEmpty ? [runs] : [...groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+    return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
   }
 }
 var UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, REFUSED_IN_A_ROW_MAX = 20;
@@ -1617,7 +1593,7 @@ class Batcher {
     for (const part of this.#refusedKeys.split(runs))
       this.#call(part);
   }
-  async#call(given) {
+  async #call(given) {
     const runs = [];
     const controller = clockedController({ poll: () => runs.some(({ signal }) => signal.aborted) });
     for (const run of given) {
@@ -1698,7 +1674,7 @@ class Batcher {
       return deniesEffect ? refusedInDoubt(error, retryAfterMs) : error;
     });
   }
-  async#pause({ context }, cause, retryAfterMs, isQuota) {
+  async #pause({ context }, cause, retryAfterMs, isQuota) {
     const error = notStarted(new NothingHappened("the service has refused another batch", { cause, retryAfterMs }));
     this.#pauseError = error;
     const paused = context.callRefused?.(retryAfterMs, isQuota);
@@ -1829,9 +1805,7 @@ function keepExact(key, value, context) {
   if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER)
     return value;
   const field = key === "" ? "the value" : `the field ${JSON.stringify(key.slice(0, 60))}`;
-  const source = context?.source;
-  if (source === undefined)
-    throw new RangeError(`${field} is so large that only Bun or Node.js 22 can read it exactly`);
+  const { source } = context;
   if (!INTEGER.test(source))
     return value;
   const digits = source.length - (value < 0 ? 1 : 0);
@@ -1955,9 +1929,9 @@ function recordHeader(task, name) {
 }
 var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, HALF_PAIR, NAME, VALUE, RESERVED;
 var init_headers = __esm(() => {
+  import_node_crypto = require("node:crypto");
   init_values();
   init_trace_context();
-  import_node_crypto = require("node:crypto");
   HALF_PAIR = /\p{Cs}/u;
   NAME = /^[\w!#$%&'*+.^`|~-]+$/;
   VALUE = /^[\t -~]*$/;
@@ -1995,8 +1969,8 @@ function fingerprint(value) {
 }
 var import_node_crypto2, SERVICE_KEYS;
 var init_service_keys = __esm(() => {
-  init_values();
   import_node_crypto2 = require("node:crypto");
+  init_values();
   SERVICE_KEYS = {
     topic: "applied",
     setup: "applied",
@@ -2308,7 +2282,7 @@ class Service {
       this.#lockstep.forget(task.reference);
     return answer;
   }
-  async#post(url, task, context) {
+  async #post(url, task, context) {
     let own = await this.#userHeaders(task, context);
     if (this.#closing.needsProbe) {
       await this.#probe(url, own, context.signal);
@@ -2331,7 +2305,7 @@ class Service {
     const answer = describeResponse2(response, await readBody(response, BODY_MS), collectSecrets(url, own));
     throw responseToError(response, `${requestText("POST", url)} answered ${answer}`);
   }
-  async#probe(url, own, signal) {
+  async #probe(url, own, signal) {
     const send = async () => {
       const headers = new Headers(own);
       headers.set("cache-control", "no-store, no-cache");
@@ -2344,15 +2318,10 @@ class Service {
     const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
     throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
-  async#sendSecondCheck(url, task, context) {
+  async #sendSecondCheck(url, task, context) {
     const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
-    const controller = new AbortController;
-    const abort = () => controller.abort();
-    const timer = setTimeout(abort, limitMs);
-    context.signal.addEventListener("abort", abort);
-    const second = await this.#sendCheck(url, task, context, controller.signal).catch(() => null);
-    clearTimeout(timer);
-    context.signal.removeEventListener("abort", abort);
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(limitMs)]);
+    const second = await this.#sendCheck(url, task, context, signal).catch(() => null);
     if (context.signal.aborted)
       this.#lockstep.forget(task.reference);
     context.signal.throwIfAborted();
@@ -2360,7 +2329,7 @@ class Service {
       return "not-executed";
     return second.answer;
   }
-  async#sendCheck(url, task, context, signal) {
+  async #sendCheck(url, task, context, signal) {
     const own = await this.#userHeaders(task, context);
     const headers = sharedHeaders(task, context, own, this.#options.nodeKeys);
     headers.set("cache-control", "no-store, no-cache");
@@ -2377,7 +2346,7 @@ class Service {
     const message = `${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`;
     return { status, answer: new Error(message) };
   }
-  async#userHeaders(task, context) {
+  async #userHeaders(task, context) {
     if (typeof this.#headers !== "function")
       return this.#headers;
     let headers;
@@ -2393,7 +2362,7 @@ class Service {
       throw new NothingHappened(`no request was sent: ${violations.join("; ")}`);
     return headers;
   }
-  async#send(url, request) {
+  async #send(url, request) {
     if (!this.#options.reusesConnections)
       request.headers.set("connection", "close");
     const options = {
@@ -2428,12 +2397,12 @@ function collectSecrets(url, own) {
 }
 var import_node_crypto3, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS, PLAIN_WORD;
 var init_service = __esm(() => {
+  import_node_crypto3 = require("node:crypto");
   init_outcome_errors();
   init_responses();
   init_closing_monitor();
   init_headers();
   init_direct_fetch();
-  import_node_crypto3 = require("node:crypto");
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
   PLAIN_WORD = /^[a-z]{1,15}$/;
 });
@@ -2484,7 +2453,7 @@ function urlViolations(name, given) {
     return [`${expected}, got ${given === undefined ? "nothing" : `a value of type ${typeof given}`}`];
   if (!/^https?:\/\//i.test(String(given)))
     return [`${expected}, got ${given === "" ? "an empty text" : "a text that does not"}`];
-  const url = urlOrNull(String(given));
+  const url = URL.parse(String(given));
   if (url === null)
     return [`${expected}, got one whose host or port is not valid`];
   if (url.username === "" && url.password === "")
@@ -2493,7 +2462,6 @@ function urlViolations(name, given) {
 }
 var init_http_tasks = __esm(() => {
   init_errors();
-  init_values();
   init_json();
   init_headers();
   init_service_keys();
@@ -2628,10 +2596,10 @@ function findBun(root) {
 }
 var import_node_fs, import_node_path, import_node_url, THIS_FILE = "src/util/files/own-package.ts";
 var init_own_package = __esm(() => {
-  init_errors();
   import_node_fs = require("node:fs");
   import_node_path = require("node:path");
   import_node_url = require("node:url");
+  init_errors();
 });
 
 // src/sdk/nodejs/start-node.ts
@@ -2639,7 +2607,7 @@ async function startNode(options, tasks) {
   const { node: version } = process.versions;
   if (Number.parseInt(version) < NODEJS_VERSION_MIN) {
     const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
-    throw new VouchError("usage", `startNode: ${why}${TO_DO}upgrade, or serve the handlers with vouch/http`);
+    throw new VouchError("usage", `startNode: ${why}`);
   }
   loading ??= loadNode().catch((error) => {
     loading = undefined;
@@ -2662,16 +2630,16 @@ async function loadNode() {
   new Function("require", "module", "sharedModules", source)(import_node_module.createRequire(file), module2, SHARED_MODULES);
   return module2.exports.loadStartNode();
 }
-var import_node_child_process, import_node_module, import_node_path2, import_node_util, NODEJS_VERSION_MIN = 24, SHARED_MODULES, loading;
+var import_node_child_process, import_node_module, import_node_path2, import_node_util, NODEJS_VERSION_MIN = 26, SHARED_MODULES, loading;
 var init_start_node = __esm(() => {
-  init_outcome_errors();
-  init_send_error();
-  init_errors();
-  init_own_package();
   import_node_child_process = require("node:child_process");
   import_node_module = require("node:module");
   import_node_path2 = require("node:path");
   import_node_util = require("node:util");
+  init_outcome_errors();
+  init_send_error();
+  init_errors();
+  init_own_package();
   SHARED_MODULES = {
     "src/tasks/definition/fencing-token.ts": exports_fencing_token,
     "src/tasks/errors/outcome-errors.ts": exports_outcome_errors,
@@ -2697,8 +2665,8 @@ __export(exports_outside_bun, {
   startNode: () => startNode
 });
 var init_outside_bun = __esm(() => {
-  init_start_node();
   init_definitions();
+  init_start_node();
 });
 
 // src/backends/task-log/task-log.ts
@@ -2931,9 +2899,9 @@ class FollowedFile {
 }
 var import_node_fs3, READ_AGAIN_MS = 100, CONTENT, FIRST_FOLDER, NOT_A_PATH = "expected the path of a file, got its content";
 var init_followed_file = __esm(() => {
+  import_node_fs3 = require("node:fs");
   init_errors();
   init_text_file();
-  import_node_fs3 = require("node:fs");
   CONTENT = /-----BEGIN |LS0tLS1CRUdJ|\beyJ[\w-]+\.[\w-]+\.|^([\w.-]+:)?[\da-f]{32,}\s*$/;
   FIRST_FOLDER = /^[/\\]*[^/\\]+(?=[/\\])/;
 });
@@ -3104,9 +3072,9 @@ function blocksIn(text, label, expected, hint = "") {
 }
 var import_node_crypto4, PEM_BLOCK, IF_BINARY = "expected PEM, got a binary file (DER, PKCS #12 or a Java keystore?); convert it with openssl", SOON_MS_MAX;
 var init_tls_files = __esm(() => {
+  import_node_crypto4 = require("node:crypto");
   init_errors();
   init_followed_file();
-  import_node_crypto4 = require("node:crypto");
   PEM_BLOCK = /-----BEGIN ([A-Z0-9 ]{1,40})-----((?:(?!-----)[^])*)-----END \1-----/g;
   SOON_MS_MAX = 14 * 86400000;
 });
@@ -3269,12 +3237,12 @@ async function readBody2(response) {
 }
 var import_node_http2, import_node_https2, RESPONSE_BYTES_MAX = 1048576, REFUSAL_STATUSES, TRANSIENT_ERRORS;
 var init_client_credentials = __esm(() => {
+  import_node_http2 = require("node:http");
+  import_node_https2 = require("node:https");
   init_errors();
   init_tls_cause();
   init_token();
   init_values();
-  import_node_http2 = require("node:http");
-  import_node_https2 = require("node:https");
   REFUSAL_STATUSES = [400, 401, 403];
   TRANSIENT_ERRORS = /^(temporarily_unavailable|server_error|slow_down)$/;
 });
@@ -3434,7 +3402,7 @@ class TokenCache {
   #hasValidToken() {
     return this.#token !== null && Date.now() < this.#token.expiresAtMs;
   }
-  async#renew() {
+  async #renew() {
     try {
       const token = requireUnexpired(await this.#fetchInTime(), this.#source);
       const nowMs = Date.now();
@@ -3451,7 +3419,7 @@ class TokenCache {
       this.#renewAtMs = Date.now() + Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** this.#failures++);
     }
   }
-  async#fetchInTime() {
+  async #fetchInTime() {
     if (this.#isClosed)
       throw new VouchError("unavailable", CLOSED);
     const limit = this.#abortController = new AbortController;
@@ -3506,10 +3474,10 @@ function describeShape(value) {
 }
 var import_node_path3, import_node_url2;
 var init_token_provider = __esm(() => {
-  init_errors();
-  init_token();
   import_node_path3 = require("node:path");
   import_node_url2 = require("node:url");
+  init_errors();
+  init_token();
 });
 
 // src/backends/task-log/kafka/access/kafka-access.ts
@@ -3605,6 +3573,7 @@ function parseSecret(text) {
 }
 var import_node_fs4;
 var init_kafka_access = __esm(() => {
+  import_node_fs4 = require("node:fs");
   init_errors();
   init_followed_file();
   init_tls_files();
@@ -3613,7 +3582,6 @@ var init_kafka_access = __esm(() => {
   init_token_cache();
   init_token_provider();
   init_token();
-  import_node_fs4 = require("node:fs");
 });
 
 // src/tasks/records/generated-id.ts
@@ -3655,7 +3623,7 @@ function check(given, walk) {
     return;
   }
   walk.hasBigInt ||= typeof value === "bigint";
-  if (typeof value === "bigint" ? CAN_WRITE_BIGINT : isRawNumber(value))
+  if (typeof value === "bigint" || isRawNumber(value))
     return;
   if (!Array.isArray(value) && !isJsonObject(value))
     throw invalidValue(walk, "a JSON value", shown(value) + adviceFor(value));
@@ -3688,8 +3656,6 @@ function applyToJson(value, walk) {
   return toJSON.call(value, "");
 }
 function adviceFor(value) {
-  if (typeof value === "bigint")
-    return "; send its digits as a text, or use Node.js 22";
   if (ArrayBuffer.isView(value))
     return "; send it in base64";
   return kindOf(value) === "Promise" ? "; is an await missing?" : "";
@@ -3698,7 +3664,7 @@ function invalidValue({ path: [name, ...steps] }, expected, got) {
   const texts = steps.slice(0, PATH_SHOWN_MAX).map((step) => typeof step === "string" && /^[A-Za-z_$][\w$]{0,79}$/.test(step) ? `.${step}` : `[${shown(step)}]`);
   return badInput(`${name}${texts.join("")}${steps.length > PATH_SHOWN_MAX ? "…" : ""}`, expected, got);
 }
-var TASK_BYTES_MAX = 1e6, DEPTH_MAX = 500, PATH_SHOWN_MAX = 12, PRINTED_AS_INTEGER_MAX = 1000000000000000000000;
+var TASK_BYTES_MAX = 1e6, DEPTH_MAX = 500, PATH_SHOWN_MAX = 12, PRINTED_AS_INTEGER_MAX = 1e21;
 var init_payload = __esm(() => {
   init_exact_numbers();
   init_values();
@@ -3826,12 +3792,12 @@ function parseRunAtOption(runAt, what) {
 }
 var import_types, VALUE_FIELDS, HALF_CHARACTER, TIME_MIN_MS = 100000000000, TIME_MAX_MS;
 var init_task_fields = __esm(() => {
+  import_types = require("node:util/types");
   init_exact_numbers();
   init_iso_time();
   init_values();
   init_headers2();
   init_send_error();
-  import_types = require("node:util/types");
   VALUE_FIELDS = ["value", "text", "base64"];
   HALF_CHARACTER = /\p{Cs}/u;
   TIME_MAX_MS = Date.UTC(1e4, 0);
@@ -3885,6 +3851,7 @@ function checkHeaderName(name, what) {
 }
 var import_types2, ID_HEADER = "task-id", SEND_OPTIONS, RESERVED_HEADER, INSTEAD, DAMAGED_ID;
 var init_outgoing_task = __esm(() => {
+  import_types2 = require("node:util/types");
   init_values();
   init_task_log();
   init_generated_id();
@@ -3892,7 +3859,6 @@ var init_outgoing_task = __esm(() => {
   init_payload();
   init_send_error();
   init_task_fields();
-  import_types2 = require("node:util/types");
   SEND_OPTIONS = ["id", "key", "runAt", "urgent", "headers"];
   RESERVED_HEADER = /^(task-id$|run-at$|vouch-|__connect\.errors\.)/i;
   INSTEAD = new Map([
@@ -4293,12 +4259,12 @@ function newCluster(kafka) {
 }
 var import_errors19, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
+  import_errors19 = require("kafkajs/src/errors");
+  import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   init_partition_positions();
   init_broker_health();
   init_direct_request();
   init_kafka_errors();
-  import_errors19 = require("kafkajs/src/errors");
-  import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
 });
@@ -4328,7 +4294,7 @@ function recordsByPartition(topic, records, partitionMetadata) {
   const led = partitionMetadata.filter(({ leader }) => leader !== NO_LEADER).map(({ partitionId }) => partitionId).sort((a, b) => a - b);
   const withLeader = (chosen) => led.find((partition) => partition >= chosen) ?? led[0] ?? chosen;
   const message = { value: null };
-  return groupBy(records, ({ key = null, partition, preferredPartition = -1, needsKeyPartition }) => {
+  return Map.groupBy(records, ({ key = null, partition, preferredPartition = -1, needsKeyPartition }) => {
     if (partition === undefined) {
       if (key !== null) {
         const ofKey = partitionOfKey(key, partitionMetadata.length);
@@ -4344,9 +4310,9 @@ function recordsByPartition(topic, records, partitionMetadata) {
 }
 var import_kafkajs, roundRobin;
 var init_outgoing_records = __esm(() => {
+  import_kafkajs = require("kafkajs");
   init_direct_request();
   init_kafkajs_hooks();
-  import_kafkajs = require("kafkajs");
   roundRobin = import_kafkajs.Partitioners.DefaultPartitioner();
 });
 
@@ -4564,12 +4530,12 @@ function decodeResponse(payload, version) {
 }
 var import_node_util2, import_node_zlib, PRODUCE_KEY = 0, VERSION, NO_TRANSACTION = -1, ALL_REPLICAS = -1, REPLICAS_MS = 8000, MAGIC = 2, GZIP = 1, BATCH_BYTES = 96, TIMESTAMP_MAX;
 var init_produce_request = __esm(() => {
+  import_node_util2 = require("node:util");
+  import_node_zlib = require("node:zlib");
   init_crc32c();
   init_split();
   init_task_log();
   init_direct_request();
-  import_node_util2 = require("node:util");
-  import_node_zlib = require("node:zlib");
   VERSION = { withLogStart: 5, clientThrottles: 6, highest: 7 };
   TIMESTAMP_MAX = 2 ** 63 - 1024;
 });
@@ -4611,7 +4577,7 @@ class TopicWriter {
     });
     return sent;
   }
-  async#sendNow(parts, onAcknowledged) {
+  async #sendNow(parts, onAcknowledged) {
     const client = await this.#pool.borrow();
     try {
       const { cluster } = client;
@@ -4635,7 +4601,7 @@ class TopicWriter {
     this.#discardedAtMs = nowMs;
     this.#pool.discard(client);
   }
-  async#write(cluster, records, onAcknowledged) {
+  async #write(cluster, records, onAcknowledged) {
     let write = null;
     let failedAtMs = null;
     let timeouts = 0;
@@ -4663,7 +4629,7 @@ class TopicWriter {
       }
     }
   }
-  async#refresh(cluster) {
+  async #refresh(cluster) {
     await cluster.connect();
     await cluster.refreshMetadata();
     const session = this.#session;
@@ -4683,10 +4649,10 @@ class TopicWriter {
     }
     return { unacknowledged, onAcknowledged, isCompressed: false, end: -1 };
   }
-  async#sendToLeaders(cluster, write) {
+  async #sendToLeaders(cluster, write) {
     const session = this.#session;
     const firsts = [...write.unacknowledged.values()].map((batches) => batches[0]);
-    const byLeader = groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
+    const byLeader = Map.groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
     const results = await Promise.allSettled([...byLeader].map(async ([nodeId, batches]) => {
       if (nodeId === NO_LEADER)
         throw import_error.createErrorFromCode(ERROR.noLeader);
@@ -4697,7 +4663,7 @@ class TopicWriter {
       if (result.status === "rejected")
         throw result.reason;
   }
-  async#produce(leader, id, batches, write) {
+  async #produce(leader, id, batches, write) {
     const sent = write.isCompressed ? await Promise.all(batches.map(compressed)) : batches;
     const { byPartition, clientSideThrottleTime } = await exchange2(leader, produceRequest(leader, this.#topic, id, sent));
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, performance.now() + clientSideThrottleTime);
@@ -4757,6 +4723,8 @@ function getOrInitProducerId(session, broker) {
 }
 var import_promises, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
 var init_topic_writer = __esm(() => {
+  import_promises = require("node:timers/promises");
+  import_error = require("kafkajs/src/protocol/error");
   init_errors();
   init_split();
   init_direct_request();
@@ -4764,8 +4732,6 @@ var init_topic_writer = __esm(() => {
   init_kafkajs_hooks();
   init_outgoing_records();
   init_produce_request();
-  import_promises = require("node:timers/promises");
-  import_error = require("kafkajs/src/protocol/error");
   REQUEST_LIMITS = { countMax: 1000, bytesMax: 512 * 1024 };
   SEQUENCES = 2 ** 31;
   PRODUCER_EPOCH_MAX = 2 ** 15 - 2;
@@ -4926,7 +4892,7 @@ class ConnectionLogin {
       throw error;
     }
   }
-  async#logIn() {
+  async #logIn() {
     const { connection, address, login, health, authenticate } = this.#parts;
     const attempt = await login.attempt().catch((error) => {
       throw this.#failure(describeError(error), error instanceof VouchError && error.retriable);
@@ -4984,10 +4950,10 @@ class ConnectionLogin {
 }
 var import_errors21, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
+  import_errors21 = require("kafkajs/src/errors");
   init_errors();
   init_tls_files();
   init_kafka_errors();
-  import_errors21 = require("kafkajs/src/errors");
   loginFailures = new WeakSet;
   RATE_LIMITED = /too many (connect|request)|rate exceeded/i;
   isIllegalState = withCode("ILLEGAL_SASL_STATE");
@@ -5000,12 +4966,12 @@ function requestMetadata(broker, topics) {
 }
 var import_decoder, import_encoder, import_error2, import_metadata, METADATA, ID_BYTES = 16, NO_ID;
 var init_metadata_requests = __esm(() => {
-  init_direct_request();
-  init_kafkajs_hooks();
   import_decoder = __toESM(require("kafkajs/src/protocol/decoder"), 1);
   import_encoder = __toESM(require("kafkajs/src/protocol/encoder"), 1);
   import_error2 = require("kafkajs/src/protocol/error");
   import_metadata = __toESM(require("kafkajs/src/protocol/requests/metadata"), 1);
+  init_direct_request();
+  init_kafkajs_hooks();
   METADATA = { apiKey: API_KEY.metadata, apiVersion: 10, apiName: "Metadata" };
   NO_ID = "0".repeat(2 * ID_BYTES);
 });
@@ -5214,6 +5180,8 @@ function scheduleCheckIfPending() {
 }
 var import_errors23, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
+  import_errors23 = require("kafkajs/src/errors");
+  import_error3 = require("kafkajs/src/protocol/error");
   init_address();
   init_errors();
   init_broker_health();
@@ -5223,8 +5191,6 @@ var init_kafkajs_connections = __esm(() => {
   init_kafkajs_login();
   init_metadata_requests();
   init_direct_request();
-  import_errors23 = require("kafkajs/src/errors");
-  import_error3 = require("kafkajs/src/protocol/error");
   BEFORE_LOGIN = new Set(["ApiVersions", "SaslHandshake", "SaslAuthenticate"]);
 });
 
@@ -5287,13 +5253,13 @@ function withoutRepeats(onWarning) {
 }
 var import_node_net2, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
 var init_client = __esm(() => {
+  import_node_net2 = require("node:net");
+  import_node_tls = require("node:tls");
+  import_kafkajs2 = require("kafkajs");
   init_log_throttle();
   init_broker_health();
   init_kafkajs_connections();
   init_kafkajs_hooks();
-  import_node_net2 = require("node:net");
-  import_node_tls = require("node:tls");
-  import_kafkajs2 = require("kafkajs");
   CLIENT_RETRY = {
     initialRetryTime: 100,
     maxRetryTime: 1000,
@@ -5440,7 +5406,7 @@ class KafkaProducer {
     this.#writers.set(topic, writer);
     return writer;
   }
-  async#close() {
+  async #close() {
     await Promise.all([...this.#writers.values()].map((writer) => writer.sent));
     this.#pool.closeSockets();
     this.#onEnded();
@@ -5560,13 +5526,13 @@ async function fetchFromNode(url, options) {
 }
 var import_node_querystring, import_promises2;
 var init_node_request = __esm(() => {
+  import_node_querystring = require("node:querystring");
+  import_promises2 = require("node:timers/promises");
   init_direct_fetch();
   init_errors();
   init_address();
   init_last_release();
   init_values();
-  import_node_querystring = require("node:querystring");
-  import_promises2 = require("node:timers/promises");
 });
 
 // src/admin/requests/node-trust.ts
@@ -5620,11 +5586,11 @@ function firstName({ subjectAltName = "" }) {
 }
 var import_node_crypto6, import_node_https3, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
 var init_node_trust = __esm(() => {
-  init_direct_fetch();
-  init_tls_cause();
   import_node_crypto6 = require("node:crypto");
   import_node_https3 = require("node:https");
   import_node_net3 = require("node:net");
+  init_direct_fetch();
+  init_tls_cause();
 });
 
 // src/config/quantities.ts
@@ -5745,10 +5711,10 @@ function isServer(address) {
 }
 var import_node_net4, accept = (value) => ({ ok: true, value }), reject = (expected) => ({ ok: false, expected }), filePath, toggle, DURATION_MS_MAX = 100000000000000, moment, futureMoment, hostName, SERVERS = "host:port, with more of them after commas", HOST_ALONE, KAFKA_PORT = 9092, addressList;
 var init_option_types = __esm(() => {
+  import_node_net4 = require("node:net");
   init_address();
   init_iso_time();
   init_quantities();
-  import_node_net4 = require("node:net");
   filePath = text("FILE", /\S/, "the path of a file");
   toggle = {
     placeholder: "",
@@ -5851,13 +5817,12 @@ function kafkaViolations(config, given, nameOf = flagOf) {
   return violations;
 }
 function isUrl(address) {
-  return Boolean(urlOrNull(address)?.host);
+  return Boolean(URL.parse(address)?.host);
 }
 var secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, TOKEN_SERVICE_KEYS, TOKEN_SOURCES;
 var init_kafka_options = __esm(() => {
   init_option();
   init_option_types();
-  init_values();
   secret = {
     placeholder: "TEXT",
     parse(raw) {
@@ -5946,7 +5911,7 @@ class SendQueue {
   sendBulk(topic, tasks, timeoutMs) {
     return this.#send(topic, tasks, { timeoutMs, isBulk: true });
   }
-  async#send(topic, tasks, limit) {
+  async #send(topic, tasks, limit) {
     const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
     const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
@@ -5955,11 +5920,11 @@ class SendQueue {
     const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
     if (ends.length === 1 && "ids" in ends[0])
       return ends[0].ids;
-    const failed = ends.find((end) => ("error" in end));
+    const failed = ends.find((end) => "error" in end);
     if (failed === undefined)
-      return ends.flatMap((end) => ("ids" in end) ? end.ids : []);
-    const mayBeStored = ends.some((end) => ("ids" in end) || end.mayBeStored);
-    const isStored = parts.flatMap((part, index) => part.tasks.map(() => ("ids" in ends[index])));
+      return ends.flatMap((end) => "ids" in end ? end.ids : []);
+    const mayBeStored = ends.some((end) => "ids" in end || end.mayBeStored);
+    const isStored = parts.flatMap((part, index) => part.tasks.map(() => "ids" in ends[index]));
     const unconfirmed = [...tasks.keys()].filter((index) => !isStored[index]);
     throw buildSendError(topic, tasks, failed.error, { mayBeStored, unconfirmed });
   }
@@ -5974,7 +5939,7 @@ class SendQueue {
         this.#fail(part, error);
     return this.close();
   }
-  async#close() {
+  async #close() {
     if (this.#unfinishedParts > 0)
       await new Promise((resolve) => this.#onIdle = resolve);
     this.#destination.abort?.();
@@ -6016,7 +5981,7 @@ class SendQueue {
         queue.parts.push(part);
     });
   }
-  async#run(topic, queue) {
+  async #run(topic, queue) {
     this.#queues.set(topic, queue);
     while (queue.parts.length > 0) {
       await this.#write(topic, queue);
@@ -6028,7 +5993,7 @@ class SendQueue {
     }
     this.#queues.delete(topic);
   }
-  async#write(topic, queue) {
+  async #write(topic, queue) {
     let parts = [];
     try {
       await this.#destination.prepare?.(topic);
@@ -6130,10 +6095,10 @@ function buildSendError(topic, tasks, cause, { mayBeStored, unconfirmed }) {
 }
 var import_promises3, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS2 = 25, BACKOFF_MAX_MS2 = 1000;
 var init_send_queue = __esm(() => {
+  import_promises3 = require("node:timers/promises");
   init_errors();
   init_split();
   init_send_error();
-  import_promises3 = require("node:timers/promises");
   WRITE_LIMITS = { countMax: 1000, bytesMax: 524288 };
 });
 
@@ -6196,7 +6161,7 @@ function parseUrls(given) {
   return urls.length === list.length ? urls : undefined;
 }
 function parseUrl(address = "") {
-  const url = urlOrNull(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
+  const url = URL.parse(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "")
     return null;
   url.pathname = url.pathname.replace(/\/*$/, "/");
@@ -6279,7 +6244,7 @@ class Nodes {
       await Promise.allSettled([first]);
     }
   }
-  async#send(asked, index, controller) {
+  async #send(asked, index, controller) {
     const { path, body, read, onLine, signal, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
     const url = node[index];
@@ -6373,6 +6338,7 @@ function errorForNoResponse(url, why, thrown) {
 }
 var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
 var init_nodes = __esm(() => {
+  import_promises4 = require("node:timers/promises");
   init_node_request();
   init_node_trust();
   init_errors();
@@ -6380,7 +6346,6 @@ var init_nodes = __esm(() => {
   init_values();
   init_options();
   init_send_error();
-  import_promises4 = require("node:timers/promises");
   NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
   CODES = {
     400: "usage",
@@ -6440,7 +6405,7 @@ var PLAIN_ID_BYTES_MAX = 512;
 // src/sdk/client/task-actions.ts
 function fetchStory(nodes, { topic, id }, deadlineMs) {
   const path = `task/story?${new URLSearchParams({ id: idForUrl(id), topic }).toString()}`;
-  return nodes.request({ path, read: (story) => ("timeline" in story) ? { ...story, id } : undefined }, deadlineMs);
+  return nodes.request({ path, read: (story) => "timeline" in story ? { ...story, id } : undefined }, deadlineMs);
 }
 
 class RequestLimit {
@@ -6494,7 +6459,7 @@ class Changes {
       await import_promises5.setTimeout(pauseMs);
     }
   }
-  async#poll(change, deadlineMs, waitsUntilMs) {
+  async #poll(change, deadlineMs, waitsUntilMs) {
     const progress = await this.#addToBatch(change, deadlineMs, waitsUntilMs);
     const results = progress.tasks.filter(({ id }) => id === change.id);
     const resultOf = (...outcomes) => results.find(({ outcome }) => outcomes.includes(outcome));
@@ -6525,7 +6490,7 @@ class Changes {
       text: story?.text ?? text
     };
   }
-  async#addToBatch(change, deadlineMs, waitsUntilMs) {
+  async #addToBatch(change, deadlineMs, waitsUntilMs) {
     const { action, topic, id } = change;
     const detail = action === "reschedule" ? change.runAt : change.why;
     const waits = waitsUntilMs > 0;
@@ -6553,7 +6518,7 @@ class Changes {
       throw timeIsOver();
     return batch.answer;
   }
-  async#send(shared, batch) {
+  async #send(shared, batch) {
     const { changes, waitsUntilMs } = batch;
     for (const [id, { deadlineMs }] of changes)
       if (deadlineMs < performance.now())
@@ -6581,9 +6546,9 @@ function timeIsOver() {
 }
 var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
-  init_errors();
   import_node_os = require("node:os");
   import_promises5 = require("node:timers/promises");
+  init_errors();
   UNSETTLED_STATES = new Set([
     "in-flight",
     "adopted",
@@ -6662,11 +6627,11 @@ class Waits {
   }
   #askAll(waits, turn) {
     const open = waits.filter((wait) => this.#open.has(wait));
-    for (const [topic, all] of groupBy(open, (wait) => wait.topic))
+    for (const [topic, all] of Map.groupBy(open, (wait) => wait.topic))
       for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS))
         this.#ask(topic, some, turn);
   }
-  async#ask(topic, waits, turn) {
+  async #ask(topic, waits, turn) {
     const request = { waits: new Set(waits), unanswered: waits.length, controller: new AbortController };
     for (const wait of waits)
       wait.request = request;
@@ -6735,7 +6700,7 @@ function isLineAbout(waits, line) {
   const { indexes, results } = line;
   if (!Array.isArray(indexes) || !Array.isArray(results))
     return false;
-  return indexes.length === results.length && indexes.every((index) => Number.isInteger(index) && (index in waits));
+  return indexes.length === results.length && indexes.every((index) => Number.isInteger(index) && index in waits);
 }
 function takeAnswer(waits, { indexes, results, knownEnds, dueInMs }) {
   for (const [at, result] of results.entries()) {
@@ -6814,7 +6779,7 @@ function readCancelOptions(options) {
     throw badInput("force", "true with closeDead", shown(given["force"]));
   if (why === undefined)
     return { force, closeDead };
-  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || /\p{Surrogate}/u.test(why))
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
     throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
   return { force, closeDead, why };
 }
@@ -6867,7 +6832,7 @@ class StatusCalls {
   abort() {
     this.#nodes.abort();
   }
-  async#serve(topic, open) {
+  async #serve(topic, open) {
     this.#topics.set(topic, open);
     let pauseMs = PAUSE_MIN_MS2;
     await import_promises6.setImmediate();
@@ -6882,7 +6847,7 @@ class StatusCalls {
     }
     this.#topics.delete(topic);
   }
-  async#request(topic, calls, open) {
+  async #request(topic, calls, open) {
     try {
       const found = await this.#nodes.requestHedged({
         path: "tasks/status",
@@ -6903,11 +6868,11 @@ class StatusCalls {
 }
 var import_promises6, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
 var init_status_calls = __esm(() => {
+  import_promises6 = require("node:timers/promises");
   init_polled_status();
   init_split();
   init_errors();
   init_nodes();
-  import_promises6 = require("node:timers/promises");
   LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
 });
 
@@ -7269,13 +7234,13 @@ function firstNames(object) {
 }
 var import_types3, LOG_LINE_BYTES_MAX = 16000, SPARE_BYTES = 1000, DEPTH_MAX2 = 16, TEXT_BYTES_MIN = 80, FIELD_BYTES = 300, FIELDS_MAX = 3000, BIGINT_MAX, namesOfHugeObjects;
 var init_log_line = __esm(() => {
+  import_types3 = require("node:util/types");
   init_errors();
   init_escape();
   init_exact_numbers();
   init_log();
   init_redact();
   init_values();
-  import_types3 = require("node:util/types");
   BIGINT_MAX = 10n ** 1000n;
   namesOfHugeObjects = new WeakMap;
 });
@@ -7298,7 +7263,7 @@ class Pacer {
     await released;
     run.signal.throwIfAborted();
   }
-  async#rest(sliceMs) {
+  async #rest(sliceMs) {
     let rests = 0;
     do
       await new Promise((resolve) => setTimeout(resolve, REST_FRACTION * sliceMs));
@@ -7310,7 +7275,7 @@ class Pacer {
     const doneAtMs = (this.#node.now?.() ?? performance.now()) + calls * (1 + REST_FRACTION) * sliceMs;
     return queues.every(({ firstDeadlineMs }) => doneAtMs + RESERVE_MS < firstDeadlineMs);
   }
-  async#serve() {
+  async #serve() {
     for (const [topic, queue] of this.#queues) {
       const sliceMs = await runSlice(queue);
       const excess = queue.sampleExcess();
@@ -7848,12 +7813,12 @@ function encodePayload(payload = null) {
 }
 var import_types4, KEYS, NAME3, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_LENGTH_MAX2 = 1000, PAYLOAD_BYTES_MAX = 900000, CRON = 'five fields (minute, hour, day, month, weekday) such as "0 3 * * *", or six with the second in front';
 var init_schedules = __esm(() => {
+  import_types4 = require("node:util/types");
   init_errors();
   init_values();
   init_violations();
   init_cron();
   init_dialects();
-  import_types4 = require("node:util/types");
   KEYS = ["cron", "timeZone", "payload", "key", "overlap"];
   NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 });
@@ -7888,10 +7853,7 @@ function mayBePromise(value) {
 function isThenable(value) {
   return mayBePromise(value) && typeof value.then === "function";
 }
-var PENDING;
-var init_settled = __esm(() => {
-  PENDING = Symbol("pending");
-});
+var init_settled = () => {};
 
 // src/tasks/records/dead-letter.ts
 function describeReason(reason) {
@@ -8425,6 +8387,7 @@ function isTick(record, topic) {
 }
 var import_node_crypto7, SCHEDULE_HEADER = "vouch-schedule", TICK_OFFSETS_FROM = 900000000000000, TICK_OFFSET_COUNT = 100000000000000;
 var init_tick = __esm(() => {
+  import_node_crypto7 = require("node:crypto");
   init_values();
   init_errors();
   init_settled();
@@ -8432,7 +8395,6 @@ var init_tick = __esm(() => {
   init_later();
   init_dead_letter();
   init_redrive();
-  import_node_crypto7 = require("node:crypto");
 });
 
 // src/tasks/decoding/filter.ts
@@ -8541,8 +8503,8 @@ function recordParts({ key, value, headers }) {
 }
 var import_node_buffer2, MISSING = "was made from a missing value", WORD_AND_NOTHING, OBJECT, MISSING_WORDS, FIXED_TEXT_ONLY, SUSPECT, EXACT_DIGITS = 15, LONG_NUMBERS;
 var init_damaged_id = __esm(() => {
-  init_utf8();
   import_node_buffer2 = require("node:buffer");
+  init_utf8();
   WORD_AND_NOTHING = /^(?:[A-Z]?[a-z]*|[A-Z]*)[-_:/.#| ](?:undefined|null|NaN)$/;
   OBJECT = /\[object [A-Z]\w*\]/;
   MISSING_WORDS = /(?<![A-Za-z])(?:undefined|NaN|Invalid Date)(?![A-Za-z])/g;
@@ -8650,6 +8612,7 @@ function fromFunction(rule, record) {
 }
 var import_node_crypto8, TASK_ID_BYTES_MAX = 256, DEFAULT_HEADER = "task-id", BYTES_DIGEST = "sha256:", UNITS_DIGEST = "sha256-utf16:", DIGEST, encoder, NO_ID_WARNING, NO_KEY_WARNING, LACKING_ID_WARNING, NO_IDS, NO_ID_LENGTH_MAX;
 var init_task_id = __esm(() => {
+  import_node_crypto8 = require("node:crypto");
   init_errors();
   init_utf8();
   init_damaged_id();
@@ -8658,7 +8621,6 @@ var init_task_id = __esm(() => {
   init_own_record();
   init_redrive();
   init_replay_id();
-  import_node_crypto8 = require("node:crypto");
   DIGEST = /^sha256(-utf16)?:[0-9a-f]{64}$/;
   encoder = new TextEncoder;
   NO_ID_WARNING = "taskId returned null for a record. Such records are known by their position, so a task that is produced twice " + "runs twice";
@@ -9295,7 +9257,7 @@ class TaskServer {
     });
     await this.#waitForQuiet();
   }
-  async#waitForQuiet() {
+  async #waitForQuiet() {
     for (let leftMs = QUIET_WAIT_MAX_MS;; ) {
       const waitMs = Math.min(this.#lastPostAt + QUIET_MS - performance.now(), leftMs);
       if (waitMs <= 0)
@@ -9305,7 +9267,7 @@ class TaskServer {
       await yieldToEventLoop();
     }
   }
-  async#handle(given, reply) {
+  async #handle(given, reply) {
     const request = given.raw ?? given;
     const response = reply.raw ?? reply;
     reply.hijack?.();
@@ -9340,7 +9302,7 @@ class TaskServer {
       return null;
     return { status: 405, text: `expected POST or GET, got ${method}`, headers: { allow: "GET, POST" } };
   }
-  async#runCall(call, controller) {
+  async #runCall(call, controller) {
     const served = this.#topics.get(call.topic);
     if (served === undefined)
       return mismatchResponse(`expected a task of ${[...this.#topics.keys()].join(", ")}, got one of ${call.topic}`);
@@ -9442,6 +9404,8 @@ function sha2562(text) {
 }
 var import_node_crypto9, import_promises7, STILL_RUNS, NOT_OPEN, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND, NO_PROGRESS, running, overtaken, pacer;
 var init_http = __esm(() => {
+  import_node_crypto9 = require("node:crypto");
+  import_promises7 = require("node:timers/promises");
   init_apps();
   init_responses();
   init_headers();
@@ -9453,8 +9417,6 @@ var init_http = __esm(() => {
   init_request();
   init_served_topic();
   init_escape();
-  import_node_crypto9 = require("node:crypto");
-  import_promises7 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
   NOT_OPEN = {
     status: 503,
@@ -10285,7 +10247,7 @@ class BatchSender {
           this.#beginPause(topic, error, write.hasProgress ? 0 : failures + 1);
       }
     };
-    await Promise.all([...groupBy(rows, ({ topic }) => topic ?? "")].map(([topic, own]) => sendTopic(topic, own)));
+    await Promise.all([...Map.groupBy(rows, ({ topic }) => topic ?? "")].map(([topic, own]) => sendTopic(topic, own)));
     if (isUnfinished)
       this.close();
     return result;
@@ -10304,7 +10266,7 @@ class BatchSender {
     const untilMs = performance.now() + Math.min(PAUSE_MAX_MS4, PAUSE_MIN_MS3 * 2 ** Math.max(0, failures - 1));
     this.#outages.set(topic, { message: summarizeError(error), failures, state: "pausing", untilMs });
   }
-  async#probe(topic, outage) {
+  async #probe(topic, outage) {
     outage.state = "probing";
     try {
       await this.#openProducer().prepare?.(topic);
@@ -10396,8 +10358,8 @@ class ConfirmedRows {
 }
 var import_node_util3;
 var init_confirmed_rows = __esm(() => {
-  init_table();
   import_node_util3 = require("node:util");
+  init_table();
 });
 
 // src/sdk/postgres/outbox/lock.ts
@@ -10719,7 +10681,7 @@ class Relay {
     this.#sender.close();
     this.#pool?.off?.("error", this.#onPoolError);
   }
-  async#run() {
+  async #run() {
     let pauseMs = 0;
     while (!this.#isStopping) {
       const round = this.#round = new AbortController;
@@ -10771,7 +10733,7 @@ class Relay {
     return this.#pool = pool;
   }
   #onPoolError = (error) => this.#node.log("warn", `an idle connection of the outbox's pool broke: ${summarizeError(error)}`, {});
-  async#doRound(client, signal) {
+  async #doRound(client, signal) {
     const { missingIndexes } = await this.#table.refresh(client);
     if (this.#table.isForeign) {
       this.#census = null;
@@ -10798,7 +10760,7 @@ class Relay {
     this.#undeleted.record(skippedTopics, []);
     return 0;
   }
-  async#sendBatch(client, selection, types, signal) {
+  async #sendBatch(client, selection, types, signal) {
     const lockedAtMs = performance.now();
     if (!await beginWithLock(client))
       return 0;
@@ -10831,7 +10793,7 @@ class Relay {
     const own = new Set(types.map(({ topic }) => topic));
     return this.#node.cellTopics().filter((topic) => !own.has(topic));
   }
-  async#updateCensus(client, types) {
+  async #updateCensus(client, types) {
     const startedAtMs = performance.now();
     try {
       this.#census = await takeCensus(client);
@@ -11091,7 +11053,7 @@ class Channel {
       reject(this.#closed);
     this.#waiting.clear();
   }
-  async#answer(number, name, given) {
+  async #answer(number, name, given) {
     let answer;
     try {
       answer = { number, value: await Reflect.apply(Reflect.get(this.#own, name), this.#own, given) };
@@ -11150,7 +11112,7 @@ class CellProcess {
     this.#child.kill("SIGKILL");
     return this.#keepAliveDuring(this.#ended);
   }
-  async#keepAliveDuring(work) {
+  async #keepAliveDuring(work) {
     const child = this.#child;
     const handles = [child, child.channel, child.stdin, child.stdout, child.stderr];
     if (this.#calls++ === 0 && this.#isReleased)
@@ -11168,14 +11130,14 @@ class CellProcess {
 }
 var import_node_child_process2, import_node_fs5, import_node_os2, import_node_path4, import_node_readline, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
 var init_cell_process = __esm(() => {
-  init_errors();
-  init_own_package();
-  init_channel();
   import_node_child_process2 = require("node:child_process");
   import_node_fs5 = require("node:fs");
   import_node_os2 = require("node:os");
   import_node_path4 = require("node:path");
   import_node_readline = require("node:readline");
+  init_errors();
+  init_own_package();
+  init_channel();
 });
 
 // src/node/handlers/activity.ts
@@ -11263,6 +11225,7 @@ function buildFollowUp(parent, payload, options) {
 }
 var import_types5, OPTIONS2;
 var init_follow_ups = __esm(() => {
+  import_types5 = require("node:util/types");
   init_outcome_errors();
   init_send_queue();
   init_outgoing_task();
@@ -11281,7 +11244,6 @@ var init_follow_ups = __esm(() => {
   init_trace_context2();
   init_later();
   init_replay_id();
-  import_types5 = require("node:util/types");
   OPTIONS2 = ["name", ...SEND_OPTIONS];
 });
 
@@ -11627,7 +11589,7 @@ class Handlers {
       })
     };
   }
-  async#send(call, topic, payload, options) {
+  async #send(call, topic, payload, options) {
     if (call.losesAnswer)
       throw new OutcomeUnknown(ANSWER_LOST);
     let sending;
@@ -11696,7 +11658,7 @@ var init_handlers = __esm(() => {
 
 // src/sdk/testing/test-cell.ts
 function refuseRemovedOptions(options) {
-  const given = [...REMOVED_KEYS].filter(([key]) => isObject(options) && (key in options));
+  const given = [...REMOVED_KEYS].filter(([key]) => isObject(options) && key in options);
   if (given.length > 0)
     throw new ConfigurationError(given.map(([key, refusal]) => `${key}: ${refusal}`));
 }
@@ -11868,3 +11830,5 @@ __export(exports_entry, {
 });
 module.exports = __toCommonJS(exports_entry);
 var load = { index: () => (init_outside_bun(), __toCommonJS(exports_outside_bun)), client: () => (init_client3(), __toCommonJS(exports_client)), http: () => (init_http(), __toCommonJS(exports_http)), postgres: () => (init_postgres(), __toCommonJS(exports_postgres)), test: () => (init_testing(), __toCommonJS(exports_testing)) };
+// Annotate the CommonJS export names for ESM import in node:
+0 && (module.exports = { load: null });

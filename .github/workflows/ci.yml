@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 30
     # The gate installs Debian packages as root.
     container:
-      image: node:22-bookworm
+      image: node:26-trixie
       # Tests leave orphans for an init process to reap, and one makes a PID namespace with its own /proc.
       options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     steps:
@@ -38,6 +38,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       # With CI=true, a test that needs Linux would fail. Without it, the test is listed as not run.
       - run: env -u CI npm test

@@ -32,7 +32,7 @@ jobs:
           - scheduler-cases
           - chaos
     container:
-      image: node:22-bookworm
+      image: node:26-trixie
       # Tests build and run images, and make name spaces with their own mounts and networks.
       options: --init --privileged
     steps:

@@ -13,7 +13,7 @@
  * delayed tasks, it and Redis look every 10 ms.
  *
  *     --only NAMES         vouch, nodejs, bullmq, graphile, kafkajs, bullmq-nodejs; default: all but the last. The workers
- *                          of nodejs (Vouch) and of bullmq-nodejs run on Node.js 24, and all others on Bun
+ *                          of nodejs (Vouch) and of bullmq-nodejs run on Node.js, and all others on Bun
  *     --against COMMIT     the nodes and the client of another commit take part too; can be repeated
  *     --rounds N           default: 3
  *     --scale FACTOR       multiplies the tasks or callers of each row that has many; default: 1

@@ -4,7 +4,6 @@ import { type JobsOptions, Queue, QueueEvents } from "bullmq";
 import { Logger, makeWorkerUtils } from "graphile-worker";
 import { Redis } from "ioredis";
 import { Kafka, logLevel } from "kafkajs";
-import { installNodejs } from "../../scripts/setup/nodejs.ts";
 import { startRedis } from "../compare/redis.ts";
 import { Crew, type Runtime } from "../harness/crew.ts";
 import type { Job } from "../harness/job.ts";
@@ -44,7 +43,7 @@ const bullmqOn = (runtime: "Bun" | "Node.js"): Contestant => ({
     const send = (feature: Feature, task: NewTask) =>
       queues.get(feature)!.add("task", task.payload, optionsOf(feature, task));
     const remove = async (id: string): Promise<void> => expectEqual("removed jobs", await plain.remove(id), 1);
-    const executable = runtime === "Bun" ? undefined : await installNodejs();
+    const executable = runtime === "Bun" ? undefined : "node";
     const crew = startWorkers("bullmq", setting, stack, { redisPort, executable });
     return {
       crew,

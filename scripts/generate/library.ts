@@ -23,8 +23,8 @@ type Buffer = typeof globalThis extends { Buffer: { isBuffer(value: unknown): va
 const CODE_HEAD = `try {
   require("node:buffer");
 } catch {
-  const entry = process.getBuiltinModule?.("node:path").resolve(process.argv[1] ?? "index.js");
-  if (entry !== undefined) globalThis.require ??= process.getBuiltinModule("node:module").createRequire(entry);
+  const entry = process.getBuiltinModule("node:path").resolve(process.argv[1] ?? "index.js");
+  globalThis.require ??= process.getBuiltinModule("node:module").createRequire(entry);
 }
 `;
 const ENTRY_POINTS = [

@@ -11,7 +11,7 @@ export interface Program {
   readonly homebrew: string;
 }
 
-const JAVA_VERSION_MIN = 17;
+const JAVA_VERSION_MIN = 25;
 const MAC_BROWSERS = ["Chromium", "Google Chrome"];
 const BROWSERS = ["chromium", "chromium-browser", "google-chrome", ...MAC_BROWSERS];
 /** PATH, and the folders of the browsers on macOS. A search for a browser looks nowhere else, so a test can hide it. */
@@ -27,7 +27,7 @@ export const PROGRAMS: readonly Program[] = [
   {
     name: `a JDK (${JAVA_VERSION_MIN} or newer)`,
     isInstalled: (path) => ["java", "javac"].every((command) => javaVersion(command, path) >= JAVA_VERSION_MIN),
-    apt: ["openjdk-17-jdk-headless", "default-jdk-headless"],
+    apt: ["openjdk-25-jdk-headless", "default-jdk-headless"],
     homebrew: "temurin",
   },
   { name: "Maven", isInstalled: inPath("mvn"), apt: ["maven"], homebrew: "maven" },

@@ -1,7 +1,6 @@
 /** How to reach Kafka. Nodes, commands and the client share these options. */
 import { flagName, type Option, type OptionValues, serverOption } from "./option.ts";
 import { addressList, choice, filePath, name, type OptionType, text, toggle } from "./option-types.ts";
-import { urlOrNull } from "../util/values.ts";
 
 /** `expiresAt` is a date, or milliseconds since 1970. Without it, a JWT says itself when it expires. */
 export type KafkaToken = string | { readonly token: string; readonly expiresAt?: Date | number | undefined };
@@ -164,5 +163,5 @@ export function kafkaViolations(
 }
 
 function isUrl(address: string): boolean {
-  return Boolean(urlOrNull(address)?.host);
+  return Boolean(URL.parse(address)?.host);
 }

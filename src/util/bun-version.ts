@@ -2,7 +2,7 @@
 
 /** On earlier versions, a node's start fails with "@@asyncDispose must be callable". */
 const VERSION_MIN = "1.3.12";
-const VERSION_TESTED = "1.4.5";
+const VERSION_TESTED = "1.5.0";
 
 /** Returns "" if a node can start on this version, or if this is not Bun. */
 export function whyBunIsTooOld(version: string | undefined = process.versions["bun"]): string {

@@ -1,9 +1,9 @@
 /** Reads and writes JSON without changing the digits of its numbers, for payloads that Vouch only passes on. */
 
-/** `JSON.rawJSON` is not in TypeScript's library yet, nor in Node.js 20, where the client runs too. */
+/** `JSON.rawJSON` is not in TypeScript's library yet. */
 const RAW = JSON as unknown as {
-  readonly rawJSON?: (text: string) => unknown;
-  readonly isRawJSON?: (value: unknown) => boolean;
+  readonly rawJSON: (text: string) => unknown;
+  readonly isRawJSON: (value: unknown) => boolean;
 };
 
 /**
@@ -15,18 +15,16 @@ export function parseKeepingDigits(text: string): unknown {
 }
 
 export function isRawNumber(value: unknown): value is { readonly rawJSON: string } {
-  return RAW.isRawJSON?.(value) === true;
+  return RAW.isRawJSON(value);
 }
-
-export const CAN_WRITE_BIGINT: boolean = RAW.rawJSON !== undefined;
 
 /** Makes a bigint something that `JSON.stringify` writes as a number with all its digits. */
 export function asDigits(value: unknown): unknown {
-  return typeof value === "bigint" ? RAW.rawJSON!(String(value)) : value;
+  return typeof value === "bigint" ? RAW.rawJSON(String(value)) : value;
 }
 
 function keepDigits(_name: string, value: unknown, context?: { readonly source: string }): unknown {
   if (typeof value !== "number") return value;
   const { source } = context!;
-  return source === String(value) && Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : RAW.rawJSON!(source);
+  return source === String(value) && Math.abs(value) <= Number.MAX_SAFE_INTEGER ? value : RAW.rawJSON(source);
 }

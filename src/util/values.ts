@@ -57,15 +57,6 @@ export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return isObject(value) ? value : {};
 }
 
-/** Node.js 18 has `URL.canParse` only from 18.17 on. */
-export function urlOrNull(text: string): URL | null {
-  try {
-    return new URL(text);
-  } catch {
-    return null;
-  }
-}
-
 /** Empty if the text is no JSON object. The parser's error is dropped, because it quotes the text. */
 export function parseObjectOrEmpty(text: string): Readonly<Record<string, unknown>> {
   try {

@@ -11,7 +11,7 @@
  * - The last of the 100 waits for 33 s, which counts towards its time limit. So the pacer reports a queue that is too
  *   long, and the node starts fewer handlers (R21).
  *
- * `vouch/http` uses this too, so it needs nothing that Node.js 18 lacks.
+ * `vouch/http` uses this too, so it needs nothing of Bun.
  */
 import { yieldToEventLoop } from "../../util/waiting.ts";
 

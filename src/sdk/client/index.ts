@@ -1,4 +1,4 @@
-/** The exports of "vouch/client". They load no code of a node, and use nothing that Node.js 18 lacks. */
+/** The exports of "vouch/client". They load no code of a node, and use nothing of Bun. */
 export type { PayloadOf, SendOptions, Sent, TopicOf } from "../../tasks/definition/send.ts";
 export type { PolledStatus } from "../../admin/api/polled-status.ts";
 export type { TaskResult } from "../../admin/api/task-answer.ts";

@@ -3,7 +3,7 @@ import { type KafkaConfig, kafkaOptions, kafkaViolations } from "../../config/ka
 import type { NodeOptions } from "../../config/node-options.ts";
 import { hostName, type OptionType } from "../../config/option-types.ts";
 import { ConfigurationError } from "../../util/errors.ts";
-import { isJsonObject, shown, urlOrNull } from "../../util/values.ts";
+import { isJsonObject, shown } from "../../util/values.ts";
 import { QUEUE_BYTES_MAX } from "../../tasks/sending/send-queue.ts";
 
 type KafkaOptions = { readonly [Key in keyof Pick<NodeOptions, keyof KafkaConfig>]?: NodeOptions[Key] | undefined };
@@ -133,7 +133,7 @@ function parseUrls(given: unknown): readonly URL[] | undefined {
 
 /** Keeps a path, a user and a password, which a node behind a proxy may need. Returns null for an invalid address. */
 function parseUrl(address = ""): URL | null {
-  const url = urlOrNull(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
+  const url = URL.parse(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
   if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "") return null;
   url.pathname = url.pathname.replace(/\/*$/, "/");
   return url;

@@ -97,7 +97,7 @@ function readCancelOptions(options: unknown): CancelOptions {
   if (closeDead && !force) throw badInput("force", "true with closeDead", shown(given["force"]));
   if (why === undefined) return { force, closeDead };
   // The node would refuse the whole request, which other calls share.
-  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || /\p{Surrogate}/u.test(why))
+  if (typeof why !== "string" || why.trim() === "" || why.length > WHY_LENGTH_MAX || !why.isWellFormed())
     throw badInput("why", `a text of 1 to ${WHY_LENGTH_MAX} characters, not only spaces`, shown(why));
   return { force, closeDead, why };
 }

@@ -9,7 +9,6 @@ import { idForUrl } from "../../admin/requests/id-for-url.ts";
 import type { TaskResult } from "../../admin/api/task-answer.ts";
 import { RESULTS_REQUEST_LIMITS, type ResultsAnswer } from "../../admin/api/task-results.ts";
 import { VouchError } from "../../util/errors.ts";
-import { groupBy } from "../../util/group-by.ts";
 import { shown } from "../../util/values.ts";
 import { split } from "../../backends/task-log/split.ts";
 import type { NodeRequest, Nodes } from "./nodes.ts";
@@ -93,7 +92,7 @@ export class Waits {
 
   #askAll(waits: readonly Wait[], turn: keyof typeof HOLD_MS): void {
     const open = waits.filter((wait) => this.#open.has(wait));
-    for (const [topic, all] of groupBy(open, (wait) => wait.topic))
+    for (const [topic, all] of Map.groupBy(open, (wait) => wait.topic))
       for (const some of split(all, bytesOf, RESULTS_REQUEST_LIMITS)) void this.#ask(topic, some, turn);
   }
 

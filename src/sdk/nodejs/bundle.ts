@@ -13,12 +13,7 @@ import { getCompactScript } from "../../node/operations/dashboard/routes.ts";
 const ROOT = join(import.meta.dir, "../../..");
 const STAND_INS = join(import.meta.dir, "stand-ins");
 /** The exports of `stand-ins/globals.ts`, and how to recognise a file that needs each. */
-const GLOBALS = {
-  Bun: /\bBun\./,
-  Map: /\bnew Map\b|\bMap\.groupBy\b/,
-  WeakMap: /\bnew WeakMap\b/,
-  Worker: /new Worker\(/,
-};
+const GLOBALS = { Bun: /\bBun\./, Worker: /new Worker\(/ };
 
 export const STAND_INS_PLUGIN: BunPlugin = {
   name: "stand-ins",

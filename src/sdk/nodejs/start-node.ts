@@ -13,7 +13,7 @@ import * as sendError from "../../tasks/sending/send-error.ts";
 import * as errors from "../../util/errors.ts";
 import { findBun, findPackageRoot } from "../../util/files/own-package.ts";
 
-const NODEJS_VERSION_MIN = 24;
+const NODEJS_VERSION_MIN = 26;
 
 /** The modules that have public classes. The node uses the application's copies, so that `instanceof` holds. */
 const SHARED_MODULES: Readonly<Record<string, object>> = {
@@ -31,10 +31,7 @@ export async function startNode(options: unknown, tasks: unknown): Promise<unkno
   const { node: version } = process.versions;
   if (Number.parseInt(version) < NODEJS_VERSION_MIN) {
     const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
-    throw new errors.VouchError(
-      "usage",
-      `startNode: ${why}${errors.TO_DO}upgrade, or serve the handlers with vouch/http`,
-    );
+    throw new errors.VouchError("usage", `startNode: ${why}`);
   }
   loading ??= loadNode().catch((error: unknown) => {
     loading = undefined;

@@ -15,7 +15,6 @@
  * Invariant: a rate limit that holds for as long as it says isolates no key, because no call returns in that time.
  */
 import { PROBE_INTERVAL_MS } from "../../core/protocol/settings.ts";
-import { groupBy } from "../../util/group-by.ts";
 import { type KeyedRun, KEYS_MAX, MarkedKeys, readKey } from "./marked-keys.ts";
 import { findServiceFailure } from "../errors/outcome-errors.ts";
 import { QUOTA_PAUSE_MS_MAX } from "./quota-detector.ts";
@@ -54,7 +53,7 @@ export class RefusedKeys {
     }
     this.#refusedAtMs = now;
     const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
-    for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
+    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
     }
     // A shorter pause has no probe, and costs the other tasks of its call little.
@@ -79,6 +78,6 @@ export class RefusedKeys {
   /** Returns the runs for each call. */
   split<Run extends KeyedRun>(runs: Run[]): Run[][] {
     this.#isolated.clearIfExpired();
-    return this.#isolated.isEmpty ? [runs] : [...groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+    return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
   }
 }

@@ -35,12 +35,10 @@ function decodeText(bytes: Uint8Array | null): string {
 }
 
 /** A reviver for `JSON.parse`: turns an integer that a number cannot hold into a bigint, from its source text. */
-function keepExact(this: object, key: string, value: unknown, context?: { readonly source?: string }): unknown {
+function keepExact(this: object, key: string, value: unknown, context?: { readonly source: string }): unknown {
   if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER) return value;
   const field = key === "" ? "the value" : `the field ${JSON.stringify(key.slice(0, 60))}`;
-  const source = context?.source;
-  if (source === undefined)
-    throw new RangeError(`${field} is so large that only Bun or Node.js 22 can read it exactly`);
+  const { source } = context!;
   if (!INTEGER.test(source)) return value;
   const digits = source.length - (value < 0 ? 1 : 0);
   if (digits > DIGITS_MAX) throw new RangeError(`${field} has ${digits} digits, expected at most ${DIGITS_MAX}`);

@@ -1,6 +1,5 @@
 /** A task definition whose handler and check are a service's URLs. docs/tasks/http-handlers.md has the protocol. */
 import { TaskModuleError } from "../../util/errors.ts";
-import { urlOrNull } from "../../util/values.ts";
 import type { TaskDefinition, WithSchema } from "../definition/define.ts";
 import { parseJson } from "../definition/json.ts";
 import type { OwnRecord } from "../definition/own-record.ts";
@@ -102,7 +101,7 @@ export function urlViolations(name: string, given: unknown): string[] {
     return [`${expected}, got ${given === undefined ? "nothing" : `a value of type ${typeof given}`}`];
   if (!/^https?:\/\//i.test(String(given)))
     return [`${expected}, got ${given === "" ? "an empty text" : "a text that does not"}`];
-  const url = urlOrNull(String(given));
+  const url = URL.parse(String(given));
   if (url === null) return [`${expected}, got one whose host or port is not valid`];
   if (url.username === "" && url.password === "") return [];
   return [`${name}: expected a URL without a user and a password; send them in the header Authorization`];

@@ -134,14 +134,8 @@ export class Service<T> {
    */
   async #sendSecondCheck(url: URL, task: Task<T>, context: TaskContext): Promise<CheckAnswer | Error> {
     const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
-    // A test cell runs this in Node.js 20 too, where an `AbortSignal.timeout` inside `any` can be garbage-collected.
-    const controller = new AbortController();
-    const abort = (): void => controller.abort();
-    const timer = setTimeout(abort, limitMs);
-    context.signal.addEventListener("abort", abort);
-    const second = await this.#sendCheck(url, task, context, controller.signal).catch(() => null);
-    clearTimeout(timer);
-    context.signal.removeEventListener("abort", abort);
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(limitMs)]);
+    const second = await this.#sendCheck(url, task, context, signal).catch(() => null);
     // Otherwise a check whose time limit is too short for both requests would never answer.
     if (context.signal.aborted) this.#lockstep.forget(task.reference);
     context.signal.throwIfAborted();

@@ -1,5 +1,5 @@
 /** Writes a payload as JSON. Refuses what `JSON.stringify` would silently change or leave out. */
-import { asDigits, CAN_WRITE_BIGINT, isRawNumber } from "../../util/exact-numbers.ts";
+import { asDigits, isRawNumber } from "../../util/exact-numbers.ts";
 import { isJsonObject, kindOf, shown } from "../../util/values.ts";
 import { badInput } from "./send-error.ts";
 
@@ -36,7 +36,7 @@ function check(given: unknown, walk: Walk): void {
     return;
   }
   walk.hasBigInt ||= typeof value === "bigint";
-  if (typeof value === "bigint" ? CAN_WRITE_BIGINT : isRawNumber(value)) return;
+  if (typeof value === "bigint" || isRawNumber(value)) return;
   if (!Array.isArray(value) && !isJsonObject(value))
     throw invalidValue(walk, "a JSON value", shown(value) + adviceFor(value));
   if (walk.parents.includes(value)) throw invalidValue(walk, "a JSON value", "an object that contains itself");
@@ -65,7 +65,6 @@ function applyToJson(value: unknown, walk: Walk): unknown {
 }
 
 function adviceFor(value: unknown): string {
-  if (typeof value === "bigint") return "; send its digits as a text, or use Node.js 22";
   if (ArrayBuffer.isView(value)) return "; send it in base64";
   return kindOf(value) === "Promise" ? "; is an await missing?" : "";
 }

@@ -1,7 +1,6 @@
 /** The shared suites of the backends, in Node.js. They mostly wait, so they run side by side. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
 import { bundleForNodejs } from "../../support/nodejs/bundle.ts";
 import { startProcess, temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
@@ -26,7 +25,7 @@ async function expectPasses(suite: SuiteOrder["suite"], filter: string, testsMin
   const brokers = [(await sharedServers()).kafka.brokers];
   const order = { suite, directory: folder.path, brokers, zookeeper: { address: own?.address, pid: own?.pid } };
   const flags = ["--test-reporter=tap", "--test-force-exit", filter];
-  const program = [await installNodejs(), ...flags, join(bundles.path, "suites.mjs"), JSON.stringify(order)];
+  const program = ["node", ...flags, join(bundles.path, "suites.mjs"), JSON.stringify(order)];
   await using run = startProcess(suite, program);
   expect(await run.exited, run.output()).toBe(0);
   expect(Number(/^# pass (\d+)$/m.exec(run.output())?.[1])).toBeGreaterThanOrEqual(testsMin);

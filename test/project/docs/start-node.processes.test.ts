@@ -1,7 +1,6 @@
 /** The manual's program with `startNode`, as it is printed. */
 import { expect } from "bun:test";
 import { join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { Project, WAIT_MS } from "../../cli/dev/project.ts";
 import { LINUX, needs } from "../../support/needs.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
@@ -21,7 +20,7 @@ const [worker] = blocks(await Bun.file(join(ROOT, "docs/tasks/application.md")).
 const api = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
 const RUNTIMES = [
   ["Bun", process.execPath, "src/index.ts", blocks(api, "js").find((text) => text.includes("new Console("))!],
-  ["Node.js [long]", await installNodejs(), "lib/index.cjs", ""],
+  ["Node.js [long]", "node", "lib/index.cjs", ""],
 ] as const;
 const CASES = RUNTIMES.flatMap((runtime) => OUTPUTS.map((output) => [runtime, output] as const));
 

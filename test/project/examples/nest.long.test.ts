@@ -1,8 +1,7 @@
 /** Follows the README of examples/nest in a copy, with the tarball. Other libraries of an application join it there. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { cpSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
+import { join } from "node:path";
 import { buildExecutable } from "../../../scripts/build.ts";
 import type { Fault } from "../docs/effects/faults.ts";
 import { timesIn, WITH_NEST } from "../docs/effects/modules.ts";
@@ -35,8 +34,7 @@ beforeAll(async () => {
 afterAll(() => stack.disposeAsync());
 
 async function shell(script: string, variables: Record<string, string> = {}): Promise<string> {
-  const PATH = `${dirname(await installNodejs())}:${process.env["PATH"]}`;
-  const env = { PATH, VOUCH_PEER_LISTEN: "127.0.0.1:0", VOUCH_HTTP_LISTEN: "off", ...variables };
+  const env = { PATH: process.env["PATH"]!, VOUCH_PEER_LISTEN: "127.0.0.1:0", VOUCH_HTTP_LISTEN: "off", ...variables };
   const whole = `trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\nrm -rf data\n${script}`;
   await using child = startProcess("bash", ["bash", "-ec", whole], { cwd: project, env });
   expect(await child.exited, child.output()).toBe(0);

@@ -2,7 +2,6 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { Dev } from "../../cli/dev/project.ts";
 import { blocks } from "../docs/markdown.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
@@ -17,9 +16,8 @@ const TOOLS = [
   "pnpm@12.30.1",
   "publint@0.3.25",
   "@arethetypeswrong/cli@0.18.5",
-  "@types/node@18.19.130",
+  "@types/node@26.6.13",
 ];
-const NODE = process.env["TEST_NODE"] ?? Bun.which("node")!;
 /** A machine without Bun. */
 const PATH = process.env["PATH"]!.split(":")
   .filter((folder) => !existsSync(join(folder, "bun")))
@@ -200,7 +198,7 @@ for (const [manager, add] of Object.entries(MANAGERS)) {
         commonjs: IMPORTS.map(([names, from]) => `const ${names} = require("${from}");`),
       };
       for (const [type, head] of Object.entries(heads)) {
-        expect(await done([NODE, `--input-type=${type}`, "-e", head.join("") + IN_NODE], folder)).toBe("dead true\n");
+        expect(await done(["node", `--input-type=${type}`, "-e", head.join("") + IN_NODE], folder)).toBe("dead true\n");
       }
     });
 
@@ -236,18 +234,18 @@ const RUNNERS = {
 for (const manager of ["npm", "pnpm"] as const) {
   describe.each(Object.entries(SOURCES))(`after ${manager} has installed %s without scripts`, (_, source) => {
     const stack = new AsyncDisposableStack();
-    let [folder, nodejs, DATABASE_URL] = ["", "", ""];
+    let [folder, DATABASE_URL] = ["", ""];
     beforeAll(async () => {
-      [nodejs, DATABASE_URL] = await Promise.all([installNodejs(), startPostgres(stack)]);
+      DATABASE_URL = await startPostgres(stack);
       folder = mkdtempSync(join(top, "nodejs-app"));
       cpSync(join(import.meta.dir, "nodejs-app"), folder, { recursive: true });
       await done([...(await MANAGERS[manager]()), "--ignore-scripts", source()], folder);
-      await done([nodejs, "node_modules/typescript/bin/tsc"], folder);
+      await done(["node", "node_modules/typescript/bin/tsc"], folder);
     });
     afterAll(() => stack.disposeAsync().then(() => rmSync(folder, { recursive: true, force: true })));
 
     test.each(Object.entries(RUNNERS))("a node runs in %s, with common packages in its handlers", async (_, argv) => {
-      expect(await done([nodejs, ...argv], folder, { DATABASE_URL })).toContain("all handlers have worked");
+      expect(await done(["node", ...argv], folder, { DATABASE_URL })).toContain("all handlers have worked");
     });
   });
 }
@@ -306,7 +304,7 @@ test("in Node a task module loads by `import` and by `require`, and an older one
   const use = `
     const tasks = defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute() { throw new NothingHappened("down"); } });
     try { tasks.execute(); } catch (error) { console.log(tasks.topic, error instanceof NothingHappened, error.message); }
-    Object.defineProperty(process.versions, "node", { value: "22.1.0" });
+    Object.defineProperty(process.versions, "node", { value: "24.1.0" });
     startNode().catch((error) => console.log(error.code));`;
   const names = "{ defineTasks, NothingHappened, startNode }";
   const said = "t true down\nusage\n";
@@ -337,7 +335,7 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
   writeFileSync(join(folder, "payments.test.ts"), itsTest);
   writeFileSync(join(folder, "send.mjs"), blocks(page, "js")[0]!.replace("127.0.0.1:7480", address));
   // The manual goes on with a worker that imports this module in Node.js.
-  await done([await installNodejs(), "payments.ts"], folder);
+  await done(["node", "payments.ts"], folder);
 
   const [provider, dev] = develop
     .trim()

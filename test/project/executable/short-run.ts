@@ -61,6 +61,6 @@ export async function shortRun({ address, effects, project = ROOT }: ShortRun): 
   const compact = new Bun.Transpiler(minifying).transformSync(stored);
   assert.ok(script === compact, "the page has another script");
   assert.match(await (await fetch(`${url}/preact.js`)).text(), / as render\b/);
-  await $`${process.env["TEST_NODE"] ?? "node"} --input-type=module -e ${SEND} ${url}`.cwd(project);
+  await $`node --input-type=module -e ${SEND} ${url}`.cwd(project);
   assert.deepEqual(readFileSync(effects, "utf8").match(/^order-.*/gm), ["order-1 500"]);
 }

@@ -2,7 +2,6 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { cp, mkdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { PROJECT } from "./compose-file.ts";
 
 /** What mmdebstrap puts into each base image. */
@@ -134,7 +133,7 @@ async function debianFiles(contents: readonly string[]): Promise<string> {
 }
 
 async function addNode(root: string, folder: string): Promise<void> {
-  const node = await installNodejs();
+  const node = (await command(["node", "--print", "process.execPath"])).trim();
   const libraries = [...(await command(["ldd", node])).matchAll(/(\/\S+) \(0x/g)].map((match) => match[1]!);
   for (const library of libraries) {
     if (!existsSync(join(root, library))) cpSync(library, join(root, library), { dereference: true });

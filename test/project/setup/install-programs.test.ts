@@ -6,8 +6,8 @@ import { type Host, installPrograms } from "../../../scripts/setup/install-progr
 import { temporaryFolder } from "../../support/servers/processes.ts";
 
 const COMPLETE = {
-  java: "echo openjdk 21.0.4 2024-07-16",
-  javac: "echo javac 21.0.4",
+  java: "echo openjdk 25.0.3 2026-04-21",
+  javac: "echo javac 25.0.3",
   ...Object.fromEntries(
     ["mvn", "postgres", "pgbouncer", "chromium", "python3", "openssl", "jq", "ps"].map((name) => [name, "true"]),
   ),
@@ -65,9 +65,9 @@ test.each<[string, Record<string, string | null>, Host["confirm"]]>([
 });
 
 test("with Homebrew, one command names all that is missing, and a JDK that is too old counts", async () => {
-  const { isComplete, output } = await setUp({ brew: "exit 1", mvn: null, javac: "echo javac 11.0.2" });
+  const { isComplete, output } = await setUp({ brew: "exit 1", mvn: null, javac: "echo javac 21.0.4" });
   expect(isComplete).toBe(false);
-  expect(output).toContain("a JDK (17 or newer) and Maven");
+  expect(output).toContain("a JDK (25 or newer) and Maven");
   expect(output).toEndWith("\n\n  brew install temurin maven\n");
 });
 

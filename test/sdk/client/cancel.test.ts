@@ -414,3 +414,7 @@ test("when the stored cancel markers reach their limit, those of ended tasks of 
   const { marks = [] } = (await coordinator.visit((records) => records.readPauses()))!;
   expect(marks.map(({ id }) => id).filter((id) => id.includes(" "))).toEqual(["needed ends", "needed place"]);
 });
+
+test("a reason with half a character is refused", () => {
+  expect(client.cancel("paused", "pay-1", { why: "half of \ud83d" })).rejects.toThrow("why");
+});

@@ -1,4 +1,4 @@
-/** Runs a program in real Node.js, with the client of `lib`. `TEST_NODE` names another Node.js. */
+/** Runs a program in real Node.js, with the client of `lib`. */
 import { expect } from "bun:test";
 import { join } from "node:path";
 
@@ -23,7 +23,7 @@ export async function runInNode(
     file,
     `${head}\n(async () => { ${program} })().then((result) => console.log(JSON.stringify(result)));`,
   );
-  const child = Bun.spawn([process.env["TEST_NODE"] ?? "node", file], {
+  const child = Bun.spawn(["node", file], {
     env: { ...process.env, ...environment, NODE_PATH: join(ROOT, "node_modules") },
     stderr: "pipe",
     timeout: 220_000,

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { installNodejs } from "../../../scripts/setup/nodejs.ts";
 import { bundleNode } from "../../../src/sdk/nodejs/bundle.ts";
 import { newAuthority } from "../../support/certificates.ts";
 import { LINUX, needs } from "../../support/needs.ts";
@@ -8,7 +7,6 @@ import { bundleForNodejs } from "../../support/nodejs/bundle.ts";
 import { startProcess, temporaryFolder } from "../../support/servers/processes.ts";
 import STORED_VALUES from "./stored-values.json";
 
-const nodejs = await installNodejs();
 const here = (name: string): string => join(import.meta.dir, name);
 
 async function run(...command: string[]): Promise<{ code: number; output: string }> {
@@ -18,7 +16,7 @@ async function run(...command: string[]): Promise<{ code: number; output: string
 
 async function misbehave(flags: readonly string[], ...payloads: string[]): ReturnType<typeof run> {
   await using folder = await temporaryFolder("vouch-nodejs");
-  return await run(nodejs, ...flags, here("misbehaving.mjs"), folder.path, ...payloads);
+  return await run("node", ...flags, here("misbehaving.mjs"), folder.path, ...payloads);
 }
 
 test.concurrent("the tests of application.mjs pass in Node.js", async () => {
@@ -26,7 +24,7 @@ test.concurrent("the tests of application.mjs pass in Node.js", async () => {
   const authority = await newAuthority(folder.path);
   const certificates = { old: await authority.issue("old"), renewed: await authority.issue("renewed") };
   const setting = JSON.stringify({ folder: folder.path, ca: authority.certFile, certificates });
-  const { code, output } = await run(nodejs, "--test-reporter=tap", here("application.mjs"), setting);
+  const { code, output } = await run("node", "--test-reporter=tap", here("application.mjs"), setting);
   expect(code, output).toBe(0);
   expect(output).toContain("# pass 6\n");
 });
@@ -52,16 +50,16 @@ needs(LINUX).test("a Node.js that cannot load the kill timer's addon starts no n
 });
 
 test("an older Node.js is refused", async () => {
-  const older = "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '22.1.0' })";
+  const older = "data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.1.0' })";
   expect((await misbehave(["--import", older])).output).toContain(
-    "expected Node.js 24 or newer, or Bun, got Node.js 22.1.0",
+    "expected Node.js 26 or newer, or Bun, got Node.js 24.1.0",
   );
 });
 
 test("each stored hash has its fixed values on both runtimes", async () => {
   await using folder = await temporaryFolder("vouch-nodejs");
   await bundleForNodejs(folder.path, here("stored-values.ts"));
-  const runs = [run(process.execPath, here("stored-values.ts")), run(nodejs, join(folder.path, "stored-values.mjs"))];
+  const runs = [run(process.execPath, here("stored-values.ts")), run("node", join(folder.path, "stored-values.mjs"))];
   for (const { output } of await Promise.all(runs)) expect(JSON.parse(output)).toEqual(STORED_VALUES);
 });
 
@@ -76,10 +74,9 @@ test("a node's code uses nothing of Bun or of the language that Node.js and the 
 
   const membersIn = async (program: string): Promise<Set<string>> =>
     new Set(JSON.parse((await run(program, here("built-ins.mjs"))).output) as string[]);
-  const lacking = (await membersIn(process.execPath)).difference(await membersIn(nodejs));
+  const lacking = (await membersIn(process.execPath)).difference(await membersIn("node"));
   const called = [...lacking].filter((name) => code.includes(`.${name}(`));
-  // The first is a method of our own, and the stand-in of `Map` has the others.
-  expect(called).toEqual(["chunks", "getOrInsert", "getOrInsertComputed"]);
+  expect(called).toEqual(["chunks"]); // a method of our own
 });
 
 test("wyhash has other values in Node.js, so only code that keeps them in its process uses it", async () => {

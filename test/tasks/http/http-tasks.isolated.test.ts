@@ -231,7 +231,7 @@ describe("connections", () => {
     const proxies = { HTTP_PROXY: proxy.url, http_proxy: proxy.url, HTTPS_PROXY: proxy.url, https_proxy: proxy.url };
     const env = { PATH: process.env["PATH"], NODE_EXTRA_CA_CERTS: cert, ...proxies };
     try {
-      for (const runtime of [process.execPath, process.env["TEST_NODE"] ?? "node"]) {
+      for (const runtime of [process.execPath, "node"]) {
         const out = await Bun.spawn([runtime, program, ...cases.map(([url]) => url!)], { env }).stdout.text();
         expect<string[] | null>(out.match(/^\w+/gm), `${runtime}\n${out}`).toEqual(cases.map(([, end]) => end!));
         expect(out).not.toContain(SECRET);

@@ -20,31 +20,6 @@ export const Bun = {
   peek: { status: (): string => "pending" },
 };
 
-/** Adds the two methods of the standard that Node.js 24 lacks. */
-function withGetOrInsert(Base: MapConstructor): MapConstructor {
-  if ("getOrInsert" in (Base.prototype as object)) return Base;
-  return class Map<K, V> extends Base<K, V> {
-    static override groupBy<K, T>(items: Iterable<T>, keyOf: (item: T, index: number) => K): Map<K, T[]> {
-      return new Map(Base.groupBy(items, keyOf));
-    }
-
-    override getOrInsert(key: K, value: V): V {
-      return this.getOrInsertComputed(key, () => value);
-    }
-
-    override getOrInsertComputed(key: K, compute: (key: K) => V): V {
-      const found = this.get(key);
-      if (found !== undefined || this.has(key)) return found!;
-      const value = compute(key);
-      this.set(key, value);
-      return value;
-    }
-  } as MapConstructor;
-}
-
-export const Map: MapConstructor = withGetOrInsert(globalThis.Map);
-export const WeakMap = withGetOrInsert(globalThis.WeakMap as never) as unknown as WeakMapConstructor;
-
 /** A thread whose code is the CommonJS text of a `blob:` URL. That text can only be read asynchronously. */
 export class Worker {
   readonly #thread: Promise<Thread>;

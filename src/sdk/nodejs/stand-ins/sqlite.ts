@@ -55,7 +55,7 @@ export class Database {
 
   constructor(path: string, { readonly: readOnly = false } = {}) {
     this.filename = path;
-    // Loaded late, because some versions of Node.js warn about the module, and a node on Kafka does not need it.
+    // Loaded late, because a node on Kafka does not need it.
     const { DatabaseSync } = process.getBuiltinModule("node:sqlite");
     this.#database = withCode(() => new DatabaseSync(path, { readOnly }));
   }

@@ -17,7 +17,6 @@ import type { OutgoingTask } from "../../../tasks/sending/outgoing-task.ts";
 import { estimateRecordBytes, split } from "../../../backends/task-log/split.ts";
 import type { OutgoingRecord, TaskProducer } from "../../../backends/task-log/task-log.ts";
 import { RecordRefusedError, summarizeError } from "../../../util/errors.ts";
-import { groupBy } from "../../../util/group-by.ts";
 import { answerWithin, rejectOnAbort } from "../../../util/waiting.ts";
 import type { Lock } from "./lock.ts";
 import { taskOfRow } from "./row-task.ts";
@@ -114,7 +113,7 @@ export class BatchSender {
         if (!lock.signal.aborted) this.#beginPause(topic, error, write.hasProgress ? 0 : failures + 1);
       }
     };
-    await Promise.all([...groupBy(rows, ({ topic }) => topic ?? "")].map(([topic, own]) => sendTopic(topic, own)));
+    await Promise.all([...Map.groupBy(rows, ({ topic }) => topic ?? "")].map(([topic, own]) => sendTopic(topic, own)));
     // The producer would go on retrying after the lock is freed.
     if (isUnfinished) this.close();
     return result;

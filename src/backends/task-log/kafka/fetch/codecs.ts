@@ -43,7 +43,7 @@ interface Decompressed {
   readonly engine: { readonly bytesWritten: number };
 }
 
-/** A batch can have several frames. Node.js stops after the first one, without an error. */
+/** A batch can have several frames. Some versions of Node.js stop after the first one, without an error. */
 function zstd(bytes: Buffer, limit: number): Buffer {
   const parts: Buffer[] = [];
   let [rest, room] = [bytes, limit];

@@ -4,7 +4,6 @@
  */
 
 import { type PartitionMetadata, Partitioners } from "kafkajs";
-import { groupBy } from "../../../../util/group-by.ts";
 import type { OutgoingRecord } from "../../task-log.ts";
 import { asBuffer } from "../client/direct-request.ts";
 import { NO_LEADER } from "../client/kafkajs-hooks.ts";
@@ -32,7 +31,7 @@ export function recordsByPartition(
   const withLeader = (chosen: number): number => led.find((partition) => partition >= chosen) ?? led[0] ?? chosen;
 
   const message = { value: null };
-  return groupBy(records, ({ key = null, partition, preferredPartition = -1, needsKeyPartition }) => {
+  return Map.groupBy(records, ({ key = null, partition, preferredPartition = -1, needsKeyPartition }) => {
     if (partition === undefined) {
       if (key !== null) {
         const ofKey = partitionOfKey(key, partitionMetadata.length);

@@ -24,7 +24,6 @@ import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { VouchError } from "../../../../util/errors.ts";
-import { groupBy } from "../../../../util/group-by.ts";
 import { estimateRecordBytes, split } from "../../split.ts";
 import type { OnAcknowledged, OutgoingRecord } from "../../task-log.ts";
 import type { KafkaClient } from "../client/client.ts";
@@ -201,7 +200,7 @@ export class TopicWriter {
   async #sendToLeaders(cluster: Cluster, write: Write): Promise<void> {
     const session = this.#session;
     const firsts = [...write.unacknowledged.values()].map((batches) => batches[0]!);
-    const byLeader = groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
+    const byLeader = Map.groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
     const results = await Promise.allSettled(
       [...byLeader].map(async ([nodeId, batches]) => {
         if (nodeId === NO_LEADER) throw createErrorFromCode(ERROR.noLeader);
