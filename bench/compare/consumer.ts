@@ -68,7 +68,15 @@ export async function consume({ name, topic, brokers, slots: count }: Job, handl
   await consumer.run({
     autoCommit: false,
     eachBatch({ batch: { partition, messages } }) {
-      const batch: Batch = { partition, messages, started: 0, finished: 0, finish: () => void batch.finished++ };
+      const batch: Batch = {
+        partition,
+        messages,
+        started: 0,
+        finished: 0,
+        finish: () => {
+          batch.finished++;
+        },
+      };
       uncommitted.push(batch);
       return slots.add(batch);
     },

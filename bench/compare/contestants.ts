@@ -71,7 +71,9 @@ const bullmq: Contestant = {
     const queue = stack.adopt(new Queue(job.name, { connection: { host: "127.0.0.1", port } }), (own) => own.close());
     await queue.waitUntilReady();
     const jobOf = (n: number) => ({ name: "task", data: payloadOf(n), opts: { jobId: crypto.randomUUID() } });
-    const send: Send = async (first, end) => void (await queue.addBulk(range(first, end).map(jobOf)));
+    const send: Send = async (first, end) => {
+      await queue.addBulk(range(first, end).map(jobOf));
+    };
     const backlog = job.isPaced === true ? 0 : job.tasks;
     for (let first = 0; first < backlog; first += BULK_JOBS) await send(first, Math.min(first + BULK_JOBS, backlog));
     const crew = crewOf(stage, { ...job, redisPort: await stage.network.portFor("redis", port) }, "bullmq-process.ts");

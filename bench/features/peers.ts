@@ -72,7 +72,10 @@ const bullmqOn = (runtime: "Bun" | "Node.js"): Contestant => ({
         await Promise.all(ids.map(action === "close" ? remove : retry));
       },
       async view(view, { id }) {
-        if (view === "overview") return void (await plain.getJobCounts());
+        if (view === "overview") {
+          await plain.getJobCounts();
+          return;
+        }
         if (view === "task" || view === "search") return expectEqual("the job", (await plain.getJob(id))?.id, id);
         const jobs = await plain.getJobs(view === "finished" ? "completed" : view, 0, 49);
         expectEqual("jobs are listed", jobs.length > 0, true);

@@ -69,7 +69,12 @@ export async function measureReads(waiting: number, due: number): Promise<Reads>
   const reader = open(`${HOST}:${proxy.port}`, "reader");
   const reads = new LaterReads();
   let executed = 0;
-  const tasks = tasksOf({ topic: BENCH_TOPIC, execute: () => void executed++ });
+  const tasks = tasksOf({
+    topic: BENCH_TOPIC,
+    execute: () => {
+      executed++;
+    },
+  });
   const start = async (nodeId: string): Promise<RunningNode> => {
     const config = cell.config({
       nodeId,
@@ -80,7 +85,9 @@ export async function measureReads(waiting: number, due: number): Promise<Reads>
     });
     const options = runtimeOptions(config, tasks, { logger: cell.logger });
     const node = await startRuntime({ ...options, taskLog: reads.watch(open(brokers, `vouch-${nodeId}`), reader) });
-    stack.defer(async () => void (await node.stop()));
+    stack.defer(async () => {
+      await node.stop();
+    });
     await waitUntil(`node ${nodeId} in the group`, () => node.status()!.groupJoined, PATIENCE_MS);
     return node;
   };

@@ -243,7 +243,9 @@ export class SessionCoordinator implements Coordinator {
           const { value } = await store.read(storedTopic(topic));
           return value === NO_TOPIC ? null : value;
         },
-        replaceTopic: async (topic, record) => void (await store.change(storedTopic(topic), () => record)),
+        replaceTopic: async (topic, record) => {
+          await store.change(storedTopic(topic), () => record);
+        },
       }),
     );
   }

@@ -201,7 +201,10 @@ export class CellLog {
    * this process can still land, it writes a step, after which that change would be void.
    */
   async catchUp(): Promise<void> {
-    if (this.#changeSeq > this.#readBackSeq) return void (await this.submit({ type: "read" }));
+    if (this.#changeSeq > this.#readBackSeq) {
+      await this.submit({ type: "read" });
+      return;
+    }
     const end = await this.#reader.fetchEnd().catch((cause: unknown) => {
       ignoreVouchError(cause);
       throw this.#ended ?? new VouchError("unavailable", describeTopicError(cause), { cause });

@@ -151,7 +151,9 @@ export class KafkaCell extends KafkaRecords implements Cell {
           return { outcome: "written", version: versionOf(this.log.state, name) };
         return write(name, value);
       },
-      resign: async () => void (await this.#submit({ type: "resign", epoch })),
+      resign: async () => {
+        await this.#submit({ type: "resign", epoch });
+      },
     };
   }
 

@@ -217,13 +217,16 @@ export class KafkaSession implements CellSession {
     const holder = log.state.sessions.find((each) => each.nodeId === nodeId && each.writer !== log.writer);
     if (holder !== undefined && holder.bootId !== this.#predecessor?.bootId) {
       this.#events.warnIdIsTaken(this.#nowMs());
-      return void (await this.#wakeUp.wait(this.#beatMs));
+      await this.#wakeUp.wait(this.#beatMs);
+      return;
     }
     // The leader's record must not vanish while its leases run: a pause assumes that no task can start in a cell
     // without a leader (R25). Usually another node has replaced the predecessor already.
     const leasesLeftMs = Math.ceil(this.#leasesEndAtMs - this.#nowMs());
-    if (holder !== undefined && holder.writer === log.state.leader?.writer && leasesLeftMs > 0)
-      return void (await this.#wakeUp.wait(leasesLeftMs));
+    if (holder !== undefined && holder.writer === log.state.leader?.writer && leasesLeftMs > 0) {
+      await this.#wakeUp.wait(leasesLeftMs);
+      return;
+    }
     const renewedAtMs = this.#nowMs();
     this.#hasSentJoin = true;
     const request = { nodeId, bootId, sessionMs, member: this.#member, replaces: holder?.writer };

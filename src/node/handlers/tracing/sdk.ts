@@ -1,4 +1,7 @@
-/** Finds the OpenTelemetry SDK that user code has registered, perhaps through another copy of the API. */
+/**
+ * Finds the OpenTelemetry SDK that user code has registered, perhaps through another copy of the API. A copy sees only
+ * what its own minor version, or a later one, has registered. So ours stays at 1.9, which finds the SDKs 2 and 3.
+ */
 import { ProxyTracerProvider, trace, type TracerProvider } from "@opentelemetry/api";
 import { describeError } from "../../../util/errors.ts";
 import { endsWithin } from "../../../util/waiting.ts";

@@ -87,10 +87,16 @@ export class BrokerFetches {
   async fetch(group: ConsumerGroup): Promise<void> {
     const { options, exchange } = this.#parts;
     const { sinceThrottledMs, bytesMax: maxBytes } = this.quota;
-    if (sinceThrottledMs < 0) return void (await this.#resumed.wait(Math.min(options.maxWaitMs, -sinceThrottledMs)));
+    if (sinceThrottledMs < 0) {
+      await this.#resumed.wait(Math.min(options.maxWaitMs, -sinceThrottledMs));
+      return;
+    }
     const nowMs = performance.now();
     const plan = this.#session.next(this.ledPartitions(group), nowMs);
-    if (plan.asked.size === 0) return void (await this.#resumed.wait(options.maxWaitMs));
+    if (plan.asked.size === 0) {
+      await this.#resumed.wait(options.maxWaitMs);
+      return;
+    }
     const maxWaitMs = this.waitMs;
     this.#longPoll = { group, asked: plan.asked };
     try {

@@ -138,7 +138,11 @@ export class Replay {
     this.#journalEnd = view.node.core.ids.readTo;
     this.#cancels = new LateCancels(this.#context, this.#journal, this.#period);
     try {
-      await decide(this.#select(), tally, { beforeSend: async () => void (await this.#cancels.update()) });
+      await decide(this.#select(), tally, {
+        beforeSend: async () => {
+          await this.#cancels.update();
+        },
+      });
       await this.#earlier.settle(0);
     } finally {
       this.#earlier.giveUp();
