@@ -13,9 +13,9 @@ const INSTALL_MS = 240_000;
 const NPM_INSTALL = ["npm", "install", "--prefer-offline", "--no-audit", "--no-fund"];
 const TOOLS = [
   "@yarnpkg/cli-dist@4.19.0",
-  "pnpm@12.30.1",
+  "pnpm@12.31.0",
   "publint@0.3.25",
-  "@arethetypeswrong/cli@0.18.5",
+  "@arethetypeswrong/cli@0.18.6",
   "@types/node@26.6.13",
 ];
 /** A machine without Bun. */

@@ -150,7 +150,7 @@ async function addNode(root: string, folder: string): Promise<void> {
     "--no-fund",
     "--prefix",
     npm,
-    "npm@11",
+    "npm@12",
   ]);
   await cp(join(npm, "node_modules/npm"), join(root, "usr/local/lib/node_modules/npm"), { recursive: true });
   symlinkSync("../lib/node_modules/npm/bin/npm-cli.js", join(root, "usr/local/bin/npm"));

@@ -7,16 +7,19 @@ const { randomUUID } = require("node:crypto");
 const { once } = require("node:events");
 const { createServer } = require("node:http");
 const { setTimeout: sleep } = require("node:timers/promises");
+const api = require("@opentelemetry/api");
+const { AsyncLocalStorageContextManager } = require("@opentelemetry/context-async-hooks");
 const { UndiciInstrumentation } = require("@opentelemetry/instrumentation-undici");
-const { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } = require("@opentelemetry/sdk-trace-node");
+const { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } = require("@opentelemetry/sdk-trace");
 const { JSDOM } = require("jsdom");
 const { Pool } = require("pg");
 const undici = require("undici");
 
 module.exports = async function scene({ startNode, defineTasks }, postgres) {
   const exporter = new InMemorySpanExporter();
-  const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
-  provider.register();
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
+  api.trace.setGlobalTracerProvider(provider);
+  api.context.setGlobalContextManager(new AsyncLocalStorageContextManager());
   new UndiciInstrumentation().setTracerProvider(provider);
 
   const site = createServer(({ headers }, response) => response.end(`<title>${String(headers["x-via"])}</title>`));
@@ -42,7 +45,9 @@ module.exports = async function scene({ startNode, defineTasks }, postgres) {
     topic: "titles",
     pool,
     concurrency: 2,
-    execute: async ({ payload }, tx) => void (await tx.query("INSERT INTO titles VALUES ($1)", [payload])),
+    execute: async ({ payload }, tx) => {
+      await tx.query("INSERT INTO titles VALUES ($1)", [payload]);
+    },
   });
   const options = {
     singleNode: true,

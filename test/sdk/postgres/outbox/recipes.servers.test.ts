@@ -25,7 +25,7 @@ const exampleOf = async (page: string, part: string, language = "js"): Promise<s
   blocks(await pageOf(page), language).find((block) => block.includes(part))!;
 
 const PRISMA = ["prisma@7.10.1", "@prisma/client@7.10.1", "@prisma/adapter-pg@7.10.1"];
-const KYSELY = ["kysely@0.28.21"];
+const KYSELY = ["kysely@0.29.10"];
 const FILES = {
   "package.json": '{ "type": "module" }',
   "schema.js": `import { integer, pgTable, text } from "drizzle-orm/pg-core";
