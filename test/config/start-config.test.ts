@@ -48,11 +48,13 @@ test("only a node on Kafka can lack a name", () => {
 test("while Kafka does not answer, a node without a name waits, and no refusal asks for one", async () => {
   const brokers = `127.0.0.1:${await freePort()}`;
   const stopping = new AbortController();
-  const warn = (message: string): void => void (message.includes("cannot be opened yet") && stopping.abort());
+  const warn = (message: string): void => {
+    if (message.includes("cannot be opened yet")) stopping.abort();
+  };
   const logger = { info() {}, warn, error() {} };
   const options = { kafkaBrokers: [brokers], peerListen: LOCAL, httpListen: null, signal: stopping.signal, logger };
   const started = startNode(options, { topic: "mails", onUnknown: "execute", execute() {} });
-  expect(started).rejects.toMatchObject({ code: "closed" });
+  await expect(started).rejects.toMatchObject({ code: "closed" });
 
   const { code, err } = await runHere(["run", "missing.ts", "--kafka-brokers", brokers, "--attempts-max", "3"]);
   expect([code, err]).toEqual([2, expect.stringMatching(/^2 configuration errors:\n.*attempts-max.*\n.*missing\.ts/)]);

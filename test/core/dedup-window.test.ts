@@ -1,6 +1,6 @@
 /** The dedup window counts task ids, not rows, and each topic has its own (J12). */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import { JournalOutcome, DedupClass } from "../../src/core/protocol/outcomes.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
@@ -152,8 +152,8 @@ const anyWrites = fc.array(
   { maxLength: 80, size: "max" },
 );
 
-test("each topic keeps what it would keep if the largest topic always forgot its oldest id, also after a restart", () => {
-  fc.assert(
+test("each topic keeps what it would keep if the largest topic always forgot its oldest id, also after a restart", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 4, max: 400 }), anyWrites, (remember, writes) => {
       const cell = new Cell(remember);
       const model = range(0, 4).map(() => new Set<number>());

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { estimateParameters } from "../../native-ish/bloom.ts";
 import { IdIndex } from "../../src/core/journal/id-index.ts";
 import { RowKind } from "../../src/core/protocol/row-kinds.ts";
 
-test("rows that are added together give the same index as rows that are added one by one", () => {
+test("rows that are added together give the same index as rows that are added one by one", async () => {
   const filter = estimateParameters({ capacity: 100, falsePositiveRate: 0.01, seed: 0 });
   const word = fc.nat(30).map((n) => n * 0x0888_8888); // few values, with zero and the highest bit
   const record = fc.record({
@@ -12,7 +12,7 @@ test("rows that are added together give the same index as rows that are added on
     kind: fc.constantFrom(...Object.values(RowKind)),
     gap: fc.constantFrom(1, 2 ** 28),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record), fc.constantFrom(40, 400), (records, remember) => {
       const [together, alone] = [true, false].map((areAlike) => {
         const index = new IdIndex(remember, filter);

@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PriorityQueue } from "../../src/core/collections/priority-queue.ts";
 
-test("after any changes, items leave by priority, and then by age", () => {
+test("after any changes, items leave by priority, and then by age", async () => {
   const priority = fc.oneof(fc.nat(9), fc.nat(9), fc.constant(Infinity));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), priority), { size: "large" }), (changes) => {
       const [queue, plain] = [new PriorityQueue<number>(), new Map<number, number>()];
       for (const [item, at] of changes) {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   bitAt,
   bitsEnd,
@@ -104,7 +104,7 @@ const LONGEST: FullCommitMetadata = {
   finals: new Uint8Array(0),
 };
 
-test("R15: a commit's metadata is read as it was written", () => {
+test("R15: a commit's metadata is read as it was written", async () => {
   const counter = fc.nat(Number.MAX_SAFE_INTEGER);
   const position = fc.nat(Number.MAX_SAFE_INTEGER - 2 * BITMAP_OFFSETS_MAX);
   const step = fc.integer({ min: 1, max: Math.floor(BITMAP_OFFSETS_MAX / (2 * RESERVED_RANGES_MAX)) });
@@ -125,7 +125,7 @@ test("R15: a commit's metadata is read as it was written", () => {
       .map((bits) => bits.slice(0, Math.ceil(bitsEnd(bits) / 8))),
     hasUnlistedSideRecords: fc.constantFrom(true, undefined),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(others, position, steps, tried, (said, at, named, retries) => {
       const gaps = retries.map(([gap]) => gap);
       const attempts = rangesAbove(at, gaps).flatMap((offset, i) => [offset, retries[i]![1]]);
@@ -145,8 +145,8 @@ test("J6: a commit that has no room for all tasks with a record in a side topic 
   expect([read(1_000).hasUnlistedSideRecords, read(2_000).hasUnlistedSideRecords]).toEqual([undefined, true]);
 });
 
-test("metadata that is damaged or of another program is ignored", () => {
-  fc.assert(
+test("metadata that is damaged or of another program is ignored", async () => {
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       expect(parseMetadata(text, 0)).toBeNull();
     }),

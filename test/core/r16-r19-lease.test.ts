@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { coreSettings, nodeConfig, parameterSet } from "../../src/config/node-config.ts";
 import type { CoreSettings } from "../../src/core/protocol/settings.ts";
 import { Lease } from "../../src/core/member/membership/lease.ts";
@@ -47,9 +47,9 @@ test("R17: an answer to a report that was sent on another connection gives no le
   expect(lease.valid(1_010)).toBe(false);
 });
 
-test("R17: a lease counts from when the report was sent, in whatever order the answers come", () => {
+test("R17: a lease counts from when the report was sent, in whatever order the answers come", async () => {
   const step = fc.record({ wait: fc.nat(1_500), lose: fc.boolean(), leaseMs: fc.integer({ min: 1, max: 3_000 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const lease = new Lease(0);
       let now = 0;

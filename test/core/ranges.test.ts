@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { covers, intersect, RangeBuilder, type Ranges, rangesFrom } from "../../src/core/collections/ranges.ts";
 
 const END = 60;
@@ -14,8 +14,8 @@ function offsetsIn(ranges: Ranges): number[] {
   return Array.from({ length: END + 1 }, (_, offset) => offset).filter(isIn);
 }
 
-test("ranges behave like sets of offsets", () => {
-  fc.assert(
+test("ranges behave like sets of offsets", async () => {
+  await fc.assert(
     fc.property(someRanges, someRanges, fc.nat(END), (a, b, from) => {
       const [inA, inB] = [offsetsIn(a), offsetsIn(b)];
       for (let offset = 0; offset <= END; offset++) expect(covers(a, offset)).toBe(inA.includes(offset));
@@ -25,8 +25,8 @@ test("ranges behave like sets of offsets", () => {
   );
 });
 
-test("a builder keeps every offset; at its limit it merges the nearest ranges", () => {
-  fc.assert(
+test("a builder keeps every offset; at its limit it merges the nearest ranges", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(END), { maxLength: 40 }), fc.integer({ min: 1, max: 8 }), (offsets, most) => {
       const builder = new RangeBuilder(most);
       for (const offset of offsets.sort((a, b) => a - b)) builder.add(offset, offset + 1, false);

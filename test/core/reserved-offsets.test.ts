@@ -1,7 +1,7 @@
 /** Rules C1 to C5: each commit reserves the tasks that may run until the next commit. */
 import { expect, test } from "bun:test";
 import { MANY_GRANTS } from "../support/cell.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   bitAt,
   type FullCommitMetadata,
@@ -126,10 +126,10 @@ function reservesOrFinishes({ position, mayRun, finals }: FullCommitMetadata, of
   return offset < position || covers(mayRun, offset) || bitAt(finals, offset - position);
 }
 
-test("rule C1: whichever commit a new owner reads after a crash, it reserves each task that may have run or marks it as final", () => {
+test("rule C1: whichever commit a new owner reads after a crash, it reserves each task that may have run or marks it as final", async () => {
   const what = fc.constantFrom("committed", "unknown", "success", "failure", "doubt", "answers", "checked", "time");
   const steps = fc.array(fc.tuple(what, fc.nat(1_000)), { minLength: 20, maxLength: 150 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (story) => {
       const member = new OneMember({ settings: { concurrency: 6 }, topic: { attemptsMax: 99 } })
         .own({ logEnd: 60 })

@@ -102,7 +102,9 @@ test("all tasks of a partition are committed: the sweep no longer visits it", ()
   member.end(0, "success");
   idle(member, 5_000);
   let visits = 0;
-  member.partition.touch = () => void visits++;
+  member.partition.touch = () => {
+    visits++;
+  };
   idle(member, 5_000);
   expect(visits).toBe(0);
 });

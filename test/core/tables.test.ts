@@ -1,6 +1,6 @@
 /** The grant table, its index and its deltas, each compared with a simple model. */
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DeltaBuilder, deltaBytesMax } from "../../src/core/leader/replication/delta-builder.ts";
 import { toPartitionId, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import { HashIndex } from "../../src/core/leader/grants/hash-index.ts";
@@ -109,8 +109,8 @@ const step = fc.oneof(
 );
 
 describe("PartitionTable", () => {
-  test("writes, advances and restarts like a map of offsets", () => {
-    fc.assert(
+  test("writes, advances and restarts like a map of offsets", async () => {
+    await fc.assert(
       fc.property(fc.nat(2 ** 40), fc.array(step, { maxLength: 60 }), (base, steps) => {
         const table = new GrantTable();
         const partition = table.partition(0);
@@ -136,9 +136,9 @@ describe("PartitionTable", () => {
     );
   });
 
-  test("a merge keeps the done or else the newest row of each task, in whatever order and however often the rows come", () => {
+  test("a merge keeps the done or else the newest row of each task, in whatever order and however often the rows come", async () => {
     const rows = fc.array(fc.record({ offset: fc.nat(5), row }), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(rows, { minLength: 1, maxLength: 4 }), fc.nat(), (members, seed) => {
         const tables = members.map((list) => {
           const table = new GrantTable();
@@ -211,10 +211,10 @@ describe("a table that is being synchronised", () => {
 describe("HashIndex", () => {
   const FIRST = 2 ** 33 - 100; // offsets that need more than 32 bits
 
-  test("finds the topic's other entries with the same hash, and no deleted ones", () => {
+  test("finds the topic's other entries with the same hash, and no deleted ones", async () => {
     const partitionIds = [0, 1, toPartitionId(1, 0)];
     const entry = fc.record({ partitionId: fc.constantFrom(...partitionIds), at: fc.nat(20), row });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(entry, { maxLength: 80 }), fc.nat(15), fc.boolean(), (entries, watermark, rebuild) => {
         const table = new GrantTable();
         const index = new HashIndex(table);
@@ -269,7 +269,7 @@ describe("HashIndex", () => {
 });
 
 describe("DeltaBuilder", () => {
-  test("a replica that applies the deltas has what the leader wrote", () => {
+  test("a replica that applies the deltas has what the leader wrote", async () => {
     const change = fc.record({
       partitionId: fc.nat(1),
       at: fc.nat(30),
@@ -277,7 +277,7 @@ describe("DeltaBuilder", () => {
       row,
       raise: fc.nat(40),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.nat(9), (changes, perDelta) => {
         const leader = new GrantTable();
         const replica = new GrantTable();
@@ -351,9 +351,9 @@ describe("DeltaBuilder", () => {
   });
 });
 
-test("packed offsets are read as they were written", () => {
+test("packed offsets are read as they were written", async () => {
   const ascending = fc.uniqueArray(fc.nat(5_000), { maxLength: 50 }).map((list) => list.toSorted((a, b) => a - b));
-  fc.assert(
+  await fc.assert(
     fc.property(ascending, fc.nat(2 ** 50), fc.nat(50), (list, base, begin) => {
       const numbers = list.map((offset) => base + offset);
       const from = Math.min(begin, list.length);
@@ -365,9 +365,9 @@ test("packed offsets are read as they were written", () => {
   );
 });
 
-test("a list of offsets in any order is packed in ascending order, and can be cut anywhere", () => {
+test("a list of offsets in any order is packed in ascending order, and can be cut anywhere", async () => {
   const stretches = fc.array(fc.tuple(fc.nat(60), fc.nat(20)));
-  fc.assert(
+  await fc.assert(
     fc.property(stretches, fc.constantFrom(0, 2 ** 40), fc.nat(), (all, base, cut) => {
       const offsets = new Set(all.flatMap(([first, length]) => Array.from({ length }, (_, i) => base + first + i)));
       const list = new OffsetList();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BloomError, BloomFilter } from "../../native-ish/bloom.ts";
 
 const geometry = { blocks: 300, k: 7, seed: 1, generationsMax: 3, capacity: 1_000, openGenerationId: 5 };
@@ -20,8 +20,8 @@ function transfer(from: BloomFilter, to: BloomFilter, countMax: number): number 
   }
 }
 
-test("the receiver has the keys of both filters", () => {
-  fc.assert(
+test("the receiver has the keys of both filters", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat()), fc.array(fc.nat()), fc.integer({ min: 1, max: 50 }), (theirs, ours, countMax) => {
       const from = new BloomFilter(geometry);
       const to = new BloomFilter({ ...geometry, openGenerationId: 4 });

@@ -27,7 +27,9 @@ export async function forbid(
 ): Promise<() => Promise<void>> {
   const acl = aclEntries(operation, type, name);
   await admin.createAcls({ acl });
-  return async () => void (await admin.deleteAcls({ filters: acl }));
+  return async () => {
+    await admin.deleteAcls({ filters: acl });
+  };
 }
 
 function aclEntries(denied: AclOperationTypes, resourceType: AclResourceTypes, resourceName: string): AclEntry[] {

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   clockTime,
   inLocalTime,
@@ -41,8 +41,8 @@ test("an axis ends at a round number above its values", () => {
   expect([2, 3, 10, 81, 12_010].map(roundUp)).toEqual([2, 4, 10, 100, 20_000]);
 });
 
-test("JSON is indented as JSON.stringify does it", () => {
-  fc.assert(
+test("JSON is indented as JSON.stringify does it", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5 }), (value) => {
       expect(indentJson(JSON.stringify(value, null, "\t"))).toBe(JSON.stringify(value, null, 2));
     }),
@@ -55,9 +55,9 @@ test("indenting keeps large numbers, repeated keys and other text, and deep JSON
   expect(indentJson("[".repeat(1_000) + "]".repeat(1_000)).length).toBeLessThan(100_000);
 });
 
-test("an id that is copied from the page finds its task", () => {
+test("an id that is copied from the page finds its task", async () => {
   const ids = fc.string({ unit: fc.constantFrom('"', " ", "\\", "\n", "\u00a0", "\u202e", "a") });
-  fc.assert(fc.property(ids, (id) => typedId(` ${idText(id)} `) === id));
+  await fc.assert(fc.property(ids, (id) => typedId(` ${idText(id)} `) === id));
 });
 
 test("a typed payload loses its white space, and nothing else", () => {

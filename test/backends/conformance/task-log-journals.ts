@@ -142,7 +142,7 @@ function describeJournals({ openLog }: Suite): void {
     const journal = opened.open();
     const calls = [journal.append([bytes("lost")]), journal.read(0, 0), journal.ends()];
     expect(await Promise.all(calls.map(codeOf))).toEqual(Array.from({ length: 3 }, () => "VouchError task-log"));
-    for (const read of calls.slice(1)) expect(read).rejects.toBeInstanceOf(TopicMissingError);
+    for (const read of calls.slice(1)) await expect(read).rejects.toBeInstanceOf(TopicMissingError);
     await opened.create();
     expect(await journal.append([bytes("kept")])).toBe(1);
     expect(valuesOf((await journal.read(0, LONG_MS)).records)).toEqual(["kept"]);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as records from "../../../src/backends/coordinator/records.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 
@@ -45,8 +45,8 @@ test("evicted nodes in an in-sync record must be a list of names", () => {
     expect(records.decodeInSync(JSON.stringify({ epoch: 3, incarnations: [], evicted }))).toBeNull();
 });
 
-test("any other text is refused without an exception", () => {
-  fc.assert(
+test("any other text is refused without an exception", async () => {
+  await fc.assert(
     fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
       for (const { decode } of CASES) expect(decode(text)).toBeNull();
     }),

@@ -1,6 +1,6 @@
 import { Database } from "bun:sqlite";
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { cp, mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { VouchError } from "../../../src/util/errors.ts";
@@ -103,9 +103,9 @@ test("a closed log refuses every call", async () => {
   });
 });
 
-test("headers come back as they were, whatever their names, with repeated names and null values", () => {
+test("headers come back as they were, whatever their names, with repeated names and null values", async () => {
   const name = fc.oneof(fc.string(), fc.constantFrom("__proto__", "constructor", ""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(name, fc.option(fc.uint8Array()))), (entries) => {
       const list = entries.map(([key, value]) => [key.toWellFormed(), value] as const);
       const encoded = encodeHeaders(list);

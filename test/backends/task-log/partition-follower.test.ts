@@ -26,6 +26,6 @@ test("a record that cannot be taken is the next one to read", async () => {
   const advanced = follower.advance(partOf("abc", 0, 0), ({ offset }) => {
     if (offset === 1) throw new Error("a newer format");
   });
-  expect(advanced).rejects.toThrow("a newer format");
+  await expect(advanced).rejects.toThrow("a newer format");
   expect(follower.position).toBe(1);
 });

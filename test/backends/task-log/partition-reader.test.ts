@@ -51,11 +51,11 @@ test("a read wants the records up to the end of its range, or up to the last ask
 test.each([false, true])("a lagging leader hides no record (mayEndEarly: %p)", async (mayEndEarly) => {
   const reader = (laggingReads: number) => new PartitionReader(logWith([3, 9], laggingReads), 2, { mayEndEarly });
   expect(await offsetsBetween(reader(3), 3, 12)).toEqual([3, 9]);
-  expect(offsetsBetween(reader(Infinity), 3, 12)).rejects.toThrow("2 of orders gave no record at offset 3");
+  await expect(offsetsBetween(reader(Infinity), 3, 12)).rejects.toThrow("2 of orders gave no record at offset 3");
 });
 
 test("a log that is shorter than the range is an error, unless the range may end early", async () => {
-  expect(offsetsBetween(new PartitionReader(logWith([9])), 3, 20)).rejects.toThrow("at offset 12");
+  await expect(offsetsBetween(new PartitionReader(logWith([9])), 3, 20)).rejects.toThrow("at offset 12");
   const reader = new PartitionReader(logWith([9]), 0, { mayEndEarly: true });
   expect(await offsetsBetween(reader, 3, 20)).toEqual([9]);
   expect((await Array.fromAsync(reader.readOffsets([9, 15]))).flat().map(([offset]) => offset)).toEqual([9]);

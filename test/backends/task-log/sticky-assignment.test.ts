@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { coPartitionNumber } from "../../../src/core/protocol/identity.ts";
 import {
   assignSticky,
@@ -42,8 +42,8 @@ const groups = fc.record({
   ),
 });
 
-test("however the members change, every partition has one owner, which has subscribed to its topic", () => {
-  fc.assert(
+test("however the members change, every partition has one owner, which has subscribed to its topic", async () => {
+  await fc.assert(
     fc.property(groups, ({ counts, steps }) => {
       const partitionCounts = new Map(Object.entries(counts));
       let last = new Map<string, PartitionsByTopic>();
@@ -65,8 +65,8 @@ test("however the members change, every partition has one owner, which has subsc
   );
 });
 
-test("with equal subscriptions the shares differ by one at most, and no more partitions move than needed", () => {
-  fc.assert(
+test("with equal subscriptions the shares differ by one at most, and no more partitions move than needed", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 30 }),
       fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 1 }),
@@ -142,9 +142,9 @@ test("the partitions of each topic, and all together, are spread evenly, however
   }
 });
 
-test("R28: if one member asks for it, each partition has the owner of its co-partition, even after the topic has grown", () => {
+test("R28: if one member asks for it, each partition has the owner of its co-partition, even after the topic has grown", async () => {
   const step = fc.record({ ids: fc.uniqueArray(fc.nat(5), { minLength: 1 }), gained: fc.nat(2) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(9), fc.integer({ min: 1, max: 12 }), fc.array(step), (partitions, due, steps) => {
       let last = new Map<string, PartitionsByTopic>();
       for (const { ids, gained } of steps) {
@@ -169,10 +169,10 @@ test("R28: if one member asks for it, each partition has the owner of its co-par
   );
 });
 
-test("new tasks and due tasks are each spread evenly over all topics, whatever the side topics are called", () => {
+test("new tasks and due tasks are each spread evenly over all topics, whatever the side topics are called", async () => {
   const sizes = fc.array(fc.integer({ min: 3, max: 12 }), { minLength: 1, maxLength: 10 });
   const steps = fc.array(fc.uniqueArray(fc.nat(40), { minLength: 1, maxLength: 30, size: "max" }), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, steps, fc.boolean(), fc.boolean(), (sizes, steps, hasOwnNames, isOld) => {
       const topics = sizes.flatMap((size, i) => [
         { name: `t${i}`, role: "tasks", count: size, from: 0, to: size - 1 },

@@ -17,9 +17,13 @@ import { until } from "../../support/until.ts";
 
 const folder = await temporaryFolder("vouch-tokens");
 afterAll(() => folder.remove());
-afterEach(() => void setSystemTime());
+afterEach(() => {
+  setSystemTime();
+});
 
-const skip = (seconds: number): void => void setSystemTime(Date.now() + seconds * 1_000);
+const skip = (seconds: number): void => {
+  setSystemTime(Date.now() + seconds * 1_000);
+};
 const failureOf = (source: TokenSource): Promise<VouchError> =>
   source.token().then(
     () => Promise.reject(new Error("there is a token")),

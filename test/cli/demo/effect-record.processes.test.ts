@@ -84,7 +84,7 @@ test("the check of the demo's tasks finds the effects of all nodes", async () =>
   expect(tasks.check?.(task("b"), context())).toBe("executed");
 
   const aborted = tasks.execute(task("c"), context(AbortSignal.abort(new Error("isolated"))));
-  expect(aborted).rejects.toThrow("isolated");
+  await expect(aborted).rejects.toThrow("isolated");
   await Promise.allSettled([aborted]);
   expect(tasks.check?.(task("c"), context())).toBe("not-executed");
 });

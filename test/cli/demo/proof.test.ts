@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { DoubtsSettled } from "../../../src/core/counters.ts";
 import { formatLine, parseLine, type EffectLine } from "../../../src/cli/demo/effect-record.ts";
 import {
@@ -79,9 +79,9 @@ describe("the judge", () => {
     expect(listViolations(judgement, 0)[0]).toEndWith("t9 …");
   });
 
-  test("gives the same numbers as a simple count, for any record", () => {
+  test("gives the same numbers as a simple count, for any record", async () => {
     const run = fc.record({ task: fc.integer({ min: 0, max: 12 }), effects: fc.integer({ min: 0, max: 3 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(run, { maxLength: 30 }), (runs) => {
         const produced = Array.from({ length: 10 }, (_, index) => `t${index}`);
         const record = runs.flatMap(({ task, effects }) => [

@@ -16,7 +16,12 @@ test.concurrent(
     using server = Bun.listen({
       hostname: "127.0.0.1",
       port: 0,
-      socket: { open: () => void connections++, data() {} },
+      socket: {
+        open: () => {
+          connections++;
+        },
+        data() {},
+      },
     });
     const address = `127.0.0.1:${server.port}`;
     Object.assign(project.environment, { KAFKA_BROKERS: address, ZOOKEEPER_CONNECT: address });

@@ -60,7 +60,9 @@ async function newCell(stack: AsyncDisposableStack) {
         ...place,
         zookeeper: coordinator === "kafka" ? "" : address,
       });
-      return stack.adopt(await startNode(config, tasks, { logger }), async (node) => void (await node.stop()));
+      return stack.adopt(await startNode(config, tasks, { logger }), async (node) => {
+        await node.stop();
+      });
     },
     vouch: (kind: Kind, ...argv: string[]) =>
       runHere(argv, {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { join } from "node:path";
 import { type InputOptions, readTasks, parseTasks } from "../../../src/cli/produce/input.ts";
 import { parseTaskLine } from "../../../src/cli/produce/task-object.ts";
@@ -97,10 +97,10 @@ describe("JSON", () => {
     );
     const isSame = async (all: string[]): Promise<void> =>
       expect<unknown>(await read(all.join("\n"))).toEqual(all.map((line) => parseTaskLine(line)));
-    await fc.assert(fc.asyncProperty(lines, isSame), { numRuns: 40 });
+    await fc.assert(fc.property(lines, isSame), { numRuns: 40 });
   });
 
-  test("the scanner returns only valid JSON, and all that is valid", () => {
+  test("the scanner returns only valid JSON, and all that is valid", async () => {
     const tokens = fc.constantFrom(..."{}[],: \n".split(""), '"a"', '"a":', "1", "-", "null", '"\\u00e"', "/**/");
     const isExact = (parts: string[]): void => {
       const text = parts.join("");
@@ -119,7 +119,7 @@ describe("JSON", () => {
       }
       if (expected !== undefined) expect(values).toEqual(expected);
     };
-    fc.assert(fc.property(fc.array(tokens, { maxLength: 7 }), isExact), { numRuns: 3_000 });
+    await fc.assert(fc.property(fc.array(tokens, { maxLength: 7 }), isExact), { numRuns: 3_000 });
   });
 });
 
@@ -236,12 +236,12 @@ describe("limits", () => {
     ["", "x", {}, "line 1: expected a JSON object or array"],
     ['id\n"', "x", BY_ID, "line 2: expected a row of at most 16777216 characters"],
     ["id,a\n", ",", BY_ID, "line 2: expected at most 16384 columns"],
-  ])("%j and then %j without end is refused", (start, fill, options, cause) => {
+  ])("%j and then %j without end is refused", async (start, fill, options, cause) => {
     async function* endless(): AsyncGenerator<Buffer> {
       yield Buffer.from(start);
       for (const chunk = Buffer.alloc(65_536, fill); ;) yield chunk;
     }
-    expect(Array.fromAsync(parseTasks(endless(), "f", { ...DEFAULTS, ...options }))).rejects.toThrow(cause);
+    await expect(Array.fromAsync(parseTasks(endless(), "f", { ...DEFAULTS, ...options }))).rejects.toThrow(cause);
   });
 
   test("an id that is too long is refused, and not shown", async () => {
@@ -250,9 +250,9 @@ describe("limits", () => {
   });
 });
 
-test("a missing file and a folder are errors with the path", () => {
+test("a missing file and a folder are errors with the path", async () => {
   for (const path of [join(import.meta.dir, "missing"), import.meta.dir])
-    expect(Array.fromAsync(readTasks(path, DEFAULTS))).rejects.toThrow(`${path} cannot be read`);
+    await expect(Array.fromAsync(readTasks(path, DEFAULTS))).rejects.toThrow(`${path} cannot be read`);
 });
 
 describe("--id with the keys of a task", () => {

@@ -149,7 +149,9 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
       const tasks = resolveTasks([{ name: "test", exported: [...definitions, ...(options.more ?? [])] }], config);
       const runtime = runtimeOptions(config, tasks, { logger });
       const self = { ...runtime.self, wallMs: () => Date.now() - clockBehindMs };
-      return stack.adopt(await startWithApps({ ...runtime, self }), async (node) => void (await node.stop()));
+      return stack.adopt(await startWithApps({ ...runtime, self }), async (node) => {
+        await node.stop();
+      });
     },
     async stop(node: RunningNode): Promise<void> {
       await node.stop();

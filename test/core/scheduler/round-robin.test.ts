@@ -1,6 +1,6 @@
 /** R21: the bound on waiting, for slots, tokens and probes alike. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Lane, LANES } from "../../../src/core/member/partition/lanes.ts";
 import { RoundRobin, startCost } from "../../../src/core/member/scheduler/round-robin.ts";
 
@@ -38,8 +38,8 @@ function countIn(starts: readonly Lane[], lane: Lane): number {
   return starts.filter((each) => each === lane).length;
 }
 
-test("whatever the others do, a contender waits within the bound, and no start is wasted", () => {
-  fc.assert(
+test("whatever the others do, a contender waits within the bound, and no start is wasted", async () => {
+  await fc.assert(
     fc.property(anyCosts, anySteps, fc.nat(PAIRS.length - 1), fc.boolean(), (costs, steps, watched, isSteady) => {
       const cost = (lane: Lane): number => costs[LANES.indexOf(lane)]!;
       const turns = new RoundRobin<Partition>(cost);
@@ -75,9 +75,9 @@ test.each([
   [100, 10],
   [5, 20],
   [1, 50],
-])("with %d slots, retries get %d of 100 starts, one by one and in batches of any size", (slots, retries) => {
+])("with %d slots, retries get %d of 100 starts, one by one and in batches of any size", async (slots, retries) => {
   expect(countIn(startOneByOne(allWaiting(["untried", "retries"], slots), 100), "retries")).toBe(retries);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 150 }), { minLength: 20 }), (batches) => {
       const turns = allWaiting(["untried", "retries"], slots);
       let all = 0;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DeliveredRecords } from "../../../src/node/consumer/delivered-records.ts";
 import type { TaskRecord } from "../../../src/backends/task-log/task-log.ts";
 
@@ -64,7 +64,7 @@ test("a batch that waits long is copied out of the broker's response, once", () 
   expect(left).toEqual([0, 10]);
 });
 
-test("after any sequence of steps, the same records are found as in a plain map", () => {
+test("after any sequence of steps, the same records are found as in a plain map", async () => {
   const step = fc.oneof(
     fc.record({
       type: fc.constant("add"),
@@ -75,7 +75,7 @@ test("after any sequence of steps, the same records are found as in a plain map"
     fc.record({ type: fc.constant("seek"), back: fc.integer({ min: 0, max: 25 }) }),
     fc.record({ type: fc.constant("release"), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const kept = new DeliveredRecords(1, 100);
       const model = new Map<number, TaskRecord>();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { PartitionId } from "../../../src/core/protocol/identity.ts";
 import { FetchBudget } from "../../../src/node/consumer/fetch-budget.ts";
 
@@ -74,9 +74,9 @@ test("a partition is fetched beyond the memory limit up to a record that other t
   expect(kept[0]).toBe(5 * BYTES_MAX);
 });
 
-test("in any order of steps, memory exceeds the limit by at most one fetch per partition", () => {
+test("in any order of steps, memory exceeds the limit by at most one fetch per partition", async () => {
   const step = fc.record({ partitionId: fc.nat(3), does: fc.constantFrom("fetch", "done", "pause", "resume") });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const { budget, paused, partitionIds, kept, keep, fetch } = openLog(4);
       const byCore = new Set<PartitionId>();
@@ -95,17 +95,20 @@ test("in any order of steps, memory exceeds the limit by at most one fetch per p
   );
 });
 
-test.each([1, 7, 100])("%d partitions that each take all their room stay near the limit, and none starves", (count) => {
-  const step = fc.record({ partitionId: fc.nat(count - 1), keeps: fc.constantFrom(0, 0.5, 0.99) });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 50, size: "max" }), (steps) => {
-      const { budget, paused, partitionIds, kept, keep } = openLog(count);
-      for (const { partitionId, keeps } of steps) {
-        keep(partitionId, kept[partitionId]! * keeps);
-        for (const each of partitionIds) while (!paused.has(each)) keep(each, kept[each]! + budget.roomOf(each));
-        expect(budget.usage.bytes).toBeLessThanOrEqual(1.25 * BYTES_MAX);
-        expect(Math.min(...kept)).toBeGreaterThanOrEqual(BYTES_MAX / 2 / count);
-      }
-    }),
-  );
-});
+test.each([1, 7, 100])(
+  "%d partitions that each take all their room stay near the limit, and none starves",
+  async (count) => {
+    const step = fc.record({ partitionId: fc.nat(count - 1), keeps: fc.constantFrom(0, 0.5, 0.99) });
+    await fc.assert(
+      fc.property(fc.array(step, { maxLength: 50, size: "max" }), (steps) => {
+        const { budget, paused, partitionIds, kept, keep } = openLog(count);
+        for (const { partitionId, keeps } of steps) {
+          keep(partitionId, kept[partitionId]! * keeps);
+          for (const each of partitionIds) while (!paused.has(each)) keep(each, kept[each]! + budget.roomOf(each));
+          expect(budget.usage.bytes).toBeLessThanOrEqual(1.25 * BYTES_MAX);
+          expect(Math.min(...kept)).toBeGreaterThanOrEqual(BYTES_MAX / 2 / count);
+        }
+      }),
+    );
+  },
+);

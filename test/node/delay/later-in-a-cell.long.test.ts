@@ -53,7 +53,9 @@ test("the clock of the node that moves due tasks jumps an hour ahead: it moves n
     const options = runtimeOptions(config, tasks, { logger: cell.logger });
     const wallMs = (): number => Date.now() + (index === wrong ? HOUR_MS : 0);
     const node = await startRuntime({ ...options, self: { ...options.self, wallMs } });
-    stack.defer(async () => void (await node.stop()));
+    stack.defer(async () => {
+      await node.stop();
+    });
     return node;
   };
   const nodes = await Promise.all(["a", "b", "c"].map(start));

@@ -25,7 +25,9 @@ test.concurrent(
       const config = cell.config({ nodeId, singleNode: false, startAt: "earliest" });
       const options = runtimeOptions(config, tasksOf(), { logger: cell.logger });
       const node = await startRuntime({ ...options, taskLog: reads.watch(options.taskLog) });
-      stack.defer(async () => void (await node.stop()));
+      stack.defer(async () => {
+        await node.stop();
+      });
       await waitUntil(`${nodeId} in the group`, () => node.status()!.groupJoined, WAIT_MS);
       return node;
     };

@@ -5,7 +5,9 @@ import { Bench, executeEffect, PID } from "./support.ts";
 
 let bench: Bench;
 let untraced = 0;
-process.on("uncaughtException", (error) => void (bench.runner.attempts.blame(error) || untraced++));
+process.on("uncaughtException", (error) => {
+  if (!bench.runner.attempts.blame(error)) untraced++;
+});
 
 function listen(signal: AbortSignal): Promise<"unknown"> {
   if (process.argv[2] === "spawn") spawn("sleep", ["60"], { signal, stdio: "ignore" });
@@ -50,7 +52,12 @@ await run("failure", failing(new Error("failed")));
 await run("snooze", failing(new Snooze(1)));
 await run("check, time-out", { check: (_, { signal }) => listen(signal) }, timeOut);
 await run("check, stop", { check: (_, { signal }) => listen(signal) }, abortAll);
-const waiting = batched(async (_, { signal }) => void (await listen(signal)), { size: 2 });
+const waiting = batched(
+  async (_, { signal }) => {
+    await listen(signal);
+  },
+  { size: 2 },
+);
 await run("batch, time-out", { execute: waiting }, timeOut, [1, 2]);
 const refused = batched(async (_, { signal }) => {
   void listen(signal);

@@ -48,7 +48,9 @@ test("a handler that returns a successful HTTP response is executed", async () =
 
 test("a record without the task id that its definition expects is never run", async () => {
   let runs = 0;
-  const count: Execute = () => void runs++;
+  const count: Execute = () => {
+    runs++;
+  };
   expect(await endOf(count, { taskId: (() => undefined) as never })).toBe(invalid);
   expect(await endOf(count, { taskId: () => 17 })).toBe(success);
   expect(runs).toBe(1);
@@ -56,12 +58,19 @@ test("a record without the task id that its definition expects is never run", as
 
 test("a record that cannot be decoded is never run, and its dead record says why", async () => {
   let runs = 0;
-  const count: Execute = () => void runs++;
+  const count: Execute = () => {
+    runs++;
+  };
   for (const value of ["{", "", null]) expect(await endOf(count, {}, valueOf(value))).toBe(invalid);
   const decode = (): never => {
     throw new Error("cents: expected a number");
   };
-  await using bench = new Bench({ decode, execute: () => void runs++ });
+  await using bench = new Bench({
+    decode,
+    execute: () => {
+      runs++;
+    },
+  });
   expect(await bench.outcomes([1])).toEqual([invalid]);
   const aside = {
     type: "side-topic-write",
@@ -114,7 +123,9 @@ test("if the node is cut off during a slow decode, the handler does not start", 
     let now = 0;
     const decode = async (): Promise<void> => void (now = 5_000);
     let started = 0;
-    const execute = (): void => void started++;
+    const execute = (): void => {
+      started++;
+    };
     await using bench = new Bench({ decode, execute }, { now: () => now, isCutOff: () => isCutOff && now > 0 });
     expect(await bench.outcomes([1], { validUntil: 1_500 })).toEqual([isCutOff ? notStarted : success]);
     expect(started).toBe(isCutOff ? 0 : 1);

@@ -128,7 +128,9 @@ test("records for which taskId returns null all run, with one warning for their 
   await cell.produce("orders", [{ value: "1" }, { value: "2" }, { key: "k", value: "3" }, { value: "4" }]);
   const ran: unknown[] = [];
   const all = Promise.withResolvers();
-  const execute = ({ payload }: { payload: unknown }) => void (ran.push(payload) === 4 && all.resolve());
+  const execute = ({ payload }: { payload: unknown }) => {
+    if (ran.push(payload) === 4) all.resolve();
+  };
   await cell.start(tasksOf({ taskId: ({ key }) => key, execute }));
   await all.promise;
   expect(new Set(ran)).toEqual(new Set([1, 2, 3, 4]));

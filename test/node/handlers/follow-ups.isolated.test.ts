@@ -42,8 +42,9 @@ test("the id of a follow-up is the same in every release", async () => {
 test("named follow-ups keep their ids in another order, with other payloads, and from another record", async () => {
   const sendAll =
     (names: string[]): Handler =>
-    async (_, { send }) =>
-      void (await Promise.all(names.map((name) => send("mails", Math.random(), { name }))));
+    async (_, { send }) => {
+      await Promise.all(names.map((name) => send("mails", Math.random(), { name })));
+    };
   const ids = await idsSentBy(sendAll(["anna", "ben"]));
   expect(new Set(ids).size).toBe(2);
   expect(await idsSentBy(sendAll(["ben", "anna"]), ORDER, 9)).toEqual(ids.toReversed());

@@ -107,7 +107,9 @@ beforeAll(async () => {
 
   const log = openEmbeddedTaskLog({ directory: cell.path });
   const coordinator = openCoordinator(cell.config(), (warning) => expect.unreachable(warning));
-  stack.defer(async () => void (await Promise.all([log.close(), coordinator.close()])));
+  stack.defer(async () => {
+    await Promise.all([log.close(), coordinator.close()]);
+  });
   await log.producer().send("orders.dead", [deadLetterFor(ANCIENT)]);
   await log.producer().send("orders.later", [entryFor({ ...ANCIENT, row: 0, letter: [1, 0, 1] })]);
   const stopped = { log, coordinator, journalTopic: "vouch.journal", ...CONFIG };

@@ -57,7 +57,7 @@ test("a new cell without a name is refused by run, startNode and doctor, and lea
   const run = await vouch(["run", module, ...BROKERS, ...PORTS, "--zookeeper", zookeeper.address]);
   const [violation] = violationsIn(run.err);
   expect([run.code, violation]).toEqual([2, expect.stringMatching(new RegExp(`^${FIRST_WORDS}`))]);
-  expect(start({})).rejects.toMatchObject({ violations: containing(IN_CODE) });
+  await expect(start({})).rejects.toMatchObject({ violations: containing(IN_CODE) });
   const doctor = await runHere([...DOCTOR, module, "--zookeeper", zookeeper.address]);
   expect([doctor.code, doctor.out]).toEqual([1, expect.stringContaining(`PROBLEM      ${violation}`)]);
   expect(doctor.out).not.toContain("has started before");
@@ -112,7 +112,7 @@ test("a node that meets a ZooKeeper cell without --zookeeper asks for that first
     await using _node = await start({ ...cell, zookeeper: zookeeper.address }, tasks);
     await waitUntil("both payments", () => paid.length === 4, 120_000);
   }
-  expect(start(cell, tasks)).rejects.toMatchObject({ violations: containing(question) });
+  await expect(start(cell, tasks)).rejects.toMatchObject({ violations: containing(question) });
   const { out } = await runHere([...DOCTOR, "--kafka-group-id", "kept", "--cell", "kept"]);
   expect(/(?<=^PROBLEM +)\S.*/m.exec(out)?.[0]).toStartWith(question);
   await using _again = await start({ ...cell, zookeeper: zookeeper.address }, tasks);

@@ -40,7 +40,9 @@ test.each([
       handlerTimeoutMs: 50,
       abortGraceMs: 50,
       effectSettleMs: 0,
-      execute: async () => void (await lineWith(cell, "nor obeyed")),
+      execute: async () => {
+        await lineWith(cell, "nor obeyed");
+      },
       check: () => (checks++ === 0 ? Promise.reject(new Error("down")) : "unknown"),
     },
   );
@@ -92,7 +94,9 @@ test("the lines about a failing key and about the restart for a hang have the ta
       concurrency: 1,
       handlerTimeoutMs: 50,
       abortGraceMs: 50,
-      execute: async () => void (await lineWith(cell, "must be restarted")),
+      execute: async () => {
+        await lineWith(cell, "must be restarted");
+      },
     },
   );
   await cell.start(tasks);

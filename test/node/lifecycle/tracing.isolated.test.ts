@@ -82,7 +82,14 @@ test("a node that has stopped has exported the spans that the SDK held back", as
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", Array(3).fill({ value: "{}" }));
   let ran = 0;
-  const node = await cell.start(tasksOf({ execute: () => void ran++ }), START);
+  const node = await cell.start(
+    tasksOf({
+      execute: () => {
+        ran++;
+      },
+    }),
+    START,
+  );
   await waitUntil("the tasks", () => ran === 3, WAIT_MS);
   expect(sdk.spans).toHaveLength(0);
   await node.stop();

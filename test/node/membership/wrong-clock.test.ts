@@ -31,7 +31,9 @@ test.each([
   };
   await produce(HOUR / 2);
   const nodes: RunningNode[] = [];
-  stack.defer(async () => void (await Promise.all(nodes.map((node) => node.stop()))));
+  stack.defer(async () => {
+    await Promise.all(nodes.map((node) => node.stop()));
+  });
   for (const [i, errorMs] of errorsMs.entries()) {
     const config = cell.config({ nodeId: `n${i}`, singleNode: false, startAt: "earliest", retryInPlaceMs: 200 });
     const options = runtimeOptions(config, tasks, { logger: cell.logger });

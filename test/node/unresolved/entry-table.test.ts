@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EntryTable, KINDS, type NewEntry } from "../../../src/node/unresolved/entry-table.ts";
 import { JournalEndsAtDelivery } from "../../../src/node/unresolved/journal-ends-at-delivery.ts";
 
-test("the table finds, lists and counts what a plain list does, and an entry replaces one with its key", () => {
+test("the table finds, lists and counts what a plain list does, and an entry replaces one with its key", async () => {
   const step = fc.record({ adds: fc.nat(3), task: fc.nat(150), keyHash: fc.nat(1), kind: fc.constantFrom(...KINDS) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 300, maxLength: 600 }), (steps) => {
       const table = new EntryTable();
       let open: NewEntry[] = [];

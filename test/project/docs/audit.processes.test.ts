@@ -142,7 +142,9 @@ withJq.test("the export has one line for each payment after `vouch replay`, with
   const tasks = tasksOf({
     topic: "payouts",
     effectSettleMs: 0,
-    execute: ({ payload, reference }) => void ((isBroken && payload === "bad") || paid.push(reference)),
+    execute: ({ payload, reference }) => {
+      if (!(isBroken && payload === "bad")) paid.push(reference);
+    },
     check: ({ reference }) => (paid.includes(reference) ? "executed" : "not-executed"),
   });
   const url = `http://${(await cell.start(tasks, { httpListen: LOCAL })).httpAddress}`;

@@ -415,6 +415,6 @@ test("when the stored cancel markers reach their limit, those of ended tasks of 
   expect(marks.map(({ id }) => id).filter((id) => id.includes(" "))).toEqual(["needed ends", "needed place"]);
 });
 
-test("a reason with half a character is refused", () => {
-  expect(client.cancel("paused", "pay-1", { why: "half of \ud83d" })).rejects.toThrow("why");
+test("a reason with half a character is refused", async () => {
+  await expect(client.cancel("paused", "pay-1", { why: "half of \ud83d" })).rejects.toThrow("why");
 });

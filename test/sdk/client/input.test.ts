@@ -130,10 +130,10 @@ test("bad input rejects before anything connects, and task and cancel say that t
     mayBeStored: false,
     message: expect.stringContaining("tasks[1].payload[0]"),
   });
-  expect(client.send("", 1)).rejects.toThrow("topic: expected 1 to 249 letters");
+  await expect(client.send("", 1)).rejects.toThrow("topic: expected 1 to 249 letters");
   expect(await client.sendMany("orders", [])).toEqual([]);
-  expect(client.task("a")).rejects.toThrow("task() asks a node");
-  expect(client.cancel("orders", "a")).rejects.toThrow("give createClient the option node too");
+  await expect(client.task("a")).rejects.toThrow("task() asks a node");
+  await expect(client.cancel("orders", "a")).rejects.toThrow("give createClient the option node too");
   await client.close();
-  expect(client.send("orders", 1)).rejects.toThrow("is not stored: the client is closed");
+  await expect(client.send("orders", 1)).rejects.toThrow("is not stored: the client is closed");
 });

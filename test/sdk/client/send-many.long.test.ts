@@ -10,7 +10,9 @@ test("a million tasks go through one sendMany at 30 ms for each request, and eac
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [], 2);
   const runs = new Uint8Array(TASKS);
-  const execute = ({ payload }) => void runs[payload]++;
+  const execute = ({ payload }) => {
+    runs[payload]++;
+  };
   const { httpAddress } = await cell.start(tasksOf({ execute }), { httpListen: LOCAL });
   let requests = 0;
   using proxy = Bun.serve({

@@ -177,7 +177,10 @@ export function passesDefinitionsOn(context: TaskContext, own: OwnDefinition): T
 }
 
 export function annotatesItsParts(own: PostgresTaskDefinition): Tasks {
-  batched((_, { app, contexts }: BatchContext<string>) => void [app.length, contexts[0]!.app.length]);
+  batched((_, { app, contexts }: BatchContext<string>) => {
+    app satisfies string;
+    contexts[0]!.app satisfies string;
+  });
   return postgresTasks(own);
 }
 

@@ -59,7 +59,10 @@ export async function movableAddress(postgresUrl: string, target: () => string |
     const url = target();
     if (url === null) return;
     const far = connect({ host: "127.0.0.1", port: Number(new URL(url).port), noDelay: true });
-    const end = (): void => void [near.destroy(), far.destroy()];
+    const end = (): void => {
+      near.destroy();
+      far.destroy();
+    };
     for (const socket of [near, far]) socket.on("error", end).on("close", end);
     near.pipe(far).pipe(near);
   });
@@ -76,7 +79,10 @@ export async function cuttingRelay(postgresUrl: string, nth: number) {
   let commits = 0;
   const server = createServer({ noDelay: true }, (near) => {
     const far = connect({ host: "127.0.0.1", port: Number(new URL(postgresUrl).port), noDelay: true });
-    const end = (): void => void [near.destroy(), far.destroy()];
+    const end = (): void => {
+      near.destroy();
+      far.destroy();
+    };
     for (const socket of [near, far]) socket.on("error", end).on("close", end);
     near.pipe(far);
     far.on("data", (bytes) => (bytes.includes("COMMIT\0") && ++commits % nth === 0 ? end() : near.write(bytes)));

@@ -26,8 +26,8 @@ test("a cancel ends a delayed task, also while `run` waits for it, and its id ca
   expect((await cell.cancel("mails", "never-sent")).outcome).toBe("not-found");
   expect((await cell.status("mails", "never-sent")).state).toBe("unknown");
 
-  expect(cell.cancel("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
-  expect(cell.reschedule("mails", 7, "tomorrow")).rejects.toThrow(/^runAt: expected a Date/);
+  await expect(cell.cancel("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
+  await expect(cell.reschedule("mails", 7, "tomorrow")).rejects.toThrow(/^runAt: expected a Date/);
 });
 
 test("a rescheduled task runs once, at its last time, which counts from the cell's time", async () => {
@@ -56,7 +56,7 @@ test("a forced cancel stops a retry in doubt that onUnknown would run", async ()
   );
   await cell.send("mails", {}, { id: 7 });
   await cell.skip(DAY);
-  expect(cell.cancel("mails", 7, { force: "yes" as never })).rejects.toThrow(
+  await expect(cell.cancel("mails", 7, { force: "yes" as never })).rejects.toThrow(
     'force: expected true or false, got "yes"',
   );
   expect((await cell.cancel("mails", 7, { force: true })).outcome).toBe("too-late");
@@ -67,9 +67,9 @@ test("a forced cancel closes a dead task, which stays dead", async () => {
   const execute = (): Promise<void> => Promise.reject(new FailedForGood("no such address"));
   await using cell = await startTestCell({ ...mails, execute }, OPTIONS);
   await cell.run("mails", {}, { id: 7 });
-  expect(cell.cancel("mails", 7, { closeDead: true })).rejects.toThrow("force: expected true with closeDead");
+  await expect(cell.cancel("mails", 7, { closeDead: true })).rejects.toThrow("force: expected true with closeDead");
   for (const why of ["", " ", "x".repeat(1_001), "\ud800", 7 as never])
-    expect(cell.cancel("mails", 7, { why })).rejects.toThrow("why: expected a text of 1 to 1000 characters");
+    await expect(cell.cancel("mails", 7, { why })).rejects.toThrow("why: expected a text of 1 to 1000 characters");
   const answer = await cell.cancel("mails", 7, { force: true, closeDead: true, why: "has left" });
   expect(answer).toEqual({ outcome: "cancelled", text: expect.stringContaining("its dead letter is closed") });
   expect((await cell.status("mails", 7)).state).toBe("dead");

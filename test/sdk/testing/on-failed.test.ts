@@ -52,7 +52,12 @@ test("a dead, a refused, a parked and a conflicting task each get a call, and an
 
 test('"close" closes a dead and an invalid task, and warns of one that may have had its effect', async () => {
   const warnings: string[] = [];
-  const logger = { ...SILENT, warn: (text: string) => void (text.includes('"close"') && warnings.push(text)) };
+  const logger = {
+    ...SILENT,
+    warn: (text: string) => {
+      if (text.includes('"close"')) warnings.push(text);
+    },
+  };
   const onFailed = async ({ id }: TaskFailure) => (id === "kept" ? new Response() : "close");
   const mails = { ...DYING, topic: "mails", onUnknown: "execute", onFailed } as const;
   await using cell = await startTestCell([{ ...DYING, onFailed }, mails], { ...OPTIONS, logger });

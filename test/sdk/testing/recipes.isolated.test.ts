@@ -14,7 +14,9 @@ let respond: (request: Request) => Promise<Response>;
 const service = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request) });
 const folder = await temporaryFolder("vouch-task-recipes");
 
-afterEach(() => void setSystemTime());
+afterEach(() => {
+  setSystemTime();
+});
 afterAll(async () => {
   await service.stop(true);
   await folder.remove();
@@ -100,7 +102,9 @@ describe("a debounce", () => {
   }
 
   /** The recipe reads the test's clock, which a test cell does not skip. */
-  const letTimePass = (ms: number): void => void setSystemTime(Date.now() + ms);
+  const letTimePass = (ms: number): void => {
+    setSystemTime(Date.now() + ms);
+  };
 
   test("indexes the last save of each burst once, when the document has been quiet", async () => {
     const stored = serveIndex();

@@ -190,7 +190,9 @@ describe("one cell", () => {
     const noReceipt = refusal(new Error("no receipt"));
     handlers.set("p", (_, { send }) => send("elsewhere", Number.NaN).catch(noReceipt));
     handlers.set("q", (_, { send }) => send("no topic", 1).catch(noReceipt));
-    handlers.set("r", async (_, { send }) => void (await send("elsewhere", 1n).catch(() => send("elsewhere", "1"))));
+    handlers.set("r", async (_, { send }) => {
+      await send("elsewhere", 1n).catch(() => send("elsewhere", "1"));
+    });
     const ends = await Promise.all(["p", "q", "r"].map((id) => cell.run("mails", {}, { id })));
     expect(ends.map(({ result, attempts }) => `${result} ${attempts}`)).toEqual(["parked 1", "parked 1", "executed 1"]);
   });

@@ -49,8 +49,8 @@ test("the timeout of a wait counts skipped time, and leaves the task waiting", a
   expect(error).toMatchObject({ code: "unavailable", message: expect.stringContaining("after 5400000 ms") });
   expect((await cell.status("mails", 7)).state).toBe("delayed");
   expect((await cell.wait("mails", 7, { timeoutMs: HOUR })).outcome).toBe("executed");
-  expect(cell.wait("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
-  expect(cell.wait("mails", 7, { timeoutMs: -1 })).rejects.toThrow(/^timeoutMs: expected /);
+  await expect(cell.wait("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
+  await expect(cell.wait("mails", 7, { timeoutMs: -1 })).rejects.toThrow(/^timeoutMs: expected /);
 });
 
 test("many waits can begin before their tasks are sent, whose ids come from the payload", async () => {

@@ -25,7 +25,7 @@ async function work(name: string): Promise<void> {
   let seeds = 0;
   let accepted = 0;
   do {
-    accepted += fuzz(name, Number(values.from) + seeds++, INPUTS_PER_SEED);
+    accepted += await fuzz(name, Number(values.from) + seeds++, INPUTS_PER_SEED);
     // After an error, node:zlib frees its buffers only in the next turn of the event loop.
     await Bun.sleep(0);
   } while (performance.now() < end);

@@ -1,6 +1,6 @@
 /** Fuzz targets for the messages between nodes. An accepted message must survive another encoding and decoding. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeSideFrame, encodeSideFrame } from "../../../src/node/peers/wire/side-frames.ts";
 import { decodeMessage, messageBytesMax, MessageEncoder } from "../../../src/node/peers/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../../src/node/peers/wire/frame.ts";
@@ -15,8 +15,8 @@ const FIRST_BUFFER_BYTES = 16 * 1024;
 const encoder = new MessageEncoder();
 
 export const messages: Target = {
-  samples: (seed) =>
-    fc.sample(anyMessage(), { seed, numRuns: 60 }).map((each) => encoder.encode(BOOT_ID, each).slice()),
+  samples: async (seed) =>
+    (await fc.sample(anyMessage(), { seed, numRuns: 60 })).map((each) => encoder.encode(BOOT_ID, each).slice()),
   mutate: mutateMsgpack,
   run(input) {
     const found = unlessProtocolError(() => decodeMessage(input));
@@ -45,7 +45,7 @@ function bodiesIn(stream: Uint8Array, chunkBytes: number): { bodies: string[]; i
 }
 
 export const frames: Target = {
-  samples: (seed) => messages.samples(seed).map(framed),
+  samples: async (seed) => (await messages.samples(seed)).map(framed),
   mutate: (sample, random, other) => mutateBytes(Buffer.concat([sample, other]), random, other),
   run(input) {
     const whole = bodiesIn(input, input.length);

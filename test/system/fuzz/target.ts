@@ -5,7 +5,7 @@ import { mutateBytes, mutateValues } from "./mutate.ts";
 /** One decoder. */
 export interface Target {
   /** Valid inputs. */
-  samples(seed: number): Uint8Array[];
+  samples(seed: number): Uint8Array[] | Promise<Uint8Array[]>;
   /** Makes one input of two samples. */
   mutate(sample: Uint8Array, random: Random, other: Uint8Array): Uint8Array;
   /** Returns whether the decoder has accepted the input. Throws if the decoder has violated a guarantee. */

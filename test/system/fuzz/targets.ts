@@ -9,10 +9,10 @@ import type { Target } from "./target.ts";
 export const TARGETS: Readonly<Record<string, Target>> = { ...peer, ...sealed, ...kafka, ...journal };
 
 /** Tries `count` inputs, which depend only on the seed. Returns how many of them the decoder has accepted. */
-export function fuzz(name: string, seed: number, count: number): number {
+export async function fuzz(name: string, seed: number, count: number): Promise<number> {
   const target = TARGETS[name]!;
   const random = new Random(seed).split(name);
-  const samples = target.samples(seed);
+  const samples = await target.samples(seed);
   let accepted = 0;
   for (let i = 0; i < count; i++) {
     const input = target.mutate(random.pick(samples), random, random.pick(samples));

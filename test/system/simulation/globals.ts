@@ -85,7 +85,14 @@ export function withMachine<T>(machine: Machine, run: () => T): T {
     [performance, "now", now],
     [Date, "now", () => time.current?.wallMs() ?? time.now],
     [Math, "random", () => (time.current?.random ?? unowned()).next()],
-    [Bun, "sleep", (ms: number) => new Promise<void>((resolve) => void new Timer(time, resolve, ms, false))],
+    [
+      Bun,
+      "sleep",
+      (ms: number) =>
+        new Promise<void>((resolve) => {
+          new Timer(time, resolve, ms, false);
+        }),
+    ],
     [Bun, "gc", () => 0], // it would only cost real time
     [Bun, "listen", machine.listen],
     [Bun, "connect", machine.connect],

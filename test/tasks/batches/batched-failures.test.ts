@@ -121,7 +121,12 @@ test.each([
       throws++;
       throw error();
     };
-    const execute = batched<number>(async (tasks) => void (await Promise.all(tasks.map(one))), { size: 50 });
+    const execute = batched<number>(
+      async (tasks) => {
+        await Promise.all(tasks.map(one));
+      },
+      { size: 50 },
+    );
     await using _cell = await cellWith(100, { execute, check: sink.check, ...more });
     await waitUntil("a further run of the bad task", () => throws >= 2 && sink.effects.length >= 99, 100_000, 50);
     expect(sink.sorted).toEqual(healthy);

@@ -147,7 +147,13 @@ async function retried({ start }: ReturnType<typeof caller>, ids: string, rounds
   let open = ids.split("");
   while (pausesInRound.length < rounds && open.length > 0) {
     let pauses = 0;
-    const context = { hasCheck: true, handlerTimeoutMs: 10, callRefused: () => void pauses++ };
+    const context = {
+      hasCheck: true,
+      handlerTimeoutMs: 10,
+      callRefused: () => {
+        pauses++;
+      },
+    };
     const ends = await Promise.all(open.map((id) => start(id, context).end));
     open = open.filter((_, index) => ends[index] !== "done");
     pausesInRound.push(pauses);

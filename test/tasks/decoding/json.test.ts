@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
 import { encodeJsonPayload } from "../../../src/tasks/sending/payload.ts";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
@@ -22,10 +22,10 @@ test("a change event with ts_ns runs, and is passed on with the same digits", as
   expect([outcome, ...seen]).toEqual([AttemptResult.success, 1766000000142317209n, 1766000000142317, value, value]);
 });
 
-test("every integer keeps its digits, in the payload, in JSON and in a task id", () => {
+test("every integer keeps its digits, in the payload, in JSON and in a task id", async () => {
   const { taskId } = tasksOf({ taskId: ({ value }) => `order-${parseJson<{ id: bigint }>(value).id}` })[0]!;
   const near = (edge: bigint) => fc.bigInt({ min: edge - 9n, max: edge + 9n });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.bigInt(), near(2n ** 53n), near(-(2n ** 53n)), near(10n ** 400n)), (id) => {
       const text = `{"id":${id},"all":[1.5,${id}],"text":"${id}"}`;
       const payload = parseJson<{ id: number | bigint }>(Buffer.from(text));

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { trace } from "@opentelemetry/api";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { z } from "zod";
 import { toIdempotencyKey } from "../../../src/tasks/http/headers.ts";
 import { classifyThrown, findServiceFailure } from "../../../src/tasks/errors/outcome-errors.ts";
@@ -295,7 +295,7 @@ describe("the request", () => {
     expect(service.requests[0]!.headers["traceparent"]).toBe(`00-${traceId}-${spanId}-01`);
   });
 
-  test("a key is short and printable, and gives its reference back unless it is a digest", () => {
+  test("a key is short and printable, and gives its reference back unless it is a digest", async () => {
     const unit = fc.constantFrom(
       "a",
       "%",
@@ -313,7 +313,7 @@ describe("the request", () => {
       "\ufffd",
     );
     const references = new Map<string, string>();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit, maxLength: 80, size: "max" }), (id) => {
         const key = toIdempotencyKey(`t/${id}`);
         expect(key).toMatch(/^[!-~]{1,255}$/);

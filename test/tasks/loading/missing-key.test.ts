@@ -5,7 +5,9 @@ import { until } from "../../support/until.ts";
 test("a node warns once of records without a key, in each topic that goes by keys", async () => {
   await using cell = await EmbeddedCell.open();
   let runs = 0;
-  const execute = (): void => void runs++;
+  const execute = (): void => {
+    runs++;
+  };
   const tasks = tasksOf(
     { topic: "ordered", order: "key", execute },
     { topic: "limited", limits: { perKey: { concurrency: 1 } }, execute },

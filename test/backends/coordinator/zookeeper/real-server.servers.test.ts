@@ -349,7 +349,9 @@ test("many reads of the pauses set one watch, and a dozen writes at once all suc
   const { coordinator } = node;
   const write = () => coordinator.changePauses((record) => record);
   let calls = 0;
-  const onChange = (): void => void calls++;
+  const onChange = (): void => {
+    calls++;
+  };
   await write();
   for (let i = 0; i < 3; i++) await coordinator.readPauses(onChange);
   await Promise.all(Array.from({ length: 12 }, write));

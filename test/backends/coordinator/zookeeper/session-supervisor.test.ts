@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SessionTicket } from "../../../../src/backends/coordinator/coordinator.ts";
 import {
   SessionSupervisor,
@@ -184,7 +184,7 @@ describe("session supervisor", () => {
     expect(connecting.step({ type: "close" }, 1)).toEqual(["dispose 1"]);
   });
 
-  test("in any order of events there is one connection at a time, and no session outlives its deadline", () => {
+  test("in any order of events there is one connection at a time, and no session outlives its deadline", async () => {
     const events = fc.array(
       fc.record({
         kind: fc.constantFrom("time", "handshake", "foreign", "expired", "answered", "ended", "stale", "wake"),
@@ -192,7 +192,7 @@ describe("session supervisor", () => {
       }),
       { maxLength: 120 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(events, fc.integer({ min: 1, max: 3 }), (steps, serverCount) => walk(steps, serverCount)),
       {
         numRuns: 400,

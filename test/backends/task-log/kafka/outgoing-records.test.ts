@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type PartitionMetadata, Partitioners } from "kafkajs";
 import {
   recordsByPartition,
@@ -29,10 +29,10 @@ test.each([
   expect(partitionsOf(Uint8Array.from({ length }, (_, at) => 200 + at * 7))).toEqual([partition]);
 });
 
-test("any key goes to the partition that kafkajs chooses", () => {
+test("any key goes to the partition that kafkajs chooses", async () => {
   const choose = Partitioners.DefaultPartitioner();
   const views = fc.uint8Array({ size: "medium" }).map((bytes) => bytes.subarray(1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(views, fc.string({ unit: "binary" })), (key) => {
       const message = { key: Buffer.from(key), value: null };
       expect(partitionsOf(key)).toEqual([choose({ topic: "t", partitionMetadata, message })]);

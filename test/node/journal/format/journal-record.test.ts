@@ -1,6 +1,6 @@
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { FIRST_RUN_WORDS } from "../../../../src/core/protocol/rows.ts";
 import { boundedTaskId } from "../../../../src/tasks/records/task-id.ts";
@@ -68,8 +68,8 @@ function plain(rows: NamedRows): NamedRows {
 }
 
 describe("records of the journal", () => {
-  test("what is encoded is decoded again, even from any index in a larger buffer, which can then be reused", () => {
-    fc.assert(
+  test("what is encoded is decoded again, even from any index in a larger buffer, which can then be reused", async () => {
+    await fc.assert(
       fc.property(fc.array(anyRows, { minLength: 1, maxLength: 4 }), fc.nat(7), (rows, shift) => {
         const records = encodeJournal(head, rows);
         expect(records).toHaveLength(1);
@@ -181,9 +181,9 @@ describe("records that another program wrote", () => {
       expect([more, found(more)]).toEqual([more, null]);
   });
 
-  test("no damage makes the decoder throw", () => {
+  test("no damage makes the decoder throw", async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyRows, damage, fc.nat(), (rows, changes, cut) => {
         const [whole] = encodeJournal(head, [rows]) as [Uint8Array];
         expect(decodeJournal(whole.subarray(0, cut % whole.length))).toBeNull();
@@ -192,6 +192,6 @@ describe("records that another program wrote", () => {
       }),
       { numRuns: 1_000 },
     );
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), (value) => void decodeJournal(value)));
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), (value) => void decodeJournal(value)));
   });
 });

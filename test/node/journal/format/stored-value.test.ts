@@ -1,9 +1,9 @@
 import { decode, encode, ExtData } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeStored } from "../../../../src/node/journal/format/stored-value.ts";
 
-test("every type of msgpack is decoded as the library does it, and no value that is cut short", () => {
+test("every type of msgpack is decoded as the library does it, and no value that is cut short", async () => {
   const ofLength = (length: number): unknown[] => [
     "x".repeat(length),
     new Uint8Array(length),
@@ -13,7 +13,15 @@ test("every type of msgpack is decoded as the library does it, and no value that
   ];
   const numbers = [8, 16, 32, 40].flatMap((bits) => [2 ** bits - 1, -(2 ** (bits - 1))]);
   const values = [0, 1, 2, 4, 8, 15, 16, 31, 32, 255, 256, 65_536].flatMap(ofLength);
-  values.push(...numbers, -1, 0.5, true, false, new Date(1), ...fc.sample(fc.jsonValue({ maxDepth: 4 }), { seed: 1 }));
+  values.push(
+    ...numbers,
+    -1,
+    0.5,
+    true,
+    false,
+    new Date(1),
+    ...(await fc.sample(fc.jsonValue({ maxDepth: 4 }), { seed: 1 })),
+  );
   for (const bytes of [...values.map((value) => encode([value, 7])), encode(0.5, { forceFloat32: true })]) {
     expect(decodeStored(bytes)).toEqual(decode(bytes));
     expect(decodeStored(bytes.subarray(0, -1))).toBeUndefined();

@@ -54,7 +54,9 @@ afterEach(async () => {
 });
 
 const end = async (): Promise<number> => (await topic.ends()).logEnd;
-const pass = (ms: number): void => void setSystemTime(Date.now() + ms);
+const pass = (ms: number): void => {
+  setSystemTime(Date.now() + ms);
+};
 
 interface NodeOptions {
   readonly remember?: number;

@@ -41,7 +41,15 @@ test("three nodes are scaled down to one: status, /readyz, task and an alarm say
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", []);
   let ran = 0;
-  const start = (nodeId: string) => cell.start(tasksOf({ execute: () => void ran++ }), { ...IN_A_CELL, nodeId });
+  const start = (nodeId: string) =>
+    cell.start(
+      tasksOf({
+        execute: () => {
+          ran++;
+        },
+      }),
+      { ...IN_A_CELL, nodeId },
+    );
   const [a, b, c] = await Promise.all([start("a"), start("b"), start("c")]);
   const url = `http://${a.httpAddress}`;
   await waitUntil("readiness", () => areReady(a, b, c), WAIT_MS, 50);

@@ -23,7 +23,10 @@ test("the stream goes on, and stays correct, through a frozen node, a kill, a st
     const { flags, url } = freeListeners();
     const options = ["--start-at", "earliest", "--node-id", nodeId];
     const { process } = vouch.start(["run", TASKS, ...options, ...flags, ...servers]);
-    stack.defer(async () => (process.kill("SIGKILL"), void (await process.exited)));
+    stack.defer(async () => {
+      process.kill("SIGKILL");
+      await process.exited;
+    });
     return { url, process };
   });
   await untilReady(nodes[0]!.url);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseCellSecrets } from "../../../../src/node/peers/links/cell-secrets.ts";
 import { KEY_BYTES, Opener, Sealer, SEGMENT_BYTES_MAX } from "../../../../src/node/peers/links/seal.ts";
 import { SealedStream } from "../../../../src/node/peers/links/sealed-stream.ts";
@@ -58,7 +58,7 @@ const anyPlain = fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" });
 const anySizes = fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 1 });
 
 describe("a sealed stream", () => {
-  test("carries all bytes both ways if the ends have a secret in common, else none, however they are cut", () => {
+  test("carries all bytes both ways if the ends have a secret in common, else none, however they are cut", async () => {
     const anySecrets = fc.shuffledSubarray([A, B, C], { minLength: 1, maxLength: 2 });
     const property = fc.property(
       anySecrets,
@@ -77,7 +77,7 @@ describe("a sealed stream", () => {
         expect(dialler.stream.secret).toBe(listener.stream.secret);
       },
     );
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
   test("delivers nothing after any one byte of the proof or of the segment was changed", () => {

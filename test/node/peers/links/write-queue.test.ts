@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { WriteQueue } from "../../../../src/node/peers/links/write-queue.ts";
 import { FrameParser } from "../../../../src/node/peers/wire/frame.ts";
 
@@ -11,10 +11,10 @@ function bodyOf(length: number, seed: number): Uint8Array {
 }
 
 describe("write queue", () => {
-  test("frames are sent once and in order, however few bytes the socket takes at a time", () => {
+  test("frames are sent once and in order, however few bytes the socket takes at a time", async () => {
     const lengths = fc.array(fc.integer({ min: 2, max: 200_000 }), { minLength: 1, maxLength: 30 });
     const takes = fc.array(fc.integer({ min: 0, max: 150_000 }), { minLength: 1, maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(lengths, takes, fc.integer({ min: 1, max: 4 }), (sizes, portions, every) => {
         const out: Uint8Array[] = [];
         let turn = 0;

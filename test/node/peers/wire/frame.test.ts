@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { VouchError } from "../../../../src/util/errors.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../../../src/node/peers/wire/frame.ts";
 
@@ -68,9 +68,9 @@ describe("frame parser", () => {
     expect(parser.midFrame).toBe(false);
   });
 
-  test("gives the same frames however the stream is cut", () => {
+  test("gives the same frames however the stream is cut", async () => {
     const size = fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ min: 1, max: 30_000 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(size, { maxLength: 60 }), (sizes) => {
         const chunks: Uint8Array[] = [];
         let at = 0;

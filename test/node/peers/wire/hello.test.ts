@@ -1,6 +1,6 @@
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { VouchError } from "../../../../src/util/errors.ts";
 import {
   decodeHello,
@@ -47,9 +47,9 @@ describe("hello", () => {
     expect(() => encodeHello("hello", { ...hello, parameters })).toThrow("shorten the parameters");
   });
 
-  test("garbage and damage are protocol errors", () => {
+  test("garbage and damage are protocol errors", async () => {
     const whole = encodeHello("hello", hello);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat(), (at, value, cut) => {
         const body = whole.slice(0, whole.length - (cut % 3 === 0 ? cut % whole.length : 0));
         if (body.length > 0) body[at % body.length] = value;

@@ -1,6 +1,6 @@
 /** The core estimates the length of each message. The codec must never write a longer message. */
 import { expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { estimateBytesMax, splitIntoFrames } from "../../../../src/core/protocol/message-size.ts";
 import type { PeerMessage } from "../../../../src/core/protocol/messages.ts";
 import { MessageEncoder } from "../../../../src/node/peers/wire/codec.ts";
@@ -10,8 +10,8 @@ const BOOT = "0123456789abcdef0123456789abcdef";
 const HEAD_BYTES = 40; // array header, message kind and receiver
 const encoder = new MessageEncoder();
 
-test("no message is longer on the wire than the core expects", () => {
-  fc.assert(
+test("no message is longer on the wire than the core expects", async () => {
+  await fc.assert(
     fc.property(anyMessage(), (message) => {
       expect(encoder.encode(BOOT, message).length).toBeLessThanOrEqual(HEAD_BYTES + estimateBytesMax(message));
     }),
@@ -19,14 +19,14 @@ test("no message is longer on the wire than the core expects", () => {
   );
 });
 
-test("a list that is too long for one frame is sent in several, complete and in order", () => {
+test("a list that is too long for one frame is sent in several, complete and in order", async () => {
   const lists = [
     samples.verdicts.map((message) => ({ message, field: "batches" })),
     samples.watermarks.map((message) => ({ message, field: "rows" })),
     samples.answer.map((message) => ({ message, field: "items" })),
     samples.nudge.map((message) => ({ message, field: "partitionIds" })),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(...lists), fc.integer({ min: 1_500, max: 4_000 }), ({ message, field }, bytesMax) => {
       const listOf = (from: PeerMessage) => Object.entries(from).find(([name]) => name === field)![1] as unknown[];
       const parts = splitIntoFrames(message, bytesMax);

@@ -1,5 +1,5 @@
 /** Random peer messages of every kind. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EPOCH_MAX } from "../../../../src/core/protocol/identity.ts";
 import { FIRST_RUN_WORDS } from "../../../../src/core/protocol/rows.ts";
 import {

@@ -37,8 +37,22 @@ test("a password reset runs within 2 s while a node works off 200,000 newsletter
   let [mails, resets] = [0, 0];
   await cell.start(
     resolved([
-      { topic: "mails", onUnknown: "park", onError: "retry", execute: () => void mails++ },
-      { topic: "resets", onUnknown: "park", onError: "retry", execute: () => void resets++ },
+      {
+        topic: "mails",
+        onUnknown: "park",
+        onError: "retry",
+        execute: () => {
+          mails++;
+        },
+      },
+      {
+        topic: "resets",
+        onUnknown: "park",
+        onError: "retry",
+        execute: () => {
+          resets++;
+        },
+      },
       outboxRelay({ pool }),
     ]),
   );

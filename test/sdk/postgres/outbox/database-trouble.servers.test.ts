@@ -35,7 +35,14 @@ test.concurrent(
     await insert(pool, numbered("t", 10));
     const cell = stack.use(await EmbeddedCell.open());
     let runs = 0;
-    const orders = { topic: "orders", onUnknown: "park", onError: "retry", execute: () => void runs++ };
+    const orders = {
+      topic: "orders",
+      onUnknown: "park",
+      onError: "retry",
+      execute: () => {
+        runs++;
+      },
+    };
     const node = await cell.start(resolved([orders, outboxRelay({ pool: own })]), { httpListen: LOCAL });
     const levels = async (): Promise<string> => {
       const { problems } = (await (await fetch(`http://${node.httpAddress}/overview`)).json()) as Overview;
@@ -207,7 +214,13 @@ test.concurrent.each([
   const cell = stack.use(await EmbeddedCell.open());
   let runs = 0;
   await insert(database.pool, numbered("t", 10));
-  const orders = postgresTasks({ topic: "orders", pool, execute: () => void runs++ });
+  const orders = postgresTasks({
+    topic: "orders",
+    pool,
+    execute: () => {
+      runs++;
+    },
+  });
   const node = await cell.start(resolved([orders, outboxRelay({ pool })]));
   const warnings = cell.logged.filter(
     ({ level, message }) => level === "warn" && /has no connectionTimeoutMillis/.test(message!),

@@ -150,7 +150,8 @@ test.concurrent("the tasks that a handler has enqueued and committed are its fol
       if (++runs <= 2) {
         await enqueue(tx, "mails", "rolled back");
         if (runs === 1) throw new Error("the handler fails");
-        return void (await tx.query("INSERT INTO once VALUES (1), (1)"));
+        await tx.query("INSERT INTO once VALUES (1), (1)");
+        return;
       }
       await other.enqueue(tx, "mails", "bounces", { id: "dead", headers: { own: "kept" } });
       for (const [begin, rollBack] of [

@@ -113,7 +113,9 @@ export async function newRelayUser(pool: Pool, url: string): Promise<string> {
 /** Gives each write to `take`, as task ids. For the tests that are about the database alone. */
 export function producerInto(take: (ids: string[]) => unknown): () => TaskProducer {
   return () => ({
-    send: async (_, records) => void (await take(records.map((record) => String(Reflect.get(record, "id"))))),
+    send: async (_, records) => {
+      await take(records.map((record) => String(Reflect.get(record, "id"))));
+    },
     close: async () => undefined,
   });
 }

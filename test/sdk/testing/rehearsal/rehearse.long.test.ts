@@ -155,7 +155,9 @@ test.each([
     cwd: folder.path,
     env: { PROVIDER_URL: provider.url },
     terminal: {
-      data: (terminal, bytes) => void (Buffer.from(bytes).includes("[y/N]") && terminal.write(`${answer}\n`)),
+      data: (terminal, bytes) => {
+        if (Buffer.from(bytes).includes("[y/N]")) terminal.write(`${answer}\n`);
+      },
     },
   });
   expect([await child.exited, provider.booked.length > 0]).toEqual([code, code === 0]);

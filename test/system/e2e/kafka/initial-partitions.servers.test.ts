@@ -55,7 +55,11 @@ function cellOf(name: string, coordinator: "kafka" | "zookeeper", defined: Defin
     async start(nodeId: string, singleNode = true) {
       const own = { nodeId, singleNode, peerListen: LOCAL, httpListen: null };
       const node = await startNode(nodeConfig({ ...TEST_TIMING, ...shared, ...own }), tasks, { logger });
-      return { [Symbol.asyncDispose]: async () => void (await node.stop()) };
+      return {
+        [Symbol.asyncDispose]: async () => {
+          await node.stop();
+        },
+      };
     },
     /** Sends one task, and tries again until its topic exists. */
     async send(topic: string): Promise<void> {

@@ -36,7 +36,9 @@ async function freezeAtWork(cell: LiveCell, role: Role): Promise<Freeze> {
   const node = role === "leader" ? await cell.leader() : (await cell.followers())[0]!;
   const pid = innermostProcess(node.pid);
   const isFrozen = (): boolean => statusOf(pid, "State").startsWith("T");
-  const thaw = (): void => void (isFrozen() && process.kill(pid, "SIGCONT"));
+  const thaw = (): void => {
+    if (isFrozen()) process.kill(pid, "SIGCONT");
+  };
   const linesBefore = cell.effects().length;
   const findUnpaid = (): string[] => {
     const own = cell.effects().filter((line, index) => index >= linesBefore && line.node === node.name);

@@ -36,7 +36,9 @@ test("S10: a new node takes no tasks before it has the leader's state", async ()
   await withCell({ proxies: true, options: STEADY_TIMING }, async (cell) => {
     const leader = await cell.leader();
     const frames: PassingFrame[] = [];
-    leader.proxy.onFrame = (frame) => void (frame.peer === "n4" && frames.push(frame));
+    leader.proxy.onFrame = (frame) => {
+      if (frame.peer === "n4") frames.push(frame);
+    };
     await using work = load(cell);
     await cell.waitFor("tasks on their way", () => cell.effects().length > 500);
 

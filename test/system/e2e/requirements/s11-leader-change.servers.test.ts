@@ -44,7 +44,9 @@ test("S11: a leader is stopped until it is replaced, comes back, and its tasks s
     );
 
     const said: PassingFrame[] = [];
-    next.proxy.onFrame = (frame) => void (frame.peer === former.name && said.push(frame));
+    next.proxy.onFrame = (frame) => {
+      if (frame.peer === former.name) said.push(frame);
+    };
     former.continue();
     await cell.waitFor("it is a member again", async () => {
       const core = (await former.status())?.core;

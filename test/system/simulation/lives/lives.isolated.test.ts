@@ -1,10 +1,18 @@
 /** The property test of one id's life. `oracle.ts` has the properties. */
 import { beforeAll, expect, test } from "bun:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { live } from "./live.ts";
 import { judge } from "./oracle.ts";
-import { anyLife, drawCell, drawCellWithWrongClocks, type Life, LIVES_PER_CELL, type Setting } from "./plans.ts";
+import {
+  anyLife,
+  drawCell,
+  drawCellWithWrongClocks,
+  type DrawnCell,
+  type Life,
+  LIVES_PER_CELL,
+  type Setting,
+} from "./plans.ts";
 
 beforeAll(loadKeyHash);
 
@@ -16,17 +24,17 @@ const SHRINKS_MS = 60_000;
 
 test.each(QUICK_SEEDS)("the lives of seed %d keep every promise", checkSeed);
 test.each(LONG_SEEDS)("[long] the lives of seed %d keep every promise", checkSeed);
-test.each(LONG_SEEDS.slice(0, 500 / LIVES_PER_CELL))("[long] so do those of seed %d with wrong clocks", (seed) =>
-  checkCell(drawCellWithWrongClocks(seed)),
+test.each(LONG_SEEDS.slice(0, 500 / LIVES_PER_CELL))("[long] so do those of seed %d with wrong clocks", async (seed) =>
+  checkCell(await drawCellWithWrongClocks(seed)),
 );
 
-function checkSeed(seed: number): void {
-  checkCell(drawCell(seed));
+async function checkSeed(seed: number): Promise<void> {
+  await checkCell(await drawCell(seed));
 }
 
-function checkCell({ setting, lives }: ReturnType<typeof drawCell>): void {
+async function checkCell({ setting, lives }: DrawnCell): Promise<void> {
   const failures = findFailures(setting, lives);
-  if (failures[0] !== undefined) shrink(setting, failures[0].life);
+  if (failures[0] !== undefined) await shrink(setting, failures[0].life);
   expect(failures).toEqual([]);
 }
 
@@ -37,12 +45,12 @@ function findFailures(setting: Setting, lives: readonly Life[]) {
 }
 
 /** Throws with the shortest form of the life that still fails in a cell of its own. Returns if it needs neighbours. */
-function shrink(setting: Setting, life: Life): void {
+async function shrink(setting: Setting, life: Life): Promise<void> {
   const property = fc.property(anyLife, (shorter) => expect(findFailures(setting, [shorter])).toEqual([]));
-  fc.assert(property, {
+  await fc.assert(property, {
     examples: [[life]],
     numRuns: 1,
-    skipAllAfterTimeLimit: SHRINKS_MS,
-    includeErrorInReport: true,
+    noDefaultPlugins: true,
+    plugins: [fc.interruptAfterTimeLimit(SHRINKS_MS), fc.defaultReporter({ includeErrorInReport: true })],
   });
 }

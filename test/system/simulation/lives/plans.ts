@@ -1,5 +1,5 @@
 /** What can happen to one id, and to its cell meanwhile. A plan is plain data, so a failure can be pasted into a test. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 const STEPS_MAX = 15;
 
@@ -152,10 +152,19 @@ const SETTLE_MS = [30_000, 10_000, 2_000] as const;
 
 export const LIVES_PER_CELL = 50;
 
-export function drawCell(seed: number): { readonly setting: Setting; readonly lives: readonly Life[] } {
+export interface DrawnCell {
+  readonly setting: Setting;
+  readonly lives: readonly Life[];
+}
+
+function sample<T>(arbitrary: fc.Arbitrary<T>, seed: number, numRuns: number): Promise<T[]> {
+  return fc.sample(arbitrary, { seed, numRuns, plugins: [fc.unbiased()] });
+}
+
+export async function drawCell(seed: number): Promise<DrawnCell> {
   const many = fc.array(lives, { minLength: LIVES_PER_CELL, maxLength: LIVES_PER_CELL });
-  const cell = fc.sample(fc.record({ lives: many, setting: settings }), { seed, numRuns: 1, unbiased: true })[0]!;
-  const drawn = fc.sample(replays, { seed, numRuns: LIVES_PER_CELL, unbiased: true });
+  const cell = (await sample(fc.record({ lives: many, setting: settings }), seed, 1))[0]!;
+  const drawn = await sample(replays, seed, LIVES_PER_CELL);
   const withReplays = ({ steps, runs: own }: Life, index: number): Life => {
     const { steps: added = [], at = 0, liesAt = null, hasFollowUps = false } = drawn[index] ?? {};
     // A command for the whole topic overrules promises to all lives, so every other cell has none.
@@ -163,7 +172,7 @@ export function drawCell(seed: number): { readonly setting: Setting; readonly li
     const withLie = liesAt === null ? own : own.toSpliced(liesAt, 0, LIE);
     return { steps: steps.toSpliced(at + 1, 0, ...kept), runs: withLie, hasFollowUps };
   };
-  const lateDrawn = fc.sample(lateRuns, { seed, numRuns: LIVES_PER_CELL, unbiased: true }).toReversed();
+  const lateDrawn = (await sample(lateRuns, seed, LIVES_PER_CELL)).toReversed();
   const withLateRun = (life: Life, index: number): Life => {
     const late = lateDrawn[index];
     return late ? { ...life, runs: life.runs.toSpliced(late.at, 0, late.run) } : life;
@@ -177,8 +186,8 @@ const slightlyWrong = fc.constantFrom(0, 300, -300, 2_000, -2_000);
 const wrong = fc.constantFrom(2_000, -2_000, 60_000, -60_000, 3_600_000, -3_600_000);
 const clocks = fc.tuple(wrong, slightlyWrong).chain((two) => fc.shuffledSubarray([...two, 0], { minLength: 3 }));
 
-export function drawCellWithWrongClocks(seed: number): ReturnType<typeof drawCell> {
-  const drawn = drawCell(seed);
-  const clocksMs = fc.sample(clocks, { seed, numRuns: 1, unbiased: true })[0]!;
+export async function drawCellWithWrongClocks(seed: number): Promise<DrawnCell> {
+  const drawn = await drawCell(seed);
+  const clocksMs = (await sample(clocks, seed, 1))[0]!;
   return { ...drawn, setting: { ...drawn.setting, nodes: 3, clocksMs } };
 }

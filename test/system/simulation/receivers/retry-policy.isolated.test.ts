@@ -119,7 +119,10 @@ test.each([
   let executed = 0;
   const execute = async ({ id }: Task<number>): Promise<void> => {
     if (id.startsWith("other")) return;
-    if (!isDown) return void executed++;
+    if (!isDown) {
+      executed++;
+      return;
+    }
     await Bun.sleep(80_000);
     throw new Error("the client's own timeout");
   };

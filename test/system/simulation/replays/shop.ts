@@ -135,7 +135,9 @@ export function inShop(
     topic: NEW_TOPIC,
     onUnknown: "park",
     onError: "retry",
-    execute: ({ id, payload }: Task<number>) => void (payload > 0 && shop.receipts.push(id)),
+    execute: ({ id, payload }: Task<number>) => {
+      if (payload > 0) shop.receipts.push(id);
+    },
     ...plan.receipts,
   };
   const prepare = (cell: Simulation): void => {

@@ -70,7 +70,9 @@ async function startTwo(
       { ...options, taskLog: counting(options.taskLog, counts) },
       (own) => (services = own),
     );
-    stack.defer(async () => void (await node.stop()));
+    stack.defer(async () => {
+      await node.stop();
+    });
     return { services, counts, url: `http://${node.httpAddress}`, status: () => node.status()! };
   };
   const nodes = await Promise.all(["a", "b"].map(start));

@@ -29,7 +29,12 @@ async function start(cell: EmbeddedCell, definition: Partial<TaskDefinition>, co
 test("bad input is refused with what was expected, and nothing runs", async () => {
   await using cell = await EmbeddedCell.open();
   let runs = 0;
-  const { url, vouch } = await start(cell, { execute: () => void runs++, check: () => "not-executed" });
+  const { url, vouch } = await start(cell, {
+    execute: () => {
+      runs++;
+    },
+    check: () => "not-executed",
+  });
   const refusals: [string[], RegExp][] = [
     [[], /^2: .*expected task ids or a period \(since and until\), got neither/],
     [["pay", "--since", at(-1), "--until", at(0)], /^2: .*got both/],
