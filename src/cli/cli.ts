@@ -21,12 +21,12 @@ declare const VOUCH_COMMIT: string | undefined;
 const HELP = new Set(["help", "--help", "-h"]);
 
 const SCRIPT_ADVICE =
-  "child_process.fork and process.execPath start Vouch's executable. It runs a script if the child has the variable\n" +
-  'BUN_BE_BUN=1: fork(file, { env: { ...process.env, BUN_BE_BUN: "1" } }). For a task module, use "vouch run FILE".\n';
+  "process.execPath is Vouch's executable. Start a script with child_process.fork.\n" +
+  'For a task module, use "vouch run FILE".\n';
 
-/** Whether the caller seems to expect a JavaScript runtime. A child of `fork` has `process.send`. */
+/** Whether the caller seems to expect a JavaScript runtime. */
 function isTakenForBun(firstArgument: string): boolean {
-  return Bun.isStandaloneExecutable && (process.send !== undefined || /\.[cm]?[jt]s$/.test(firstArgument));
+  return Bun.isStandaloneExecutable && /\.[cm]?[jt]s$/.test(firstArgument);
 }
 
 /** Never throws: each error becomes an exit code. */

@@ -190,20 +190,19 @@ test.each<[string, string | string[], Record<string, string>]>([
   expect(said).toEqual(["Pool"]);
 });
 
-test("under the executable, fork fails with a remedy, and that works [long]", async () => {
+test("under the executable, a script fails in process.execPath with a remedy, and that works [long]", async () => {
   const { said, log } = await run([...(await (executable ??= built())), ...RUN], {
     "child.js": "process.send(process.argv[2], () => process.exit());",
     ...moduleWith(
       `async setup() {
-         say((await once(fork("child.js"), "exit"))[0]);
-         process.env.BUN_BE_BUN = "1";
+         say((await once(spawn(process.execPath, ["child.js"], { stdio: "inherit" }), "exit"))[0]);
          say((await once(fork("child.js", ["hello"]), "message"))[0]);
          throw new Error("enough");
        }`,
-      'import { fork } from "node:child_process"; import { once } from "node:events";',
+      'import { fork, spawn } from "node:child_process"; import { once } from "node:events";',
     ),
   });
-  expect(log).toMatch(/"child.js" is no command.*BUN_BE_BUN/s);
+  expect(log).toMatch(/"child.js" is no command.*child_process\.fork/s);
   expect(said).toEqual(["2", "hello"]);
 });
 

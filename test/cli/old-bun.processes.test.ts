@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dir, "../..");
 const EMBEDDED = `import { startNode } from ${JSON.stringify(join(ROOT, "src/index.ts"))};
   await startNode({ singleNode: true, dataDir: "data", signal: AbortSignal.abort() }, { topic: "t", onUnknown: "park", onError: "retry", execute() {} });`;
 
-test.each(["1.3.12", "1.3.14", "1.4.5", "1.5.0", "1.10.0-canary.1", "2.0.0"])("Bun %s is accepted", (version) => {
+test.each(["1.5.0", "1.5.1", "1.10.0-canary.1", "2.0.0"])("Bun %s is accepted", (version) => {
   expect(whyBunIsTooOld(version)).toBe("");
 });
 
@@ -20,10 +20,10 @@ test.each([
   await using folder = await temporaryFolder("vouch-old-bun");
   await Bun.write(join(folder.path, "old.ts"), 'process.versions.bun = "1.3.5";');
   const child = Bun.spawn([process.execPath, "--preload", "./old.ts", ...argv], { cwd: folder.path, stderr: "pipe" });
-  expect(await child.stderr.text()).toMatch(/expected Bun 1\.3\.12 or newer .* got Bun 1\.3\.5/);
+  expect(await child.stderr.text()).toMatch(/expected Bun 1\.5\.0 or newer, got Bun 1\.3\.5/);
   expect(await child.exited).toBe(code);
 });
 
-test("the last version that fails is refused, and the package's own version is named", () => {
-  expect(whyBunIsTooOld("1.3.11")).toContain(`tested on ${packageJson.engines.bun}`);
+test("the version before the package's own is refused", () => {
+  expect(whyBunIsTooOld("1.4.5")).toContain(`expected Bun ${packageJson.engines.bun}`);
 });
