@@ -70,11 +70,17 @@ class Receivers {
 function define({ topic, hasCheck, options }: Outage, receivers: Receivers): object {
   const execute = (task: Task<number>): Promise<void> => receivers.request([task]);
   const { check } = receivers.tally;
+  // Without a check, the manual asks a function to return the refusal of a whole call once for each task.
+  const executeAll = (tasks: readonly Task<number>[]): Promise<void | Error[]> =>
+    receivers.request(tasks).catch((error: unknown) => {
+      if (hasCheck || !(error instanceof NothingHappened)) throw error;
+      return tasks.map(() => error);
+    });
   const handlers = {
     plain: { execute },
     ordered: { execute, order: "key", retry: DEFAULT_RETRY },
     batched: { execute: batched<number>((tasks) => Promise.allSettled(tasks.map(execute))) },
-    bulk: { execute: batched<number>((tasks) => receivers.request(tasks)) },
+    bulk: { execute: batched<number>(executeAll) },
   };
   return {
     topic: FIRST_TOPIC,

@@ -88,10 +88,10 @@ const BULK: readonly Line[] = [
   ["all keys", "bug", { parked: [20, 200], healthyWait: 11 }, {}],
 ];
 
-/** The handler has its effect before it fails. The retries come after about 1, 11 and 71 s. */
+/** The handler has its effect before it fails. It fails at about 0, 1 and 11 s, and succeeds at 71 s. */
 const ACTS_FIRST: readonly Line[] = [
-  ["one key", "refused", { effects: 3 }, {}],
-  ["all keys", "refused", { effects: 3 }, {}],
+  ["one key", "refused", { effects: 4 }, {}],
+  ["all keys", "refused", { effects: 4 }, {}],
 ];
 
 export interface Row extends Required<Bounds> {
