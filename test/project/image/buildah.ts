@@ -1,7 +1,7 @@
 /** Builds images without a container engine and without an image registry. Needs root. */
 import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { cp, mkdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { PROJECT } from "./compose-file.ts";
 
 /** What mmdebstrap puts into each base image. */
@@ -136,7 +136,9 @@ async function addNode(root: string, folder: string): Promise<void> {
   const node = (await command(["node", "--print", "process.execPath"])).trim();
   const libraries = [...(await command(["ldd", node])).matchAll(/(\/\S+) \(0x/g)].map((match) => match[1]!);
   for (const library of libraries) {
-    if (!existsSync(join(root, library))) cpSync(library, join(root, library), { dereference: true });
+    // This machine may have it in a folder that the image's loader does not search.
+    const copy = join(root, "usr/lib", basename(library));
+    if (!existsSync(join(root, library))) cpSync(library, copy, { dereference: true });
   }
   await cp(node, join(root, "usr/local/bin/node"));
   const npm = join(folder, "npm");
