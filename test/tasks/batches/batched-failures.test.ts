@@ -104,6 +104,27 @@ test("without a check, a refused call pauses its topic, and under onUnknown exec
   expect(alone).toEqual(expect.arrayContaining(refused));
 });
 
+test("without a check, one refusal that is returned for all tasks pauses the topic, and leaves none in doubt", async () => {
+  const sink = new Sink();
+  let [refusals, pausedUntil, callsInPauses] = [0, 0, 0];
+  const execute = batched<number>(
+    (tasks) => {
+      if (performance.now() < pausedUntil) callsInPauses++;
+      if (tasks.length === 1 || refusals++ >= 2) return void sink.effects.push(...tasks.map(({ payload }) => payload));
+      // Calls that begin in the same turn of the event loop cannot know of the refusal.
+      const until = performance.now() + 1_000;
+      setImmediate(() => (pausedUntil = until));
+      const error = tooManyRequests(1);
+      return tasks.map(() => error);
+    },
+    { size: 10 },
+  );
+  await using _cell = await cellWith(400, { execute, onUnknown: "park" });
+  await waitUntil("all effects", () => sink.effects.length >= 400, 100_000, 50);
+  expect([sink.sorted, callsInPauses]).toEqual([numbers(400), 0]);
+  expect(refusals).toBeGreaterThanOrEqual(2);
+});
+
 test.each([
   ["FailedForGood", () => new FailedForGood("no such account"), {}],
   ["NothingHappened", () => new NothingHappened("locked"), {}],
