@@ -1619,7 +1619,12 @@ class Batcher {
       const context = buildBatchContext(runs, signal);
       const returned = await inContextOf(runs[0], () => this.#handler(tasks, context));
       signal.throwIfAborted();
+      const refusal = findReturnedRefusal(returned, runs.length);
+      if (refusal !== null && runs.length > 1)
+        return this.#onRefusalReturned(runs, refusal);
       settle(runs, returned, this.#failingKeys);
+      if (refusal !== null)
+        return;
       this.#refused.callReturned(tasks);
       this.#quota.callReturned(runs, beganAtMs);
       this.#refusedKeys.callReturned(runs, beganAtMs);
@@ -1628,13 +1633,22 @@ class Batcher {
       this.#onCallFailed(runs, thrown);
     }
   }
+  #onCallRefused(runs, refusal, retryAfterMs) {
+    const isQuota = this.#quota.callRefused(runs, retryAfterMs);
+    const mayConcernAll = !this.#refusedKeys.callRefused(runs, refusal);
+    if (mayConcernAll && this.#refused.callRefused(idsIn(runs)))
+      this.#pause(runs[0], refusal, retryAfterMs, isQuota);
+  }
+  #onRefusalReturned(runs, cause) {
+    const retryAfterMs = refusalPauseMs(cause);
+    this.#onCallRefused(runs, cause, retryAfterMs);
+    rejectAll(runs, () => new NothingHappened("the service has refused its batch", { cause, retryAfterMs }));
+  }
   #onCallFailed(runs, thrown) {
     const first = runs[0];
     const retryAfterMs = refusalPauseMs(thrown);
-    const isQuota = retryAfterMs !== null && this.#quota.callRefused(runs, retryAfterMs);
-    const mayConcernAll = retryAfterMs !== null && !this.#refusedKeys.callRefused(runs, thrown);
-    if (mayConcernAll && this.#refused.callRefused(idsIn(runs)))
-      this.#pause(first, thrown, retryAfterMs, isQuota);
+    if (retryAfterMs !== null)
+      this.#onCallRefused(runs, thrown, retryAfterMs);
     if (runs.length === 1 && retryAfterMs === null)
       this.#failingKeys.failed(first.task, thrown);
     if (runs.length === 1)
@@ -1690,6 +1704,13 @@ function refusalPauseMs(thrown) {
   if (serviceFailure === null || snoozeMsOf(thrown) !== null || classifyThrown(thrown, false) !== "failed")
     return null;
   return serviceFailure.retryAfterMs ?? 0;
+}
+function findReturnedRefusal(returned, taskCount) {
+  if (!Array.isArray(returned) || returned.length !== taskCount)
+    return null;
+  const first = returned[0];
+  const isRefusal = isNothingHappened(first) && refusalPauseMs(first) !== null;
+  return isRefusal && returned.every((outcome) => outcome === first) ? first : null;
 }
 function buildBatchContext(runs, signal) {
   const oldest = runs[0].context;
@@ -1863,7 +1884,7 @@ var init_trace_context = __esm(() => {
 
 // src/tasks/http/headers.ts
 function toIdempotencyKey(reference) {
-  const key = HALF_PAIR.test(reference) ? null : reference.replace(/[^/:@]+/g, (part) => encodeURIComponent(part));
+  const key = reference.isWellFormed() ? reference.replace(/[^/:@]+/g, (part) => encodeURIComponent(part)) : null;
   if (key !== null && key.length <= KEY_LENGTH_MAX)
     return key;
   return `sha256:${import_node_crypto.createHash("sha256").update(reference, "utf16le").digest("hex")}`;
@@ -1927,12 +1948,11 @@ function recordHeader(task, name) {
     return "";
   }
 }
-var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, HALF_PAIR, NAME, VALUE, RESERVED;
+var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NAME, VALUE, RESERVED;
 var init_headers = __esm(() => {
   import_node_crypto = require("node:crypto");
   init_values();
   init_trace_context();
-  HALF_PAIR = /\p{Cs}/u;
   NAME = /^[\w!#$%&'*+.^`|~-]+$/;
   VALUE = /^[\t -~]*$/;
   RESERVED = new Set([
@@ -3744,7 +3764,7 @@ function parseIdentifier(value, what) {
 }
 function parseText(value, what, expected) {
   if (typeof value === "string") {
-    if (HALF_CHARACTER.test(value))
+    if (!value.isWellFormed())
       throw badInput(what, "no lone surrogates", "half of a surrogate pair");
     return value;
   }
@@ -3790,7 +3810,7 @@ function parseRunAtOption(runAt, what) {
   const expected = "a Date, milliseconds since 1970 or a time like 2027-01-31T08:00:00Z, from 1974 to 9999";
   throw badInput(what, expected, got);
 }
-var import_types, VALUE_FIELDS, HALF_CHARACTER, TIME_MIN_MS = 100000000000, TIME_MAX_MS;
+var import_types, VALUE_FIELDS, TIME_MIN_MS = 100000000000, TIME_MAX_MS;
 var init_task_fields = __esm(() => {
   import_types = require("node:util/types");
   init_exact_numbers();
@@ -3799,7 +3819,6 @@ var init_task_fields = __esm(() => {
   init_headers2();
   init_send_error();
   VALUE_FIELDS = ["value", "text", "base64"];
-  HALF_CHARACTER = /\p{Cs}/u;
   TIME_MAX_MS = Date.UTC(1e4, 0);
 });
 

@@ -20,7 +20,6 @@ export const CLOSING_HEADER = "vouch-closing";
 
 /** Services often store the key in a column of 255 characters. If that cut a longer key, two tasks could share one. */
 const KEY_LENGTH_MAX = 255;
-const HALF_PAIR = /\p{Cs}/u;
 const NAME = /^[\w!#$%&'*+.^`|~-]+$/;
 const VALUE = /^[\t -~]*$/;
 const RESERVED: ReadonlySet<string> = new Set([
@@ -37,7 +36,7 @@ const RESERVED: ReadonlySet<string> = new Set([
  * a key: `%` is escaped too, and a digest cannot equal a reference, because each reference has a slash.
  */
 export function toIdempotencyKey(reference: string): string {
-  const key = HALF_PAIR.test(reference) ? null : reference.replace(/[^/:@]+/g, (part) => encodeURIComponent(part));
+  const key = reference.isWellFormed() ? reference.replace(/[^/:@]+/g, (part) => encodeURIComponent(part)) : null;
   if (key !== null && key.length <= KEY_LENGTH_MAX) return key;
   return `sha256:${createHash("sha256").update(reference, "utf16le").digest("hex")}`;
 }

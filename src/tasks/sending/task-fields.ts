@@ -23,8 +23,6 @@ export interface TaskFields {
 
 export const VALUE_FIELDS: readonly string[] = ["value", "text", "base64"];
 
-/** In UTF-8 all lone surrogates become the same bytes. So two different texts could become one. */
-const HALF_CHARACTER = /\p{Cs}/u;
 /** A smaller number is a duration, or seconds since 1970. */
 const TIME_MIN_MS = 1e11;
 const TIME_MAX_MS = Date.UTC(10_000, 0);
@@ -79,7 +77,8 @@ export function parseIdentifier(value: unknown, what: string): string {
 /** A whole number becomes its digits. `7.0` and `1e3` in JSON are refused: they may or may not mean "7" and "1000". */
 function parseText(value: unknown, what: string, expected: string): string {
   if (typeof value === "string") {
-    if (HALF_CHARACTER.test(value)) throw badInput(what, "no lone surrogates", "half of a surrogate pair");
+    // In UTF-8 all lone surrogates become the same bytes. So two different texts could become one.
+    if (!value.isWellFormed()) throw badInput(what, "no lone surrogates", "half of a surrogate pair");
     return value;
   }
   if (typeof value === "bigint" || Number.isSafeInteger(value)) return String(value);
