@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
 import type { Client } from "../../src/sdk/client/index.ts";
-import { VOUCH_IN_NODEJS } from "../../test/support/nodejs/program.ts";
+import { NODEJS_COMMAND } from "../../test/support/nodejs/program.ts";
 import { serverFlags, startCell } from "../harness/cell.ts";
 import { ROOT, untilReady } from "../harness/vouch-process.ts";
 import { type Action, type Contestant, type Driver, expectEqual, type Setting, type View } from "./driver.ts";
@@ -38,7 +38,7 @@ export const VOUCH_ON_NODEJS: Contestant = {
   name: "nodejs",
   title: "Vouch on Node.js",
   kind: "vouch",
-  open: (...args) => open(ROOT, ...args, VOUCH_IN_NODEJS),
+  open: (...args) => open(ROOT, ...args, NODEJS_COMMAND),
 };
 
 async function open(

@@ -2,4 +2,4 @@
 import { join } from "node:path";
 
 /** A command that takes `run MODULE… FLAG…`, as `VOUCH` does. */
-export const VOUCH_IN_NODEJS: readonly string[] = ["node", join(import.meta.dir, "run.mjs")];
+export const NODEJS_COMMAND: readonly string[] = ["node", join(import.meta.dir, "run.mjs")];

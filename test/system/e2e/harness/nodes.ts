@@ -27,7 +27,7 @@ export interface NodeOptions {
   readonly environment?: Readonly<Record<string, string>>;
   /** The path of the `node.ts` to test, which may belong to an older version. */
   readonly program?: string;
-  /** The command in place of `vouch`, such as that of `VOUCH_IN_NODEJS`. */
+  /** The command in place of `vouch`, such as that of `NODEJS_COMMAND`. */
   readonly vouch?: readonly string[];
   /** A script that runs instead of `node.ts run <modules>`, with the same flags and environment. */
   readonly entry?: string;

@@ -7,7 +7,7 @@ import type { NodeConfig } from "../../../../src/config/option-table.ts";
 import { innermostProcess } from "../../../project/image/container.ts";
 import { TICK_MS } from "../../../support/cluster-servers.ts";
 import { needs, PID_NAMESPACE, UNSHARE } from "../../../support/needs.ts";
-import { VOUCH_IN_NODEJS } from "../../../support/nodejs/program.ts";
+import { NODEJS_COMMAND } from "../../../support/nodejs/program.ts";
 import { type SecuredKafka, startSecuredKafka } from "../../../support/servers/secured-kafka.ts";
 import { secretOf } from "../../../support/servers/token-service.ts";
 import { startZooKeeper, type ZooKeeperServer } from "../../../support/servers/zookeeper.ts";
@@ -103,7 +103,7 @@ needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repe
       { nodes: 0, servers, options, environment, tasks, wrapper: CONTAINER, proxies: true },
       async (cell) => {
         const identity = { kafkaBrokers: secured.saslBrokers };
-        const [first, second] = await cell.start(2, { identity, vouch: VOUCH_IN_NODEJS });
+        const [first, second] = await cell.start(2, { identity, vouch: NODEJS_COMMAND });
         await cell.startNode({ identity });
         cell.feed(20, () => ({ ms: 200 }));
         await kill(cell, first!);
