@@ -52,6 +52,11 @@ test("each task gets its outcome, and a missing or unrecognised one counts as un
   expect(await run("abcde")).toEqual(["done", "FailedForGood", ...Array(3).fill("OutcomeUnknown")]);
 });
 
+test("a refusal does not hold for the tasks whose outcomes were never set", async () => {
+  const { run } = caller((tasks) => Object.assign(Array(tasks.length), [BUSY]), 3);
+  expect(await run("abc")).toEqual(["NothingHappened", "OutcomeUnknown", "OutcomeUnknown"]);
+});
+
 test("each result of Promise.allSettled is judged like the end of a handler", async () => {
   const ends: (() => unknown)[] = [
     () => undefined,
