@@ -54,7 +54,8 @@ function describeEnd(event: HistoryEvent): string | null {
  * settled. If the check was asked since that run, it was last asked after that time. And no effect lands after the
  * response "cancelled", unless its record was sent after that cancel had begun.
  *
- * Allowances: a run in a stopped process, and a second record that doubles.ts would let run beside the first.
+ * Allowances: a run in a stopped process, a second record that doubles.ts would let run beside the first, and a run from
+ * before an operator's rewind, which makes its record a new task.
  */
 export function earlyAnswersCountForNothing(world: World): Observer {
   const zombies = zombiesOf(world);
@@ -74,6 +75,7 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       violated("R31", `${taskId} ${what} ${when}; an effect could land until ${settledAt}: ${describeRun(run)}`);
     }
   };
+  const wasRewound = ({ startedAt }: Run): boolean => past.lastAt("replay") >= startedAt;
   const onStart = (second: Run): void =>
     judge(second.taskId, "starts", (first) => doubles.reasonForOverlap(first, second) !== null);
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
@@ -93,7 +95,7 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       const end = describeEnd(event);
       // A poison task is parked whatever its check has said.
       if (event.type === "set-aside" && event.reason === "poison") checkedAt.delete(event.taskId);
-      if (end !== null && "taskId" in event) judge(event.taskId, end, () => false);
+      if (end !== null && "taskId" in event) judge(event.taskId, end, wasRewound);
       else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);

@@ -77,6 +77,15 @@ export const retryScenes: Readonly<Record<string, Scene>> = {
   "R31: a cancel believes the early check": afterChecks((bench) =>
     bench.emit({ type: "row", partition: 0, offset: 0, taskId: "t", end: "cancelled" }),
   ),
+  "R31: a cancel believes the early check, and the last rewind came before the run": (bench, isBad) => {
+    if (isBad) bench.fault("replay", "", "dedup epoch 1");
+    bench.pass(1);
+    const [a] = endInDoubt(bench);
+    bench.pass(2_000);
+    bench.check(a, 0, "not-executed");
+    if (!isBad) bench.fault("replay", "", "dedup epoch 1");
+    bench.emit({ type: "row", partition: 0, offset: 0, taskId: "t", end: "cancelled" });
+  },
   "R31: a killed task is parked while its effect may land": (bench, isBad) => {
     endInDoubt(bench, "died");
     bench.pass(isBad ? 25_000 : SETTLE_MS);
