@@ -114,3 +114,17 @@ test("R31: a new leader takes a task in doubt for unsettled if one has just move
   expect(leader.doubt("m/1", doubtsOf(3, [0], PAY_7))).toEqual(["adopted"]);
   expect(leader.verdicts("m/1", 3)!.settlesInMs).toBeUndefined();
 });
+
+test.each([
+  ["waits for late effects if no record follows them", null, true],
+  ["waits for late effects if the next record is fresh", 0, true],
+  ["believes a check if the next record is old", 60_000, false],
+])("R31: a new leader that has skipped rows at its start %s", (_, ageMs, isUnsettled) => {
+  const leader = new OneLeader(LATE);
+  leader.step({ type: "journal-read", entries: [], next: 0, skipped: true });
+  if (ageMs !== null) leader.recorded([9], ["pay-8"]);
+  leader.pass(ageMs ?? 60_000);
+  leader.activate("m/1").own("m/1");
+  const question = { partitionId: 0, offset: 0, hash: { hi: 1, lo: 1 }, original: null };
+  expect(leader.leader.state.settling.remainingMs(question) > 0).toBe(isUnsettled);
+});

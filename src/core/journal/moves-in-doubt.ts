@@ -4,6 +4,9 @@
  *
  * All times are those of the monotonic clock. A row counts from when this node reads it. Only the rows that a starting
  * node finds in the journal are dated by the wall clocks, or else every start would make old moves look new.
+ *
+ * A starting node skips the rows before its dedup window, and those that a snapshot lacks. Any of them may be such a
+ * move. They are no younger than the record that follows them, so its time counts for all topics.
  */
 import type { CoreEvent } from "../protocol/events.ts";
 import { topicIndexOf } from "../protocol/identity.ts";
@@ -15,19 +18,24 @@ const CLOCK_SKEW_MS = 5_000;
 export class MovesInDoubt {
   /** By topic number. */
   readonly #lastAt = new Map<number, number>();
+  /** The latest time of a row that this node has skipped; Infinity until it has read a later record. */
+  #skippedAt = -Infinity;
   /** How far the wall clock is ahead of the monotonic one; null once the node has caught up with the journal. */
   #wallAheadMs: number | null = null;
 
   /** -Infinity if no task of the topic has moved in doubt. */
   lastAt(topic: number): number {
-    return this.#lastAt.get(topic) ?? -Infinity;
+    return Math.max(this.#skippedAt, this.#lastAt.get(topic) ?? -Infinity);
   }
 
   setReplay(event: Extract<CoreEvent, { type: "journal-replay" }>, now: number): void {
     this.#wallAheadMs = event.wallMs === undefined ? null : event.wallMs - now;
   }
 
-  read({ entries, listed }: Extract<CoreEvent, { type: "journal-read" }>, now: number): void {
+  read({ entries, listed, skipped }: Extract<CoreEvent, { type: "journal-read" }>, now: number): void {
+    const next = entries[0] ?? listed?.to;
+    if (skipped === true) this.#skippedAt = Infinity;
+    else if (this.#skippedAt === Infinity && next !== undefined) this.#skippedAt = this.#toOwnClock(next.atMs, now);
     for (const { rows, atMs } of entries)
       for (const { partitionId, ends } of rows)
         if (ends.includes(JournalOutcome.postponedUnclear)) this.#note(topicIndexOf(partitionId), atMs, now);
@@ -36,7 +44,10 @@ export class MovesInDoubt {
   }
 
   #note(topic: number, writtenMs: number, now: number): void {
-    const at = this.#wallAheadMs === null ? now : Math.min(now, writtenMs + CLOCK_SKEW_MS - this.#wallAheadMs);
-    this.#lastAt.set(topic, Math.max(at, this.lastAt(topic)));
+    this.#lastAt.set(topic, Math.max(this.#toOwnClock(writtenMs, now), this.#lastAt.get(topic) ?? -Infinity));
+  }
+
+  #toOwnClock(writtenMs: number, now: number): number {
+    return this.#wallAheadMs === null ? now : Math.min(now, writtenMs + CLOCK_SKEW_MS - this.#wallAheadMs);
   }
 }
