@@ -38,6 +38,15 @@ test("a task waits for its time, for its service, or for the task that commits c
   ]);
 });
 
+test("cancelled tasks beyond the read-ahead do not make their topic stalled", () => {
+  const node = new BusyNode([{}], { uncommittedSpanMax: 10 });
+  node.send(1, LONG);
+  node.send(9);
+  node.cancel(node.send(5));
+  node.run(35_000);
+  expect(node.notes).toEqual([]);
+});
+
 test("a task that moves to .later after an unknown outcome waits for its effect to settle, and not for the log", () => {
   const node = new BusyNode([{ hasCheck: true, effectSettleMs: 4_000 }]);
   const [task] = node.send(1, () => ({ outcome: "threw", trouble: { retryAfterMs: 20_000 } }));

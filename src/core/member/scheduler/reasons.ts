@@ -66,8 +66,8 @@ export function whyLaneWaits(state: SharedState, partition: PartitionState, lane
   if (lane === "untried" && partition.lanes.untried > 0 && partition.firstUntried >= readAheadEnd(state, partition))
     return "read-ahead";
   if (lane === "untried" && partition.lanes.untried === 0 && (partition.keys?.queued ?? 0) > 0) return "key";
-  // With limits per key, a task enters a queue or a lane only with its grant. `held` counts the unclaimed tasks.
-  const awaitsGrants = lane === "untried" && partition.lanes.untried === 0 && partition.keys?.isLimited === true;
+  // With limits per key, or with a cancel marker, a task is in no lane before its grant. `held` counts the unclaimed tasks.
+  const awaitsGrants = lane === "untried" && partition.lanes.untried === 0;
   if (awaitsGrants && partition.held > 0 && partition.nextHeld() >= readAheadEnd(state, partition)) return "read-ahead";
   const limit = whyNoSlot(state, state.slots.of(partition.partitionId), lane);
   if (limit !== null) return limit;
