@@ -1710,7 +1710,7 @@ function findReturnedRefusal(returned, taskCount) {
     return null;
   const first = returned[0];
   const isRefusal = isNothingHappened(first) && refusalPauseMs(first) !== null;
-  return isRefusal && returned.every((outcome) => outcome === first) ? first : null;
+  return isRefusal && [...returned].every((outcome) => outcome === first) ? first : null;
 }
 function buildBatchContext(runs, signal) {
   const oldest = runs[0].context;

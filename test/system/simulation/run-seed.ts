@@ -147,6 +147,8 @@ function runUntilRest(simulation: Simulation, workload: Workload, faults: Faults
   const limitMs = (): number =>
     REST_QUARANTINES_MAX * quarantineMs(timing) +
     breakerMs(simulation, quietAt) +
+    // R12: a poison task goes on killing, and each quarantine ends only when late effects have settled.
+    simulation.past.timesOf("kill").filter((at) => at >= quietAt).length * settings.effectSettleMs +
     simulation.past.latenessMs(simulation.runsByTask.keys());
   const settledAt = simulation.now + settleMs(simulation, faults);
   // The cell must stay at rest this long, because the last commits and watermarks need time to arrive everywhere.

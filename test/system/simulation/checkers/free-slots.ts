@@ -105,8 +105,7 @@ class FreeSlots extends Tracker implements Observer {
       if (!isWorking || now < task.dueAt || !this.#canJudge(task) || this.#isLimited(task, uses)) continue;
       const since = Math.min(now, (before.get(task) ?? now) + busyMs);
       this.#idleSince.set(task, since);
-      // A new owner begins the back-off anew.
-      const lateMs = now - Math.max(since, this.#working.changedAt + this.#tasks.backoffMs(task)) - PATIENCE_MS;
+      const lateMs = now - Math.max(since, this.#takenOverAt(task) + this.#tasks.backoffMs(task)) - PATIENCE_MS;
       if (lateMs <= 0 || this.#awaitsSlowStart(task, uses, lateMs)) continue;
       const waits = task.hasMoved
         ? "it has moved"
@@ -115,6 +114,14 @@ class FreeSlots extends Tracker implements Observer {
     }
     if (this.#working.electedAt > this.#workedAt) this.#informedAt = now;
     if (isWorking) this.#workedAt = now;
+  }
+
+  /** R23i: a new owner begins the back-off anew. It gets a task in doubt from a lost node only after the quarantine. */
+  #takenOverAt({ isInDoubt, touchedAt, holders }: UnfinishedTask): number {
+    const { changedAt, losses } = this.#working;
+    if (!isInDoubt) return changedAt;
+    const itsLosses = losses.values().filter(({ node, at }) => touchedAt <= at && holders.has(node));
+    return Math.max(changedAt, ...itsLosses.map(({ at }) => this.#working.quarantineEnd(at)));
   }
 
   /** Whether the true state is enough to decide if the task could start. */
@@ -148,10 +155,15 @@ class FreeSlots extends Tracker implements Observer {
     return now < Math.max(doubtedAt, this.#working.electedAt, this.#informedAt) + settings.effectSettleMs;
   }
 
-  /** R7: after another client has moved the offset ahead, a partition goes on only when its handlers have ended. */
+  /**
+   * R7: after another client has moved the offset ahead, a partition goes on only when its handlers have ended. Of one
+   * that died with its process, the leader knows that only after the quarantine (R12).
+   */
   #awaitsHandlers(partition: number): boolean {
     if (!this.#movedAhead.has(partition)) return false;
-    return this.world.runs.some((run) => run.partition === partition && run.endedAt === Infinity);
+    const mayAct = ({ outcome, endedAt }: Run): boolean =>
+      endedAt === Infinity || (outcome === "died" && this.world.now < this.#working.quarantineEnd(endedAt));
+    return this.world.runs.some((run) => run.partition === partition && mayAct(run));
   }
 
   /** R15d: a task that was in doubt when all nodes stopped waits for the quarantine, even if they drained. */

@@ -298,6 +298,19 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.commit(null, 1);
     watch(bench);
   },
+  "V10: a task waits after another client's commit, although the quarantine of a dead handler is over": (
+    bench,
+    isBad,
+  ) => {
+    const a = owner(bench);
+    bench.configure({ effectSettleMs: 30_000 });
+    bench.produce("x");
+    bench.finish(bench.run(a, 0), "died");
+    if (isBad) bench.pass(120_000);
+    bench.produce("y");
+    bench.commit(null, 1);
+    watch(bench);
+  },
   "V10: after another client's commit, a task waits within the read-ahead of the cell's own": (bench, isBad) => {
     bench.configure({ spanMax: isBad ? 17 : 16, recordBytes: 0 });
     bench.commit(owner(bench), 0);

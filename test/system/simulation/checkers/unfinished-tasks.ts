@@ -82,7 +82,9 @@ export class UnfinishedTasks extends Tracker {
   readonly inDoubtInLater = new Set<string>();
 
   note(event: HistoryEvent): void {
-    if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event)
+    // The announcement of a cancel ends nothing: the record stays until the cancel's last check (R31).
+    const isAnnouncement = event.type === "row" && event.end === "cancelling";
+    if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event && !isAnnouncement)
       this.inDoubtInLater.delete(event.taskId);
     if (event.type === "produced") this.#produced(event);
     else if (event.type === "handler-start" || event.type === "check-start") this.#began(event);
