@@ -48,8 +48,6 @@ class FreeSlots extends Tracker implements Observer {
   #idleSince = new Map<UnfinishedTask, number>();
   /** The partitions whose last commit is that of another client, which has moved the offset ahead. */
   readonly #movedAhead = new Set<number>();
-  /** By partition: the cell's own last commit, while that of another client has replaced it. */
-  readonly #replacedCommits = new Map<number, number>();
   /** The records that have ended without a run, such as duplicates. */
   readonly #drops: HistoryEventOf<"dropped">[] = [];
   /** By partition: when a commit of the cell last found none before it. */
@@ -82,11 +80,9 @@ class FreeSlots extends Tracker implements Observer {
   #onCommit({ node, partition, position, before, at }: HistoryEventOf<"committed">): void {
     if (node === "") {
       if (position > (before ?? 0)) this.#movedAhead.add(partition);
-      this.#replacedCommits.getOrInsert(partition, before ?? 0);
     } else {
       if (before === null) this.#lackedCommitAt.set(partition, at);
       this.#movedAhead.delete(partition);
-      this.#replacedCommits.delete(partition);
     }
   }
 
@@ -138,7 +134,7 @@ class FreeSlots extends Tracker implements Observer {
     return positions.every(
       ({ partition, offset }) =>
         offset >= Math.max(committed[partition] ?? 0, logStart[partition] ?? 0) &&
-        offset >= (this.#replacedCommits.get(partition) ?? 0) &&
+        offset >= (this.world.past.replacedCommits.get(partition) ?? 0) &&
         this.#working.works(owner[partition] ?? ""),
     );
   }
@@ -304,19 +300,21 @@ class FreeSlots extends Tracker implements Observer {
    * the partition's share, so only the first unfinished record must start.
    */
   #mayBeUnread(task: UnfinishedTask, uses: readonly SlotUse[]): boolean {
-    const { committed, owner, settings } = this.world;
+    const { owner, past, settings } = this.world;
     const span = settings.recordBytes > 0 ? 1 : settings.spanMax;
     if (task.positions.some(({ partition }) => owner[partition] === null)) return true; // no node has the topic
-    // The owner learns of another client's commit only at its next assignment, so it reads ahead from its own.
-    const readsFrom = (partition: number): number =>
-      Math.min(committed[partition] ?? 0, this.#replacedCommits.get(partition) ?? Infinity);
-    if (task.positions.some(({ partition, offset }) => offset >= readsFrom(partition) + span && !isTickOffset(offset)))
+    if (
+      task.positions.some(
+        ({ partition, offset }) => offset >= past.ownerReadsFrom(partition) + span && !isTickOffset(offset),
+      )
+    )
       return true;
     if (!task.hasMoved || this.#tasks.moves < span) return false;
-    // An earlier requeued record can hold up the commit of `<topic>.later`, also one that a lost node had.
+    // An earlier requeued record can hold up the commit of `<topic>.later`, also a suspect, or one that a lost node had.
     const blocksCommit = (loss: Loss): boolean =>
       loss.at === this.#working.allLostAt || this.#dueRecords.heldAt(loss).some(({ topic }) => topic === task.topic);
     if (this.#quarantined.some(blocksCommit)) return true;
+    if (this.#tasks.byId.values().some((other) => other.hasMoved && this.#isSuspect(other))) return true;
     if (this.#tasks.inDoubtInLater.values().some((id) => id !== task.id)) return true;
     return uses.length > 0 || this.#tasks.byId.values().some((other) => other.isBack && other !== task);
   }

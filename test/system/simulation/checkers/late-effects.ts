@@ -63,6 +63,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const { past } = world;
   /** By task id: when its last check began, and the cancels of it that got the response "cancelled". */
   const checkedAt = new Map<string, number>();
+  /** The runs whose effect a check has found. That answer counts at any time. */
+  const found = new Set<Run>();
   const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
@@ -95,8 +97,10 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       const end = describeEnd(event);
       // A poison task is parked whatever its check has said.
       if (event.type === "set-aside" && event.reason === "poison") checkedAt.delete(event.taskId);
-      if (end !== null && "taskId" in event) judge(event.taskId, end, wasRewound);
+      if (end !== null && "taskId" in event) judge(event.taskId, end, (run) => wasRewound(run) || found.has(run));
       else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
+      else if (event.type === "dropped" && event.reason === "checked")
+        for (const run of world.runsByTask.get(event.taskId) ?? []) found.add(run);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")

@@ -31,6 +31,8 @@ export class Past extends Tracker implements Observer {
   readonly joinedAt = new Map<string, number>();
   /** The commits of another client. */
   readonly foreignCommits: HistoryEventOf<"committed">[] = [];
+  /** By partition: the cell's own last commit, while that of another client has replaced it. */
+  readonly replacedCommits = new Map<number, number>();
   /** By partition: the highest commit, even if the group's offsets are lost later. */
   readonly reached: number[] = [];
   /** By operator: when the action began, and the request if it is a cancel. */
@@ -60,7 +62,10 @@ export class Past extends Tracker implements Observer {
       this.#sends.getOrInsert(event.taskId, []).push(event);
     } else if (event.type === "committed") {
       this.reached[event.partition] = Math.max(this.reached[event.partition] ?? 0, event.position);
-      if (event.node === "") this.foreignCommits.push(event);
+      if (event.node === "") {
+        this.foreignCommits.push(event);
+        this.replacedCommits.getOrInsert(event.partition, event.before ?? 0);
+      } else this.replacedCommits.delete(event.partition);
     }
   }
 
@@ -79,6 +84,11 @@ export class Past extends Tracker implements Observer {
     if (!action.startsWith("cancel")) return;
     if (state === "began") this.cancels.set(by, { ...event, endedAt: Infinity });
     else if (state === "done" && this.cancels.has(by)) this.cancels.get(by)!.endedAt = at;
+  }
+
+  /** The owner learns of another client's commit only at its next assignment, so it goes on from its own (R7). */
+  ownerReadsFrom(partition: number): number {
+    return Math.min(this.world.committed[partition] ?? 0, this.replacedCommits.get(partition) ?? Infinity);
   }
 
   get hadAnyFault(): boolean {

@@ -86,6 +86,15 @@ export const retryScenes: Readonly<Record<string, Scene>> = {
     if (!isBad) bench.fault("replay", "", "dedup epoch 1");
     bench.emit({ type: "row", partition: 0, offset: 0, taskId: "t", end: "cancelled" });
   },
+  "R31: a cancel of a second record believes the early check, which has not found the effect": (bench, isBad) => {
+    const [a] = endInDoubt(bench);
+    bench.pass(2_000);
+    bench.check(a, 0, isBad ? "not-executed" : "executed");
+    const { name: node, process } = a;
+    if (!isBad)
+      bench.emit({ type: "dropped", node, pid: process.pid, partition: 0, offset: 0, taskId: "t", reason: "checked" });
+    bench.emit({ type: "row", partition: 0, offset: 1, taskId: "t", end: "cancelled" });
+  },
   "R31: a killed task is parked while its effect may land": (bench, isBad) => {
     endInDoubt(bench, "died");
     bench.pass(isBad ? 25_000 : SETTLE_MS);

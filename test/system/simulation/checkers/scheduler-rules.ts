@@ -94,11 +94,11 @@ class SchedulerRules extends Tracker implements Observer {
 
   /** Whether another task of its key explains why this record has not started. */
   #isBehind({ partition, offset }: RecordPosition): boolean {
-    const { log, committed, settings, past } = this.world;
+    const { log, settings, past } = this.world;
     const key = log[partition]![offset]!.key!;
     const hasKey = (other: LogRecordTruth): boolean => other.key != null && Buffer.compare(other.key, key) === 0;
     const isOpen = (at: number): boolean =>
-      at < offset && at >= (committed[partition] ?? 0) && !this.#ended.has(keyOf(partition, at));
+      at < offset && at >= past.ownerReadsFrom(partition) && !this.#ended.has(keyOf(partition, at));
     // A task about which an operator has decided may hold its key at any time.
     const isDecided = (at: number): boolean => past.decisionsOf(this.world.taskIdOf(partition, at)).length > 0;
     if (log[partition]!.some((other, at) => hasKey(other) && (isOpen(at) || isDecided(at)))) return true;
