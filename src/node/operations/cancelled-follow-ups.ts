@@ -6,7 +6,8 @@
  * that id, so the second send is a repeat, and no new order.
  *
  * The first run of a parent looks only into memory. A run that may be a repeat first reads the journal to its end, once.
- * The sends that come during a search share the next one.
+ * The sends that come during a search share the next one. A follow-up that has succeeded needs no search. Otherwise a
+ * replay would read the journal for each of its tasks, and its checks would time out in the queue of those reads.
  *
  * Invariant: a cancel that has answered before the run's first send is found, while the dedup window has its row. A task
  * in the backlog has a marker and no row yet. That marker is removed only after a commit, which follows the row. So the
@@ -37,8 +38,12 @@ export class CancelledFollowUps {
   find({ topic, ids, mayBeRepeat, runBeganMs }: FollowUpIds): Promise<boolean> | null {
     if (!this.#node.names.topics.includes(topic)) return null;
     const isIndexed = !mayBeRepeat || runBeganMs < (this.#indexedAtMs.get(topic) ?? -Infinity);
-    if (isIndexed && ids.every((id) => lookUpInIndex(this.#node, topic, id).offsets.length === 0)) return null;
-    return this.#rounds.ask(topic, ids, 0).then((found) => ids.some((id) => wasCancelled(found.get(id)!)));
+    const open = ids.filter((id) => {
+      const { hasSuccess, offsets } = lookUpInIndex(this.#node, topic, id);
+      return !hasSuccess && (offsets.length > 0 || !isIndexed);
+    });
+    if (open.length === 0) return null;
+    return this.#rounds.ask(topic, open, 0).then((found) => open.some((id) => wasCancelled(found.get(id)!)));
   }
 
   async #search(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, FoundState>> {

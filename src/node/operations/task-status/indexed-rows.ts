@@ -1,4 +1,5 @@
 /** This node's index of the journal: where the rows of a task id are, and whether it has them all. */
+import { DedupClass } from "../../../core/protocol/outcomes.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import { answerWithin } from "../../../util/waiting.ts";
 import { backOff } from "../actions/markers/cancel-marker-store.ts";
@@ -12,6 +13,8 @@ export interface IndexedTask {
   readonly stored: readonly string[];
   /** The offsets of the journal records that may have its rows. */
   readonly offsets: readonly number[];
+  /** One of these rows is a success, which no later row undoes. */
+  readonly hasSuccess: boolean;
   /** Identifies the task together with its rows, so it changes when the task gets another row. */
   readonly key: string;
 }
@@ -29,7 +32,8 @@ export function lookUpInIndex(
   const index = names.topics.indexOf(topic);
   const rows = stored.flatMap((each) => core.ids.find(...parts.hasher.taskIdPair(index, each)));
   const offsets = rows.map(({ offset }) => offset);
-  return { id, stored, offsets, key: `${topic} ${offsets.join()} ${stored[0]}` };
+  const hasSuccess = rows.some(({ outcomeClass }) => outcomeClass === DedupClass.executed);
+  return { id, stored, offsets, hasSuccess, key: `${topic} ${offsets.join()} ${stored[0]}` };
 }
 
 /**

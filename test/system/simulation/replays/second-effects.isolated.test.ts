@@ -1,8 +1,9 @@
 /** What a replay must not repeat or cause: a payment, a follow-up or a refund (J17). */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../../src/definitions.ts";
 import { buildStoryEvents } from "../../../../src/admin/text/story-events.ts";
+import { TaskStates } from "../../../../src/node/operations/task-status/task-states.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { JOURNAL } from "../task-log/kafka.ts";
 import { idsOf, inShop, now, textsOf, type Shop } from "./shop.ts";
@@ -98,6 +99,19 @@ test.each(["loses its node", "dies, and is sent again", "snoozes in its partitio
     });
   },
 );
+
+test("the checks of a replay search for no cancel of follow-ups that have succeeded", () => {
+  inShop({}, async (shop) => {
+    let sends = 0;
+    shop.after = (_, { send }) => send(NEW_TOPIC, 1).then(() => sends++);
+    const ids = idsOf("pay", 20);
+    await shop.send(ids);
+    using find = spyOn(TaskStates.prototype, "find");
+    await shop.replay({ ids });
+    expect([sends, shop.receipts.length]).toEqual([40, 20]);
+    expect(find.mock.calls.filter(([topic]) => topic === NEW_TOPIC)).toEqual([]);
+  });
+});
 
 test("a replay does not revive a follow-up that was cancelled", () => {
   inShop({}, async (shop) => {
