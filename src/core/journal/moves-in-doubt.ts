@@ -33,9 +33,12 @@ export class MovesInDoubt {
   }
 
   read({ entries, listed, skipped }: Extract<CoreEvent, { type: "journal-read" }>, now: number): void {
-    const next = entries[0] ?? listed?.to;
     if (skipped === true) this.#skippedAt = Infinity;
-    else if (this.#skippedAt === Infinity && next !== undefined) this.#skippedAt = this.#toOwnClock(next.atMs, now);
+    else if (this.#skippedAt === Infinity) {
+      // A record that a repair has written again keeps its old time.
+      const next = entries.find(({ formerOffset }) => formerOffset === undefined) ?? listed?.to;
+      if (next !== undefined) this.#skippedAt = this.#toOwnClock(next.atMs, now);
+    }
     for (const { rows, atMs } of entries)
       for (const { partitionId, ends } of rows)
         if (ends.includes(JournalOutcome.postponedUnclear)) this.#note(topicIndexOf(partitionId), atMs, now);
