@@ -7,6 +7,7 @@
  */
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { Lane } from "../partition/lanes.ts";
+import { LocalTaskState } from "../partition/task-life.ts";
 import { readAheadEnd } from "./next-tasks.ts";
 import type { TopicSlots } from "../slots/slots.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -67,7 +68,9 @@ export function whyLaneWaits(state: SharedState, partition: PartitionState, lane
     return "read-ahead";
   if (lane === "untried" && partition.lanes.untried === 0 && (partition.keys?.queued ?? 0) > 0) return "key";
   // With limits per key, or with a cancel marker, a task is in no lane before its grant. `held` counts the unclaimed tasks.
-  const awaitsGrants = lane === "untried" && partition.lanes.untried === 0;
+  // Without such limits, a claim that has no verdict is the nearer cause.
+  const mayBlameReadAhead = partition.keys?.isLimited === true || partition.countOf(LocalTaskState.asked) === 0;
+  const awaitsGrants = lane === "untried" && partition.lanes.untried === 0 && mayBlameReadAhead;
   if (awaitsGrants && partition.held > 0 && partition.nextHeld() >= readAheadEnd(state, partition)) return "read-ahead";
   const limit = whyNoSlot(state, state.slots.of(partition.partitionId), lane);
   if (limit !== null) return limit;
