@@ -157,8 +157,10 @@ class FreeSlots extends Tracker implements Observer {
    */
   #awaitsHandlers(partition: number): boolean {
     if (!this.#movedAhead.has(partition)) return false;
-    const mayAct = ({ outcome, endedAt }: Run): boolean =>
-      endedAt === Infinity || (outcome === "died" && this.world.now < this.#working.quarantineEnd(endedAt));
+    const { now, past } = this.world;
+    const mayAct = ({ outcome, endedAt, offset }: Run): boolean =>
+      endedAt === Infinity ||
+      (outcome === "died" && offset >= past.ownerReadsFrom(partition) && now < this.#working.quarantineEnd(endedAt));
     return this.world.runs.some((run) => run.partition === partition && mayAct(run));
   }
 
@@ -314,7 +316,9 @@ class FreeSlots extends Tracker implements Observer {
     const blocksCommit = (loss: Loss): boolean =>
       loss.at === this.#working.allLostAt || this.#dueRecords.heldAt(loss).some(({ topic }) => topic === task.topic);
     if (this.#quarantined.some(blocksCommit)) return true;
-    if (this.#tasks.byId.values().some((other) => other.hasMoved && this.#isSuspect(other))) return true;
+    const isMovedSuspect = (other: UnfinishedTask): boolean =>
+      other.topic === task.topic && other.hasMoved && this.#isSuspect(other);
+    if (this.#tasks.byId.values().some(isMovedSuspect)) return true;
     if (this.#tasks.inDoubtInLater.values().some((id) => id !== task.id)) return true;
     return uses.length > 0 || this.#tasks.byId.values().some((other) => other.isBack && other !== task);
   }

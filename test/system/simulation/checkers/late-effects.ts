@@ -65,6 +65,7 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const checkedAt = new Map<string, number>();
   /** The runs whose effect a check has found. That answer counts at any time. */
   const found = new Set<Run>();
+  const runsByCheck = new Map<number, readonly Run[]>();
   const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
@@ -98,9 +99,11 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       // A poison task is parked whatever its check has said.
       if (event.type === "set-aside" && event.reason === "poison") checkedAt.delete(event.taskId);
       if (end !== null && "taskId" in event) judge(event.taskId, end, (run) => wasRewound(run) || found.has(run));
-      else if (event.type === "check-start") checkedAt.set(event.taskId, event.at);
-      else if (event.type === "dropped" && event.reason === "checked")
-        for (const run of world.runsByTask.get(event.taskId) ?? []) found.add(run);
+      else if (event.type === "check-start") {
+        checkedAt.set(event.taskId, event.at);
+        runsByCheck.set(event.check, [...(world.runsByTask.get(event.taskId) ?? [])]);
+      } else if (event.type === "check-end" && event.answer === "executed")
+        for (const run of runsByCheck.get(event.check)!) found.add(run);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")

@@ -90,9 +90,6 @@ export const retryScenes: Readonly<Record<string, Scene>> = {
     const [a] = endInDoubt(bench);
     bench.pass(2_000);
     bench.check(a, 0, isBad ? "not-executed" : "executed");
-    const { name: node, process } = a;
-    if (!isBad)
-      bench.emit({ type: "dropped", node, pid: process.pid, partition: 0, offset: 0, taskId: "t", reason: "checked" });
     bench.emit({ type: "row", partition: 0, offset: 1, taskId: "t", end: "cancelled" });
   },
   "R31: a killed task is parked while its effect may land": (bench, isBad) => {
