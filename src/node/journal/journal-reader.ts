@@ -1,6 +1,7 @@
 /**
- * Reads the journal for an operator's searches (`journal-search.ts`), in either direction. All searches share one queue
- * of reads, with a pause after each, so that they do not crowd out the node's own work.
+ * Reads the journal for the searches of `journal-search.ts`, in either direction. Reads wait in a queue, with a pause
+ * after each, so that they do not crowd out the node's own work. Look-ups of known offsets have a queue of their own,
+ * because tasks wait for some of them, and operators can start any number of scans.
  */
 import { PartitionReader } from "../../backends/task-log/partition-reader.ts";
 import type { LogPart, DirectTopic, TaskRecord } from "../../backends/task-log/task-log.ts";
@@ -14,6 +15,8 @@ const PAUSE_MS = 1;
 const CHUNK_KEPT_MS = 1_000;
 const FIRST_STEP_RECORDS = 64;
 
+type Queue = "scans" | "lookUps";
+
 /** One read of the journal, whose records are decoded only if they are asked for. */
 export interface LazyChunk extends OffsetRange {
   /** Returns null unless the record is of this cell's consumer group. */
@@ -25,7 +28,8 @@ export class JournalReader {
   readonly #reader: PartitionReader;
   readonly #group: string;
   readonly #codec: RecordCodec;
-  #reading: Promise<unknown> = Promise.resolve();
+  /** Each resolves when its next read may begin. */
+  readonly #queues: Record<Queue, Promise<unknown>> = { scans: Promise.resolve(), lookUps: Promise.resolve() };
   /** The calls of `chunkWith` that the next pass serves, by offset. */
   readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
   #lastPass: Promise<void> = Promise.resolve();
@@ -43,7 +47,7 @@ export class JournalReader {
    * equals `from`.
    */
   async read(from: number, bytesMax?: number): Promise<Chunk> {
-    const { records, next } = await this.#enqueueRead(from, bytesMax);
+    const { records, next } = await this.#enqueueRead("scans", from, bytesMax);
     const found = records.flatMap((each) => {
       const record = this.#decode(each);
       return record === null ? [] : [{ offset: each.offset, record }];
@@ -52,7 +56,7 @@ export class JournalReader {
   }
 
   async #readLazily(from: number): Promise<LazyChunk> {
-    const { records, next } = await this.#enqueueRead(from);
+    const { records, next } = await this.#enqueueRead("lookUps", from);
     const decoded = new Map<number, DecodedRecord | null>();
     const decodeAt = (offset: number): DecodedRecord | null =>
       this.#decode(records.find((record) => record.offset === offset));
@@ -120,9 +124,9 @@ export class JournalReader {
     }
   }
 
-  async #enqueueRead(position: number, bytesMax?: number): Promise<LogPart> {
-    const part = this.#reading.then(() => this.#reader.read(position, bytesMax));
-    this.#reading = part.then(
+  async #enqueueRead(queue: Queue, position: number, bytesMax?: number): Promise<LogPart> {
+    const part = this.#queues[queue].then(() => this.#reader.read(position, bytesMax));
+    this.#queues[queue] = part.then(
       () => Bun.sleep(PAUSE_MS),
       () => undefined,
     );

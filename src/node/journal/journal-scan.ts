@@ -3,7 +3,6 @@
  * the dedup window (J13). `UnresolvedTaskReconciler` needs it to compare the rows with the delayed, dead and parked
  * tasks. A row records how one task ended, and has the 64-bit hash of its task id as two halves, `hi` and `lo`.
  */
-import type { RecentMap } from "../../core/collections/recent-map.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import { dedupClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
@@ -12,6 +11,7 @@ import type { LogEnds, DirectTopic } from "../../backends/task-log/task-log.ts";
 import { type DecodedRecord, decodeJournal } from "./format/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { CellRecordReader } from "./journal-snapshot.ts";
+import type { RecentRecords } from "./recent-records.ts";
 
 interface JournalScanOptions {
   readonly topic: DirectTopic;
@@ -19,8 +19,7 @@ interface JournalScanOptions {
   readonly head: Pick<DecodedRecord, "group" | "dedupEpoch">;
   readonly records: CellRecordReader;
   readonly rows: RowTranslator;
-  /** See `JournalSearch.justRead`. */
-  readonly justRead: RecentMap<number, DecodedRecord>;
+  readonly recent: RecentRecords;
 }
 
 export class JournalScan {
@@ -42,9 +41,9 @@ export class JournalScan {
 
   /** Leaves out what the retention has deleted. To know whether it has, call `ends` afterwards. */
   async *between(from: number, to: number): AsyncIterable<JournalEntry> {
-    const { justRead, rows } = this.#options;
+    const { recent, rows } = this.#options;
     let offset = from;
-    for (let record; offset < to && (record = justRead.get(offset)); offset++) yield rows.toEntry(offset, record);
+    for (let record; offset < to && (record = await recent.get(offset)); offset++) yield rows.toEntry(offset, record);
     yield* this.#read(offset, to);
   }
 

@@ -5,14 +5,13 @@
  * - By task id (`findByIds`). The caller already has the journal offsets.
  * - By time and outcome (`page`, `backwards`). Blocks that cannot match are skipped, and the rest is bisected by time.
  *
- * These searches only serve questions of operators. The leader's deduplication uses `journal-scan.ts` instead. A search
- * by position gives up after two seconds, and a page ends after half a second. `Journal` owns this class and fills its
- * `blocks`. `src/node/operations` and `RunningNode.history` call it.
+ * Calls of `onFailed` and repeated follow-ups search by task id too. The leader's deduplication uses `journal-scan.ts`
+ * instead. A search by position gives up after two seconds, and a page ends after half a second. `Journal` owns this
+ * class and fills its `blocks`. `src/node/operations` and `RunningNode.history` call it.
  *
  * A row records how one task ended. Its `end` is its `JournalOutcome`, and a `TaskEnd` is a row as an operator sees it.
  * But `topic.ends()` returns the first and the end offset of the log.
  */
-import { RecentMap } from "../../core/collections/recent-map.ts";
 import {
   JournalOutcome,
   isDeadOrParked,
@@ -54,6 +53,7 @@ import {
 } from "./position-search.ts";
 import { noteToDetails, type TaskDetails } from "../../admin/api/task-runs.ts";
 import { noteAt } from "./format/journal-notes.ts";
+import type { RecentRecords } from "./recent-records.ts";
 import type { RecordCodec } from "./record-codec.ts";
 import { readRowNote } from "./journal-rows.ts";
 import { effectIdOf, isReplayId, parseReplayId } from "../../tasks/records/replay-id.ts";
@@ -63,6 +63,7 @@ export interface JournalSearchOptions {
   readonly topic: DirectTopic;
   readonly group: string;
   readonly codec?: RecordCodec;
+  readonly recent?: RecentRecords;
   readonly isCurrent?: PositionSources["isCurrent"];
   readonly isCheckpoint?: PositionSources["isCheckpoint"];
   /** Returns the rows that a snapshot has of an old record, or null. */
@@ -91,14 +92,11 @@ const SEARCH_MS = 2_000;
 const PAGE_MS = 500;
 const PAGE_TASKS_MAX = 1_000;
 const SOON_READS = 4;
-const JUST_READ_BYTES = 256 * 1024;
 
 type Page = Omit<HistoryPage, "topics">;
 
 export class JournalSearch {
   readonly blocks = new JournalBlocks();
-  /** By offset: the records for which a client or an action has waited, so that they need no second read. `Journal` fills it. */
-  readonly justRead = new RecentMap<number, DecodedRecord>(JUST_READ_BYTES);
   readonly #options: JournalSearchOptions;
   readonly #reader: JournalReader;
 
@@ -233,7 +231,7 @@ export class JournalSearch {
   async *recordsAt(offsets: readonly number[]): AsyncGenerator<Chunk["records"][number]> {
     let chunk: LazyChunk = { from: 0, to: 0, recordAt: () => null };
     for (const offset of offsets) {
-      const kept = this.justRead.get(offset);
+      const kept = await this.#options.recent?.get(offset);
       if (!kept && offset >= 0 && (offset < chunk.from || offset >= chunk.to))
         chunk = await this.#reader.chunkWith(offset);
       const record = kept ?? chunk.recordAt(offset) ?? (await this.#options.oldRecordAt?.(offset));

@@ -49,6 +49,7 @@ import { JournalStart } from "./journal-start.ts";
 import type { Remembered } from "../../core/journal/id-memory.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
+import { RecentRecords } from "./recent-records.ts";
 import { RecordCodec } from "./record-codec.ts";
 import { TailReadPacer } from "./tail-read-pacer.ts";
 
@@ -97,6 +98,7 @@ export class Journal {
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
   readonly #codec = new RecordCodec();
+  readonly #recent = new RecentRecords(this.#codec);
   readonly #rows: RowTranslator;
   readonly #checkpoints: Checkpoints;
   readonly #repair: JournalRepair;
@@ -130,6 +132,7 @@ export class Journal {
       group: options.head.group,
       oldRecordAt,
       codec: this.#codec,
+      recent: this.#recent,
       isCheckpoint: (offset) => this.#checkpoints.isAt(offset),
       isCurrent: (record, some) => this.#isOurs(record) && rows.isOfPresentGeneration(some),
     });
@@ -138,7 +141,7 @@ export class Journal {
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.start = new JournalStart({ window: this.window, checkpoints: this.#checkpoints, rows, post: options.post });
-    this.scan = new JournalScan({ ...options, records, rows, justRead: this.search.justRead });
+    this.scan = new JournalScan({ ...options, records, rows, recent: this.#recent });
     this.throughput = new ThroughputReader(options.remember);
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
@@ -356,7 +359,7 @@ export class Journal {
         }
         if (this.start.startsOver(part)) {
           this.search.blocks.beginAgainAt(0);
-          this.search.justRead.clear();
+          this.#recent.clear();
           position = await this.#findReplayStart();
           last = null;
           continue;
@@ -396,7 +399,7 @@ export class Journal {
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
     } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
     this.search.blocks.beginAgainAt(from ?? 0);
-    this.search.justRead.clear();
+    this.#recent.clear();
     this.#checkpoints.lostFrom(from ?? 0);
     this.window.lostFrom(from ?? 0);
     return from ?? 0;
@@ -458,8 +461,9 @@ export class Journal {
     // A checkpoint must have the ids of all topics, because starting nodes read it instead of the rows.
     if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
     const entry = this.#rows.toEntry(offset, record);
-    if (this.onRecord(entry) || record.rows.some(({ decision }) => decision))
-      this.search.justRead.set(offset, record, storedBytesOf(stored));
+    // `ends` is empty if every handler has returned.
+    if (this.onRecord(entry) || record.rows.some(({ ends, decision }) => ends.length > 0 || decision))
+      this.#recent.add(stored);
     return [entry];
   }
 

@@ -187,3 +187,17 @@ test("300 look-ups at once read each record of the journal once", async () => {
   expect(await Promise.all(Array.from({ length: 300 }, (_none, i) => isFound(299 - i)))).not.toContain(false);
   expect(reader.bytesRead).toBe(300 * value!.length);
 });
+
+test("a look-up does not wait for the scans that began before it", async () => {
+  const folder = await temporaryFolder("vouch-search");
+  const log = openEmbeddedTaskLog({ directory: folder.path });
+  await using _ = { [Symbol.asyncDispose]: () => log.close().then(() => folder.remove()) };
+  await log.admin().createTopic(NAME, 1);
+  const topic = log.journal(NAME);
+  await topic.append(encodeJournal({ ...HEAD, atMs: START_MS }, [NO_ROWS]));
+  const reader = new JournalReader(topic, "vouch");
+  const ended: string[] = [];
+  const scans = Array.from({ length: 50 }, () => reader.read(0).then(() => ended.push("scan")));
+  await Promise.all([...scans, reader.chunkWith(0).then(() => ended.push("look-up"))]);
+  expect(ended.indexOf("look-up")).toBeWithin(0, 2);
+});

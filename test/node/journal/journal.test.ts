@@ -290,6 +290,39 @@ test("J10: a journal that was created again is read from its beginning", async (
   expect(node.logged).toEqual([`error: the journal ${NAME} lost records: it is read from its beginning`]);
 });
 
+const PARKED = { ends: Uint8Array.of(JournalOutcome.parked) };
+
+async function findEnds({ journal }: Follower, offset: number, ...ids: readonly string[]): Promise<string[]> {
+  const names = ids.map((id) => ({ topic: "orders", id }));
+  return (await journal.search.findByIds([offset], names)).map(({ taskId, end }) => `${taskId} ${end}`);
+}
+
+test("a search finds a recent failure without a read, and plain successes are not kept", async () => {
+  await using embedded = await EmbeddedJournal.open();
+  const [writer, node] = [embedded.node(), embedded.node({ node: "n2" })];
+  await writer.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a"], PARKED)] });
+  await writer.journal.write({ type: "write-rows", number: 2, rows: [rowsOf(["b"])] });
+  await node.read(2);
+  expect(await findEnds(node, 0, "a")).toEqual(["a parked"]);
+  expect(node.journal.search.bytesRead).toBe(0);
+  expect(await findEnds(node, 1, "b")).toEqual(["b executed"]);
+  expect(node.journal.search.bytesRead).toBeGreaterThan(0);
+});
+
+test("J10: a search does not find a recent failure that the journal has lost", async () => {
+  await using embedded = await EmbeddedJournal.open();
+  const topic = new UnreliableTopic(embedded.topic());
+  topic.isDown = false;
+  const node = embedded.node({}, topic);
+  for (const number of [1, 2]) void node.journal.write({ type: "write-rows", number, rows: [rowsOf(["old"], PARKED)] });
+  await node.read(2);
+
+  topic.topic = await embedded.otherTopic();
+  await node.journal.write({ type: "write-rows", number: 3, rows: [rowsOf(["new"])] });
+  await until(() => node.events.some((event) => event.type === "journal-read" && event.again === true));
+  expect(await findEnds(node, 0, "old", "new")).toEqual(["new executed"]);
+});
+
 test("J10: if the journal loses its newest records, a node that has them writes them again", async () => {
   await using embedded = await EmbeddedJournal.open();
   const topic = new UnreliableTopic(embedded.topic());
