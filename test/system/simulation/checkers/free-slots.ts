@@ -113,11 +113,15 @@ class FreeSlots extends Tracker implements Observer {
   }
 
   /** R23i: a new owner begins the back-off anew. It gets a task in doubt from a lost node only after the quarantine. */
-  #takenOverAt({ isInDoubt, touchedAt, holders }: UnfinishedTask): number {
-    const { changedAt, losses } = this.#working;
-    if (!isInDoubt) return changedAt;
-    const itsLosses = losses.values().filter(({ node, at }) => touchedAt <= at && holders.has(node));
-    return Math.max(changedAt, ...itsLosses.map(({ at }) => this.#working.quarantineEnd(at)));
+  #takenOverAt(task: UnfinishedTask): number {
+    const { changedAt } = this.#working;
+    if (!task.isInDoubt) return changedAt;
+    return Math.max(changedAt, ...this.#lostHolders(task).map(({ at }) => this.#working.quarantineEnd(at)));
+  }
+
+  /** The losses of nodes that may have held the task, since it was last touched. */
+  #lostHolders({ touchedAt, holders }: UnfinishedTask): Loss[] {
+    return [...this.#working.losses.values()].filter(({ node, at }) => touchedAt <= at && holders.has(node));
   }
 
   /** Whether the true state is enough to decide if the task could start. */
@@ -143,12 +147,11 @@ class FreeSlots extends Tracker implements Observer {
    * R31: a task in doubt waits for late effects, and so does one that a lost node may have begun. A new leader does not
    * know since when, and counts anew.
    */
-  #maySettle({ isInDoubt, doubtedAt, touchedAt, holders }: UnfinishedTask): boolean {
+  #maySettle(task: UnfinishedTask): boolean {
     const { now, settings } = this.world;
     if (settings.effectSettleMs <= EARLY_CHECK_MS) return false;
-    const wasLost = this.#working.losses.values().some(({ node, at }) => touchedAt <= at && holders.has(node));
-    if (!isInDoubt && !wasLost) return false;
-    return now < Math.max(doubtedAt, this.#working.electedAt, this.#informedAt) + settings.effectSettleMs;
+    if (!task.isInDoubt && this.#lostHolders(task).length === 0) return false;
+    return now < Math.max(task.doubtedAt, this.#working.electedAt, this.#informedAt) + settings.effectSettleMs;
   }
 
   /**

@@ -54,8 +54,8 @@ function describeEnd(event: HistoryEvent): string | null {
  * settled. If the check was asked since that run, it was last asked after that time. And no effect lands after the
  * response "cancelled", unless its record was sent after that cancel had begun.
  *
- * Allowances: a run in a stopped process, a second record that doubles.ts would let run beside the first, and a run from
- * before an operator's rewind, which makes its record a new task.
+ * Allowances: a run in a stopped process, a second record that doubles.ts would let run beside the first, a run whose
+ * effect a check has found, and a run from before an operator's rewind, which makes its record a new task.
  */
 export function earlyAnswersCountForNothing(world: World): Observer {
   const zombies = zombiesOf(world);
