@@ -49,6 +49,7 @@ const {
   servers = [],
 } = Object.groupBy(filesWith("servers"), (file) => {
   if (file === "test/system/e2e/cases.servers.test.ts") return "cases";
+  if (file === "test/backends/conformance/nodejs.servers.test.ts") return "e2e";
   return file.startsWith("test/system/e2e/") && !file.startsWith("test/system/e2e/kafka/") ? "e2e" : "servers";
 });
 
@@ -97,6 +98,9 @@ const LATE_COMPILERS = {
 
 const GATE_TUNING = { TEST_EXECUTABLE: EXECUTABLE, ...LATE_COMPILERS };
 
+/** The simulation makes much garbage, and none of its tests measures memory. So it is collected less often. */
+const SIMULATION_TUNING = { ...GATE_TUNING, BUN_JSC_largeHeapSize: String(256 * 2 ** 20) };
+
 const basic = new Set([...plain, ...isolated, ...processes].filter(isBasic));
 const inBasic = (files: readonly string[]): string[] => files.filter((file) => basic.has(file));
 const inRest = (files: readonly string[]): string[] => files.filter((file) => !basic.has(file));
@@ -128,7 +132,7 @@ export const REST: Suite = [
       { ...quick("more-plain", [...IN_THREE, "--no-isolate"], inRest(plain)), needsNoServers: true },
       { ...quick("more-isolated", IN_TWO, moreIsolated), needsNoServers: true },
     ],
-    [{ ...quick("virtual-time", SHARING, simulated), needsNoServers: true }],
+    [{ ...quick("virtual-time", SHARING, simulated), tuning: SIMULATION_TUNING, needsNoServers: true }],
   ],
   [
     [

@@ -129,7 +129,7 @@ needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repe
     ),
   );
 
-  test.concurrent(`${FAULTS}, with Kafka alone and OAuth`, () =>
+  test.concurrent(`${FAULTS}, with Kafka alone and OAuth [long]`, () =>
     survivesFaults(
       {
         coordinator: "kafka",
