@@ -393,13 +393,13 @@ export class Journal {
   /** The journal lost records that this node has read (J10). Returns where to read on. */
   async #rewindAfterLoss(): Promise<number> {
     const { name, log } = this.#options;
+    this.#recent.clear();
     const from = await this.#repair.findLoss();
     if (from === null) {
       this.#lacksRows = true;
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
     } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
     this.search.blocks.beginAgainAt(from ?? 0);
-    this.#recent.clear();
     this.#checkpoints.lostFrom(from ?? 0);
     this.window.lostFrom(from ?? 0);
     return from ?? 0;
