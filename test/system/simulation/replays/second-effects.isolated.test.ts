@@ -113,6 +113,21 @@ test("the checks of a replay search for no cancel of follow-ups that have succee
   });
 });
 
+test("a node refuses a fifth replay of a period at once, but no replay by id, and each task is paid once", () => {
+  inShop({ nodes: 1 }, async (shop) => {
+    const ids = idsOf("pay", 10);
+    const period = await shop.badDeploy(() => shop.send(ids));
+    shop.before = () => Bun.sleep(3_000);
+    const four = Array.from({ length: 4 }, () => shop.replay(period));
+    await Bun.sleep(500);
+    const refusal = await shop.replay(period).catch(String);
+    expect(refusal).toContain(`expected at most 4 replays of a period at once in ${FIRST_TOPIC}`);
+    const ends = await Promise.all([...four, shop.replay({ ids: ["pay-0"] })]);
+    ends.push(await shop.replay(period));
+    expect([ends.map(({ state }) => state), shop.paid]).toEqual([Array(6).fill("done"), ids]);
+  });
+});
+
 test("a replay does not revive a follow-up that was cancelled", () => {
   inShop({}, async (shop) => {
     shop.after = (_, { send }) => send(NEW_TOPIC, 1, { id: "reminder", runAt: Date.now() + 60_000 });
