@@ -3,6 +3,7 @@
  * tasks. Each kind of caller has its own limits, and actions are counted apart from reads. So no stranger, application
  * or wall of open dashboards can keep an operator from acting.
  */
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { tooMany } from "./route.ts";
 
 export const REQUESTS_PER_SECOND = 50;
@@ -22,7 +23,7 @@ export class Limits {
   readonly #now: () => number;
   /** Token buckets by kind of caller and address, in the order of their last use. The first one is evicted. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
-  readonly #streams = new Map<string, number>();
+  readonly #streams = new ConcurrencyLimit(STREAMS_MAX, 5);
 
   constructor(now: () => number) {
     this.#now = now;
@@ -40,16 +41,9 @@ export class Limits {
     if (left < 1) throw tooMany(`${REQUESTS_PER_SECOND} requests per second from one address`);
   }
 
-  /**
-   * Returns the function to call when the stream has ended.
-   * @throws HttpError 429
-   */
-  openStream(caller: Caller): () => void {
-    const kind = kindOf(caller);
-    const open = this.#streams.get(kind) ?? 0;
-    if (open >= STREAMS_MAX) throw tooMany(`${STREAMS_MAX} ${caller.acts ? "actions" : "streams"} at once`, 5);
-    this.#streams.set(kind, open + 1);
-    return () => void this.#streams.set(kind, this.#streams.get(kind)! - 1);
+  /** The stream counts until the result is disposed. @throws HttpError 429 */
+  openStream(caller: Caller): Disposable {
+    return this.#streams.enter(caller.acts ? "actions" : "streams", kindOf(caller));
   }
 }
 

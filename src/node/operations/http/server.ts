@@ -85,10 +85,10 @@ export function openHttp(options: HttpOptions): HttpServer {
       }
       const stream: Call["stream"] = async (contentType, chunks) => {
         if (request.method === "HEAD") return new Response(null, { headers: { "content-type": contentType } });
-        const onEnd = route.unlimited ? () => undefined : limits.openStream(caller);
+        const place = route.unlimited ? null : limits.openStream(caller);
         server.timeout(request, STREAM_IDLE_SECONDS);
         // A stream does not outlive the token that opened it.
-        return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });
+        return streamed(contentType, chunks, { signal, place, beforeChunk: () => void admit(gate, route, headers) });
       };
       const seesPayloads = maySeePayloads(access) && !isClient;
       return await route.respond({

@@ -2,8 +2,8 @@
 
 interface StreamHooks {
   readonly signal: AbortSignal;
-  /** Called exactly once, however the response ends. */
-  readonly onEnd: () => void;
+  /** Its place among the open streams, which is given up however the response ends. */
+  readonly place: Disposable | null;
   /** Called before each chunk. It throws to end the response. */
   readonly beforeChunk: () => void;
 }
@@ -12,19 +12,16 @@ interface StreamHooks {
 export async function streamed(
   contentType: string,
   chunks: AsyncIterable<string>,
-  { signal, onEnd, beforeChunk }: StreamHooks,
+  { signal, place, beforeChunk }: StreamHooks,
 ): Promise<Response> {
   // Without `x-accel-buffering`, nginx holds the chunks back until its buffer is full.
   const headers = { "content-type": contentType, "x-accel-buffering": "no" };
   async function* checked(): AsyncGenerator<string, void> {
-    try {
-      if (signal.aborted) return;
-      for await (const chunk of chunks) {
-        beforeChunk();
-        yield chunk;
-      }
-    } finally {
-      onEnd();
+    using _ = place;
+    if (signal.aborted) return;
+    for await (const chunk of chunks) {
+      beforeChunk();
+      yield chunk;
     }
   }
   const rest = checked();

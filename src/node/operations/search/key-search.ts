@@ -14,7 +14,8 @@ import { escapedJson } from "../../../util/escape.ts";
 import { answerWithin } from "../../../util/waiting.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
-import { HttpError, tooMany } from "../http/route.ts";
+import { ConcurrencyLimit } from "../http/concurrency-limit.ts";
+import { HttpError } from "../http/route.ts";
 import { lookUpFailures } from "../lists/listed-failures.ts";
 import { PAGE_MS } from "../lists/paging.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -43,7 +44,7 @@ const PAGE_WITH_LOOK_UPS_MS = 3_500;
 
 export class KeySearch {
   readonly #sources: Sources;
-  #searches = 0;
+  readonly #limit = new ConcurrencyLimit(SEARCHES_MAX);
   /** Resolves when the last step that is queued has had its rest. */
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -53,16 +54,7 @@ export class KeySearch {
 
   /** @throws HttpError, or a VouchError "usage" if the cell has no such topic */
   async page(request: SearchRequest, signal: AbortSignal): Promise<SearchPage> {
-    if (this.#searches === SEARCHES_MAX) throw tooMany(`${SEARCHES_MAX} searches at once`);
-    this.#searches++;
-    try {
-      return await this.#page(request, signal);
-    } finally {
-      this.#searches--;
-    }
-  }
-
-  async #page(request: SearchRequest, signal: AbortSignal): Promise<SearchPage> {
+    using _ = this.#limit.enter("searches");
     const { node, monitor } = this.#sources;
     const giveUpAt = performance.now() + PAGE_WITH_LOOK_UPS_MS;
     const { topics, positions, troubles } = await this.#begin(request);

@@ -121,7 +121,7 @@ test("a node refuses a fifth replay of a period at once, but no replay by id, an
     const four = Array.from({ length: 4 }, () => shop.replay(period));
     await Bun.sleep(500);
     const refusal = await shop.replay(period).catch(String);
-    expect(refusal).toContain(`expected at most 4 replays of a period at once in ${FIRST_TOPIC}`);
+    expect(refusal).toContain(`expected at most 4 replays of a period in ${FIRST_TOPIC} at once`);
     const ends = await Promise.all([...four, shop.replay({ ids: ["pay-0"] })]);
     ends.push(await shop.replay(period));
     expect([ends.map(({ state }) => state), shop.paid]).toEqual([Array(6).fill("done"), ids]);

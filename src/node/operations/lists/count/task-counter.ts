@@ -5,7 +5,7 @@
 import { COUNT_HEARTBEAT_MS, type CountRequest } from "../../../../admin/api/task-count.ts";
 import { escapedJson } from "../../../../util/escape.ts";
 import { endsWithin } from "../../../../util/waiting.ts";
-import { tooMany } from "../../http/route.ts";
+import { ConcurrencyLimit } from "../../http/concurrency-limit.ts";
 import { CellCount, type CountSources } from "./cell-count.ts";
 
 const COUNTS_MAX = 2;
@@ -13,7 +13,7 @@ const COUNT_MINUTES_MAX = 5;
 
 export class TaskCounter {
   readonly #sources: CountSources;
-  #counts = 0;
+  readonly #limit = new ConcurrencyLimit(COUNTS_MAX);
 
   constructor(sources: CountSources) {
     this.#sources = sources;
@@ -25,12 +25,11 @@ export class TaskCounter {
     callerLeft: AbortSignal,
     withProgress: boolean = false,
   ): AsyncGenerator<string> {
-    if (this.#counts === COUNTS_MAX) throw tooMany(`${COUNTS_MAX} counts at once`);
+    using _ = this.#limit.enter("counts");
     const stop = new AbortController();
     const signal = AbortSignal.any([callerLeft, stop.signal]);
     const count = new CellCount(this.#sources, request, signal);
     const endsAt = performance.now() + COUNT_MINUTES_MAX * 60_000;
-    this.#counts++;
     try {
       const reading = count.read();
       while (!signal.aborted && !(await endsWithin(reading, COUNT_HEARTBEAT_MS))) {
@@ -40,7 +39,6 @@ export class TaskCounter {
       if (!callerLeft.aborted) yield `${escapedJson(await count.result())}\n`;
     } finally {
       stop.abort();
-      this.#counts--;
     }
   }
 }
