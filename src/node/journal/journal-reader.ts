@@ -15,8 +15,6 @@ const PAUSE_MS = 1;
 const CHUNK_KEPT_MS = 1_000;
 const FIRST_STEP_RECORDS = 64;
 
-type Queue = "scans" | "lookUps";
-
 /** One read of the journal, whose records are decoded only if they are asked for. */
 export interface LazyChunk extends OffsetRange {
   /** Returns null unless the record is of this cell's consumer group. */
@@ -28,8 +26,8 @@ export class JournalReader {
   readonly #reader: PartitionReader;
   readonly #group: string;
   readonly #codec: RecordCodec;
-  /** Each resolves when its next read may begin. */
-  readonly #queues: Record<Queue, Promise<unknown>> = { scans: Promise.resolve(), lookUps: Promise.resolve() };
+  /** Resolves when the next read of a scan may begin. */
+  #nextScanRead: Promise<unknown> = Promise.resolve();
   /** The calls of `chunkWith` that the next pass serves, by offset. */
   readonly #wanted = new Map<number, PromiseWithResolvers<LazyChunk>>();
   #lastPass: Promise<void> = Promise.resolve();
@@ -47,7 +45,12 @@ export class JournalReader {
    * equals `from`.
    */
   async read(from: number, bytesMax?: number): Promise<Chunk> {
-    const { records, next } = await this.#enqueueRead("scans", from, bytesMax);
+    const part = this.#nextScanRead.then(() => this.#fetch(from, bytesMax));
+    this.#nextScanRead = part.then(
+      () => Bun.sleep(PAUSE_MS),
+      () => undefined,
+    );
+    const { records, next } = await part;
     const found = records.flatMap((each) => {
       const record = this.#decode(each);
       return record === null ? [] : [{ offset: each.offset, record }];
@@ -56,7 +59,7 @@ export class JournalReader {
   }
 
   async #readLazily(from: number): Promise<LazyChunk> {
-    const { records, next } = await this.#enqueueRead("lookUps", from);
+    const { records, next } = await this.#fetch(from);
     const decoded = new Map<number, DecodedRecord | null>();
     const decodeAt = (offset: number): DecodedRecord | null =>
       this.#decode(records.find((record) => record.offset === offset));
@@ -87,6 +90,7 @@ export class JournalReader {
     for (const [offset, { resolve, reject }] of wanted)
       try {
         if (chunk === null || offset >= chunk.to) {
+          if (chunk !== null) await Bun.sleep(PAUSE_MS);
           chunk = await this.#readLazily(offset);
           this.#last = { chunk, untilMs: performance.now() + CHUNK_KEPT_MS };
         }
@@ -94,6 +98,7 @@ export class JournalReader {
       } catch (error) {
         reject(error);
       }
+    await Bun.sleep(PAUSE_MS);
   }
 
   async *forwards(part: OffsetRange): AsyncGenerator<Chunk, void> {
@@ -124,13 +129,9 @@ export class JournalReader {
     }
   }
 
-  async #enqueueRead(queue: Queue, position: number, bytesMax?: number): Promise<LogPart> {
-    const part = this.#queues[queue].then(() => this.#reader.read(position, bytesMax));
-    this.#queues[queue] = part.then(
-      () => Bun.sleep(PAUSE_MS),
-      () => undefined,
-    );
-    for (const { value } of (await part).records) this.bytesRead += value?.length ?? 0;
+  async #fetch(position: number, bytesMax?: number): Promise<LogPart> {
+    const part = await this.#reader.read(position, bytesMax);
+    for (const { value } of part.records) this.bytesRead += value?.length ?? 0;
     return part;
   }
 }

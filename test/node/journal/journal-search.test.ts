@@ -19,16 +19,16 @@ const HEAD = { group: "vouch", dedupEpoch: 0, node: "n1", hashing: "", named: 0 
 
 class Searched implements AsyncDisposable {
   readonly search: JournalSearch;
+  readonly topic: DirectTopic;
   readonly #folder: TemporaryFolder;
   readonly #log: ReturnType<typeof openEmbeddedTaskLog>;
-  readonly #topic: DirectTopic;
 
   private constructor(folder: TemporaryFolder, log: ReturnType<typeof openEmbeddedTaskLog>) {
     this.#folder = folder;
     this.#log = log;
-    this.#topic = log.journal(NAME);
+    this.topic = log.journal(NAME);
     const deadLetterTopicAt = (topic: string, kind: string): string => `${topic}.${kind}`;
-    this.search = new JournalSearch({ topic: this.#topic, group: "vouch", deadLetterTopicAt });
+    this.search = new JournalSearch({ topic: this.topic, group: "vouch", deadLetterTopicAt });
   }
 
   static async open(): Promise<Searched> {
@@ -42,14 +42,14 @@ class Searched implements AsyncDisposable {
   async write(seconds: number, rows: Partial<NamedRows>, { group = "vouch", isFollowed = true } = {}): Promise<number> {
     const atMs = START_MS + seconds * SECOND;
     const values = encodeJournal({ ...HEAD, group, atMs }, [{ ...NO_ROWS, ...rows }]);
-    const offset = (await this.#topic.append(values)) - 1;
+    const offset = (await this.topic.append(values)) - 1;
     if (isFollowed) this.search.blocks.add(offset, decodeJournal(values[0]!)!);
     return offset;
   }
 
   async writeMany(many: readonly Partial<NamedRows>[]): Promise<void> {
     const values = many.flatMap((rows) => encodeJournal({ ...HEAD, atMs: START_MS }, [{ ...NO_ROWS, ...rows }]));
-    const begin = (await this.#topic.append(values)) - values.length;
+    const begin = (await this.topic.append(values)) - values.length;
     for (const [i, value] of values.entries()) this.search.blocks.add(begin + i, decodeJournal(value)!);
   }
 
@@ -174,11 +174,8 @@ test("the history has each task once, by time, outcome and topic", async () => {
 });
 
 test("300 look-ups at once read each record of the journal once", async () => {
-  const folder = await temporaryFolder("vouch-search");
-  const log = openEmbeddedTaskLog({ directory: folder.path });
-  await using _ = { [Symbol.asyncDispose]: () => log.close().then(() => folder.remove()) };
-  await log.admin().createTopic(NAME, 1);
-  const topic = log.journal(NAME);
+  await using searched = await Searched.open();
+  const { topic } = searched;
   const [value] = encodeJournal({ ...HEAD, atMs: START_MS }, [NO_ROWS]);
   await topic.append(Array(300).fill(value));
   const reader = new JournalReader(topic, "vouch");
@@ -189,11 +186,8 @@ test("300 look-ups at once read each record of the journal once", async () => {
 });
 
 test("a look-up does not wait for the scans that began before it", async () => {
-  const folder = await temporaryFolder("vouch-search");
-  const log = openEmbeddedTaskLog({ directory: folder.path });
-  await using _ = { [Symbol.asyncDispose]: () => log.close().then(() => folder.remove()) };
-  await log.admin().createTopic(NAME, 1);
-  const topic = log.journal(NAME);
+  await using searched = await Searched.open();
+  const { topic } = searched;
   await topic.append(encodeJournal({ ...HEAD, atMs: START_MS }, [NO_ROWS]));
   const reader = new JournalReader(topic, "vouch");
   const ended: string[] = [];
