@@ -51,6 +51,8 @@ export const PAUSE_BIT = 1;
 
 export class JournalBlocks {
   readonly times = new JournalTimes();
+  /** Counts the calls of `beginAgainAt`. After each, other records can have the offsets that were read before. */
+  rewinds = 0;
   /** The blocks cover the journal up to this offset. */
   #next = 0;
   #blocks: Block[] = [];
@@ -118,6 +120,7 @@ export class JournalBlocks {
 
   /** Call this before the journal is read again from this offset on. The part before it then counts as skipped. */
   beginAgainAt(offset: number): void {
+    this.rewinds++;
     this.#skipped = { from: 0, to: offset };
     this.times.forget();
     this.#next = offset;

@@ -308,6 +308,60 @@ test("a period finds a forced cancel that comes while it searches the journal fo
   });
 });
 
+describe("a replay of a period that follows another one", () => {
+  // The dedup index forgets the tasks, so only the search of the journal can find their cancels.
+  const plan = { nodes: 1, config: { remember: 100 } };
+  const listLeftOut = async (shop: Shop, period: Replay, ids: string[]): Promise<string[]> => {
+    const { tasks } = await shop.replay({ ...period, dryRun: true });
+    return ids.filter((id) => !tasks.some((task) => task.id === id));
+  };
+
+  test("searches only the new part of the journal for cancels, and knows the old ones", () => {
+    inShop(plan, async (shop) => {
+      const period = await shop.badDeploy(() => shop.send(idsOf("pay", 3)));
+      await shop.cancel(["pay-0"], LEAVES);
+      await shop.forget();
+      expect(await listLeftOut(shop, period, idsOf("pay", 3))).toEqual(["pay-0"]);
+      const { journalEnd } = shop.cell;
+      await shop.cancel(["pay-1"], LEAVES);
+      await shop.forget();
+      using scan = spyOn(JournalRows.prototype, "scan");
+      await shop.replay(period);
+      const [range] = scan.mock.calls.find(([, search]) => search.outcomes?.includes(JournalOutcome.stale))!;
+      expect(range.from).toBeWithin(journalEnd - 2, journalEnd + 1);
+      expect(shop.paid).toEqual(["pay-2"]);
+    });
+  });
+
+  test("finds the cancels from before the other's period", () => {
+    inShop(plan, async (shop) => {
+      const early = await shop.badDeploy(() => shop.send(idsOf("early", 2)));
+      await shop.cancel(["early-0"], LEAVES);
+      await shop.forget();
+      await Bun.sleep(600_000);
+      await shop.replay(await shop.badDeploy(() => shop.send(["late"])));
+      await shop.replay(early);
+      expect(shop.paid).toEqual(["early-1", "late"]);
+    });
+  });
+
+  test("finds a cancel that has taken the offset of a record which the journal has lost", () => {
+    inShop(plan, async (shop) => {
+      const period = await shop.badDeploy(() => shop.send(idsOf("pay", 2)));
+      const kept = shop.cell.journalEnd;
+      for (const id of idsOf("other", 20)) await shop.send([id]);
+      expect(await listLeftOut(shop, period, idsOf("pay", 2))).toEqual([]);
+      const { journalEnd } = shop.cell;
+      shop.cell.kafka.loseJournalEnd(journalEnd - kept);
+      await shop.cancel(["pay-0"], LEAVES);
+      await Bun.sleep(15_000);
+      await shop.forget();
+      await shop.replay(period);
+      expect(shop.paid.filter((id) => id.startsWith("pay"))).toEqual(["pay-1"]);
+    });
+  });
+});
+
 test("a mark does not make a failure newer than an operator has seen it", () => {
   inShop({}, async (shop) => {
     await park(shop, idsOf("pay", 3));

@@ -9,6 +9,7 @@ import { isRerun } from "../../../../core/protocol/decisions.ts";
 import { isDeadOrParked, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import { isReplayId } from "../../../../tasks/records/replay-id.ts";
 import type { Period } from "../../../journal/journal-times.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { FirstRun } from "./first-runs.ts";
@@ -24,6 +25,8 @@ const ENDS: readonly number[] = [
 const OUTCOMES = [JournalOutcome.tooLate, JournalOutcome.stale, JournalOutcome.decided, ...ENDS] as JournalOutcome[];
 /** For clocks that differ, and for a run that has waited for its slot or its check. */
 const TIME_SLACK_MS = 60_000;
+/** Otherwise a script that replays the last minutes again and again would let one scan grow for ever. */
+const CONTINUED_IDS_MAX = 10_000;
 
 /**
  * `replays` are all replays of the task, and `replayId` is the one that the action would send. If that one has failed
@@ -39,45 +42,77 @@ export function wasClosedByHand({ row, rows }: FirstRun, replays: RowsById, repl
     .some((some) => some.some((each) => isHappened(each) && each.journalOffset > row.journalOffset));
 }
 
-/** Follows the journal for the late cancels of one topic: see `cancel/late-cancels.ts`. */
-export class LateCancels {
-  readonly #context: ActionContext;
-  readonly #journal: JournalRows;
-  readonly #sinceMs: number;
+/** What was found from the time `sinceMs` on. It is complete below the journal offset `readTo`, reached at `readAtMs`. */
+interface Scan {
+  readonly sinceMs: number;
+  /** `JournalBlocks.rewinds` when the scan began. */
+  readonly rewinds: number;
   /**
    * The late cancels, and the ends and reruns after one, which the dedup index may have evicted. By the stored id of the
    * task that its producer sent, so a cancel of any of its replays counts too.
    */
-  readonly #rows = new Map<string, Row[]>();
-  #readTo: number;
+  readonly rows: Map<string, Row[]>;
+  readTo: number;
+  readAtMs: number;
+}
+
+/**
+ * A scan that the next replay of a period in that topic can continue. However short its period, a replay needs all late
+ * cancels up to now. So ten replays of last Monday would otherwise read the whole week ten times.
+ */
+const keptScans = new WeakMap<LocalTopicView, Scan>();
+
+/** Follows the journal for the late cancels of one topic: see `cancel/late-cancels.ts`. */
+export class LateCancels {
+  readonly #context: ActionContext;
+  readonly #journal: JournalRows;
+  readonly #scan: Scan;
+  readonly #hasPeriod: boolean;
 
   /** Without a period, it finds only the cancels from now on. */
   constructor(context: ActionContext, journal: JournalRows, period: Period | null) {
     const { node, topic } = context.view;
-    // A cancel can come while its task runs, so it can be older than the period.
-    const { handlerTimeoutMs } = node.options.tasks.find((type) => type.topic === topic)!;
     this.#context = context;
     this.#journal = journal;
-    this.#sinceMs = period === null ? -Infinity : period.sinceMs - handlerTimeoutMs - TIME_SLACK_MS;
-    this.#readTo = period === null ? node.core.ids.readTo : 0;
+    this.#hasPeriod = period !== null;
+    // A cancel can come while its task runs, so it can be older than the period.
+    const { handlerTimeoutMs } = node.options.tasks.find((type) => type.topic === topic)!;
+    const sinceMs = period === null ? -Infinity : period.sinceMs - handlerTimeoutMs - TIME_SLACK_MS;
+    const { rewinds } = node.parts.journal.search.blocks;
+    const readTo = period === null ? node.core.ids.readTo : 0;
+    const kept = this.#findKeptScan(sinceMs);
+    this.#scan = kept ? copyScan(kept) : { sinceMs, rewinds, rows: new Map(), readTo, readAtMs: -Infinity };
   }
 
   /** Reads up to the journal's end, and returns that offset. */
   async update(): Promise<number> {
     await catchUp(this.#context);
-    const range = { from: this.#readTo, to: this.#context.view.node.core.ids.readTo };
+    const { view } = this.#context;
+    const scan = this.#scan;
+    const range = { from: scan.readTo, to: view.node.core.ids.readTo };
     if (range.to <= range.from) return range.to;
-    const search = { sinceMs: this.#sinceMs, outcomes: OUTCOMES };
-    for await (const rows of this.#journal.scan(range, search, "forwards"))
+    for await (const rows of this.#journal.scan(range, { sinceMs: scan.sinceMs, outcomes: OUTCOMES }, "forwards"))
       for (const row of rows)
-        if (isLateCancel(row)) this.#rows.getOrInsert(this.#journal.firstIdOf(row.id), []).push(row);
-        else if (this.#rows.size > 0 && separatesRuns(row)) this.#rows.get(this.#journal.firstIdOf(row.id))?.push(row);
-    return (this.#readTo = range.to);
+        if (isLateCancel(row)) scan.rows.getOrInsert(this.#journal.firstIdOf(row.id), []).push(row);
+        else if (scan.rows.size > 0 && separatesRuns(row)) scan.rows.get(this.#journal.firstIdOf(row.id))?.push(row);
+    scan.readTo = range.to;
+    scan.readAtMs = view.node.cellClock.nowMs();
+    const kept = this.#findKeptScan(scan.sinceMs);
+    if (this.#hasPeriod && (kept === null || kept.sinceMs === scan.sinceMs)) keptScans.set(view, scan);
+    return range.to;
+  }
+
+  /** Returns the kept scan if it is still true, and covers this time. */
+  #findKeptScan(sinceMs: number): Scan | null {
+    const { view } = this.#context;
+    const kept = keptScans.get(view);
+    if (kept?.rewinds !== view.node.parts.journal.search.blocks.rewinds) return null;
+    return kept.sinceMs <= sinceMs && sinceMs <= kept.readAtMs && kept.rows.size <= CONTINUED_IDS_MAX ? kept : null;
   }
 
   /** Whether `update` has found a cancel of this task from this journal offset on. */
   hasSince(id: string, journalOffset: number): boolean {
-    const rows = this.#rows.get(this.#journal.firstIdOf(id)) ?? [];
+    const rows = this.#scan.rows.get(this.#journal.firstIdOf(id)) ?? [];
     return rows.some((row) => isLateCancel(row) && row.journalOffset >= journalOffset);
   }
 
@@ -86,7 +121,7 @@ export class LateCancels {
    * that succeeded. Otherwise the id was sent again, or an operator has asked for the run since.
    */
   holdsFor({ id, row, rows, origin }: FirstRun): boolean {
-    const known = [...(this.#rows.get(this.#journal.firstIdOf(id)) ?? []), ...rows];
+    const known = [...(this.#scan.rows.get(this.#journal.firstIdOf(id)) ?? []), ...rows];
     const cancels = known.filter(isLateCancel);
     const separators = known.filter((each) => separatesRuns(each) && each.journalOffset <= row.journalOffset);
     return cancels.some(({ journalOffset, decision }) => {
@@ -95,6 +130,18 @@ export class LateCancels {
       return isReplayId(id) || decision!.answers.join() === origin?.join();
     });
   }
+}
+
+/** A scan that is still reading has rows from `readTo` on, which the copy will read itself. */
+function copyScan(scan: Scan): Scan {
+  const rows = new Map<string, Row[]>();
+  for (const [id, some] of scan.rows)
+    if (some[0]!.journalOffset < scan.readTo)
+      rows.set(
+        id,
+        some.filter((row) => row.journalOffset < scan.readTo),
+      );
+  return { ...scan, rows };
 }
 
 function isLateCancel({ decision }: Row): boolean {
