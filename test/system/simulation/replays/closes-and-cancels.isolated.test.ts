@@ -362,6 +362,29 @@ describe("a replay of a period that follows another one", () => {
   });
 });
 
+test.each([
+  ["searchBack", true],
+  ["ofAllReplays", false],
+])("a replay stops if the journal loses its end after %s, and a cancel takes a lost offset", (step, hasDryRun) => {
+  inShop({ nodes: 1 }, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(idsOf("pay", 2)));
+    const kept = shop.cell.journalEnd;
+    for (const id of idsOf("other", 20)) await shop.send([id]);
+    if (hasDryRun) await shop.replay({ ...period, dryRun: true });
+    using slowStep = spyOn(JournalRows.prototype, step).mockImplementation(async function (...given) {
+      slowStep.mockRestore();
+      const result = await this[step](...given);
+      shop.cell.kafka.loseJournalEnd(shop.cell.journalEnd - kept);
+      await shop.cancel(["pay-0"], LEAVES);
+      await Bun.sleep(15_000);
+      return result;
+    });
+    expect((await shop.replay(period)).text).toMatch(/^the journal has lost records meanwhile.*safe to repeat/);
+    await shop.replay(period);
+    expect(shop.paid.filter((id) => id.startsWith("pay"))).toEqual(["pay-1"]);
+  });
+});
+
 test("a mark does not make a failure newer than an operator has seen it", () => {
   inShop({}, async (shop) => {
     await park(shop, idsOf("pay", 3));

@@ -8,6 +8,7 @@
 import { isRerun } from "../../../../core/protocol/decisions.ts";
 import { isDeadOrParked, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import { isReplayId } from "../../../../tasks/records/replay-id.ts";
+import { VouchError } from "../../../../util/errors.ts";
 import type { Period } from "../../../journal/journal-times.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
@@ -26,7 +27,7 @@ const OUTCOMES = [JournalOutcome.tooLate, JournalOutcome.stale, JournalOutcome.d
 /** For clocks that differ, and for a run that has waited for its slot or its check. */
 const TIME_SLACK_MS = 60_000;
 /** Otherwise a script that replays the last minutes again and again would let one scan grow for ever. */
-const CONTINUED_IDS_MAX = 10_000;
+const KEPT_IDS_MAX = 10_000;
 
 /**
  * `replays` are all replays of the task, and `replayId` is the one that the action would send. If that one has failed
@@ -84,30 +85,43 @@ export class LateCancels {
     this.#scan = kept ? copyScan(kept) : { sinceMs, rewinds, rows: new Map(), readTo, readAtMs: -Infinity };
   }
 
-  /** Reads up to the journal's end, and returns that offset. */
+  /**
+   * Reads up to the journal's end, and returns that offset.
+   * @throws VouchError if the journal has lost records (J10). A new cancel can then lie below the offsets that the
+   * action has checked.
+   */
   async update(): Promise<number> {
     await catchUp(this.#context);
+    const to = this.#context.view.node.core.ids.readTo;
+    if (to > this.#scan.readTo) await this.#readUpTo(to);
+    if (!this.#isValid(this.#scan)) throw new VouchError("unavailable", "the journal has lost records meanwhile");
+    return to;
+  }
+
+  async #readUpTo(to: number): Promise<void> {
     const { view } = this.#context;
     const scan = this.#scan;
-    const range = { from: scan.readTo, to: view.node.core.ids.readTo };
-    if (range.to <= range.from) return range.to;
-    for await (const rows of this.#journal.scan(range, { sinceMs: scan.sinceMs, outcomes: OUTCOMES }, "forwards"))
+    const search = { sinceMs: scan.sinceMs, outcomes: OUTCOMES };
+    for await (const rows of this.#journal.scan({ from: scan.readTo, to }, search, "forwards"))
       for (const row of rows)
         if (isLateCancel(row)) scan.rows.getOrInsert(this.#journal.firstIdOf(row.id), []).push(row);
         else if (scan.rows.size > 0 && separatesRuns(row)) scan.rows.get(this.#journal.firstIdOf(row.id))?.push(row);
-    scan.readTo = range.to;
+    scan.readTo = to;
     scan.readAtMs = view.node.cellClock.nowMs();
     const kept = this.#findKeptScan(scan.sinceMs);
-    if (this.#hasPeriod && (kept === null || kept.sinceMs === scan.sinceMs)) keptScans.set(view, scan);
-    return range.to;
+    if (!this.#hasPeriod || (kept !== null && kept.sinceMs < scan.sinceMs)) return;
+    if (scan.rows.size <= KEPT_IDS_MAX) keptScans.set(view, scan);
+    else keptScans.delete(view);
   }
 
-  /** Returns the kept scan if it is still true, and covers this time. */
+  /** Returns the kept scan if it covers this time. */
   #findKeptScan(sinceMs: number): Scan | null {
-    const { view } = this.#context;
-    const kept = keptScans.get(view);
-    if (kept?.rewinds !== view.node.parts.journal.search.blocks.rewinds) return null;
-    return kept.sinceMs <= sinceMs && sinceMs <= kept.readAtMs && kept.rows.size <= CONTINUED_IDS_MAX ? kept : null;
+    const kept = keptScans.get(this.#context.view);
+    return kept && this.#isValid(kept) && kept.sinceMs <= sinceMs && sinceMs <= kept.readAtMs ? kept : null;
+  }
+
+  #isValid({ rewinds }: Scan): boolean {
+    return rewinds === this.#context.view.node.parts.journal.search.blocks.rewinds;
   }
 
   /** Whether `update` has found a cancel of this task from this journal offset on. */
