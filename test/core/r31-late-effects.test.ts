@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { LastRunEnd } from "../../src/core/protocol/messages.ts";
+import { GrantPhase, LastRunEnd } from "../../src/core/protocol/messages.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { OneLeader, SELF } from "./one-leader.ts";
-import { claimOf, doubtsOf } from "./support.ts";
+import { claimOf, doubtsOf, outcomeBatchOf } from "./support.ts";
 
 const LATE = { topic: { hasCheck: true, effectSettleMs: 30_000 } };
 const THREW = { openRuns: Uint8Array.of(LastRunEnd.threw) };
@@ -32,6 +32,25 @@ test("R31: a failed task is adopted after 2 s, and each adoption says how long i
   leader.pass(1_000);
   expect(ask()).toEqual(["adopted", 0]);
 });
+
+test.each([false, true])(
+  "R31: a task without an id passes that time to its requeued record; reported again: %p",
+  (isReportedAgain) => {
+    const leader = new OneLeader(LATE).activate("m/1").own("m/1");
+    const claim = claimOf(1, [0]);
+    leader.claim("m/1", claim);
+    // As after a lost connection to the leader.
+    if (isReportedAgain)
+      leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.executing, [0], { hashes: claim.hashes })] });
+    leader.doubt("m/1", doubtsOf(2, [0], THREW));
+    leader.pass(2_000);
+    expect(leader.doubt("m/1", doubtsOf(3, [0], THREW))).toEqual(["adopted"]);
+    leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.unclear, [0])] });
+    const requeued = { ids: ["tasks@topic:0:0"], originals: Float64Array.of(0, 0) };
+    expect(leader.doubt("m/1", doubtsOf(4, [9], requeued))).toEqual(["adopted"]);
+    expect(Math.round((leader.verdicts("m/1", 4)!.settlesInMs?.[0] ?? 0) / 1_000)).toBe(28);
+  },
+);
 
 test("R31: beside a node of the last release, a failed task stays with its holder for the whole time", () => {
   const { leader, ask } = afterFailure();

@@ -181,7 +181,10 @@ export class PartitionTable {
     return this.phaseOf(offset) === GrantPhase.dead && (this.meta[offset & this.#mask]! & DELAYED_FLAG) !== 0;
   }
 
-  /** Whether the task has an id of its own, which other records may have too. */
+  /**
+   * Whether the task may have an id of its own, which other records may have too. It is also true for each task that a
+   * node has reported again with its hash (R5), because that report does not say which tasks have ids.
+   */
   hasId(offset: number): boolean {
     return this.has(offset) && (this.meta[offset & this.#mask]! & HAS_ID_FLAG) !== 0;
   }

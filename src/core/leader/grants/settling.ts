@@ -45,13 +45,13 @@ interface AskedRecord extends RecordPosition {
   readonly original: RecordPosition | null;
 }
 
-/** While this many tasks settle, further ones stay with their holders. */
-const TASKS_MAX = 262_144;
+/** A task has up to two keys. Beyond these, further tasks stay with their holders. */
+const KEYS_MAX = 524_288;
 const TIDY_EVERY_MS = 5_000;
 
 export class Settling {
   readonly #leader: Needs;
-  /** When the last run of a task has settled: by the hash of its id, or by its position if it has no id of its own. */
+  /** When the last run of a task has settled: by the position of its record, and by the hash of its id. */
   readonly #settlesAt = new Map<string, number>();
   /** The latest of these times. */
   #lastSettlesAt = -Infinity;
@@ -90,9 +90,11 @@ export class Settling {
     if (ctx.now < endedAt + holdMs(topic) || !hasOnlyCurrentNodes || !this.#hasRoom()) return false;
     const table = replica.table.partition(partitionId);
     const { hashHi: hi, hashLo: lo } = table.read(offset)!;
-    const key = table.hasId(offset) ? idKey(partitionId, { hi, lo }) : positionKey(partitionId, offset);
-    this.#settlesAt.set(key, endedAt + topic.effectSettleMs);
-    this.#lastSettlesAt = Math.max(this.#lastSettlesAt, endedAt + topic.effectSettleMs);
+    const settlesAt = endedAt + topic.effectSettleMs;
+    // The other records of a task without an id know only this position. `hasId` cannot rule out such a task.
+    this.#settlesAt.set(positionKey(partitionId, offset), settlesAt);
+    if (table.hasId(offset)) this.#settlesAt.set(idKey(partitionId, { hi, lo }), settlesAt);
+    this.#lastSettlesAt = Math.max(this.#lastSettlesAt, settlesAt);
     return true;
   }
 
@@ -136,7 +138,7 @@ export class Settling {
       for (const [key, settlesAt] of this.#settlesAt) if (settlesAt <= now) this.#settlesAt.delete(key);
       this.#tidyAt = now + TIDY_EVERY_MS;
     }
-    return this.#settlesAt.size < TASKS_MAX;
+    return this.#settlesAt.size < KEYS_MAX;
   }
 }
 
