@@ -314,6 +314,7 @@ class FreeSlots extends Tracker implements Observer {
       )
     )
       return true;
+    if (task.hasMoved && this.#tasks.isCancelBlocking) return true;
     if (!task.hasMoved || this.#tasks.moves < span) return false;
     // An earlier requeued record can hold up the commit of `<topic>.later`, also a suspect, or one that a lost node had.
     const blocksCommit = (loss: Loss): boolean =>

@@ -52,7 +52,7 @@ function describeEnd(event: HistoryEvent): string | null {
 /**
  * R31: after a run in doubt, its task starts again, or is cancelled, dead, parked or dropped, only when the effect has
  * settled. If the check was asked since that run, it was last asked after that time. And no effect lands after the
- * response "cancelled", unless its record was sent after that cancel had begun.
+ * response "cancelled", unless its record was sent, or its rerun ordered, after that cancel had begun.
  *
  * Allowances: a run in a stopped process, a second record that doubles.ts would let run beside the first, a run whose
  * effect a check has found, and a run from before an operator's rewind, which makes its record a new task.
@@ -67,6 +67,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const found = new Set<Run>();
   const runsByCheck = new Map<number, readonly Run[]>();
   const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
+  /** By task id: when operators have ordered its reruns. */
+  const rerunsAt = new Map<string, number[]>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
     for (const run of world.runsByTask.get(taskId) ?? []) {
@@ -83,7 +85,9 @@ export function earlyAnswersCountForNothing(world: World): Observer {
     judge(second.taskId, "starts", (first) => doubles.reasonForOverlap(first, second) !== null);
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
     const run = world.runs[number - 1]!;
-    const sentAt = past.sent.get(keyOf(run.partition, run.offset))?.at ?? -Infinity;
+    // A rerun comes through `<topic>.later`, but runs under the position of its original record.
+    const rerunAt = run.hasWaited ? rerunsAt.get(taskId)?.findLast((at) => at <= run.startedAt) : undefined;
+    const sentAt = Math.max(past.sent.get(keyOf(run.partition, run.offset))?.at ?? -Infinity, rerunAt ?? -Infinity);
     const cancel = cancels
       .get(taskId)
       ?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
@@ -106,6 +110,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
         for (const run of runsByCheck.get(event.check)!) found.add(run);
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
+      else if (event.type === "decision" && event.action.startsWith("rerun"))
+        rerunsAt.getOrInsert(event.taskId, []).push(event.at);
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")
         for (const id of event.ids!)
           cancels.getOrInsert(id, []).push({ beganAt: past.beganAt.get(event.by) ?? event.at, answeredAt: event.at });

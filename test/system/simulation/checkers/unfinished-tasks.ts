@@ -6,7 +6,7 @@ import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Run } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
-import { recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
+import { keyOf, recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { delayAfter, freeBackoffMs, hasBreaker, mayBeFreeRepeat } from "./scheduler-rules.ts";
 
@@ -81,7 +81,29 @@ export class UnfinishedTasks extends Tracker {
   /** The tasks whose run from `<topic>.later` is in doubt, and has no end. `byId` lacks those that an operator has touched. */
   readonly inDoubtInLater = new Set<string>();
 
+  /** By `keyOf`: the announced cancels of tasks in doubt. Each record is unfinished until its last check (R31). */
+  readonly #openCancels = new Map<string, RecordPosition>();
+  /** By partition of `<topic>.later`: the offset of its newest decision. */
+  readonly #lastDecisions = new Map<number, number>();
+
+  /** Whether operators have written more decisions behind such a cancel than the read-ahead has room for (R21). */
+  get isCancelBlocking(): boolean {
+    const { spanMax } = this.world.settings;
+    return this.#openCancels
+      .values()
+      .some(({ partition, offset }) => this.#lastDecisions.get(partition)! >= offset + spanMax);
+  }
+
+  #noteRow(row: HistoryEventOf<"row">): void {
+    const outcome = this.world.runsByTask.get(row.taskId)?.at(-1)?.outcome;
+    const key = keyOf(row.partition, row.offset);
+    if (row.end === "cancelling" && (outcome === "unknown" || outcome === "died")) this.#openCancels.set(key, row);
+    else this.#openCancels.delete(key);
+  }
+
   note(event: HistoryEvent): void {
+    if (event.type === "row") this.#noteRow(event);
+    else if (event.type === "decision") this.#lastDecisions.set(event.partition, event.offset);
     // The announcement of a cancel ends nothing: the record stays until the cancel's last check (R31).
     const isAnnouncement = event.type === "row" && event.end === "cancelling";
     if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event && !isAnnouncement)
