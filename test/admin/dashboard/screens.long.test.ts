@@ -115,7 +115,10 @@ test("a key has 42 tasks among 8,002: the page says that there are more, adds th
       ? { id: `order-${index}`, key: "customer-0042", runAt }
       : { id: `bulk-${index}`, key: `k-${index}` },
   );
-  await send(cell, "payments", tasks);
+  // The last row must be order-0, and records of different partitions are ordered only by their times.
+  await send(cell, "payments", tasks.slice(0, 1));
+  await Bun.sleep(2);
+  await send(cell, "payments", tasks.slice(1));
   await untilOpen("payments", "delayed", 42);
   await tab.go("key", { key: "customer-0042", topic: "payments" });
   const further = tab.page.getByRole("button", { name: "Search further", disabled: false });
