@@ -314,7 +314,7 @@ class FreeSlots extends Tracker implements Observer {
       )
     )
       return true;
-    if (task.hasMoved && this.#tasks.isCancelBlocking) return true;
+    if (task.hasMoved && this.#awaitsSuspectCancel(task)) return true;
     if (!task.hasMoved || this.#tasks.moves < span) return false;
     // An earlier requeued record can hold up the commit of `<topic>.later`, also a suspect, or one that a lost node had.
     const blocksCommit = (loss: Loss): boolean =>
@@ -325,6 +325,12 @@ class FreeSlots extends Tracker implements Observer {
     if (this.#tasks.byId.values().some(isMovedSuspect)) return true;
     if (this.#tasks.inDoubtInLater.values().some((id) => id !== task.id)) return true;
     return uses.length > 0 || this.#tasks.byId.values().some((other) => other.isBack && other !== task);
+  }
+
+  /** R15d: a cancel that was open when all nodes stopped waits for the quarantine, and its partition cannot commit. */
+  #awaitsSuspectCancel({ topic }: UnfinishedTask): boolean {
+    const { allLostAt } = this.#working;
+    return this.world.now < this.#working.quarantineEnd(allLostAt) && this.#tasks.hasBlockingCancel(topic, allLostAt);
   }
 
   /**

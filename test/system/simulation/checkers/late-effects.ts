@@ -67,8 +67,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const found = new Set<Run>();
   const runsByCheck = new Map<number, readonly Run[]>();
   const cancels = new Map<string, { readonly beganAt: number; readonly answeredAt: number }[]>();
-  /** By task id: when operators have ordered its reruns. */
-  const rerunsAt = new Map<string, number[]>();
+  /** By the position of its record: each rerun that an operator has ordered, and that was not stale. */
+  const reruns = new Map<string, HistoryEventOf<"decision">>();
   const judge = (taskId: string, what: string, isAllowed: (run: Run) => boolean): void => {
     const lastCheckAt = checkedAt.get(taskId) ?? -Infinity;
     for (const run of world.runsByTask.get(taskId) ?? []) {
@@ -86,11 +86,13 @@ export function earlyAnswersCountForNothing(world: World): Observer {
   const onEffect = ({ run: number, taskId }: HistoryEventOf<"effect">): void => {
     const run = world.runs[number - 1]!;
     // A rerun comes through `<topic>.later`, but runs under the position of its original record.
-    const rerunAt = run.hasWaited ? rerunsAt.get(taskId)?.findLast((at) => at <= run.startedAt) : undefined;
-    const sentAt = Math.max(past.sent.get(keyOf(run.partition, run.offset))?.at ?? -Infinity, rerunAt ?? -Infinity);
+    const isRerunSince = (beganAt: number): boolean =>
+      run.hasWaited &&
+      reruns.values().some((each) => each.taskId === taskId && beganAt < each.at && each.at <= run.startedAt);
+    const sentAt = past.sent.get(keyOf(run.partition, run.offset))?.at ?? -Infinity;
     const cancel = cancels
       .get(taskId)
-      ?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt);
+      ?.find(({ beganAt, answeredAt }) => sentAt <= beganAt && run.startedAt < answeredAt && !isRerunSince(beganAt));
     if (cancel !== undefined && !zombies.has(number))
       violated(
         "R31",
@@ -111,7 +113,8 @@ export function earlyAnswersCountForNothing(world: World): Observer {
       else if (event.type === "handler-start") onStart(world.runs[event.run - 1]!);
       else if (event.type === "effect") onEffect(event);
       else if (event.type === "decision" && event.action.startsWith("rerun"))
-        rerunsAt.getOrInsert(event.taskId, []).push(event.at);
+        reruns.set(keyOf(event.partition, event.offset), event);
+      else if (event.type === "row" && event.end === "stale") reruns.delete(keyOf(event.partition, event.offset));
       else if (event.type === "action" && event.action === "cancel" && event.state === "done")
         for (const id of event.ids!)
           cancels.getOrInsert(id, []).push({ beganAt: past.beganAt.get(event.by) ?? event.at, answeredAt: event.at });

@@ -1,4 +1,5 @@
 /** Scenes for what follows a failure: the promises of `retry`, refused calls (R23d), and effects that land late. */
+import { LATER_FROM } from "../../../../src/core/protocol/identity.ts";
 import type { Run } from "../observer.ts";
 import { ASKED, type Bench, type BenchNode, executeOf, type Scene, TOPIC_FAILS } from "./bench.ts";
 
@@ -100,6 +101,19 @@ export const retryScenes: Readonly<Record<string, Scene>> = {
   'R31: an effect lands after the response "cancelled"': (bench, isBad) => {
     const [, run] = endInDoubt(bench);
     bench.emit({ ...ASKED, action: "cancel", state: "done", ids: isBad ? ["t"] : [] });
+    bench.land(run);
+  },
+  "R31: a cancelled task has an effect, and the rerun that was ordered during the cancel was stale": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.produce("t");
+    bench.emit({ ...ASKED, action: "cancel", state: "began", ids: ["t"] });
+    bench.pass(10);
+    const rerun = { taskId: "t", partition: LATER_FROM + 1, offset: 0 };
+    bench.emit({ type: "decision", action: "rerun", by: "bob", ...rerun });
+    bench.emit({ type: "row", end: isBad ? "stale" : "decided", ...rerun });
+    const run = Object.assign(bench.run(a, 0), { hasWaited: true });
+    bench.pass(10);
+    bench.emit({ ...ASKED, action: "cancel", state: "done", ids: ["t"] });
     bench.land(run);
   },
 };

@@ -369,6 +369,25 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     losesInSyncSet(bench);
     watch(bench);
   },
+  "V10: after a stop of all nodes, a delayed task waits, although the read-ahead has room behind a cancel": (
+    bench,
+    isBad,
+  ) => {
+    bench.configure({ effectSettleMs: 60_000, spanMax: 16 });
+    const a = owner(bench);
+    bench.produce("x");
+    bench.finish(bench.run(a, 0), "unknown");
+    const cancel = { taskId: "x", partition: LATER_FROM + 1, offset: 0 };
+    bench.emit({ type: "decision", action: "cancel", by: "ann", ...cancel });
+    bench.emit({ type: "row", end: "cancelling", ...cancel });
+    bench.emit({ type: "decision", action: "cancel", by: "ann", ...cancel, offset: isBad ? 15 : 16 });
+    bench.afterEvent();
+    losesInSyncSet(bench);
+    bench.pass(1);
+    bench.produceOne({ taskId: "y", runAt: bench.now + 1_000 });
+    bench.moveToSideTopic(1, "later", "later", bench.now + 1_000);
+    watch(bench);
+  },
   "V10: after a loss of all nodes, a task waits behind one that was committed before the kill": (bench, isBad) => {
     bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
     const a = owner(bench);

@@ -4,7 +4,7 @@
  */
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Run } from "../observer.ts";
-import { topicOf } from "../partition-numbers.ts";
+import { laterTopicPartitionOf, topicOf, TOPICS } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
@@ -81,17 +81,18 @@ export class UnfinishedTasks extends Tracker {
   /** The tasks whose run from `<topic>.later` is in doubt, and has no end. `byId` lacks those that an operator has touched. */
   readonly inDoubtInLater = new Set<string>();
 
-  /** By `keyOf`: the announced cancels of tasks in doubt. Each record is unfinished until its last check (R31). */
-  readonly #openCancels = new Map<string, RecordPosition>();
+  /** By `keyOf`: the announcements of the cancels of tasks in doubt, until their results. */
+  readonly #openCancels = new Map<string, HistoryEventOf<"row">>();
   /** By partition of `<topic>.later`: the offset of its newest decision. */
   readonly #lastDecisions = new Map<number, number>();
 
-  /** Whether operators have written more decisions behind such a cancel than the read-ahead has room for (R21). */
-  get isCancelBlocking(): boolean {
-    const { spanMax } = this.world.settings;
+  /** Whether such a cancel from before that time has more decisions behind it than the read-ahead allows (R21). */
+  hasBlockingCancel(topic: number, beforeMs: number): boolean {
+    const { newPartitions, spanMax } = this.world.settings;
     return this.#openCancels
       .values()
-      .some(({ partition, offset }) => this.#lastDecisions.get(partition)! >= offset + spanMax);
+      .filter(({ partition }) => laterTopicPartitionOf(partition, newPartitions > 0).topic === TOPICS[topic])
+      .some(({ partition, offset, at }) => at <= beforeMs && this.#lastDecisions.get(partition)! >= offset + spanMax);
   }
 
   #noteRow(row: HistoryEventOf<"row">): void {
