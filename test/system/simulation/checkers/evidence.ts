@@ -68,10 +68,15 @@ export function checkedBeforeAnotherRun(world: World): Observer {
   };
 }
 
-/** J5: while a node holds one record of a task, no node is given another record of the same task. */
+/**
+ * J5: while a node holds one record of a task, no node is given another record of the same task. The record of a
+ * reschedule that has taken effect is no such record: it never runs, and is granted only to be requeued (J14).
+ */
 export function oneRecordPerId(world: World): Observer {
-  return observeGrants((node, partitionId, offset) => {
+  const rescheduled = new Set<string>();
+  const grants = observeGrants((node, partitionId, offset) => {
     const partition = partitionOf(partitionId);
+    if (rescheduled.has(keyOf(partition, offset))) return;
     const given = node.core!.replica.table.partition(partitionId).read(offset);
     for (const other of world.past.recordsOf(world.taskIdOf(partition, offset))) {
       if (other.partition === partition && other.offset === offset) continue;
@@ -86,6 +91,12 @@ export function oneRecordPerId(world: World): Observer {
       );
     }
   });
+  return {
+    ...grants,
+    onHistory(event) {
+      if (event.type === "row" && event.end === "rescheduled") rescheduled.add(keyOf(event.partition, event.offset));
+    },
+  };
 }
 
 /** Calls `given` when a leader sends a new grant to the other nodes. */

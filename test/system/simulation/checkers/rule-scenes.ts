@@ -183,6 +183,15 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     putEntry(a.core.replica.table.partition(0), 1, { holder: a.incarnation, grantNumber: 8, phaseByte: DIRTY_FLAG });
     bench.tick(a, deltaTo(b, 1, [{ ...entryOf(1, a, 8), phases: Uint8Array.of(DIRTY_FLAG) }]));
   },
+  "J5: beside a held record of its task, a reschedule is given that has not taken effect": (bench, isBad) => {
+    const [a, b] = bench.pair();
+    bench.leads(a, 1);
+    bench.produce("x", "x");
+    bench.given(0, b);
+    bench.emit({ type: "row", end: isBad ? "cancelling" : "rescheduled", taskId: "x", partition: 0, offset: 1 });
+    putEntry(a.core.replica.table.partition(0), 1, { holder: a.incarnation, grantNumber: 8 });
+    bench.tick(a, deltaTo(b, 1, [entryOf(1, a, 8)]));
+  },
   "R9: a lease is counted from the answer, not from the report": (bench, isBad) => {
     const a = reports(bench);
     a.core.member.state.lease.until = isBad ? 101 : 100;
