@@ -108,7 +108,10 @@ export function onlyKillersArePoison(world: World): Observer {
       if (world.past.hadFault(...LOSING_COMMITS)) return;
       if (event.type === "committed") cutOff.stored(event);
       else if (event.type === "process" && event.what === "killed") cutOff.killed(event.pid);
-      if (event.type === "handler-start" || event.type === "check-start") lastStarts.set(event.taskId, event);
+      if (event.type === "check-start") lastStarts.set(event.taskId, event);
+      else if (event.type === "handler-start")
+        // In a batch, a run begins for the node when it joins, and a rebalance can come before the call.
+        lastStarts.set(event.taskId, { pid: event.pid, at: world.past.joinedAt.get(event.taskId) ?? event.at });
       else if (event.type === "decision" && event.action === "cancel")
         cancels.set(event.taskId, (cancels.get(event.taskId) ?? 0) + 1);
       else if (event.type === "row" && event.end === "cancelled") deaths.delete(event.taskId);
