@@ -46,6 +46,9 @@ export class Receiver implements Disposable {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === "/schemas/ids/1") return Response.json({ schema: JSON.stringify(AVRO_SCHEMA) });
     if (pathname.startsWith("/exports/")) return new Response(pathname);
+    const asked = searchParams.get("reference");
+    if (asked !== null)
+      return Response.json(this.#effects.filter(({ path, reference }) => path === pathname && reference === asked));
     const key = searchParams.get("idempotency_key");
     const isFound = this.#effects.some(
       ({ path, reference }) =>
