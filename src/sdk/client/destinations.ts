@@ -1,21 +1,28 @@
 /** The two destinations of a client's `SendQueue`: a node's route `POST /tasks`, or Kafka directly. */
 import { kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
 import type { KafkaProducer } from "../../backends/task-log/kafka/producer.ts";
-import type { Nodes } from "./nodes.ts";
+import type { NodeRequest, Nodes } from "./nodes.ts";
 import type { ClientSettings } from "./options.ts";
 import type { Destination } from "../../tasks/sending/send-queue.ts";
 import type { OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
 import { tasksRequest } from "../../tasks/sending/tasks-request.ts";
 
 export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
+  /** By topic, of which each has one write at a time. */
+  const writes = new Map<string, AbortController>();
   return {
     prepare: () => nodes.reconnect(),
-    send: (topic, tasks) =>
-      nodes.requestOnce({
-        path: "tasks",
-        body: tasksRequest(topic, tasks),
-        read: ({ ids }) => (Array.isArray(ids) && ids.length === tasks.length ? (ids as string[]) : undefined),
-      }),
+    send(topic, tasks) {
+      const controller = new AbortController();
+      writes.set(topic, controller);
+      const read: NodeRequest<string[]>["read"] = ({ ids }) =>
+        Array.isArray(ids) && ids.length === tasks.length ? (ids as string[]) : undefined;
+      return nodes
+        .requestOnce({ path: "tasks", body: tasksRequest(topic, tasks), read }, controller)
+        .finally(() => writes.delete(topic));
+    },
+    // Only the closed connection tells the node to drop the tasks.
+    giveUp: (topic) => writes.get(topic)?.abort(new Error("no answer within timeoutMs")),
     close: async () => nodes.abort(),
   };
 }

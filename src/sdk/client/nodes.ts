@@ -89,9 +89,12 @@ export class Nodes {
     if (this.#hasLostContact) await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
   }
 
-  /** @throws SendError, whose `mayBeStored` says whether the request may have had an effect */
-  requestOnce<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
-    return this.#send(asked, this.#current, new AbortController());
+  /**
+   * An abort through `controller`, whose reason must be an `Error`, counts as a failure of the node.
+   * @throws SendError, whose `mayBeStored` says whether the request may have had an effect
+   */
+  requestOnce<Answer>(asked: NodeRequest<Answer>, controller: AbortController = new AbortController()): Promise<Answer> {
+    return this.#send(asked, this.#current, controller);
   }
 
   /**

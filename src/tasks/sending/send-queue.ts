@@ -9,6 +9,7 @@
  * - A send ends by its deadline, and its error says which of its tasks are unconfirmed, and whether they may be stored.
  * - A bulk send has no fixed deadline: its time begins again whenever a write of its topic succeeds. The queue is in
  *   order, so each such write brings it nearer to its end, also while it waits behind another bulk send.
+ * - No write of a send begins after its sender has abandoned it.
  * - A task that the log refuses fails no other send. If a write of 8 sends is refused, 4 are tried, then 2, then 1.
  */
 import { setTimeout as sleep } from "node:timers/promises";
@@ -32,6 +33,8 @@ export interface Destination<Task> {
   send(topic: string, tasks: readonly Task[]): Promise<readonly string[] | void>;
   /** Returns what is known about why the destination does not respond, or "". It is added to a time-out's error. */
   describeProblem?(): string;
+  /** Called when all sends in the topic's write have timed out. The write should end, and store nothing later. */
+  giveUp?(topic: string): void;
   abort?(): void;
   close(): Promise<void>;
 }
@@ -42,13 +45,18 @@ const SWEEP_MS = 100;
 const BACKOFF_MIN_MS = 25;
 const BACKOFF_MAX_MS = 1_000;
 
-interface TimeLimit {
+/** Asked before each write of a send. It must not throw. */
+type IsAbandoned = () => Promise<boolean>;
+
+/** When a send ends although its tasks are not stored. */
+interface Patience {
   readonly timeoutMs: number;
   readonly isBulk: boolean;
+  readonly isAbandoned?: IsAbandoned | undefined;
 }
 
 /** The tasks of one send, or as many of them as fit into a write. */
-interface Part<Task> extends TimeLimit {
+interface Part<Task> extends Patience {
   readonly tasks: readonly Task[];
   readonly bytes: number;
   readonly queuedAtMs: number;
@@ -91,8 +99,8 @@ export class SendQueue<Task extends Identified> {
   }
 
   /** Resolves with the ids when all tasks are stored. @throws SendError */
-  send(topic: string, tasks: readonly Task[], timeoutMs: number): Promise<readonly string[]> {
-    return this.#send(topic, tasks, { timeoutMs, isBulk: false });
+  send(topic: string, tasks: readonly Task[], timeoutMs: number, isAbandoned?: IsAbandoned): Promise<readonly string[]> {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: false, isAbandoned });
   }
 
   /** The same, but it times out only after `timeoutMs` without progress. */
@@ -100,13 +108,13 @@ export class SendQueue<Task extends Identified> {
     return this.#send(topic, tasks, { timeoutMs, isBulk: true });
   }
 
-  async #send(topic: string, tasks: readonly Task[], limit: TimeLimit): Promise<readonly string[]> {
+  async #send(topic: string, tasks: readonly Task[], patience: Patience): Promise<readonly string[]> {
     const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
     const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
       throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
-    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
+    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, patience)));
     if (ends.length === 1 && "ids" in ends[0]!) return ends[0].ids;
     const failed = ends.find((end) => "error" in end);
     if (failed === undefined) return ends.flatMap((end) => ("ids" in end ? end.ids : []));
@@ -145,13 +153,14 @@ export class SendQueue<Task extends Identified> {
     return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
   }
 
-  #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, limit: TimeLimit): Promise<PartResult> {
+  #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, patience: Patience): Promise<PartResult> {
     return new Promise((resolve) => {
       const part: Part<Task> = {
         tasks,
         bytes,
-        timeoutMs: limit.timeoutMs,
-        isBulk: limit.isBulk,
+        timeoutMs: patience.timeoutMs,
+        isBulk: patience.isBulk,
+        isAbandoned: patience.isAbandoned,
         queuedAtMs: performance.now(),
         resolve,
         mayBeStored: false,
@@ -191,6 +200,7 @@ export class SendQueue<Task extends Identified> {
       // The parts are chosen only after this wait. So a send that times out during it is certainly not stored.
       await this.#destination.prepare?.(topic);
       parts = nextParts(queue);
+      if (parts.some(({ isAbandoned }) => isAbandoned !== undefined)) parts = await this.#dropAbandoned(parts);
       if (parts.length === 0) return;
       for (const part of parts) part.isBeingWritten = true;
       const tasks = parts.flatMap((part) => part.tasks);
@@ -202,6 +212,14 @@ export class SendQueue<Task extends Identified> {
     } catch (thrown) {
       this.#onWriteFailed(queue, parts, thrown);
     }
+  }
+
+  /** Returns the parts that are still to be written. */
+  async #dropAbandoned(parts: readonly Part<Task>[]): Promise<readonly Part<Task>[]> {
+    const answers = await Promise.all(parts.map(async ({ isAbandoned }) => isAbandoned?.()));
+    for (const [index, part] of parts.entries())
+      if (answers[index]) this.#fail(part, new VouchError("unavailable", "the caller has left"));
+    return parts.filter(({ hasEnded }) => !hasEnded);
   }
 
   /**
@@ -224,7 +242,7 @@ export class SendQueue<Task extends Identified> {
 
   #endLateParts(): void {
     const now = performance.now();
-    for (const queue of this.#queues.values()) {
+    for (const [topic, queue] of this.#queues) {
       const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0) continue;
       const why = queue.lastFailure || (this.#destination.describeProblem?.() ?? "");
@@ -233,6 +251,7 @@ export class SendQueue<Task extends Identified> {
         this.#fail(part, new VouchError("unavailable", message));
       }
       queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
+      if (late.some(isInWrite) && !queue.parts.some(isInWrite)) this.#destination.giveUp?.(topic);
     }
   }
 
@@ -253,6 +272,10 @@ export class SendQueue<Task extends Identified> {
 
 function deadlineOf<Task>({ queuedAtMs, timeoutMs, isBulk }: Part<Task>, { storedAtMs }: TopicQueue<Task>): number {
   return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
+}
+
+function isInWrite<Task>({ isBeingWritten }: Part<Task>): boolean {
+  return isBeingWritten;
 }
 
 function nextParts<Task>({ parts, sharedMax }: TopicQueue<Task>): readonly Part<Task>[] {

@@ -1,5 +1,6 @@
 /** Requests to the node that served the page. Paths are relative, because a proxy may put a prefix before them. */
 import { NO_TOKEN } from "../../api/access.ts";
+import { SENT_AT_HEADER } from "../../api/sent-at.ts";
 import { parseAnswer } from "./parse-answer.ts";
 import { storedToken } from "./stored.ts";
 
@@ -18,7 +19,10 @@ export async function request(path: string, signal: AbortSignal, body?: object):
   const headers = new Headers();
   // `Authorization` is left to the browser, which needs it for a proxy with basic authentication.
   headers.set("vouch-token", storedToken.get() || NO_TOKEN);
-  if (body !== undefined) headers.set("content-type", "application/json");
+  if (body !== undefined) {
+    headers.set("content-type", "application/json");
+    headers.set(SENT_AT_HEADER, String(Date.now()));
+  }
   const post = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
   // `fetch` refuses a relative path if the address of the page has a password.
   const response = await fetch(new URL(path, location.origin + location.pathname), {

@@ -2,10 +2,11 @@
  * The route `POST /actions`. It validates the request, and streams the action's progress as one JSON object per line.
  */
 import { type ActionProgress, type ActionRequest, CANCEL_WAIT_MS_MAX } from "../../../admin/api/actions.ts";
+import { isAbandoned } from "../http/abandoned.ts";
 import { BODY_BYTES_MAX, readActionRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { TokenRefused } from "../http/gate.ts";
-import { HttpError, numberParameter, type Route } from "../http/route.ts";
+import { HttpError, NotServing, numberParameter, type Route } from "../http/route.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
 import type { NodeWith } from "../node-handle.ts";
@@ -42,6 +43,7 @@ export const actionsRoute: Route<RouteContext> = {
     if (!topics.includes(request.topic))
       throw new HttpError(400, `no topic ${escapedJson(request.topic)} in this cell (it has ${topics.join(", ")})`);
     const waitMs = numberParameter(call.query, "waitMs", [0, CANCEL_WAIT_MS_MAX]);
+    if (await isAbandoned(call)) throw new NotServing("the caller has left");
     return call.stream("application/x-ndjson", lines(act(request, call.signal, waitMs)));
   },
 };

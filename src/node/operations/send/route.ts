@@ -5,6 +5,7 @@ import { checkedTopic, type OutgoingTask } from "../../../tasks/sending/outgoing
 import { idByRule } from "../../../tasks/sending/rule-id.ts";
 import { knownFields, SendError } from "../../../tasks/sending/send-error.ts";
 import { requestedTasks } from "../../../tasks/sending/tasks-request.ts";
+import { isAbandoned } from "../http/abandoned.ts";
 import { parseObject } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { json, requireTopic, type Route } from "../http/route.ts";
@@ -27,8 +28,8 @@ export const tasksRoute: Route<RouteContext> = {
   forClients: true,
   // No rate limit is needed, because the queue limits the bytes that wait.
   unlimited: true,
-  async respond({ request }, { node, sendQueue }) {
-    const bytes = await readBody(request, BODY_BYTES_MAX);
+  async respond(call, { node, sendQueue }) {
+    const bytes = await readBody(call.request, BODY_BYTES_MAX);
     const body = parseObject(bytes);
     try {
       const topic = checkedTopic(knownFields("the body", body, ["topic", "tasks"])["topic"]);
@@ -40,7 +41,7 @@ export const tasksRoute: Route<RouteContext> = {
       const tasks = requestedTasks(body["tasks"], bytes, topic);
       const type = node.options.tasks.find((each) => each.topic === topic);
       const ids = tasks.map((task) => idByRule(task, type));
-      await sendQueue.send(topic, tasks, STORE_MS);
+      await sendQueue.send(topic, tasks, STORE_MS, () => isAbandoned(call));
       return json({ ids });
     } catch (error) {
       if (!(error instanceof SendError)) throw error;
