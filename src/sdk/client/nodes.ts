@@ -93,7 +93,10 @@ export class Nodes {
    * An abort through `controller`, whose reason must be an `Error`, counts as a failure of the node.
    * @throws SendError, whose `mayBeStored` says whether the request may have had an effect
    */
-  requestOnce<Answer>(asked: NodeRequest<Answer>, controller: AbortController = new AbortController()): Promise<Answer> {
+  requestOnce<Answer>(
+    asked: NodeRequest<Answer>,
+    controller: AbortController = new AbortController(),
+  ): Promise<Answer> {
     return this.#send(asked, this.#current, controller);
   }
 

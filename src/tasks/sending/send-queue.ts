@@ -99,7 +99,12 @@ export class SendQueue<Task extends Identified> {
   }
 
   /** Resolves with the ids when all tasks are stored. @throws SendError */
-  send(topic: string, tasks: readonly Task[], timeoutMs: number, isAbandoned?: IsAbandoned): Promise<readonly string[]> {
+  send(
+    topic: string,
+    tasks: readonly Task[],
+    timeoutMs: number,
+    isAbandoned?: IsAbandoned,
+  ): Promise<readonly string[]> {
     return this.#send(topic, tasks, { timeoutMs, isBulk: false, isAbandoned });
   }
 
