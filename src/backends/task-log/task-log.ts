@@ -332,6 +332,8 @@ export interface TopicDurability {
   /** True if `retentionMs` is a limit that was set on the topic itself, and is not the brokers' default. */
   readonly hasOwnTimeLimit?: boolean;
   readonly retentionBytes: number | null;
+  /** Only for a marked topic (`keeping-time.ts`): its cells delete the finished records that are older than this. */
+  readonly keepsFinishedMs?: number;
   readonly cleanupPolicy: string | null; // "delete", "compact" or both, separated by a comma
   readonly recordBytesMax: number | null;
   /** True if a replica that lacks acknowledged records can become the leader. */
@@ -355,14 +357,13 @@ export interface DurableTopic {
   readonly isCompacted?: boolean;
   /** A partition above this size deletes its oldest records. Default: no limit. */
   readonly partitionBytesMax?: number;
-  /** The topic keeps the cluster's default retention and record size, as one that a user creates would. */
-  readonly inheritsLimits?: boolean;
+  /** The topic has the cluster's record size. The cluster's retention is its keeping time (`keeping-time.ts`). */
+  readonly isTaskTopic?: boolean;
   /** Records are deleted in segments of this size, so a partition can exceed its limit by that much. */
   readonly segmentBytes?: number;
 }
 
-/** A task topic keeps the cluster's retention, because it would otherwise grow for ever. */
-export const TASK_TOPIC: DurableTopic = { like: [], inheritsLimits: true };
+export const TASK_TOPIC: DurableTopic = { like: [], isTaskTopic: true };
 
 export interface GroupMembers {
   /** Their `cellTag`; "" if there are none, if they are no nodes of Vouch, or during a rebalance. */

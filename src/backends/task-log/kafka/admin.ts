@@ -53,7 +53,7 @@ import {
   type LogSide,
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
-import { creationAdvice } from "./creation-advice.ts";
+import { creationAdvice, markWarning } from "./creation-advice.ts";
 import { TopicCreator } from "./durable-topics.ts";
 import { beginInitialDelay } from "./group/initial-delay.ts";
 import { removeMembers } from "./group/remove-members.ts";
@@ -153,15 +153,15 @@ export class KafkaAdmin implements TaskAdmin {
     durable: DurableTopic = { ...TASK_TOPIC, partitionsMin: partitions },
   ): Promise<void> {
     const wanted = { topic, numPartitions: partitions };
-    await this.#request(`creating ${topic} failed`, async (cluster) => {
+    const { warning, isMarked } = await this.#request(`creating ${topic} failed`, async (cluster) => {
       try {
-        const { warning } = await this.#creator.create(cluster, wanted, durable);
-        if (warning !== "") this.#options.onWarning(warning);
+        return await this.#creator.create(cluster, wanted, durable);
       } catch (thrown) {
         const advice = creationAdvice(topic, thrown, durable);
         throw advice === "" ? thrown : toVouchError(`${this.#name}: creating ${topic} failed`, thrown, advice);
       }
     });
+    if (warning !== "") this.#options.onWarning(warning);
     // The controller responds before the partitions have leaders.
     const startedMs = performance.now();
     while (!(await this.#request(`describing ${topic} failed`, (cluster) => hasLeaders(cluster, topic)))) {
@@ -170,6 +170,10 @@ export class KafkaAdmin implements TaskAdmin {
       }
       await Bun.sleep(CREATED_POLL_MS);
     }
+    if (!isMarked) return;
+    const described = await this.#request(`describing ${topic} failed`, (cluster) => describeTopics(cluster, [topic]));
+    const doubt = markWarning(topic, described.get(topic)!);
+    if (doubt !== "") this.#options.onWarning(doubt);
   }
 
   groupOffsets(groupId: string, topic: string): Promise<readonly GroupOffset[]> {

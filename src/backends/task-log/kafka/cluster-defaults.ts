@@ -1,6 +1,6 @@
 /**
- * Finds out how the cluster would replicate a topic without settings, for `durable-topics.ts`. It lets the controller
- * validate such a topic with CreateTopics version 5, which kafkajs lacks, and whose response has the resulting settings.
+ * Finds out how the cluster would replicate and keep a topic without settings, for `durable-topics.ts`. The controller
+ * validates such a topic with CreateTopics version 5, which kafkajs lacks, and whose response has the resulting settings.
  * That needs only DescribeConfigs on the topic. The brokers' own settings would need it on the whole cluster.
  */
 import Decoder from "kafkajs/src/protocol/decoder";
@@ -15,9 +15,17 @@ import { SETTING } from "./topic-durability.ts";
 export interface ClusterDefaults {
   readonly replicas: number | null;
   readonly minInSync: number | null;
+  /** -1: no limit. */
+  readonly retentionMs: number | null;
+  readonly retentionBytes: number | null;
 }
 
-export const UNKNOWN_DEFAULTS: ClusterDefaults = { replicas: null, minInSync: null };
+export const UNKNOWN_DEFAULTS: ClusterDefaults = {
+  replicas: null,
+  minInSync: null,
+  retentionMs: null,
+  retentionBytes: null,
+};
 
 const CREATE_TOPICS = { apiKey: API_KEY.createTopics, apiVersion: 5, apiName: "CreateTopics" };
 const VALIDATE_TIMEOUT_MS = 3_000;
@@ -59,13 +67,19 @@ function decodeValidation(payload: Buffer): Validation {
   decoder.readUVarIntString(); // the error's message
   decoder.forward(4); // partitions
   const replicas = decoder.readInt16(); // -1 without DescribeConfigs
-  let minInSync: number | null = null;
+  const numbers = new Map<string | null, number>();
   decoder.readUVarIntArray(() => {
     const name = decoder.readUVarIntString();
-    const value = decoder.readUVarIntString();
-    if (name === SETTING.minInSync) minInSync = Number(value) || null;
+    const value = Number.parseInt(decoder.readUVarIntString() ?? "", 10);
+    if (!Number.isNaN(value)) numbers.set(name, value);
     decoder.forward(3); // read-only, source, sensitive
     skipTags(decoder);
   });
-  return { clientSideThrottleTime, errorCode, defaults: { replicas: replicas > 0 ? replicas : null, minInSync } };
+  const defaults: ClusterDefaults = {
+    replicas: replicas > 0 ? replicas : null,
+    minInSync: numbers.get(SETTING.minInSync) ?? null,
+    retentionMs: numbers.get(SETTING.retentionMs) ?? null,
+    retentionBytes: numbers.get(SETTING.retentionBytes) ?? null,
+  };
+  return { clientSideThrottleTime, errorCode, defaults };
 }

@@ -1,9 +1,11 @@
 /**
- * Advice for an operator when Kafka refuses to create a topic. `admin.ts` and `vouch doctor` add it to their errors.
+ * Advice for an operator when Kafka refuses to create a topic, which `admin.ts` and `vouch doctor` add to their errors,
+ * or creates it with other settings than it has accepted.
  */
 import { REPLICAS_USUAL } from "../replication.ts";
 import { type DurableTopic, TOPIC_NAME } from "../task-log.ts";
 import { isNotOffered, withCode } from "./client/kafka-errors.ts";
+import { type DescribedTopic, SETTING } from "./topic-durability.ts";
 
 const isInvalidTopic = withCode("INVALID_TOPIC_EXCEPTION");
 const isTopicForbidden = withCode("TOPIC_AUTHORIZATION_FAILED");
@@ -33,4 +35,14 @@ export function creationAdvice(
     );
   }
   return isNotOffered(thrown) ? "create the topic yourself, because the broker does not offer CreateTopics" : "";
+}
+
+/** Some brokers accept every setting, and ignore those that they lack. Returns "" if the new topic has its mark. */
+export function markWarning(topic: string, { durability }: DescribedTopic): string {
+  const { retentionMs, keepsFinishedMs } = durability;
+  if (retentionMs === null || keepsFinishedMs !== undefined) return "";
+  return retentionMs < 0
+    ? `topic ${topic} was created, but the broker has ignored its ${SETTING.mark}, so no finished record is deleted ` +
+        "and the topic grows; to do: give it a retention.ms that no task outlasts, and its definition allowExpiry: true"
+    : `topic ${topic} was created, but the broker has ignored retention.ms=-1, so it can delete tasks that have not run`;
 }

@@ -3,6 +3,7 @@
  * lose records, and as the model for the topics that `durable-topics.ts` creates.
  */
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
+import { MARK_SETTING, parseMark } from "../keeping-time.ts";
 import type { TopicDurability } from "../task-log.ts";
 import {
   type TopicResponse,
@@ -19,6 +20,7 @@ export const SETTING = {
   minInSync: "min.insync.replicas",
   retentionMs: "retention.ms",
   retentionBytes: "retention.bytes",
+  mark: MARK_SETTING,
   cleanupPolicy: "cleanup.policy",
   recordBytesMax: "max.message.bytes",
   uncleanElection: "unclean.leader.election.enable",
@@ -85,14 +87,20 @@ function parseDurability(replicas: number | null, entries: Configs): TopicDurabi
     entries.find(({ configName }) => configName === name)?.configValue ?? null;
   const numberOf = (name: string): number | null => (INTEGER.test(textOf(name) ?? "") ? Number(textOf(name)) : null);
   const unclean = textOf(SETTING.uncleanElection);
-  const retention = entries.find(({ configName }) => configName === SETTING.retentionMs);
-  const hasOwnTimeLimit = retention?.configSource === SET_FOR_THE_TOPIC && Number(retention.configValue) >= 0;
+  const ownNumberOf = (name: string): number | null =>
+    entries.find(({ configName }) => configName === name)?.configSource === SET_FOR_THE_TOPIC ? numberOf(name) : null;
+  const hasOwnTimeLimit = (ownNumberOf(SETTING.retentionMs) ?? -1) >= 0;
+  // Whoever gives a marked topic a retention again expects its records to stay that long. A mark in the brokers'
+  // defaults would cover every event log of the cluster.
+  const canBeMarked = numberOf(SETTING.retentionMs) === -1 && textOf(SETTING.cleanupPolicy)?.includes("delete");
+  const keepsFinishedMs = canBeMarked === true ? parseMark(ownNumberOf(SETTING.mark) ?? 0) : null;
   return {
     replicas,
     minInSyncReplicas: numberOf(SETTING.minInSync),
     retentionMs: numberOf(SETTING.retentionMs),
     ...(hasOwnTimeLimit && { hasOwnTimeLimit }),
     retentionBytes: numberOf(SETTING.retentionBytes),
+    ...(keepsFinishedMs !== null && { keepsFinishedMs }),
     cleanupPolicy: textOf(SETTING.cleanupPolicy),
     recordBytesMax: numberOf(SETTING.recordBytesMax),
     allowsUncleanElection: unclean === null ? null : unclean.toLowerCase() === "true",
