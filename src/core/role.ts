@@ -42,7 +42,7 @@ export interface NodeWait {
   readonly text: string;
 }
 
-/** `watch` waits for a leader that seems to have failed. Nodes of 0.10.0 recognise the texts that have a code. */
+/** `watch` waits for a leader that seems to have failed. */
 export function describeWait({ member, leader, election, link, watch }: NodeParts): NodeWait {
   if (leader !== null)
     return { code: "other", text: leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set" };

@@ -4,8 +4,6 @@ import { runCli } from "../../src/cli/cli.ts";
 import { openEmbeddedCoordinator } from "../../src/backends/coordinator/embedded/embedded-coordinator.ts";
 import type { ActionOutcome, ActionProgress } from "../../src/admin/api/actions.ts";
 import { Tally } from "../../src/node/operations/actions/progress/tally.ts";
-import { actionsRoute } from "../../src/node/operations/actions/route.ts";
-import { HttpError } from "../../src/node/operations/http/route.ts";
 import { replyToError } from "../../src/admin/requests/node-request.ts";
 import { VouchError } from "../../src/util/errors.ts";
 import { memberInfo } from "../backends/conformance/coordinator-spec.ts";
@@ -81,23 +79,6 @@ test.each([
   await using node = new ScriptedNode(null);
   expect(await node.run(...line.split(" "))).toEqual({ code: 2, out: "", err: expect.stringContaining(message) });
   expect(node.requests).toEqual([]);
-});
-
-test.each([
-  ["limit", "--concurrency=2"],
-  ["abort", "a"],
-])("vouch %s says to upgrade a node that does not know the action", async (action, argument) => {
-  const respond = (): never => {
-    throw new HttpError(
-      400,
-      `action: expected one of rerun, close, cancel, reschedule, pause, resume, got "${action}"`,
-    );
-  };
-  await using node = new ScriptedNode(null, { routes: [{ ...actionsRoute, respond }] });
-  const err = expect.stringContaining(
-    `${action} needs this version of Vouch on all nodes; upgrade http://${node.address}`,
-  );
-  expect(await node.run(action, "payments", argument)).toEqual({ code: 3, out: "", err });
 });
 
 test("a variable cannot make a decision, or overrule the cell that a flag names", async () => {
@@ -258,7 +239,9 @@ test("the command gives up on a node that stops sending progress [long]", async 
 });
 
 test("an action says only once that it is safe to repeat", async () => {
-  await using node = answering({ state: "failed", text: "no broker answers; it is safe to repeat this action" });
+  await using node = answering(
+    new Tally({ action: "rerun", topic: "payments", all: true, by: "ann" }).failed("no broker answers"),
+  );
   expect((await node.run("rerun", "payments", "--all")).err.match(/safe to repeat/g)).toHaveLength(1);
 });
 

@@ -133,7 +133,7 @@ test("a task with several rows is listed once, with its details if there are any
 
 test("--limit counts a task once if its row without details comes first", async () => {
   const tasks = [ended(0), ended(1), ended(2, { end: "executedElsewhere" }), ended(2)];
-  const reader = new HistoryReader(async () => ({ topics: [], tasks, next: null, backwards: true }));
+  const reader = new HistoryReader(async () => ({ topics: [], tasks, next: null }));
   const question = { topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE };
   expect(await reader.newest(question, 2)).toEqual([ended(1), ended(2)]);
 });

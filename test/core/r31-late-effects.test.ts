@@ -52,55 +52,6 @@ test.each([false, true])(
   },
 );
 
-test("R31: beside a node of the last release, a failed task stays with its holder for the whole time", () => {
-  const { leader, ask } = afterFailure();
-  leader.step({ type: "members", members: [SELF, "m/1"], olderNodes: ["m/1"] });
-  leader.pass(29_000);
-  expect([ask(THREW), leader.entry(0)!.holder]).toEqual([["wait", 0], "m/1"]);
-  leader.pass(1_000);
-  expect(ask(THREW)).toEqual(["adopted", 0]);
-});
-
-test("R31: a node of the last release joins only when the tasks that were taken back have settled", () => {
-  const { leader, ask } = afterFailure();
-  leader.pass(2_000);
-  expect(ask(THREW)).toEqual(["adopted", 28]);
-  leader.step({ type: "members", members: [SELF, "m/1", "new/1", "old/1"], olderNodes: ["old/1"] });
-  for (const name of ["new/1", "old/1"]) leader.attach(name);
-  const lastSet = () => leader.all("write-in-sync").at(-1)!.incarnations;
-  leader.pass(27_000);
-  expect(lastSet()).toEqual([SELF, "m/1", "new/1"]);
-  leader.pass(2_000);
-  expect(lastSet()).toEqual([SELF, "m/1", "new/1", "old/1"]);
-});
-
-test("R31: after a set with a node of the last release, a new leader lets that node's successor join at once", () => {
-  const leader = new OneLeader({ ...LATE, inSync: ["m/1", "old/1"] });
-  leader.recorded([9], ["pay-7"], { end: JournalOutcome.postponedUnclear });
-  leader.step({ type: "members", members: [SELF, "m/1", "old/1"], olderNodes: ["old/1"] });
-  leader.takeOver("m/1");
-  leader.step({ type: "members", members: [SELF, "m/1", "old/2"], olderNodes: ["old/2"] });
-  leader.attach("old/2");
-  leader.pass(1_000);
-  expect(leader.leader.state.inSync.members).toEqual([SELF, "m/1", "old/2"]);
-});
-
-test("R31: a node of the last release that was away while a task was taken back waits, although it was in the last set", () => {
-  const leader = new OneLeader({ ...LATE, inSync: ["m/1", "old/1"] });
-  leader.step({ type: "members", members: [SELF, "m/1", "old/1"], olderNodes: ["old/1"] });
-  leader.takeOver("m/1").own("m/1");
-  leader.claim("m/1", claimOf(1, [0]));
-  leader.doubt("m/1", doubtsOf(2, [0], THREW));
-  leader.pass(2_000);
-  expect(leader.doubt("m/1", doubtsOf(3, [0], THREW))).toEqual(["adopted"]);
-  leader.step({ type: "members", members: [SELF, "m/1", "old/1"], olderNodes: ["old/1"] });
-  leader.attach("old/1");
-  leader.pass(27_000);
-  expect(leader.leader.state.inSync.members).toEqual([SELF, "m/1"]);
-  leader.pass(2_000);
-  expect(leader.leader.state.inSync.members).toEqual([SELF, "m/1", "old/1"]);
-});
-
 test("R31: a node of this release does not wait for late effects when its registration has expired", () => {
   const { leader, ask } = afterFailure();
   leader.pass(2_000);

@@ -35,8 +35,6 @@ export interface HistoryPage {
   /** Missing if there are none, or if the request filters by outcome. */
   readonly pauses?: readonly PauseEntry[];
   readonly next: HistoryCursor | null;
-  /** Set if the request had `newest`. A command of 0.10.0 looks for it. */
-  readonly backwards?: true;
 }
 
 export function byTime(a: Pick<TaskEnd, "at">, b: Pick<TaskEnd, "at">): number {

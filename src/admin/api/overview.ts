@@ -94,8 +94,6 @@ export interface TopicTimes {
   readonly waits: Percentiles | null;
   /** The attempts, however they ended; null if none has. */
   readonly runs: Percentiles | null;
-  /** The dashboard of 0.10.0 fails without this field. */
-  readonly withoutNodes: readonly [];
 }
 
 export interface Percentiles {

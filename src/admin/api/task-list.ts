@@ -33,7 +33,7 @@ export interface ListedTask {
   readonly topic: string;
   /** For a task without an id of its own, this is the position of its record. */
   readonly id: string;
-  /** Only for an unfinished task: the position of its original record. Missing if a node of 0.10.0 has the task. */
+  /** Only for an unfinished task: the position of its original record. */
   readonly origin?: string;
   /** Where it runs, what it waits for, or how it ended. */
   readonly text: string;

@@ -10,7 +10,6 @@ import { type BacklogShape, countWaiting, findBacklogShape } from "./backlog-sha
 import type { Census } from "./cell-facts.ts";
 import { idsText, problem, type ProblemWithCost } from "./problem.ts";
 import { slowMemberIds } from "./slow-members.ts";
-import { BACKLOG_OF } from "../../util/released-texts.ts";
 
 /** A hot partition whose backlog is not stuck gets a notice if so many tasks wait, the oldest for so long. */
 const NOTICE_TASKS_MIN = 100;
@@ -34,17 +33,17 @@ export function backlogProblems(overview: TopicOverview, census: Census): Proble
   const waiting = countWaiting(busy);
   if (stuck) {
     const where = spread === "hot" && waiting > tasks / 2 ? `, mostly in ${placeText(shape)}` : "";
-    const text = `${BACKLOG_OF} ${topic} does not fall: ${counted(tasks, "task")} left${where}`;
+    const text = `The backlog of ${topic} does not fall: ${counted(tasks, "task")} left${where}`;
     const detail = slowStart === null ? waits[0] : `It waits for slow start: ${slowStart}`;
     return [{ ...problem("warning", text, advice, detail), tasks }];
   }
   const notice = (text: string): ProblemWithCost => ({ ...problem("notice", text, advice), code: "backlog" });
-  if (slowStart !== null) return [notice(`${BACKLOG_OF} ${topic} waits for slow start: ${slowStart}`)];
+  if (slowStart !== null) return [notice(`The backlog of ${topic} waits for slow start: ${slowStart}`)];
   // Tasks that wait for a limit do what the user has asked for.
   const isUnplanned = bottleneck === "concurrency" || bottleneck === "order";
   const leavesNodesOut = spread !== "wide" && new Set(busy.map(({ owner }) => owner)).size < census.answered.length;
   if (!isUnplanned || !leavesNodesOut || waiting < NOTICE_TASKS_MIN) return [];
-  const text = `${BACKLOG_OF} ${topic} is uneven: ${counted(waiting, "task")} wait in ${placeText(shape)}`;
+  const text = `The backlog of ${topic} is uneven: ${counted(waiting, "task")} wait in ${placeText(shape)}`;
   return [notice(text)];
 }
 

@@ -10,8 +10,6 @@ import type { NodeBlockers } from "../api/partition-blockers.ts";
 import type { ScheduleRuns } from "../api/schedules.ts";
 import { Rates } from "./rates.ts";
 import type { History } from "./samples.ts";
-import { ANSWERED } from "../../util/released-texts.ts";
-import { failureOf } from "../api/last-release.ts";
 
 /** The response of `GET /samples`. */
 export interface NodeSamples extends History {
@@ -83,7 +81,7 @@ export interface Census extends CellFacts {
 }
 
 const AWAY_MAX = 10;
-const NOT_SERVING = `${ANSWERED}503: `;
+const NOT_SERVING = "answered 503: ";
 
 /** For `vouch status`, which may have only the statuses. Rates, and nodes that have left, are then unknown. */
 export function censusOfView(view: CellView, missingTopic?: string): Census {
@@ -94,13 +92,12 @@ export function takeCensus(facts: CellFacts, nowMs: number): Census {
   const { members, lost, withoutReturn = [] } = facts;
   const answered = members.flatMap(({ nodeId, status }) => (status?.nodeId === nodeId ? [status] : []));
   const absent = members.flatMap((member): AbsentNode[] => {
-    const { nodeId, url, status, error } = member;
+    const { nodeId, url, status, error, failure } = member;
     if (status?.nodeId === nodeId) return [];
     if (status !== null) return [{ nodeId, url, kind: "hidden", error: `${status.nodeId} answers at its address` }];
-    if (failureOf(member) === "starting")
-      return [{ nodeId, url, kind: "starting", error: error.slice(NOT_SERVING.length) }];
+    if (failure === "starting") return [{ nodeId, url, kind: "starting", error: error.slice(NOT_SERVING.length) }];
     const isAlive = url === "" || hasAnswered(member) || isSeenAlive(nodeId, answered);
-    return [{ nodeId, url, kind: isAlive ? "hidden" : "silent", error, failure: failureOf(member) }];
+    return [{ nodeId, url, kind: isAlive ? "hidden" : "silent", error, failure }];
   });
   const isBack = ({ nodeId, hasReturned }: LostNode): boolean =>
     hasReturned || members.some((member) => member.nodeId === nodeId);

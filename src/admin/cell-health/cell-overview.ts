@@ -12,8 +12,7 @@ import { countRetrying } from "./retrying.ts";
 import { waitsAsPlanned } from "./standstill.ts";
 import { topicTimes } from "./topic-times.ts";
 import { waitTexts } from "./topic-waits.ts";
-import { counted } from "../text/words.ts";
-import { ALL_WELL } from "../../util/released-texts.ts";
+import { ALL_WELL, counted } from "../text/words.ts";
 
 /** `asked` names the node that has collected the facts, and its current time. */
 export function buildOverview(facts: CellFacts, asked: Pick<Overview, "cell" | "nodeId" | "at">): Overview {

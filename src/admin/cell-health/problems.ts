@@ -22,7 +22,6 @@ import { idsText, problem, type ProblemWithCost } from "./problem.ts";
 import { scheduleProblems } from "./schedule-problems.ts";
 import { hadSlowMember, slowMemberProblem } from "./slow-members.ts";
 import { topicProblems } from "./topic-problems.ts";
-import { failureOf, nodeWaitCodeOf } from "../api/last-release.ts";
 
 const LEVELS: readonly Problem["level"][] = ["error", "warning", "notice"];
 /** So many crashes of one node are a problem. A single crash is only a note beside that node, once it is back. */
@@ -91,7 +90,7 @@ function hasLeader({ answered }: Census): boolean {
 
 /** In its first seconds, a frozen node only lets requests time out. */
 function hasJustLostNode({ absent, gone }: Census): boolean {
-  return gone.some(({ agoMs }) => agoMs < AFTERMATH_MS) || absent.some((node) => failureOf(node) === "timeout");
+  return gone.some(({ agoMs }) => agoMs < AFTERMATH_MS) || absent.some(({ failure }) => failure === "timeout");
 }
 
 /** Only a node knows that the topic has existed. A command that finds no node may have been given a wrong name. */
@@ -108,7 +107,7 @@ function findUnlinked({ answered }: Census): NodeStatus[] {
   const suspicions = answered.flatMap(({ core }) => core.suspicions).filter(({ agoMs }) => agoMs < AFTERMATH_MS);
   return answered.filter(({ nodeId, core, uptimeMs }) => {
     const hasLasted = core.leaseRemainingMs <= 0 || suspicions.some((each) => each.nodeId === nodeId);
-    return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && nodeWaitCodeOf(core) === "leader-link";
+    return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && core.waitCode === "leader-link";
   });
 }
 

@@ -2,7 +2,6 @@
 import type { AlarmName } from "../api/alarms.ts";
 import { type NodeStatus, stoppedPartitions } from "../api/node-status.ts";
 import { topicWaitTexts } from "../text/node-notes.ts";
-import { STARTING } from "../../util/released-texts.ts";
 
 /** One condition of readiness. `detail` is "" if it is met. */
 export interface ReadinessCheck {
@@ -68,5 +67,5 @@ function groupText(reason: string): string {
 }
 
 export function startingText(startingOn: string): string {
-  return startingOn === "" ? STARTING : `${STARTING}: ${startingOn}`;
+  return startingOn === "" ? "starting" : `starting: ${startingOn}`;
 }

@@ -32,7 +32,6 @@ export function topicTimes(histories: readonly NodeHistory[]): (topic: string) =
       periodMs,
       waits: percentiles(waits, WAIT_BOUNDS_MS),
       runs: percentiles(runs, RUN_BOUNDS_MS),
-      withoutNodes: [],
     };
   };
 }

@@ -9,7 +9,6 @@ import { partitionName, stoppedPartitions } from "../api/node-status.ts";
 import { type Census, answeredHistories } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 import { counted, durationText, listText } from "../text/words.ts";
-import { waitCodeOf } from "../api/last-release.ts";
 
 const LINES_OF_A_KIND_MAX = 3;
 
@@ -82,8 +81,8 @@ function blockerTexts(topic: string, census: Census): string[] {
 function schedulerTexts(topic: string, { answered }: Census): string[] {
   const waits = answered.flatMap(({ nodeId, topics, core: { topicWaits } }) =>
     topicWaits
-      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && waitCodeOf(wait) !== "turn")
-      .map((wait) => ({ nodeId, waitsFor: wait.waitsFor, code: waitCodeOf(wait) })),
+      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && wait.waitCode !== "turn")
+      .map((wait) => ({ nodeId, waitsFor: wait.waitsFor, code: wait.waitCode })),
   );
   // A busy topic alternates between "concurrency" and "turn-at-concurrency".
   const alike = Map.groupBy(waits, ({ waitsFor, code }) => (code === "other" ? waitsFor.replace(/\d+/g, "") : ""));

@@ -55,7 +55,7 @@ export function zoneName(): string {
   return new Intl.DateTimeFormat().resolvedOptions().timeZone;
 }
 
-/** A quoted text, or a time as `timeText` writes it. A node of 0.10.0 leaves out the milliseconds. */
+/** A quoted text, or a time as `timeText` writes it. */
 const QUOTED_OR_TIME = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{3})?) UTC/g;
 
 /** Writes the times in a sentence of Vouch as `clockTime` does. What it quotes, such as an error, is a user's text. */

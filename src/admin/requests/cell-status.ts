@@ -4,8 +4,6 @@
 import type { LeaderInfo } from "../../backends/coordinator/coordinator.ts";
 import { type NodeSet, type RequestOptions, getJson, type NodeReply } from "./node-request.ts";
 import type { NodeStatus } from "../api/node-status.ts";
-import { ANSWERED } from "../../util/released-texts.ts";
-import { failureOf } from "../api/last-release.ts";
 
 export interface MemberStatus extends Omit<NodeReply, "body" | "refusal"> {
   /** null if the node gave no usable response. Then `error` has the reason; otherwise it is "". */
@@ -18,7 +16,7 @@ export interface CellView {
 }
 
 const PATH = "/status";
-const NO_STATUS = `${ANSWERED}something else than a status: is it of another version?`;
+const NO_STATUS = "answered something else than a status: is it of another version?";
 
 /** Asks all nodes at once. `vouch status` calls this, and so does a node that serves `/cell` or `/overview`. */
 export async function collectStatus<Member>({ leader, members, ask }: NodeSet<Member>): Promise<CellView> {
@@ -34,8 +32,8 @@ export function isStatus(body: unknown): body is NodeStatus {
 }
 
 /** For a member without a status. */
-export function hasAnswered(member: MemberStatus): boolean {
-  return ["refused", "starting"].includes(failureOf(member));
+export function hasAnswered({ failure }: MemberStatus): boolean {
+  return failure === "refused" || failure === "starting";
 }
 
 function parseStatusReply({ nodeId, url, body, error, failure }: NodeReply): MemberStatus {

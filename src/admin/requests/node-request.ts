@@ -9,13 +9,14 @@ import { directFetch } from "../../util/direct-fetch.ts";
 import { codeOf, describeError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
-import { ANSWERED, NO_ANSWER } from "../../util/released-texts.ts";
-import { failureOf, type RequestFailure } from "../api/last-release.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 
 /** Values of `NodeReply.refusal`. */
 export const BAD_REQUEST = 400;
 export const NOT_FOUND = 404;
+
+/** Why a request to a node has failed. With "refused" and "starting", the node has answered. */
+type RequestFailure = "timeout" | "closed" | "no-connection" | "refused" | "starting";
 
 export interface NodeReply {
   /** "" if the node was addressed by its URL alone. */
@@ -147,7 +148,7 @@ function failedReply(url: string, failure: RequestFailure, error: string): NodeR
 /** `fetch` does not name the address of a refused connection, so this reply does. */
 export function replyToError(error: unknown, url: string, timeoutMs: number): NodeReply {
   if (error instanceof DOMException && error.name === "TimeoutError")
-    return failedReply(url, "timeout", `${NO_ANSWER} within ${timeoutMs} ms`);
+    return failedReply(url, "timeout", `no answer within ${timeoutMs} ms`);
   const code = codeOf(error);
   if (code === "ECONNRESET") return failedReply(url, "closed", "it has closed the connection");
   if (isConnectionRefused(error))
@@ -162,7 +163,6 @@ export async function replyToErrorStatus(response: Response, url: string): Promi
   let why = typeof error === "string" ? `: ${error}` : "";
   if (response.status === 401 && /^basic\b/i.test(response.headers.get("www-authenticate") ?? ""))
     why = ": a proxy expected its user and password, as in https://USER:PASSWORD@HOST";
-  const text = `${ANSWERED}${response.status}${why}`;
-  const failure = isStarting === true ? "starting" : failureOf({ error: text });
-  return { ...failedReply(url, failure, text), refusal: response.status };
+  const failure = isStarting === true ? "starting" : "refused";
+  return { ...failedReply(url, failure, `answered ${response.status}${why}`), refusal: response.status };
 }

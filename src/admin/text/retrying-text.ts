@@ -1,5 +1,4 @@
 /** The sentence about retrying tasks, for the dashboard and `vouch status`. Healthy programs retry too, so it is no problem. */
-import { retryingTopicOf } from "../api/last-release.ts";
 import type { Problem, TopicOverview } from "../api/overview.ts";
 import { counted, durationText, listText } from "./words.ts";
 
@@ -20,7 +19,7 @@ export function retryingNotice(topics: readonly TopicOverview[], problems: reado
     ({ topic, pause, retrying = 0, retryingOldestMs = 0 }) =>
       retryingOldestMs >= NOTABLE_MS &&
       pause === null &&
-      retrying > problems.filter((problem) => retryingTopicOf(problem) === topic).length &&
+      retrying > problems.filter(({ retryingIn }) => retryingIn === topic).length &&
       !problems.some(({ advice }) => advice.endsWith(listRetryingCommand(topic))),
   );
   if (shown.length === 0) return undefined;

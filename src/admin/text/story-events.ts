@@ -6,7 +6,6 @@ import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
 import { counted, durationText, measuredText, plainOutcome } from "./words.ts";
 import type { TaskRun } from "../api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
-import { isDuplicateStatus } from "../api/last-release.ts";
 
 export interface StoryEvent extends TaskEvent {
   readonly error?: string;
@@ -134,7 +133,7 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 export function statusWord(status: TaskStatus): string {
   const { state, outcome, isRetrying } = status;
   if (isRetrying && state !== "running") return "retrying";
-  if (state === "in-doubt" && isDuplicateStatus(status)) return "waiting";
+  if (state === "in-doubt" && status.isDuplicate === true) return "waiting";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }
 

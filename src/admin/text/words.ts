@@ -1,8 +1,10 @@
 /** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
 import { escapedJson, idText } from "../../util/escape.ts";
-import { ABORTED_BY, ALL_WELL } from "../../util/released-texts.ts";
+import { ABORTED_BY } from "../../util/stored-texts.ts";
 
 const NAMES_MAX = 3;
+/** Begins the sentence about a cell without problems. */
+export const ALL_WELL = "All well";
 
 export function numberText(count: number): string {
   return count.toLocaleString("en-US");

@@ -13,7 +13,7 @@ import { wasInterrupted } from "../../admin/text/failure-words.ts";
 import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../admin/text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import type { NextCommand } from "./next-command.ts";
-import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../util/stored-texts.ts";
 import { flagWith } from "../../util/shell.ts";
 
 const GROUPS_SHOWN_MAX = 20;

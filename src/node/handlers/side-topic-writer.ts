@@ -31,7 +31,7 @@ import type { TaskNotes } from "./task-notes.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { batchesByDueTime, RECORD_BYTES_MIN, toWaitingRecord, type WaitingState } from "../../tasks/records/later.ts";
 import { type DeadLetterContent, buildDeadLetter, describeReason } from "../../tasks/records/dead-letter.ts";
-import { ABORTED_BY } from "../../util/released-texts.ts";
+import { ABORTED_BY } from "../../util/stored-texts.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;

@@ -13,7 +13,6 @@ import type { Wait, WaitCode } from "../../admin/api/task-view.ts";
 import { WAIT_TEXTS } from "./wait-reasons.ts";
 import { countWaiting, findOldestQueued, type LaneWait, WaitFinder } from "./why-waits.ts";
 import { stoppedText } from "../../admin/text/task-end-text.ts";
-import { MOVE_AFTER_CHECK } from "../../util/released-texts.ts";
 
 /** Returns what one task of a partition that this node owns waits for. */
 export function describeWait(finder: WaitFinder, partition: PartitionState, offset: number): Wait {
@@ -25,7 +24,9 @@ export function describeWait(finder: WaitFinder, partition: PartitionState, offs
   const laneWait = { reason, partition, lane: partition.waits.laneFor(offset) };
   return {
     waitsFor:
-      reasonText(finder, laneWait, offset) + stop + (movesAfterCheck(partition, offset) ? MOVE_AFTER_CHECK : ""),
+      reasonText(finder, laneWait, offset) +
+      stop +
+      (movesAfterCheck(partition, offset) ? "; after its check, a retry moves to .later" : ""),
     waitCode: codeOf(finder.state, laneWait, offset),
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),

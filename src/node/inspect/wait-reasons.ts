@@ -13,7 +13,6 @@ import { ClaimVerdict } from "../../core/protocol/messages.ts";
 import { limitText, retryText, timeText } from "../../admin/text/words.ts";
 import type { WaitCode } from "../../admin/api/task-view.ts";
 import { idText } from "../../util/escape.ts";
-import { AT_CONCURRENCY, DUPLICATE_WAIT, TURN_WAIT } from "../../util/released-texts.ts";
 import type { Lane } from "../../core/member/partition/lanes.ts";
 
 /** What the text of a reason is built from. */
@@ -49,7 +48,10 @@ const PLANNED = {
     `the limit of ${limitText({ perSecond: gatesOf(context).limits!.limit.perSecond })} for its key`,
   "key-delay": () => "its key's delay: the last run with that key has failed or snoozed",
   // The node that has the other record judges that one's wait.
-  duplicate: ({ code }) => (code === "decision" ? "the result of an earlier decision about the task" : DUPLICATE_WAIT),
+  duplicate: ({ code }) =>
+    code === "decision"
+      ? "the result of an earlier decision about the task"
+      : "the end of another record with the same task id",
 } satisfies Texts;
 
 /** A limit of the whole topic holds back this task, and so all after it. */
@@ -111,7 +113,7 @@ const OVERDUE = {
   failing: (context) => `a turn: the topic is failing, so this node starts ${paceText(context)} per second`,
   "limits-unknown": () => "this node's share of the topic's limits: the leader has not assigned it yet",
   "cell-slots-withheld": (context) => `${cellSlotsText(context)}: a silent node may still use a part of it`,
-  "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.slotsMax} run ${AT_CONCURRENCY}`,
+  "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.slotsMax} run (concurrency)`,
   "slow-start": ({ topic: { slowStart, used }, now }) =>
     `a free handler: ${used} run, and ${slowStart.hasOverloadedLoop(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
   "node-slots": ({ state: { slots } }) =>
@@ -130,7 +132,7 @@ const OVERDUE = {
   repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
   // The next four: no limit is reached at this moment, so these must be over soon.
   turn: ({ code, topic }) =>
-    code === "turn" ? TURN_WAIT : `${TURN_WAIT}, ${topic.slotsMax} at a time ${AT_CONCURRENCY}`,
+    `a turn: tasks before it are being started${code === "turn" ? "" : `, ${topic.slotsMax} at a time (concurrency)`}`,
   "turn-under-rate": cellRateText,
   "turn-under-slots": cellSlotsText,
   verdict: () => "the leader's answer",

@@ -318,7 +318,6 @@ export class JournalSearch {
     const pageFrom = (from: number): Page => ({
       tasks: found.toReversed().flat(),
       next: from === 0 ? null : { from, skip: 0 },
-      backwards: true,
     });
     for await (const { from, records } of this.chunks({ from: 0, to: page.from || Infinity }, within, "backwards")) {
       const hadEnough = count >= wanted;

@@ -153,7 +153,7 @@ function leave(request: OpenRequest, wait: Wait): void {
   if (request.waits.delete(wait) && request.waits.size === 0 && request.unanswered > 0) request.controller.abort();
 }
 
-/** After a failure, or if the node is full or of the last release. It doubles every fourth time, from 32 ms to 1 s. */
+/** After a failure, or if the node is full. It doubles every fourth time, from 32 ms to 1 s. */
 function pollPauseMs(polls: number): number {
   return 2 ** Math.min(10, 5 + Math.floor(polls / 4));
 }

@@ -89,8 +89,12 @@ export class FakeNode {
   }
 }
 
-export function silent(nodeId: string, error = "no answer within 2000 ms"): MemberStatus {
-  return { nodeId, url: `http://${nodeId}`, status: null, error };
+export function silent(
+  nodeId: string,
+  error = "no answer within 2000 ms",
+  failure: MemberStatus["failure"] = "timeout",
+): MemberStatus {
+  return { nodeId, url: `http://${nodeId}`, status: null, error, failure };
 }
 
 /** The members and histories of `more` are added to those of the nodes. */

@@ -23,7 +23,7 @@ test("a topic stands still only when no other node has worked on it for a minute
 
 test("a node whose work is not known may be at work", () => {
   const [n1, n2] = cell();
-  for (const member of [n2.answer(), silent("n2", "answered 401: no token")])
+  for (const member of [n2.answer(), silent("n2", "answered 401: no token", "refused")])
     expect(overview([n1], { members: [member] }).sentence).not.toContain("stood still");
 });
 

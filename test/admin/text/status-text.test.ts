@@ -120,7 +120,7 @@ test("partitions without an owner are listed", () => {
 });
 
 test("while all nodes wait for the coordinator, partitions without an owner are not blamed on a dead node", () => {
-  const core = coreStatus({ partitions: [], waitingFor: "waiting for the coordinator" });
+  const core = coreStatus({ partitions: [], waitingFor: "waiting for the coordinator", waitCode: "coordinator" });
   const cutOff = nodeStatus({ nodeId: "n2", partitionCounts: [5], core });
   expect(textOf(cutOff)).toContain("n2: waiting for the coordinator");
   expect(textOf(cutOff)).not.toContain("owns");

@@ -21,7 +21,7 @@ import { rawService, reply } from "../../tasks/http/raw-service.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
 import { freePort, startProcess, waitUntil } from "../../support/servers/processes.ts";
-import { ask, callOf, type Given, listen, postAsRelease, run, SILENT } from "../postgres/support.ts";
+import { ask, callOf, type Given, listen, postByHand, run, SILENT } from "../postgres/support.ts";
 
 const secret = "a-secret-of-this-test";
 const base = { topic: "orders", onUnknown: "park", execute() {} } as const;
@@ -184,7 +184,7 @@ test("a run holds up the check of its own group, and of every group if its node 
     check: () => "not-executed",
   });
   await run(node, { group: "billing" } as Given);
-  await postAsRelease(url, secret);
+  await postByHand(url, secret);
   expect(answers.map((answer) => answer.includes("got 409"))).toEqual([true, false, true, true]);
 });
 
@@ -321,12 +321,6 @@ test("the order of a value's fields does not matter, and a check is answered alt
   const { url, node } = await serve({ limits: { perSecond: 5, concurrency: 2 }, check: () => "executed" });
   expect(await run(nodeSide(url, { limits: { concurrency: 2, perSecond: 5 } }))).toBeNull();
   expect(await ask(node)).toBe("executed");
-});
-
-test("a node of 0.10.0, which sends only the names of its keys, is held to those", async () => {
-  const { url } = await serve({ order: "key", check: () => "executed" });
-  const post = async (keys: string) => (await postAsRelease(url, secret, { "vouch-run": `keys=${keys}` })).status;
-  expect([await post("limits"), await post("order+limits")]).toEqual([421, 200]);
 });
 
 test.each([

@@ -19,7 +19,7 @@ import { EmbeddedCell, LOCAL } from "../../support/embedded-cell.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { PAYLOAD, rehearse, ROOT, verdictOf } from "../testing/rehearsal/rehearse.ts";
-import { ask, callOf, cuttingRelay, type Given, listen, postAsRelease, run, SILENT } from "./support.ts";
+import { ask, callOf, cuttingRelay, type Given, listen, postByHand, run, SILENT } from "./support.ts";
 
 const stack = new AsyncDisposableStack();
 const connectionString = await startPostgres(stack);
@@ -300,7 +300,7 @@ test("a node that does not name its group has no second effect under another nam
   const handler = createHandler(tasksOf(), { secret: "s", logger: SILENT });
   await using server = createServer((...call) => void handler(...call));
   await run(tasksOf(), { group: "billing" } as Given);
-  const answer = await postAsRelease(`http://127.0.0.1:${await listen(server)}`, "s");
+  const answer = await postByHand(`http://127.0.0.1:${await listen(server)}`, "s");
   expect([await effects(), answer.status]).toEqual([["t-1"], 503]);
   expect(await answer.text()).toContain("service");
 });

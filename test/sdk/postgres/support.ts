@@ -35,13 +35,12 @@ export function ask(tasks: TaskDefinition, given?: Given): Promise<string> {
   return Promise.resolve(tasks.check!(...callOf(tasks, given))).catch(String);
 }
 
-/** A POST without the header `Vouch-Run`, unless `more` has it. */
-export function postAsRelease(url: string, secret: string, more: object = {}): Promise<Response> {
+/** A POST without the header `Vouch-Run`. */
+export function postByHand(url: string, secret: string): Promise<Response> {
   const headers = {
     authorization: `Bearer ${secret}`,
     "idempotency-key": "orders/t-1",
     "vouch-fencing-token": String(new FencingToken(3, 16)),
-    ...more,
   };
   return fetch(url, { method: "POST", headers, body: "{}" });
 }

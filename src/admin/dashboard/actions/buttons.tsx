@@ -6,7 +6,7 @@ import type { TopicOverview } from "../../api/overview.ts";
 import { useCell } from "../cell.ts";
 import { numberText } from "../../text/words.ts";
 import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
-import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../util/stored-texts.ts";
 
 interface Props {
   readonly proposal: Proposal;

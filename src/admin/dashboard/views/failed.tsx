@@ -11,7 +11,7 @@ import { StatusBadge } from "../parts/status.tsx";
 import { Ago, Text, TopicLink } from "../parts/text.tsx";
 import { CallsBadge } from "../parts/topic-facts.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
-import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../util/stored-texts.ts";
 
 const GROUPS_AT_ONCE = 20;
 

@@ -10,7 +10,6 @@ import { Text } from "../parts/text.tsx";
 import { retryingNotice } from "../../text/retrying-text.ts";
 import { RunHintControl } from "./scheduled-runs.tsx";
 import { openFailuresText } from "../../text/words.ts";
-import { problemCodeOf } from "../../api/last-release.ts";
 
 /** An outage can give each of 40 topics a problem. The chart and the topics must still be on the first screen. */
 const UNFOLDED_MAX = 4;
@@ -20,7 +19,7 @@ export function Health(): VNode {
   const { sentence, topics } = overview;
   const retrying = retryingNotice(topics, overview.problems);
   // The overview shows the other notices in its section "For you".
-  const problems = overview.problems.filter((each) => each.level !== "notice" || problemCodeOf(each) === "backlog");
+  const problems = overview.problems.filter((each) => each.level !== "notice" || each.code === "backlog");
   // The headline is the problem that the cell's summary sentence names, if there is one.
   const first =
     problems.find(({ text }) => text === sentence) ??

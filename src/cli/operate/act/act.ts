@@ -4,13 +4,7 @@
  */
 import type { Loaded } from "../../../config/load.ts";
 import type { OptionTable, OptionValues } from "../../../config/option.ts";
-import {
-  type Action,
-  type ActionProgress,
-  type ActionRequest,
-  REPEAT_WARNINGS,
-  TAKEN_BACK_WARNING,
-} from "../../../admin/api/actions.ts";
+import { type Action, type ActionProgress, type ActionRequest, REPEAT_WARNINGS } from "../../../admin/api/actions.ts";
 import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
@@ -24,7 +18,6 @@ import { actOptions, localOperatorName } from "./options.ts";
 import { brokenOffText, countNotAsAsked, resultText } from "./outcome-text.ts";
 import { ActionInterruptedError, sendAction } from "./send.ts";
 import type { Operator } from "../../../core/protocol/operator.ts";
-import { hasRepeatAdvice } from "../../../admin/api/last-release.ts";
 
 export interface ActionCommand<Table> extends Pick<Command, "name" | "summary" | "details" | "positionals"> {
   /** The command's own options, besides those that all actions have. */
@@ -54,8 +47,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
       const done = last.total === 0 || last.dryRun ? [] : [brokenOffText(last)];
       const warning = REPEAT_WARNINGS[last.action];
       // Add advice on repeating the command, unless the error's text already has some.
-      const hasAdvice = hasRepeatAdvice(last, [TAKEN_BACK_WARNING, ...Object.values(REPEAT_WARNINGS)]);
-      const advice = hasAdvice ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`];
+      const advice = last.hasAdvice === true ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`];
       for (const line of [last.text, ...done, ...advice]) context.warn(line);
       return ExitCode.gaveUp;
     }

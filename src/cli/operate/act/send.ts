@@ -10,8 +10,6 @@ import { BODY_BYTES_MAX, IDS_MAX } from "../../../node/operations/http/action-re
 import { VouchError } from "../../../util/errors.ts";
 import type { CellClient } from "../cell-client.ts";
 import { isAsAsked, outcomesText } from "./outcome-text.ts";
-import { NOTHING_CHANGED_TEXT } from "../../../util/released-texts.ts";
-import { findUnknownPart } from "../../../admin/api/last-release.ts";
 
 /** A node writes a line at least this often. */
 const LINE_EVERY_MS = 2_000;
@@ -91,13 +89,7 @@ async function* sendOne(request: ActionRequest, { cell, url, signal }: Target): 
     }
     throw new Error("its answer ended early");
   } catch (error) {
-    if (error instanceof VouchError) {
-      const unknown = findUnknownPart(error);
-      if (unknown === null) throw error;
-      const what = unknown === "option" ? `an option of this ${request.action}` : request.action;
-      const advice = `${what} needs this version of Vouch on all nodes; upgrade ${url} first`;
-      throw new VouchError("refused", `${advice}; ${NOTHING_CHANGED_TEXT}`);
-    }
+    if (error instanceof VouchError) throw error;
     const reply = replyToError(error, url, silentMsMax);
     throw isConnectionRefused(error) ? cell.toError(reply) : new ActionInterruptedError(`${url}: ${reply.error}`);
   }

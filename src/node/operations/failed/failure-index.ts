@@ -45,7 +45,7 @@ import { type FirstPark, parseFirstPark } from "./first-parks.ts";
 import { LetterPositions } from "./letter-positions.ts";
 import { countGroups, createFailureTable, visitFailures } from "./failure-table.ts";
 import { LetterSearch } from "./letter-search.ts";
-import { DEAD_LETTER_GONE } from "../../../util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../util/stored-texts.ts";
 
 type Kind = "dead" | "parked";
 

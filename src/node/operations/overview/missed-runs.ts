@@ -13,7 +13,7 @@ const TICKS_PER_YIELD = 20;
 export async function findMissedRuns(record: ScheduleRecord, ticks: Cron): Promise<MissedRuns | undefined> {
   const { outages = [], missedMs = [], sinceMs = 0 } = record;
   const madeUp = new Set(record.triggeredMs);
-  // 0.10.0 notes only `missedMs`.
+  // A record that 0.10.0 has stored has only `missedMs`.
   const spans = [...outages, ...missedMs.map((ms) => ({ fromMs: ms, toMs: ms }))].filter(
     ({ fromMs }) => fromMs > sinceMs,
   );

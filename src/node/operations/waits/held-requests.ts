@@ -9,7 +9,7 @@
  * 4. A ends its reader's pause, reads the row, and wakes the request, which looks the id up like any other.
  *
  * Invariant: an answer comes only from the look-up, and so from what Kafka has stored. The announcements are hints. If
- * one is lost, or B runs the last release, the row comes at the usual pace.
+ * one is lost, the row comes at the usual pace.
  */
 import type { JournalEntry } from "../../../core/protocol/rows.ts";
 import { WakeUp, yieldToEventLoop } from "../../../util/waiting.ts";

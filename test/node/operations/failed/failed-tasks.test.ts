@@ -9,7 +9,7 @@ import { buildRequeuedRecord } from "../../unresolved/support.ts";
 import { tasksOf } from "../../../support/embedded-cell.ts";
 import { until } from "../../../support/until.ts";
 import { CELL, entryFor, failures, deadLetterFor, openFailed, type Failure } from "./support.ts";
-import { DEAD_LETTER_GONE } from "../../../../src/util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../../src/util/stored-texts.ts";
 
 const closing = (failure: Failure, entry: number) => buildTombstone(Buffer.from(entryFor(failure).key!), 0, entry);
 

@@ -6,7 +6,7 @@ import { AUTHORIZER, forbidReading } from "../../../support/acls.ts";
 import { startKafka } from "../../../support/servers/kafka.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 import { failures, openFailed } from "./support.ts";
-import { DEAD_LETTER_GONE } from "../../../../src/util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../../src/util/stored-texts.ts";
 
 const WAIT_MS = 60_000;
 

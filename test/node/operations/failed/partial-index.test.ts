@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { buildTombstone } from "../../../../src/tasks/records/later.ts";
 import type { EntryLocations } from "../../../../src/node/unresolved/unresolved-task-index.ts";
 import { computeFingerprint } from "../../../../src/backends/task-log/partition-follower.ts";
-import { DEAD_LETTER_GONE } from "../../../../src/util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../../src/util/stored-texts.ts";
 import { buildRequeuedRecord } from "../../unresolved/support.ts";
 import { deadLetterFor, entryFor, type Failure, failures, openFailed } from "./support.ts";
 

@@ -125,7 +125,6 @@ test("the overview has the percentiles of a topic's waits", async () => {
   const { topics } = (await (await fetch(`http://${node.httpAddress}/overview`)).json()) as Overview;
   expect(topics.find(({ topic }) => topic === "orders")!.times).toMatchObject({
     waits: { p99: { fromMs: HOUR_MS, toMs: 6 * HOUR_MS } },
-    withoutNodes: [],
   });
 });
 

@@ -60,13 +60,6 @@ describe("handshake", () => {
     );
   });
 
-  test("J12: a peer with another --remember is accepted", () => {
-    const remembering = (value: string) => [...me.parameters, { name: "remembered ids", value }];
-    const hello = helloTo(identity("b", { parameters: remembering("8000000") }), me);
-    const frame = { type: "hello", version: PROTOCOL_VERSION, hello } as const;
-    expect(judgeHello({ ...me, parameters: remembering("20000") }, frame, null).accepted).toBe(true);
-  });
-
   test("R19: for each parameter of a node, the refusal names a flag that exists", async () => {
     const config = nodeConfig({ dataDir: "unused" });
     const { out: help } = await runHere(["run", "--help", "all"]);

@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import type { OpenTask } from "../../../api/failures.ts";
 import { isRetrying } from "../../../text/task-headline.ts";
-import { DEAD_LETTER_GONE } from "../../../../util/released-texts.ts";
+import { DEAD_LETTER_GONE } from "../../../../util/stored-texts.ts";
 import { DeadLetterButtons, WaitingButtons } from "../../actions/buttons.tsx";
 import { numberText } from "../../../text/words.ts";
 import { reasonText } from "../../parts/failure-facts.tsx";

@@ -24,7 +24,7 @@ export interface LiveRecord extends Pick<PolledStatus, "progress"> {
   readonly state: SeenRecord["state"];
   /** See `node/inspect/unstarted-in-queue.ts`. */
   readonly isUnstartedInQueue?: true | undefined;
-  /** While a handler runs: a number that differs for the record's next attempt. Nodes of 0.10.0 send neither of these. */
+  /** While a handler runs: a number that differs for the record's next attempt. */
   readonly attempt?: number | undefined;
   readonly doubt?: DoubtStage | undefined;
 }

@@ -12,7 +12,6 @@ import {
 } from "../../../../admin/api/actions.ts";
 import { counted, numberText } from "../../../../admin/text/words.ts";
 import { idText } from "../../../../util/escape.ts";
-import { NOTHING_CHANGED_TEXT, SAFE_TO_REPEAT } from "../../../../util/released-texts.ts";
 
 export type DecisionRequest = Exclude<ActionRequest, { action: "pause" | "resume" | "limit" }>;
 export type RequestOf<Action> = Extract<ActionRequest, { action: Action }>;
@@ -200,11 +199,7 @@ export class Tally {
     // Only the actions that are not safe to repeat have a warning.
     const warning = REPEAT_WARNINGS[this.#request.action];
     const advice =
-      warning === undefined
-        ? `it is ${SAFE_TO_REPEAT} this action`
-        : this.mayHaveStored
-          ? warning
-          : NOTHING_CHANGED_TEXT;
+      warning === undefined ? "it is safe to repeat this action" : this.mayHaveStored ? warning : "nothing was changed";
     const texts = [why, sent, this.#counts(), this.mayBeTakenBack ? TAKEN_BACK_WARNING : advice];
     return { ...this.#progress("failed", texts), hasAdvice: true };
   }

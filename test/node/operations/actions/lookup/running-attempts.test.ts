@@ -46,15 +46,3 @@ test.each([
   const [passes, tooLate] = await watch(runs(2), afterwards);
   expect([passes, tooLate]).toEqual([expected, Array(300 - (expected[0] ?? 0)).fill("running")]);
 });
-
-test.each([
-  ["delayed", [300], []],
-  ["retrying", [], Array(300).fill("in-doubt")],
-  ["waiting", [], Array(300).fill("in-doubt")],
-])(
-  "a task that a node of 0.10.0 calls %s after its attempt is cancelled only if it cannot be in doubt",
-  async (state, passes, tooLate) => {
-    const { position } = runs(2);
-    expect(await watch({ position, state: "running" }, [{ position, state }])).toEqual([passes, tooLate]);
-  },
-);
