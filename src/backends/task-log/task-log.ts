@@ -371,9 +371,36 @@ export interface GroupMembers {
   readonly clientIds: readonly string[];
 }
 
+/** The offsets [logStart, end) of a partition, whose records are all older than the time that was asked for. */
+export interface OldRecords {
+  readonly logStart: number;
+  readonly end: number;
+  /** True if the broker has found no younger record, so that `end` is where the log ended. */
+  readonly isWholeLog: boolean;
+}
+
+/** The requests with which a cell's leader deletes finished records (`node/trimming`). */
+export interface TrimAdmin {
+  /** Indexed by partition. Timestamps can be out of order, so old records can also follow `end`. */
+  findOldRecords(topic: string, beforeMs: number): Promise<readonly OldRecords[]>;
+  /** The consumer groups that this user may see. @throws VouchError if the list may lack some */
+  listGroups(): Promise<readonly string[]>;
+  /** The group's commits in all topics; none if this user may not see the group. */
+  visibleCommits(groupId: string): Promise<readonly PartitionCommit[]>;
+  /**
+   * By partition: the offset at which the records up to the given log epoch end, or -1 if the log never had that epoch.
+   * Leaves out a partition that is still in that epoch, and all if the broker cannot tell.
+   */
+  findEpochEnds(topic: string, logEpochs: ReadonlyMap<number, number>): Promise<ReadonlyMap<number, number>>;
+  /** Deletes, for good, the records below these offsets, which are given by partition. */
+  deleteRecords(topic: string, ends: ReadonlyMap<number, number>): Promise<void>;
+}
+
 export interface TaskAdmin {
   /** True if a group refuses the nodes of a cell while it has members of another cell. */
   readonly hasExclusiveGroups?: boolean;
+  /** Only for a log with servers. */
+  readonly trimming?: TrimAdmin;
   /** Only for a log with servers. @throws ConfigurationError if they lack a request that a node needs */
   checkVersions?(): Promise<void>;
   /**

@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type Cluster from "kafkajs/src/cluster";
-import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { ConfigurationError, describeError, VouchError } from "../../../util/errors.ts";
 import { endsWithin } from "../../../util/waiting.ts";
 import { partitionKey } from "../partition-positions.ts";
@@ -28,8 +27,6 @@ import {
   findBrokerById,
   findCoordinatorId,
   findGroupCoordinator,
-  type Partitions,
-  requestPartitions,
 } from "./admin-requests.ts";
 import {
   probeCommitMetadataLimit,
@@ -41,16 +38,13 @@ import {
   noTopicIdsText,
 } from "./broker-support.ts";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
-import { createCommand, isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
+import { createCommand, isBusy, toVouchError, withCode } from "./client/kafka-errors.ts";
 import {
   byTopic,
   fetchCommits,
   committedOffsets,
   EARLIEST,
-  ERROR,
   LATEST,
-  listOffsets,
-  type LogSide,
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { creationAdvice, markWarning } from "./creation-advice.ts";
@@ -59,7 +53,9 @@ import { beginInitialDelay } from "./group/initial-delay.ts";
 import { removeMembers } from "./group/remove-members.ts";
 import { cellTagIn } from "./group/sticky-assigner.ts";
 import { checkAcls } from "./inspection/acl-check.ts";
+import { describePartitions, failForKnownTopic, findLeaders, listAt, type PartitionLeader } from "./partition-offsets.ts";
 import { describeTopics } from "./topic-durability.ts";
+import { KafkaTrimAdmin } from "./trim-admin.ts";
 
 const CLOSE_MS = 5_000;
 const BUSY_MS = 10_000;
@@ -69,10 +65,9 @@ const CREATED_POLL_MS = 50;
 
 const isGroupForbidden = withCode("GROUP_AUTHORIZATION_FAILED");
 
-type PartitionLeader = TopicPartition & { readonly leader: number };
-
 export class KafkaAdmin implements TaskAdmin {
   readonly hasExclusiveGroups = true;
+  readonly trimming = new KafkaTrimAdmin((what, send) => this.#request(what, send));
   readonly #options: KafkaTaskLogOptions;
   readonly #name: string;
   /**
@@ -280,29 +275,9 @@ export class KafkaAdmin implements TaskAdmin {
   }
 }
 
-/** Returns null if the topic does not exist. */
-async function describePartitions(cluster: Cluster, topic: string): Promise<Partitions | null> {
-  const { errorCode, value } = (await requestPartitions(cluster, [topic])).get(topic)!;
-  if (errorCode === ERROR.unknownTopic) return null;
-  if (errorCode !== ERROR.none) throw createErrorFromCode(errorCode);
-  return value;
-}
-
 async function hasLeaders(cluster: Cluster, topic: string): Promise<boolean> {
   const partitions = (await describePartitions(cluster, topic)) ?? [];
   return partitions.length > 0 && partitions.every(({ leader }) => leader >= 0);
-}
-
-async function findLeaders(cluster: Cluster, topic: string): Promise<PartitionLeader[]> {
-  const partitions = await describePartitions(cluster, topic);
-  if (partitions === null) throw createErrorFromCode(ERROR.unknownTopic);
-  if (partitions.some(({ leader }) => leader < 0)) throw createErrorFromCode(ERROR.noLeader);
-  return partitions.map(({ partitionId, leader }) => ({ topic, partition: partitionId, leader }));
-}
-
-/** Rethrows "unknown topic" as a retriable error: the topic is known to exist, so that broker's metadata only lags. */
-function failForKnownTopic(thrown: unknown): never {
-  throw isUnknownTopic(thrown) ? createErrorFromCode(ERROR.noLeader) : thrown;
 }
 
 /**
@@ -321,21 +296,6 @@ async function askWhereKnown<Where, T>(
   const where = await found;
   known.set(name, where);
   return early !== null && isDeepStrictEqual(where, before) ? early : ask(where);
-}
-
-/** Returns where each log begins or ends, indexed by partition. */
-async function listAt(
-  cluster: Cluster,
-  leaders: readonly PartitionLeader[],
-  side: LogSide,
-): Promise<readonly number[]> {
-  const offsets: number[] = [];
-  const asking = [...Map.groupBy(leaders, ({ leader }) => leader)].map(async ([id, own]) => {
-    const listed = await listOffsets(await findBrokerById(cluster, id), own, side);
-    for (const { topic, partition } of own) offsets[partition] = listed.get(partitionKey(topic, partition))!;
-  });
-  await Promise.all(asking).catch(failForKnownTopic);
-  return offsets;
 }
 
 async function listGroupOffsets(cluster: Cluster, groupId: string, topic: string): Promise<readonly GroupOffset[]> {

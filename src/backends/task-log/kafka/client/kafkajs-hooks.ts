@@ -14,7 +14,7 @@ import { hostAndPort } from "./broker-health.ts";
 import { READ_UNCOMMITTED, type Throttled } from "./direct-request.ts";
 import { isUnknownGroup } from "./kafka-errors.ts";
 
-export const API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
+export const API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, deleteRecords: 21, describeConfigs: 32 } as const;
 export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
 const OWN_REQUEST_TIMEOUT_MS = 5_000;
 export const METADATA_MAX_AGE_MS = 300_000;
@@ -107,11 +107,12 @@ export function byTopic<P extends TopicPartition, T>(
 /**
  * Returns the offsets by `topic#partition`. LATEST gives the high watermark, even while a transaction is open. A
  * follower refuses this request, and the error of one partition fails the whole call.
+ * @param timestamp a `LogSide`, or a time: then the first record with that time or a later one, and -1 if there is none
  */
 export async function listOffsets(
   leader: Broker,
   asked: readonly TopicPartition[],
-  timestamp: LogSide,
+  timestamp: number,
 ): Promise<ReadonlyMap<string, number>> {
   const topics = byTopic(asked, ({ partition }) => ({ partition, timestamp }));
   const { responses } = await leader.listOffsets({ isolationLevel: READ_UNCOMMITTED, topics });

@@ -152,6 +152,7 @@ declare module "kafkajs/src/broker" {
       groupGenerationId: number;
       topics: ByTopic<{ readonly offset: string; readonly metadata: string }>;
     }): Promise<unknown>;
+    listGroups(): Promise<{ readonly groups: readonly { readonly groupId: string; readonly protocolType: string }[] }>;
     listOffsets(request: {
       isolationLevel: number;
       topics: ByTopic<{ readonly timestamp: number }>;
@@ -235,6 +236,16 @@ declare module "kafkajs/src/protocol/requests/listOffsets" {
   const definition: RequestDefinition<
     { isolationLevel: number; topics: ByTopic<{ readonly timestamp: number }> },
     { readonly responses: ByTopic<{ readonly errorCode: number; readonly offset: string }> }
+  >;
+  export default definition;
+}
+
+declare module "kafkajs/src/protocol/requests/deleteRecords" {
+  import type { ByTopic, RequestDefinition } from "kafkajs/src/broker";
+
+  const definition: RequestDefinition<
+    { topics: ByTopic<{ readonly offset: string }>; timeout: number },
+    { readonly topics: ByTopic<{ readonly errorCode: number }> }
   >;
   export default definition;
 }
