@@ -21,7 +21,14 @@
  */
 import type { CellTopic, Coordinator, WatermarksRecord } from "../../backends/coordinator/coordinator.ts";
 import { partitionKey } from "../../backends/task-log/partition-positions.ts";
-import type { DirectTopic, GroupOffset, OldRecords, TaskAdmin, TaskLog, TrimAdmin } from "../../backends/task-log/task-log.ts";
+import type {
+  DirectTopic,
+  GroupOffset,
+  OldRecords,
+  TaskAdmin,
+  TaskLog,
+  TrimAdmin,
+} from "../../backends/task-log/task-log.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { closing } from "../../util/closing.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
@@ -158,7 +165,9 @@ export class TrimRound {
     const { coordinator, dedupEpoch } = this.#options;
     const record = await coordinator.ensureTopic(topic, { generation, dedupEpoch, startAt });
     const { topicId = record.topicId } = await direct.ends();
-    return record.generation === generation && record.dedupEpoch === dedupEpoch && (record.topicId ?? topicId) === topicId;
+    return (
+      record.generation === generation && record.dedupEpoch === dedupEpoch && (record.topicId ?? topicId) === topicId
+    );
   }
 }
 
@@ -190,7 +199,9 @@ async function findUnproven(
   const unproven = await mapConcurrently(doubtful, async ([partition, end]) => {
     // The last offset can be the marker of a transaction.
     const { records } = await direct.read(Math.max(old[partition]!.logStart, end - 2), 0, READ_BYTES, partition, 2);
-    const isOld = records.every(({ offset, timestampMs }) => offset >= end || (timestampMs >= 0 && timestampMs < youngFromMs));
+    const isOld = records.every(
+      ({ offset, timestampMs }) => offset >= end || (timestampMs >= 0 && timestampMs < youngFromMs),
+    );
     return isOld ? [] : [partition];
   });
   return unproven.flat();

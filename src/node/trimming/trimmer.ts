@@ -103,7 +103,8 @@ async function trimTopic(
     return { dueAt, finished, failsSince: null, problem: obstacle === "" ? "" : problem };
   } catch (error) {
     const failsSince = last.failsSince ?? now;
-    const mayPass = error instanceof VouchError && error.code === "unavailable" && now - failsSince < UNAVAILABLE_MS_MAX;
+    const mayPass =
+      error instanceof VouchError && error.code === "unavailable" && now - failsSince < UNAVAILABLE_MS_MAX;
     const problem = mayPass ? last.problem : `topic ${topic} grows, while its tasks run: ${describeError(error)}`;
     return { ...last, dueAt, failsSince, problem };
   }

@@ -21,13 +21,7 @@ import {
   type TopicDurability,
   type TopicPartition,
 } from "../task-log.ts";
-import {
-  anyBroker,
-  describeGroup,
-  findBrokerById,
-  findCoordinatorId,
-  findGroupCoordinator,
-} from "./admin-requests.ts";
+import { anyBroker, describeGroup, findBrokerById, findCoordinatorId, findGroupCoordinator } from "./admin-requests.ts";
 import {
   probeCommitMetadataLimit,
   lacksTopicIds,
@@ -39,13 +33,7 @@ import {
 } from "./broker-support.ts";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { createCommand, isBusy, toVouchError, withCode } from "./client/kafka-errors.ts";
-import {
-  byTopic,
-  fetchCommits,
-  committedOffsets,
-  EARLIEST,
-  LATEST,
-} from "./client/kafkajs-hooks.ts";
+import { byTopic, fetchCommits, committedOffsets, EARLIEST, LATEST } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { creationAdvice, markWarning } from "./creation-advice.ts";
 import { TopicCreator } from "./durable-topics.ts";
@@ -53,7 +41,13 @@ import { beginInitialDelay } from "./group/initial-delay.ts";
 import { removeMembers } from "./group/remove-members.ts";
 import { cellTagIn } from "./group/sticky-assigner.ts";
 import { checkAcls } from "./inspection/acl-check.ts";
-import { describePartitions, failForKnownTopic, findLeaders, listAt, type PartitionLeader } from "./partition-offsets.ts";
+import {
+  describePartitions,
+  failForKnownTopic,
+  findLeaders,
+  listAt,
+  type PartitionLeader,
+} from "./partition-offsets.ts";
 import { describeTopics } from "./topic-durability.ts";
 import { KafkaTrimAdmin } from "./trim-admin.ts";
 

@@ -43,4 +43,3 @@ export async function listAt(
   await Promise.all(asking).catch(failForKnownTopic);
   return offsets;
 }
-

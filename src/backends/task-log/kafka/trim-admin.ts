@@ -54,7 +54,9 @@ export class KafkaTrimAdmin implements TrimAdmin {
       const lists = await Promise.all(
         brokers.map(async ({ nodeId }) => (await (await findBrokerById(cluster, nodeId)).listGroups()).groups),
       );
-      return lists.flat().flatMap(({ groupId, protocolType }) => (CONSUMER_PROTOCOLS.includes(protocolType) ? groupId : []));
+      return lists
+        .flat()
+        .flatMap(({ groupId, protocolType }) => (CONSUMER_PROTOCOLS.includes(protocolType) ? groupId : []));
     });
   }
 
@@ -80,7 +82,10 @@ export class KafkaTrimAdmin implements TrimAdmin {
       );
       const ends = await mapConcurrently(changed, async (each) => {
         const leader = await findBrokerById(cluster, each.leader);
-        return [each.partition, await requestEpochEnd(leader, each, logEpochs.get(each.partition)!, ANY_EPOCH)] as const;
+        return [
+          each.partition,
+          await requestEpochEnd(leader, each, logEpochs.get(each.partition)!, ANY_EPOCH),
+        ] as const;
       });
       return new Map(ends);
     });
@@ -93,13 +98,20 @@ export class KafkaTrimAdmin implements TrimAdmin {
       const deleting = [...Map.groupBy(asked, ({ leader }) => leader)].map(async ([id, own]) => {
         const topics = byTopic(own, ({ partition }) => ({ partition, offset: String(ends.get(partition)) }));
         const fields = { topics, timeout: DELETE_TIMEOUT_MS };
-        const response = await request(await findBrokerById(cluster, id), API_KEY.deleteRecords, deleteRecordsRequests, fields);
+        const response = await request(
+          await findBrokerById(cluster, id),
+          API_KEY.deleteRecords,
+          deleteRecordsRequests,
+          fields,
+        );
         return response.topics.flatMap(({ partitions }) => partitions);
       });
       const failed = (await Promise.all(deleting)).flat().find(({ errorCode }) => errorCode !== ERROR.none);
       if (failed === undefined) return;
       const error = createErrorFromCode(failed.errorCode);
-      throw isAccessDenied(error) ? toVouchError(what, error, `allow this node's user Delete on topic ${topic}`) : error;
+      throw isAccessDenied(error)
+        ? toVouchError(what, error, `allow this node's user Delete on topic ${topic}`)
+        : error;
     });
   }
 }

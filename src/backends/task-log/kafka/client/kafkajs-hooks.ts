@@ -14,7 +14,13 @@ import { hostAndPort } from "./broker-health.ts";
 import { READ_UNCOMMITTED, type Throttled } from "./direct-request.ts";
 import { isUnknownGroup } from "./kafka-errors.ts";
 
-export const API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, deleteRecords: 21, describeConfigs: 32 } as const;
+export const API_KEY = {
+  listOffsets: 2,
+  metadata: 3,
+  createTopics: 19,
+  deleteRecords: 21,
+  describeConfigs: 32,
+} as const;
 export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
 const OWN_REQUEST_TIMEOUT_MS = 5_000;
 export const METADATA_MAX_AGE_MS = 300_000;
