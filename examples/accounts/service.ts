@@ -21,9 +21,7 @@ Bun.serve({
   port: url.port,
   idleTimeout: 0,
   routes: {
-    "/entries": { POST: receive },
-    "/entries/:reference": ({ params }) =>
-      new Response(null, { status: booked.has(decodeURIComponent(params.reference)) ? 200 : 404 }),
+    "/entries": { POST: receive, GET: lookUp },
     "/report": async (request) => {
       const after = Number(new URL(request.url).searchParams.get("after") ?? 0);
       while (booked.size < after) await Bun.sleep(20);
@@ -38,12 +36,17 @@ async function receive(request: Request): Promise<Response> {
   measureRate(entry.account);
   if (++seen.requests % busyEvery === 0) {
     seen.busy++;
-    return new Response("busy: nothing was booked", { status: 503 });
+    return new Response("busy: nothing was booked", { status: 429 });
   }
   most.atOnce = Math.max(most.atOnce, ++open);
   await Bun.sleep(10 + Math.random() * 60);
   open--;
   return book(entry);
+}
+
+function lookUp(request: Request): Response {
+  const reference = new URL(request.url).searchParams.get("reference") ?? "";
+  return Response.json(booked.has(reference) ? [{ reference }] : []);
 }
 
 function measureRate(account: string): void {

@@ -23,20 +23,20 @@ export default defineTasks<Entry>({
   async execute(task, { signal }) {
     const body = JSON.stringify({ reference: task.reference, account: task.key?.toString(), ...task.payload });
     signal.throwIfAborted();
-    const response = await fetch(`${bank}/entries`, { method: "POST", body, signal });
+    const response = await fetch(`${bank}/entries`, { method: "POST", body, redirect: "manual", signal });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;
-    if (response.status === 503) throw new NothingHappened(answer, { cause: response }); // the account waits
+    if (response.status === 429) throw new NothingHappened(answer, { cause: response }); // the account waits
     if (response.status === 422) throw new FailedForGood(answer); // a dead letter: the account goes on
     throw new Error(answer, { cause: response });
   },
 
-  async check(task, { signal }) {
+  async check({ reference }, { signal }) {
     // Look for the entry, not at the balance: later entries of the account may have been booked too.
-    const response = await fetch(`${bank}/entries/${encodeURIComponent(task.reference)}`, { signal });
-    if (response.ok) return "executed";
-    if (response.status === 404) return "not-executed";
-    throw new Error(`the bank cannot say: ${response.status}`);
+    const response = await fetch(`${bank}/entries?reference=${encodeURIComponent(reference)}`, { signal });
+    if (!response.ok) throw new Error(`the bank cannot say: ${response.status}`);
+    const entries = (await response.json()) as { reference: string }[];
+    return entries.some((entry) => entry.reference === reference) ? "executed" : "not-executed";
   },
 
   onUnknown: "park",

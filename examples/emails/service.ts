@@ -35,7 +35,7 @@ async function take(request: Request): Promise<Response> {
   const { to } = (await request.json()) as { to: string };
   if (number % failEvery === 0) {
     seen.refused++;
-    return new Response("busy: not taken", { status: 503 });
+    return new Response("busy: not taken", { status: 429 });
   }
   const late = number % slowEvery === 0;
   if (late) seen.late++;

@@ -29,10 +29,10 @@ export default defineTasks<Email>({
     });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;
-    // The server promises that nothing was sent. The `cause` gives Vouch the status and its `Retry-After`.
-    if ([429, 503].includes(response.status)) throw new NothingHappened(answer, { cause: response });
-    if (response.status >= 400 && response.status < 500) throw new FailedForGood(answer); // such as no such mailbox
-    throw new Error(answer, { cause: response }); // a 500, or a proxy's 502, can come after the mail was sent
+    // The server, or a gateway, refuses these before the work. The `cause` gives Vouch the status and its `Retry-After`.
+    if ([401, 403, 404, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response });
+    if ([400, 422].includes(response.status)) throw new FailedForGood(answer); // such as no such mailbox
+    throw new Error(answer, { cause: response }); // a 500, or a proxy's 502 or 503, can come after the mail was sent
   },
 
   // There is no `check`, because the server cannot say what it sent. "park" lets a person decide. "execute" would send

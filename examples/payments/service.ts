@@ -19,8 +19,7 @@ Bun.serve({
   port: url.port,
   idleTimeout: 0,
   routes: {
-    "/payments": { POST: pay },
-    "/payments/:reference": ({ params }) => lookUp(decodeURIComponent(params.reference)),
+    "/payments": { POST: pay, GET: lookUp },
     "/report": async (request) => {
       const after = Number(new URL(request.url).searchParams.get("after") ?? 0);
       while (bookings.size < after) await Bun.sleep(20);
@@ -36,7 +35,7 @@ async function pay(request: Request): Promise<Response> {
   if (account === "closed") return new Response("this account is closed", { status: 422 });
   if (number % failEvery === 0) {
     seen.refused++;
-    return new Response("busy: nothing was booked", { status: 503 });
+    return new Response("busy: nothing was booked", { status: 429 });
   }
   if (number % errorEvery === 0) return new Response("internal error", { status: 500 }); // nothing was booked
   const late = number % slowEvery === 0;
@@ -49,10 +48,11 @@ async function pay(request: Request): Promise<Response> {
   return new Response("booked");
 }
 
-function lookUp(reference: string): Response {
+function lookUp(request: Request): Response {
+  const reference = new URL(request.url).searchParams.get("reference") ?? "";
   const booked = bookings.has(reference);
   seen[booked ? "found" : "notFound"]++;
-  return new Response(booked ? "booked" : "no such payment", { status: booked ? 200 : 404 });
+  return Response.json(booked ? [{ reference }] : []);
 }
 
 function report(): string {

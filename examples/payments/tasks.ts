@@ -20,22 +20,25 @@ export default defineTasks<Payment>({
     const response = await fetch(`${provider}/payments`, {
       method: "POST",
       body,
+      redirect: "manual", // the answer to a second request says nothing about the first
       signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
     });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;
-    // The provider promises that it booked nothing. The `cause` gives Vouch the status and its `Retry-After`.
-    if ([429, 503].includes(response.status)) throw new NothingHappened(answer, { cause: response });
-    if (response.status < 500) throw new FailedForGood(answer); // such as an unknown account: a dead letter at once
-    throw new Error(answer, { cause: response }); // the payment may be booked or not: `check` finds out
+    // A rate limit refuses before the work. The `cause` gives Vouch the status and its `Retry-After`.
+    if (response.status === 429) throw new NothingHappened(answer, { cause: response });
+    if (response.status === 422) throw new FailedForGood(answer); // such as a closed account: a dead letter at once
+    // A proxy can send any 5xx, also a 503, after the payment was booked. `check` finds out.
+    throw new Error(answer, { cause: response });
   },
 
-  async check(task, { signal }) {
+  async check({ reference }, { signal }) {
     // Ask the provider's ledger itself. A replica or a cache may not know the payment yet.
-    const response = await fetch(`${provider}/payments/${encodeURIComponent(task.reference)}`, { signal });
-    if (response.ok) return "executed";
-    if (response.status === 404) return "not-executed";
-    throw new Error(`the provider cannot say: ${response.status}`); // the check runs again later
+    const response = await fetch(`${provider}/payments?reference=${encodeURIComponent(reference)}`, { signal });
+    // A 404 proves nothing, because a gateway without a route sends one too. After an error, the check runs again.
+    if (!response.ok) throw new Error(`the provider cannot say: ${response.status}`);
+    const payments = (await response.json()) as { reference: string }[];
+    return payments.some((payment) => payment.reference === reference) ? "executed" : "not-executed";
   },
 
   onUnknown: "park", // if the check gets no answer for too long, a person decides

@@ -17,9 +17,9 @@ export default defineTasks<{ to: string; code: string; expiresAtMs: number }>({
 
   // The check ignores the deadline: the code may have been sent before the deadline passed.
   async check({ reference }, { signal }) {
-    const response = await fetch(`${sms}/messages/${encodeURIComponent(reference)}`, { signal });
-    if (response.ok) return "executed";
-    if (response.status === 404) return "not-executed";
-    throw new Error("the provider cannot say", { cause: response });
+    const response = await fetch(`${sms}/messages?reference=${encodeURIComponent(reference)}`, { signal });
+    if (!response.ok) throw new Error("the provider cannot say", { cause: response });
+    const messages = (await response.json()) as { reference: string }[];
+    return messages.some((message) => message.reference === reference) ? "executed" : "not-executed";
   },
 });

@@ -12,15 +12,15 @@ export default defineTasks<{ cents: number }>({
   async execute({ reference, payload }, { signal }) {
     const body = JSON.stringify({ ...payload, reference });
     signal.throwIfAborted();
-    const response = await fetch(`${cards}/charges`, { method: "POST", body, signal });
+    const response = await fetch(`${cards}/charges`, { method: "POST", body, redirect: "manual", signal });
     if (response.status === 402) throw new NothingHappened("the card was declined", { cause: response });
     if (!response.ok) throw new Error("the card may have been charged", { cause: response });
   },
 
   async check({ reference }, { signal }) {
-    const response = await fetch(`${cards}/charges/${encodeURIComponent(reference)}`, { signal });
-    if (response.ok) return "executed";
-    if (response.status === 404) return "not-executed";
-    throw new Error("the provider cannot say", { cause: response });
+    const response = await fetch(`${cards}/charges?reference=${encodeURIComponent(reference)}`, { signal });
+    if (!response.ok) throw new Error("the provider cannot say", { cause: response });
+    const charges = (await response.json()) as { reference: string }[];
+    return charges.some((charge) => charge.reference === reference) ? "executed" : "not-executed";
   },
 });

@@ -4,11 +4,11 @@ import { defineTasks, type Task } from "vouch";
 const shop = process.env.SHOP_URL ?? "http://127.0.0.1:7602";
 type Order = { account: string; cents: number };
 
-async function isDone(step: string, task: Task<Order>): Promise<boolean> {
-  const response = await fetch(`${shop}/${step}/${encodeURIComponent(task.reference)}`);
-  if (response.ok) return true;
-  if (response.status === 404) return false;
-  throw new Error(`${step}: the shop cannot say`, { cause: response });
+async function isDone(step: string, { reference }: Task<Order>, signal: AbortSignal): Promise<boolean> {
+  const response = await fetch(`${shop}/${step}?reference=${encodeURIComponent(reference)}`, { signal });
+  if (!response.ok) throw new Error(`${step}: the shop cannot say`, { cause: response });
+  const done = (await response.json()) as { reference: string }[];
+  return done.some((each) => each.reference === reference);
 }
 
 export default defineTasks<Order>({
@@ -17,7 +17,7 @@ export default defineTasks<Order>({
 
   async execute(task, { signal }) {
     for (const step of ["charge", "ship"]) {
-      if (await isDone(step, task)) continue;
+      if (await isDone(step, task, signal)) continue;
       const body = JSON.stringify({ ...task.payload, reference: task.reference });
       signal.throwIfAborted();
       const response = await fetch(`${shop}/${step}`, { method: "POST", body, signal });
@@ -25,5 +25,5 @@ export default defineTasks<Order>({
     }
   },
 
-  check: async (task) => ((await isDone("ship", task)) ? "executed" : "not-executed"),
+  check: async (task, { signal }) => ((await isDone("ship", task, signal)) ? "executed" : "not-executed"),
 });

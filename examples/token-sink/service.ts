@@ -17,7 +17,7 @@ const write = sink.query(`INSERT INTO moves SELECT $task, $item, $pieces
   WHERE NOT EXISTS (SELECT 1 FROM fences WHERE task = $task AND token > $token)`);
 const fence = sink.query(`INSERT INTO fences VALUES ($task, $token)
   ON CONFLICT (task) DO UPDATE SET token = max(token, $token)`);
-const find = sink.query("SELECT 1 FROM moves WHERE task = $task");
+const find = sink.query("SELECT task AS reference FROM moves WHERE task = $task");
 const totals = sink.query<{ moves: number; writes: number; pieces: number }, []>(
   "SELECT count(DISTINCT task) AS moves, count(*) AS writes, total(pieces) AS pieces FROM moves",
 );
@@ -30,14 +30,17 @@ Bun.serve({
   hostname: url.hostname,
   port: url.port,
   idleTimeout: 0,
-  routes: { "/moves/:task": { POST: move, GET: check }, "/report": report },
+  routes: { "/moves": { POST: move, GET: check }, "/report": report },
 });
 console.log(`a sink listens on ${url.origin}`);
 
-async function move(request: Bun.BunRequest<"/moves/:task">): Promise<Response> {
-  const { task } = request.params;
+async function move(request: Request): Promise<Response> {
   const token = request.headers.get("fencing-token") ?? "";
-  const { item, pieces } = (await request.json()) as { item: string; pieces: number };
+  const {
+    reference: task,
+    item,
+    pieces,
+  } = (await request.json()) as { reference: string; item: string; pieces: number };
   const isStuck = !seen.has(task) && seen.add(task).size % stuckEvery === 0;
   await (isStuck ? once(checks, task) : Bun.sleep(50));
   if (write.run({ task, token, item, pieces }).changes === 1) return new Response("moved");
@@ -45,11 +48,12 @@ async function move(request: Bun.BunRequest<"/moves/:task">): Promise<Response> 
   return new Response(`the sink knows a newer token than ${token}`, { status: 409 });
 }
 
-/** Stores the token before it looks. From then on the sink refuses earlier runs, so a 404 stays true. */
-function check({ params: { task }, headers }: Bun.BunRequest<"/moves/:task">): Response {
-  fence.run({ task, token: headers.get("fencing-token") ?? "" });
+/** Stores the token before it looks. From then on the sink refuses earlier runs, so an empty list stays true. */
+function check(request: Request): Response {
+  const task = new URL(request.url).searchParams.get("reference") ?? "";
+  fence.run({ task, token: request.headers.get("fencing-token") ?? "" });
   checks.emit(task);
-  return new Response(null, { status: find.get({ task }) === null ? 404 : 200 });
+  return Response.json(find.all({ task }));
 }
 
 async function report(request: Request): Promise<Response> {

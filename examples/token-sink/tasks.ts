@@ -14,10 +14,10 @@ export default defineTasks<Move>({
   startAt: "earliest", // also run the tasks that are in the topic before the first start
 
   async execute({ reference, payload }, { token, signal }) {
-    const response = await fetch(`${sink}/moves/${encodeURIComponent(reference)}`, {
+    const response = await fetch(`${sink}/moves`, {
       method: "POST",
       headers: { "fencing-token": token.toString() },
-      body: JSON.stringify(payload),
+      body: JSON.stringify({ ...payload, reference }),
       signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
     });
     if (!response.ok) throw new Error(await response.text(), { cause: response });
@@ -26,10 +26,10 @@ export default defineTasks<Move>({
   // The check leaves its token in the sink. It is newer than that of each earlier run, and no later run has an older one.
   async check({ reference }, { token, signal }) {
     const headers = { "fencing-token": token.toString() };
-    const response = await fetch(`${sink}/moves/${encodeURIComponent(reference)}`, { headers, signal });
-    if (response.ok) return "executed";
-    if (response.status === 404) return "not-executed";
-    throw new Error(`the sink cannot say: ${response.status}`);
+    const response = await fetch(`${sink}/moves?reference=${encodeURIComponent(reference)}`, { headers, signal });
+    if (!response.ok) throw new Error(`the sink cannot say: ${response.status}`);
+    const moves = (await response.json()) as { reference: string }[];
+    return moves.some((move) => move.reference === reference) ? "executed" : "not-executed";
   },
 
   onUnknown: "park",

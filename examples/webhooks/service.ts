@@ -16,7 +16,7 @@ Bun.serve({
   idleTimeout: 0,
   routes: {
     "/shop": { POST: (request) => take(request, taken.shop) },
-    "/shop/events/:id": ({ params }) => lookUp(decodeURIComponent(params.id)),
+    "/shop/events": (request) => lookUp(new URL(request.url).searchParams.get("id") ?? ""),
     "/old": { POST: (request) => take(request, taken.old) },
     "/old/inbox": () => new Response([...taken.old.keys()].map((id) => `${id}\n`).join("")),
     "/report": async (request) => {
@@ -34,7 +34,7 @@ async function take(request: Request, events: Map<string, number>): Promise<Resp
   const id = request.headers.get("webhook-id") ?? "";
   if (number % failEvery === 0) {
     seen.refused++;
-    return new Response("not now", { status: 503 });
+    return new Response("not now", { status: 429 });
   }
   const late = number % slowEvery === 0;
   if (late) seen.late++;
@@ -48,7 +48,7 @@ async function take(request: Request, events: Map<string, number>): Promise<Resp
 function lookUp(id: string): Response {
   const found = taken.shop.has(id);
   seen[found ? "found" : "notFound"]++;
-  return new Response(found ? "taken" : "no such event", { status: found ? 200 : 404 });
+  return Response.json(found ? [{ id }] : []);
 }
 
 function report(): string {

@@ -3,7 +3,7 @@ import { defineTasks, FailedForGood, NothingHappened, type Task, type TaskContex
 
 interface Webhook {
   readonly url: string;
-  readonly lookUp?: string; // `<lookUp>/<event id>` answers 200 if the receiver has the event, else 404
+  readonly lookUp?: string; // `<lookUp>?id=<event id>` answers with a list of the receiver's events that have this id
   readonly event: unknown;
 }
 
@@ -18,10 +18,10 @@ export default [
     execute: deliver,
     async check(task, { signal }) {
       if (task.payload.lookUp === undefined) return "unknown"; // events without `lookUp` belong in "webhooks-blind"
-      const response = await fetch(`${task.payload.lookUp}/${encodeURIComponent(task.id)}`, { signal });
-      if (response.ok) return "executed";
-      if (response.status === 404) return "not-executed";
-      throw new Error(`the receiver cannot say: ${response.status}`); // the check runs again later
+      const response = await fetch(`${task.payload.lookUp}?id=${encodeURIComponent(task.id)}`, { signal });
+      if (!response.ok) throw new Error(`the receiver cannot say: ${response.status}`); // the check runs again later
+      const events = (await response.json()) as { id: string }[];
+      return events.some(({ id }) => id === task.id) ? "executed" : "not-executed";
     },
     onUnknown: "park",
     retry,
@@ -44,7 +44,7 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
     method: "POST",
     headers: { "webhook-id": task.id }, // the same in every attempt
     body: JSON.stringify(task.payload.event),
-    redirect: "manual", // redirects are not followed: the event becomes a dead letter
+    redirect: "manual", // the answer to a second request says nothing about the first
     keepalive: false, // a lost connection puts the event in doubt, as a time-out does, and a reused one may be closing
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
   }).catch((error: Error & { readonly code?: string }) => {
@@ -54,7 +54,7 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
   if (response.ok) return;
   const answer = `${response.status} ${await response.text()}`;
   // These answers promise that the event was not taken. The `cause` gives Vouch the status and its `Retry-After`.
-  if ([408, 425, 429, 503].includes(response.status)) throw new NothingHappened(answer, { cause: response });
-  if (response.status >= 500) throw new Error(answer, { cause: response }); // it can come after the event was taken
-  throw new FailedForGood(answer); // such as 404 or 410: no retry can succeed, so the event becomes a dead letter
+  if ([425, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response });
+  if ([400, 401, 403, 404, 405, 410, 413, 422].includes(response.status)) throw new FailedForGood(answer);
+  throw new Error(answer, { cause: response }); // a redirect, or a proxy's 503, can come after the event was taken
 }

@@ -105,8 +105,8 @@ test.each(["payments.ts", "guide.ts"])(
     const booked = new Set();
     const provider = Bun.serve({ port: 0, hostname: "127.0.0.1", async fetch(request) {
       if (request.method === "POST") { booked.add((await request.json()).reference); return new Response("booked"); }
-      const reference = decodeURIComponent(new URL(request.url).pathname.split("/").at(-1));
-      return new Response(null, { status: booked.has(reference) ? 200 : 404 });
+      const reference = new URL(request.url).searchParams.get("reference");
+      return Response.json(booked.has(reference) ? [{ reference }] : []);
     } });
     process.env.PROVIDER_URL = provider.url.origin;
     const { loadTaskModules } = await import("./src/tasks/loading/load.ts");

@@ -29,6 +29,11 @@ export default [
       signal.throwIfAborted();
       await payments.refund(order, signal);
     },
-    check: async ({ payload: order }) => ((await payments.hasRefund(order)) ? "executed" : "not-executed"),
+    async check({ id, payload: order }) {
+      const [owed] = await sql`select id from orders
+        where id = ${order} and state <> 'shipped' and coalesce(refund_task, ${id}) = ${id}`;
+      if (owed === undefined) return "executed"; // this task has nothing to do
+      return (await payments.hasRefund(order)) ? "executed" : "not-executed";
+    },
   }),
 ];

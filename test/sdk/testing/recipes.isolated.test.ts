@@ -56,13 +56,13 @@ describe("a task that expires", () => {
     const expiresAtMs = Date.now() + HOUR_MS;
     let posts = 0;
     respond = async ({ method }) => {
-      if (method === "GET") return new Response(null, { status: isSent ? 200 : 404 });
+      if (method === "GET") return Response.json(isSent ? [{ reference: "codes/c1" }] : []);
       posts++;
       setSystemTime(expiresAtMs + 1);
       return new Response(null, { status: 500 });
     };
     await using cell = await startTestCell(codes.default, OPTIONS);
-    return { ...(await cell.run("codes", { to: "anna", code: "1", expiresAtMs })), posts };
+    return { ...(await cell.run("codes", { to: "anna", code: "1", expiresAtMs }, { id: "c1" })), posts };
   }
 
   test("is sent before its deadline, and is dead without a request after it", async () => {

@@ -62,6 +62,15 @@ async function expectOrders(ids: readonly string[], state: string, refundCount: 
   expect(found).toEqual(ids.map((id) => [id, state, refundCount]));
 }
 
+test("the check finds a refund that had nothing to do executed", async () => {
+  const [shipped = ""] = await place("idle-shipped", 1, "shipped");
+  const [claimed = "", owed = ""] = await place("idle", 2);
+  await sql`update orders set state = 'refunded', refund_task = 'another' where id = ${claimed}`;
+  const ask = (order: string): Promise<string> => refundTasks.check({ id: "mine", payload: order });
+  expect(await Promise.all([shipped, claimed, "no-such-order"].map(ask))).toEqual(Array(3).fill("executed"));
+  expect(await ask(owed)).toBe("not-executed");
+});
+
 test("only a dead order is refunded, once, and is not shipped afterwards", async () => {
   const [shipped = "", parked = "", invalid = "", dead = ""] = await place("order", 4);
   await cell.run("orders", { item: "tea" }, { id: shipped });

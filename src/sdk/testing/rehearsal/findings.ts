@@ -31,7 +31,8 @@ export const FINDINGS = {
   },
   "error-as-not-executed": {
     risk: "twice",
-    change: 'Answer "not-executed" only for a clear no, such as 404. Throw for all else, and catch no errors.',
+    change:
+      'Answer "not-executed" only for a clear no, such as an empty list. Throw for all else, and catch no errors.',
   },
   "error-as-executed": {
     risk: "lost",

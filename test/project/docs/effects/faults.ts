@@ -26,6 +26,8 @@ export interface Step {
   readonly id: string;
   readonly fault: Fault;
   readonly hasReturned: boolean;
+  /** What the check says after the handler has returned. A node compares the two as well. */
+  readonly answer?: unknown;
 }
 
 /** Gives the definition a topic of its own and short delays. The faults strike only in the node's first life. */
@@ -40,12 +42,12 @@ export function withFaults(definition: TaskDefinition, topic: string): TaskDefin
   async function execute(task: Task<unknown>, context: TaskContext): Promise<unknown> {
     const fault = task.header("fault") as Fault | null;
     if (fault === null) return definition.execute(task, context); // a follow-up
-    const note = (hasReturned: boolean): void =>
-      appendFileSync("steps", `${JSON.stringify({ topic, id: task.id, fault, hasReturned } satisfies Step)}\n`);
+    const note = (hasReturned: boolean, answer?: unknown): void =>
+      appendFileSync("steps", `${JSON.stringify({ topic, id: task.id, fault, hasReturned, answer } satisfies Step)}\n`);
     note(false);
     if (fault === "dead-at-first") throw new FailedForGood("not today");
     const returned = fault === "killed-before" ? undefined : await definition.execute(task, context);
-    note(true);
+    note(true, fault === "sent-twice" ? await definition.check?.(task, context) : undefined);
     return fault.startsWith("killed") ? new Promise(() => undefined) : returned;
   }
   return { ...copy, execute } as TaskDefinition;

@@ -39,22 +39,20 @@ export class Receiver implements Disposable {
   }
 
   /**
-   * An effect is found at its own path, at `<its path>/<its reference>`, and as `httpTasks` asks for it.
-   * Two modules also download something.
+   * Lists the effects at a path that have a reference, or answers as `httpTasks` expects. Any other GET has no route,
+   * like a reference in a path behind Flask. Two modules also download something.
    */
   #lookUp(request: Request): Response {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === "/schemas/ids/1") return Response.json({ schema: JSON.stringify(AVRO_SCHEMA) });
     if (pathname.startsWith("/exports/")) return new Response(pathname);
-    const asked = searchParams.get("reference");
-    if (asked !== null)
-      return Response.json(this.#effects.filter(({ path, reference }) => path === pathname && reference === asked));
     const key = searchParams.get("idempotency_key");
-    const isFound = this.#effects.some(
-      ({ path, reference }) =>
-        reference === key || [path, `${path}/${reference}`].includes(decodeURIComponent(pathname)),
-    );
-    return new Response(isFound ? "executed" : "not-executed", { status: isFound || key !== null ? 200 : 404 });
+    if (key !== null)
+      return new Response(this.#effects.some(({ reference }) => reference === key) ? "executed" : "not-executed");
+    const id = searchParams.get("reference") ?? searchParams.get("id");
+    if (id === null) return new Response("no such route", { status: 404 });
+    const found = this.#effects.filter(({ path, reference }) => path === pathname && reference === id);
+    return Response.json(found.map(({ reference }) => ({ id, reference })));
   }
 
   async #take(request: Request): Promise<Response> {

@@ -5,7 +5,7 @@
  * 2. After a restart, an operator reruns the dead tasks, and the parked ones whose effect is missing.
  * 3. All tasks are sent once more.
  *
- * Each task must then have had each of its effects once.
+ * Each task must then have had each of its effects once, and each check must have found the task that had no fault.
  */
 import { expect } from "bun:test";
 import { readFileSync } from "node:fs";
@@ -47,6 +47,7 @@ export async function expectEachEffectOnce(folder: string, modules: Record<strin
   await trial.recover();
   await trial.sendAgain();
   expect(await trial.wrongCounts()).toEqual([]);
+  expect(trial.steps().filter(({ answer = "executed" }) => answer !== "executed")).toEqual([]);
 }
 
 class Trial implements AsyncDisposable {
@@ -141,6 +142,10 @@ class Trial implements AsyncDisposable {
     return wrong;
   }
 
+  steps(): Step[] {
+    return Bun.JSONL.parse(readFileSync(join(this.#folder, "steps"), "utf8")) as Step[];
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.#stack.disposeAsync();
   }
@@ -167,8 +172,7 @@ class Trial implements AsyncDisposable {
   }
 
   #lastStep({ name }: Subject, fault: Fault): Step | undefined {
-    const steps = Bun.JSONL.parse(readFileSync(join(this.#folder, "steps"), "utf8")) as Step[];
-    return steps.findLast((step) => step.topic === name && step.fault === fault);
+    return this.steps().findLast((step) => step.topic === name && step.fault === fault);
   }
 
   async #count({ name, module, receiver }: Subject, fault: Fault): Promise<number[]> {
@@ -213,7 +217,10 @@ function filesOf({ name, module, receiver }: Subject): Record<string, string> {
         const response = await fetch(url + path, { method: "POST", body: JSON.stringify({ reference, what }) });
         if (!response.ok) throw new Error("the request has failed", { cause: response });
       }
-      export const has = async (path, reference) => (await fetch(url + path + "/" + encodeURIComponent(reference))).ok;`,
+      export async function has(path, reference) {
+        const response = await fetch(url + path + "?reference=" + encodeURIComponent(reference));
+        return (await response.json()).length > 0;
+      }`,
     "trial.ts": `import { withFaults } from "${import.meta.dir}/faults.ts";
       import * as exported from "./tasks.ts";
       const find = (topic) => Object.values(exported).flat().find((each) => each.topic === topic);

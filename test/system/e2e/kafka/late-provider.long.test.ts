@@ -76,7 +76,7 @@ const README_MODULE = replaced(blocks(read("README.md"), "ts")[0]!, [
     if (!response.ok) throw new Error("the bank answered " + response.status);`,
   ],
   [/ check\(/, " async check("],
-  [/bank\.query.*/, "(await fetch(`${bank}/${encodeURIComponent(task.reference)}`)).ok;"],
+  [/bank\.query.*/, "(await (await fetch(`${bank}?reference=${encodeURIComponent(task.reference)}`)).json())[0];"],
 ]);
 const GUIDE_MODULE = replaced(blocks(read("docs/start/getting-started.md"), "ts")[0]!, [
   [/topic: "payments"/, 'topic: "transfers"'],
@@ -104,9 +104,11 @@ function startProvider(payments: ReadonlyMap<string, Payment>) {
           if (trouble.answer === "open") await Bun.sleep(LATE_MS);
           return new Response(null, { status: 504 });
         },
+        GET(request) {
+          const reference = new URL(request.url).searchParams.get("reference")!;
+          return Response.json(bookings.has(reference) ? [{ reference }] : []);
+        },
       },
-      "/payments/:reference": ({ params }) =>
-        new Response(null, { status: bookings.has(params.reference) ? 200 : 404 }),
     },
   });
   return {
