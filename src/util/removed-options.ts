@@ -13,6 +13,11 @@ export const REMOVED_KEYS: ReadonlyMap<string, string> = new Map([
     replacedByRetry("its waits, of which the last repeats, as in retry: { attempts: 30, delaysMs: [1000, 10000] }"),
   ],
   ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")],
+  [
+    "checkRetryMs",
+    "was removed; leave it out. A check that throws is asked for as long as the task definition's retry lasts, " +
+      "and in an outage for up to a day",
+  ],
 ]);
 
 /** Options of a node. Their flags and variables are refused too. */

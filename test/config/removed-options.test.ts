@@ -14,7 +14,7 @@ function violationsOf(sources: Partial<Sources>): readonly string[] {
 }
 
 function refusal(source: string): string {
-  return expect.stringMatching(new RegExp(`^${source}: was removed; .* as in retry: \\{`));
+  return expect.stringMatching(new RegExp(`^${source}: was removed; .*(as in retry: \\{|retry lasts)`));
 }
 
 test.each([
@@ -22,6 +22,7 @@ test.each([
   ["retryBackoffMs", "--retry-backoff-ms", "VOUCH_RETRY_BACKOFF_MS"],
   ["retryBackoffMaxMs", "--retry-backoff-max-ms", "VOUCH_RETRY_BACKOFF_MAX_MS"],
   ["outageMaxMs", "--outage-max-ms", "VOUCH_OUTAGE_MAX_MS"],
+  ["checkRetryMs", "--check-retry-ms", "VOUCH_CHECK_RETRY_MS"],
 ])("%s is refused as a flag, in code, as a variable, in a file and by a test cell", async (key, flag, variable) => {
   const path = join(folder, `${key}.json`);
   writeFileSync(path, JSON.stringify({ [key]: 5 }));

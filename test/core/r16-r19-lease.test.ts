@@ -132,7 +132,7 @@ test("R19: each setting of the core is compared in the handshake, or may differ 
     (
       "clusterUuid nodeId bootId topics heartbeatMs inSyncEvictionMs checkQuorumMs isolateAfterMs uncleanStartAfterMs " +
       "syncMaxMs electionBackoffMs watermarkPersistMs drainTimeoutMs concurrency checkConcurrency checkAttemptsMax " +
-      "checkBackoffMs checkRetryMs retryInPlaceMs hangMaxMs unknownMax claimBatchMax reportsInFlightMax batchDelayMs commitIntervalMs tableSlotsMax rowDelayMs " +
+      "checkBackoffMs retryInPlaceMs hangMaxMs unknownMax claimBatchMax reportsInFlightMax batchDelayMs commitIntervalMs tableSlotsMax rowDelayMs " +
       "doubtfulMax doubtPageMax doubtIntervalMs deltaLogMax limits aloneGraceMs"
     ).split(" "),
   );

@@ -136,25 +136,6 @@ test("R20: a task starts as soon as its check has answered; if it cannot start a
   expect(late.started).toEqual([0]);
 });
 
-test("R20: a check that gives no answer is asked again with growing pauses, for checkRetryMs", () => {
-  const member = doubted("park", ClaimVerdict.adopted);
-  const askedAt: number[] = [];
-  const waits = (): boolean => member.all("side-topic-write").length === 0 && member.now < 200_000;
-  while (waits()) {
-    const asked = member.all("check").length;
-    member.answerCheck("none");
-    while (member.all("check").length === asked && waits()) {
-      member.acknowledge();
-      member.tick(100);
-    }
-    askedAt.push(member.now);
-  }
-  expect(askedAt.length).toBeGreaterThan(8);
-  expect(askedAt.at(-1)! - askedAt[0]!).toBeWithin(59_000, 75_000);
-  expect(askedAt[1]! - askedAt[0]!).toBeLessThan(1_000);
-  expect(member.last("side-topic-write")).toMatchObject({ kind: "parked", reason: "unknown" });
-});
-
 test("R21: a partition pauses at the end of its read-ahead, and goes on as soon as one of its tasks is committed", () => {
   const member = new OneMember({ settings: { uncommittedSpanMax: 10 } }).own().deliver(0, 10);
   expect(member.all("pause")).toHaveLength(1);

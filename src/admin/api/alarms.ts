@@ -247,6 +247,15 @@ export const ALARMS = byName({
       "[pause the topic](../operate/actions.md#pausing-a-topic). If the alarm keeps returning, the topic may need [a key for each " +
       "receiver](../tasks/retries.md#topics-without-a-key-for-each-receiver).",
   },
+  "check-outage": {
+    level: "error",
+    headline: "The check of {subjects} gives no answer, and no task succeeds",
+    advice: "Repair the check or its service. To give up on one bad record: vouch cancel ID --force.",
+    cause:
+      "A [check](../concepts/checks.md) has thrown or timed out for a minute, and no task of its topic has succeeded " +
+      "meanwhile. Its tasks wait for up to a day, and an ordered one holds up its key.",
+    moreAdvice: "That task is parked once the check has failed for as long as `retry` lasts.",
+  },
   "handler-hangs": {
     level: "error",
     headline: "A handler or a check hangs on {nodes}",

@@ -26,6 +26,7 @@ import type { FilterSettings } from "../protocol/settings.ts";
 import { type RowKind, rowKindAt } from "../protocol/row-kinds.ts";
 import { IdIndex, type IndexedRow, type WindowSize } from "./id-index.ts";
 import { HangingHandlers } from "./hanging-handlers.ts";
+import { LastSuccesses } from "./last-successes.ts";
 import { RecentLateCancels } from "./late-cancels.ts";
 import type { JournalEntry, JournalRows, ListedIds, RowsEnd } from "../protocol/rows.ts";
 import { timeBetween } from "./topic-window.ts";
@@ -47,6 +48,7 @@ export class IdMemory {
   readonly #index: IdIndex;
   readonly hangs = new HangingHandlers();
   readonly lateCancels = new RecentLateCancels();
+  readonly lastSuccesses = new LastSuccesses();
   /** The task ids of the newest grants, of all topics. Until an id has a row, the grant table knows it too (J4). */
   readonly #grants: BloomFilter;
 
@@ -162,6 +164,7 @@ export class IdMemory {
       for (const some of joinSingleRows(rows)) if (some.hashes.length > 0) this.#add(entry, some);
       this.hangs.read(entry);
       this.lateCancels.read(entry);
+      this.lastSuccesses.read(entry);
       this.#times.set(offset, atMs);
       if (formerOffset !== undefined) this.#formerOffsets.set(`${formerOffset} ${atMs}`, true);
     }

@@ -15,6 +15,16 @@ export function retryDelayMs(delaysMs: readonly number[], failures: number): num
   return delaysMs[Math.min(failures, delaysMs.length) - 1] ?? 0;
 }
 
+/** The sum of the delays between a task's first attempt and its last, without jitter. */
+export function retriesLastMs({
+  retryDelaysMs,
+  attemptsMax,
+}: Pick<TopicSettings, "retryDelaysMs" | "attemptsMax">): number {
+  let sum = 0;
+  for (let failures = 1; failures < attemptsMax; failures++) sum += retryDelayMs(retryDelaysMs, failures);
+  return sum;
+}
+
 /** The wait before a free repeat, without its jitter. It doubles with each failure. */
 export function backoffAfterMs(failures: number): number {
   return Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(failures - 1, 64));

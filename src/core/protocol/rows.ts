@@ -131,7 +131,10 @@ export const NO_ROWS: RowsEnd = { end: 0, atMs: 0 };
 export interface JournalEntry {
   readonly offset: number;
   readonly atMs: number;
+  /** The rows with a task id. */
   readonly rows: readonly JournalRows[];
+  /** Of the other rows, the core reads only how and when their tasks ended. Missing if there are none. */
+  readonly plainRows?: readonly Pick<JournalRows, "partitionId" | "offsets" | "ends" | "agoMs">[];
   /** The node that wrote the record. Set only if the record names a handler that hangs. */
   readonly writer?: Incarnation;
   /** The journal lost this record, and a node wrote it again. This is the offset that the record had before. */

@@ -7,6 +7,7 @@ import { heldTasks } from "./held-tasks.ts";
 import { hashesHeldBy, tasksById } from "./tasks-by-id.ts";
 import { findBacklogs } from "./find-backlogs.ts";
 import { findBlockers, keyBacklogs } from "./find-blockers.ts";
+import { findCheckOutages } from "./find-check-outages.ts";
 import { lookUpTask } from "./find-task.ts";
 import { findLongWaits } from "./find-long-waits.ts";
 import { findOverdue } from "./find-overdue.ts";
@@ -27,6 +28,7 @@ export function createCoreQueries(core: NodeCore) {
     topicCounts: () => topicCounts(core),
     limitedTopics: (at: number) => limitedTopics(core, at),
     longWaits: (at: number) => findLongWaits(core, at),
+    checkOutages: (at: number) => findCheckOutages(core.member.state, at),
     retrying: (at: number) => findRetrying(core.member.state, at),
     overdue: (topic: number, at: number) => findOverdue(core.member, topic, at),
     /** Searches whole tables, so call it only when an operator asks. */

@@ -77,13 +77,17 @@ export class RowTranslator {
     return { ...rows, topic, partition, hashes, ids: named };
   }
 
-  /** Converts a journal record for the core. Leaves out rows without a task id, and rows of unknown topics. */
+  /** Converts a journal record for the core. Leaves out rows of unknown topics. */
   toEntry(offset: number, record: DecodedRecord): JournalEntry {
     const { atMs, boot, node, formerOffset } = record;
     const writer = boot === undefined ? {} : { writer: toIncarnation(node, boot) };
     const former = formerOffset === undefined ? {} : { formerOffset };
     const rows = record.rows.flatMap((some) => this.#toCoreRows(some, record));
-    return { offset, atMs, rows, ...writer, ...former };
+    const plainRows = record.rows.flatMap(({ topic, partition, hashes, offsets, ends, agoMs }) => {
+      const partitionId = hashes.length === 0 ? this.#options.names.idOf(topic, partition) : null;
+      return partitionId === null ? [] : { partitionId, offsets, ends, agoMs };
+    });
+    return { offset, atMs, rows, ...(plainRows.length > 0 && { plainRows }), ...writer, ...former };
   }
 
   #toCoreRows(rows: NamedRows, { hashing }: DecodedRecord): JournalRows[] {

@@ -14,9 +14,7 @@ import type { TaskOutcome } from "./outcome.ts";
 export type Loss = "answer" | "request";
 export const ANSWER_LOST = "the test cell has lost the answer";
 
-export type NodeSettings = Partial<
-  Pick<NodeConfig, "checkAttemptsMax" | "checkBackoffMs" | "checkRetryMs" | "unknownMax">
->;
+export type NodeSettings = Partial<Pick<NodeConfig, "checkAttemptsMax" | "checkBackoffMs" | "unknownMax">>;
 
 /** A task type without its functions, which stay in the test's process. */
 export type TypeData = Omit<

@@ -99,16 +99,7 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
   readonly close: () => Promise<void>;
 }
 
-const OPTIONS = [
-  "timeoutMs",
-  "skipWaits",
-  "shiftRunAt",
-  "logger",
-  "checkAttemptsMax",
-  "checkBackoffMs",
-  "checkRetryMs",
-  "unknownMax",
-];
+const OPTIONS = ["timeoutMs", "skipWaits", "shiftRunAt", "logger", "checkAttemptsMax", "checkBackoffMs", "unknownMax"];
 const TASK_OPTIONS = [...SEND_OPTIONS, "lose"];
 /** Just below the 5 s after which test runners give up, so that the error can say what the task waited for. */
 const TIMEOUT_MS = 4_000;

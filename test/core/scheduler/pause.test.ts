@@ -52,17 +52,20 @@ test("a check that answers in a pause starts no handler, and is asked again afte
   expect([task!.checks, task!.end]).toEqual([2, "executed"]);
 });
 
-test("checkRetryMs does not run out in a pause", () => {
-  const node = new BusyNode([{ hasCheck: true, onUnknown: "park" }], { checkRetryMs: 10_000 });
+test("the time for a check without an answer does not run out in a pause", () => {
+  const node = new BusyNode([{ hasCheck: true, onUnknown: "park", attemptsMax: 1 }]);
+  node.tickMs = 500;
   node.check = () => "none";
   const [task] = node.send(1, undefined, { isSuspect: true });
   node.run(2_000);
+  node.send(1);
+  node.run(2_000);
   node.pause(0);
-  node.run(20_000);
+  node.run(120_000);
   node.pause();
-  node.run(9_000);
+  node.run(59_000);
   expect(task!.end).toBe("");
-  node.run(30_000);
+  node.run(90_000);
   expect(task!.end).not.toBe("");
 });
 

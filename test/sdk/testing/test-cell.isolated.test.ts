@@ -252,11 +252,13 @@ test("a handler that blocks beyond its time limit does not get the test killed [
   expect(await cell.run("t", {})).toMatchObject({ result: "parked", attempts: 1 });
 });
 
-test("a check that always throws is asked for an hour, and then the task is parked [long]", async () => {
+test("a check that always throws is asked for a day, and then the task is parked", async () => {
   const tasks = defineTasks({ topic: "t", onUnknown: "park", execute() {}, check: refusal(new Error("down")) });
   await using cell = await startTestCell(tasks, PATIENT);
-  const { result, elapsedMs, error } = await cell.run("t", {}, { lose: "answer" });
-  expect([result, Math.round(elapsedMs / HOUR), String(error)]).toEqual(["parked", 1, "Error: down"]);
+  const { result, elapsedMs, error, checks } = await cell.run("t", {}, { lose: "answer" });
+  expect([result, Math.floor(elapsedMs / HOUR / 24), String(error)]).toEqual(["parked", 1, "Error: down"]);
+  // Each takes real time, and all must fit into the default `timeoutMs`.
+  expect(checks.length).toBeLessThan(50);
 });
 
 test("if its service stays down, a task with the default retry is dead after 30 attempts and two hours [long]", async () => {

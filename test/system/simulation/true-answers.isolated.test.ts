@@ -91,7 +91,7 @@ describe("a warning has the number and the reason of the tasks that wait for min
     ["in an idle topic", false],
     ["while other tasks run [long]", true],
   ])("30 handlers and their checks time out %s", (_, hasOthers) => {
-    const slow = { ...timing, handlerTimeoutMs: 60_000, checkRetryMs: HOUR_MS };
+    const slow = { ...timing, handlerTimeoutMs: 60_000 };
     watch({ timing: slow, concurrency: 100, topicConcurrency: 100 }, {}, (watched) => {
       failWith(watched, { outcome: "hang" });
       watched.cell.handlers.behaviour.checkPlan = () => ({ ms: timing.checkTimeoutMs + 100, answer: "throw" });

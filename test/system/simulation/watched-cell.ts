@@ -72,7 +72,7 @@ export function watch(
   const defaults = createSettings(WORK);
   const settings = {
     ...defaults,
-    timing: { ...defaults.timing, handlerTimeoutMs: HOUR_MS, checkRetryMs: HOUR_MS },
+    timing: { ...defaults.timing, handlerTimeoutMs: HOUR_MS },
     ...own,
   };
   const usual = createBehaviour(WORK, random);

@@ -8,7 +8,7 @@
  *
  * Invariant: a repeat that may follow an effect keeps its doubt, so that the check or `onUnknown` decides first.
  *
- * `retries.ts` decides which failures come here, and `check-results.ts` brings the checks that gave no answer.
+ * `retries.ts` decides which failures come here.
  */
 import { backoffAfterMs, JITTER_MAX } from "../../protocol/back-off.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
@@ -27,8 +27,6 @@ import { isFar, movedTime, PAUSE_IN_PLACE_MS_MAX, storePause, waitUntil } from "
 const FREE_REPEATS_MS = 3_600_000;
 /** From this many uncounted retries on, a task waits in `<topic>.later`. */
 const UNCOUNTED_IN_PLACE = 3;
-/** For this long after its first uncounted retry, a task whose check gives no answer is offered to other nodes. */
-const UNCHECKED_MOVES_MS = 300_000;
 
 export function mayRepeatForFree(state: MemberState, partition: PartitionState, offset: number): boolean {
   return uncountedForMs(state, partition, offset) < FREE_REPEATS_MS;
@@ -63,31 +61,22 @@ export function repeatForFree(
   else waitUntil(state, partition, offset, at);
 }
 
-/**
- * The check of an adopted task gave no answer. If the handler has failed too, perhaps only this node is cut off from
- * their service. Then the task moves, so that another node gets it. Returns whether it moves.
- */
-export function moveIfCheckUnreachable(state: MemberState, partition: PartitionState, offset: number): boolean {
-  const { now, settings } = state.ctx;
-  if (staysInPlace(partition, offset)) return false;
-  // A counted failure leaves no uncounted retry. The first silent check after it begins them.
-  const hasFailed = partition.attemptsOf(offset) > 0;
-  const { since = hasFailed ? now : undefined } = partition.waits.uncountedRetries.get(offset) ?? {};
-  if (since === undefined || state.slots.of(partition.partitionId).health.succeededAt >= since) return false;
-  if (uncountedForMs(state, partition, offset) >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
-  partition.waits.addUncountedRetry(offset, now);
-  const at = movedTime(state, repeatTime(state, partition, offset, 0));
-  moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
-  return true;
-}
-
 /** The time since the task's first uncounted retry. An operator's pause of the topic starts it anew. */
-function uncountedForMs({ ctx, slots }: MemberState, { partitionId, waits }: PartitionState, offset: number): number {
+export function uncountedForMs(
+  { ctx, slots }: MemberState,
+  { partitionId, waits }: PartitionState,
+  offset: number,
+): number {
   return ctx.now - slots.paused.countsFrom(partitionId, waits.uncountedRetries.get(offset)?.since ?? ctx.now);
 }
 
 /** `retryAfterMs`: the pause that the service has asked for, or 0. */
-function repeatTime(state: MemberState, partition: PartitionState, offset: number, retryAfterMs: number): number {
+export function repeatTime(
+  state: MemberState,
+  partition: PartitionState,
+  offset: number,
+  retryAfterMs: number,
+): number {
   const { ctx } = state;
   if (hasNoAttemptLeft(state, partition, offset)) return ctx.now;
   if (retryAfterMs > 0) return ctx.now + retryAfterMs;

@@ -37,24 +37,31 @@ export function moveInDoubt(state: MemberState, partition: PartitionState, offse
 export function waitInDoubt(state: MemberState, partition: PartitionState, doubt: Doubt): void {
   const { offset } = doubt;
   const { waits } = partition;
-  const topic = state.ctx.topic(partition.partitionId);
   const at = Math.max(dueAt(partition, offset), doubt.settlesAt);
-  // A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must not be dropped.
-  const endsHere =
-    waits.cancelMarkers.has(offset) ||
-    (partition.requeued.decisionAt(offset) !== undefined && !waits.wasTried(offset)) ||
-    doubt.mustPark ||
-    (doubt.hasReturnedError && topic.onUnknown === "drop") ||
-    parksOrDropsUnknownRuns(topic) ||
-    isSparedFromDrop(state, partition, offset);
   if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
-  else if (!endsHere) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  else if (!endsHere(state, partition, doubt))
+    moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
   else if (at === doubt.settlesAt) waits.startAt(offset, at);
   else {
     // Its own time may be days away. Once the effect has settled, a new adoption decides where it waits for that.
     state.doubt(partition, offset);
     doubt.askAgain(doubt.settlesAt);
   }
+}
+
+/** A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must not be dropped. */
+export function endsHere(state: MemberState, partition: PartitionState, doubt: Doubt): boolean {
+  const { offset } = doubt;
+  const { waits } = partition;
+  const topic = state.ctx.topic(partition.partitionId);
+  return (
+    waits.cancelMarkers.has(offset) ||
+    (partition.requeued.decisionAt(offset) !== undefined && !waits.wasTried(offset)) ||
+    doubt.mustPark ||
+    (doubt.hasReturnedError && topic.onUnknown === "drop") ||
+    parksOrDropsUnknownRuns(topic) ||
+    isSparedFromDrop(state, partition, offset)
+  );
 }
 
 /**

@@ -24,6 +24,11 @@ export interface TaskWait {
  * A failing topic starts its tasks at a slow rate, and has no start time for each. So time is skipped in such steps.
  */
 const PACE_STEP_MS = 100;
+/**
+ * A node asks a check that keeps throwing 2,700 times in a day, and each call takes real time. With jumps of this share
+ * of the time so far, about 35 calls are left.
+ */
+const UNANSWERED_JUMP_SHARE = 0.25;
 const PACED: ReadonlySet<WaitReason | undefined> = new Set([
   "failing",
   "circuit-breaker",
@@ -93,6 +98,9 @@ function waitInNode(
     const isPaced = health.isSlowed && PACED.has(reason);
     return { waitsFor, ms: isPaced ? PACE_STEP_MS : 0 };
   }
+  const doubt = partition.doubts.get(offset);
+  if (doubt !== undefined && doubt.checksUnanswered > 0 && withinMs > 0)
+    return { waitsFor, ms: Math.max(withinMs, UNANSWERED_JUMP_SHARE * (now - doubt.unansweredSince)) };
   if (partition.stateOf(offset) !== LocalTaskState.doubtful || withinMs === 0) return { waitsFor, ms: withinMs };
   // The node would ask the leader again and again until `effectSettleMs` is over.
   return { waitsFor, ms: Math.max(withinMs, settlesInMs(core, partitionId, offset)) };

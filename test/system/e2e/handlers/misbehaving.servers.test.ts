@@ -37,7 +37,6 @@ function openCell(checkTimeoutMs: number): Promise<LiveCell> {
       checkTimeoutMs,
       checkAttemptsMax: CHECKS_MAX,
       checkBackoffMs: 400,
-      checkRetryMs: 1_000,
     },
   });
 }
@@ -214,7 +213,7 @@ test("R12: an effect takes place 500 ms after its node was killed, and the check
   await cell.ready();
 });
 
-test("R20: checks throw or answer nonsense: they are asked again, and then onUnknown decides", async () => {
+test("R20: checks throw or answer nonsense: they are asked again, and only their valid answers count", async () => {
   const texts: Partial<Record<CheckTrick, string>> = {
     throws: '"error":"the provider is down"',
     "throws-nothing": "a non-error was thrown: undefined",
@@ -227,7 +226,7 @@ test("R20: checks throw or answer nonsense: they are asked again, and then onUnk
     "says-unknown": "", // a valid answer, so there is no error to find
   };
   const tricks = Object.keys(texts) as CheckTrick[];
-  const work = { handler: "says-unknown", runs: 1 } as const;
+  const work = { handler: "says-unknown", runs: 1, checkRecovers: true } as const;
   await cell.produce(tricks.map((check) => ({ partition: 3, id: `check-${check}`, work: { ...work, check } })));
   const innocents = await produceInnocents();
   await cell.waitFor("their runs", () => tricks.every((check) => cell.starts(`check-${check}`).length === 1));
@@ -242,7 +241,7 @@ test("R20: checks throw or answer nonsense: they are asked again, and then onUnk
     expect(cell.starts(id)).toHaveLength(1);
     expect(cell.effectsOf(id)).toEqual([]);
     if (check === "says-unknown") expect(checksOf(id)).toBe(CHECKS_MAX);
-    else expect(checksOf(id)).toBeGreaterThanOrEqual(CHECKS_MAX);
+    else expect(checksOf(id)).toBeGreaterThan(CHECKS_MAX);
     expect(parked.get(id)).toMatchObject({ "vouch-reason": "unknown" });
     expect(cell.output().replaceAll('\\"', '"')).toContain(texts[check]!);
   }
@@ -250,7 +249,9 @@ test("R20: checks throw or answer nonsense: they are asked again, and then onUnk
 
 test("R20, R21: a check hangs: it is asked again, onUnknown decides, and a restart frees its slots [long]", async () => {
   await using own = await openCell(400);
-  await own.produce([{ partition: 3, id: "stuck", work: { handler: "says-unknown", runs: 1, check: "hangs" } }]);
+  await own.produce([
+    { partition: 3, id: "stuck", work: { handler: "says-unknown", runs: 1, check: "hangs", checkRecovers: true } },
+  ]);
   await own.waitFor("its parking", async () => (await own.readSideTopic("parked")).length > 0, 60_000);
   const [parked] = await own.readSideTopic("parked");
   expect(parked!.headers).toMatchObject({ "task-id": "stuck", "vouch-reason": "unknown" });

@@ -39,6 +39,8 @@ export interface TaskWork {
   /** The effect happens this long after the process of the handler has died. The test must kill the process. */
   readonly courierMs?: number;
   readonly check?: CheckTrick;
+  /** The check plays its trick once in each process, and then answers "unknown". */
+  readonly checkRecovers?: boolean;
 }
 
 export interface TaskSetting {
@@ -226,9 +228,11 @@ function checkOf(setting: TaskSetting): NonNullable<Definition["check"]> {
       note(setting, FILES.checks, { taskId, answer });
     }
   };
+  const recovered = new Set<string>();
   // Not async: an async wrapper would turn a misbehaving handler's synchronous throw into a rejection.
   return (task, { signal }) => {
-    const kind = task.payload.check ?? setting.check ?? "truth";
+    const kind = recovered.has(nameOf(task)) ? "says-unknown" : (task.payload.check ?? setting.check ?? "truth");
+    if (task.payload.checkRecovers === true) recovered.add(nameOf(task));
     if (kind === "truth" || kind === "service" || kind === "none") return lookUp(nameOf(task), signal);
     note(setting, FILES.checks, { taskId: nameOf(task), answer: kind });
     return CHECK_TRICKS[kind]() as CheckAnswer;

@@ -286,12 +286,13 @@ test("a check that stays down lets no replay run, also among many of one limited
     limits: { perKey: { concurrency: 1 } },
     check: () => Bun.sleep(200).then(() => Promise.reject(new Error("down"))),
   });
-  inShop({ definition, config: { checkRetryMs: 20_000, retryInPlaceMs: 1_000 } }, async (shop) => {
+  inShop({ definition, config: { retryInPlaceMs: 1_000 } }, async (shop) => {
     const since = now();
     await shop.send(idsOf("good", 30), { key: "ann" });
     await shop.replay({ since, until: now() });
-    await Bun.sleep(120_000);
-    expect([shop.payments.length, await shop.failed()]).toEqual([30, ["30 parked"]]);
+    // Other tasks succeed, so this is no outage.
+    for (const id of idsOf("other", 60)) await shop.send([id], { key: "bob" });
+    expect([shop.payments.length, await shop.failed()]).toEqual([30 + 60, ["30 parked"]]);
   });
 });
 
