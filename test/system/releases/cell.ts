@@ -30,6 +30,7 @@ export const RELEASES = [
   "adf35ac9",
   "61217003",
   "9b92cfe8",
+  "541f94a94",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 /** The only release whose nodes share a cell with today's. */
@@ -80,6 +81,11 @@ export function hasFormat11(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("9b92cfe8");
 }
 
+/** Whether the release can run `format-12-tasks.ts`. */
+export function hasFormat12(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("541f94a94");
+}
+
 export const TODAY = join(import.meta.dir, "../../..");
 export const PARTITIONS = 2;
 const WAIT_MS = 90_000;
@@ -94,6 +100,7 @@ export interface NewPayment extends Payment {
   readonly id?: string;
   readonly key?: string;
   readonly runAt?: number;
+  readonly isUrgent?: true;
   /** Makes the record large. */
   readonly padding?: string;
 }
@@ -102,10 +109,11 @@ export function namesOf(payments: readonly Payment[]): string[] {
   return payments.map(({ name }) => name);
 }
 
-export function headersOf({ id, runAt }: NewPayment): Record<string, string> {
+export function headersOf({ id, runAt, isUrgent }: NewPayment): Record<string, string> {
   return {
     ...(id === undefined ? {} : { "task-id": id }),
     ...(runAt === undefined ? {} : { "run-at": String(runAt) }),
+    ...(isUrgent && { "run-first": "true" }),
   };
 }
 
@@ -158,6 +166,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat10 = false;
   /** The nodes also run `format-11-tasks.ts`. */
   hasFormat11 = false;
+  /** The nodes also run `format-12-tasks.ts`. */
+  hasFormat12 = false;
   /** The command that runs today's nodes. */
   vouch: readonly string[] = VOUCH;
   /** The coordinator of a cell with servers. */
@@ -248,6 +258,7 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.hasFormat9 ? ["format-9-tasks.ts"] : []),
       ...(this.hasFormat10 ? ["format-10-tasks.ts"] : []),
       ...(this.hasFormat11 ? ["format-11-tasks.ts"] : []),
+      ...(this.hasFormat12 ? ["format-12-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
     const command = [
       ...(root === TODAY ? this.vouch : vouchIn(root)),

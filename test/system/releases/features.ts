@@ -1,6 +1,6 @@
 /** A second task module, for releases since 0.2.0: the handler of `payments.ts` in topics with further stored state. */
 import { defineTasks, NothingHappened } from "vouch";
-import payments, { retries } from "./payments.ts";
+import payments from "./payments.ts";
 
 const { STAGE: stage, TOPIC: topic = "" } = process.env;
 
@@ -10,7 +10,7 @@ export default [
     ...payments,
     topic: `${topic}-ordered`,
     order: "key",
-    ...retries({ attempts: 30, delaysMs: [200] }),
+    retry: { attempts: 30, delaysMs: [200] },
     execute(task, context) {
       if (stage === "busy" && task.payload.name === "put-off")
         throw new NothingHappened("come back later", { retryAfterMs: 3_600_000 });

@@ -3,17 +3,14 @@
  * waiting retries: in `<topic>.later`, and in place.
  */
 import { defineTasks } from "vouch";
-import payments, { type Payment, retries } from "./payments.ts";
+import payments, { type Payment } from "./payments.ts";
 
 const { STAGE: stage, TOPIC: topic = "" } = process.env;
 const WAIT_MS = 400_000;
 
 const failing = defineTasks<Payment>({
   ...payments,
-  ...retries(
-    { attempts: 2, delaysMs: [stage === "release" ? WAIT_MS : 100] },
-    { retryBackoffMs: WAIT_MS, retryBackoffMaxMs: WAIT_MS },
-  ),
+  retry: { attempts: 2, delaysMs: [stage === "release" ? WAIT_MS : 100] },
   execute(task, context) {
     const { name } = task.payload;
     if (stage !== "release" || name.startsWith("behind")) return payments.execute(task, context);

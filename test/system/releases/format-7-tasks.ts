@@ -1,7 +1,7 @@
 /** A sixth task module, for releases since 0.6.0: one topic has an `onFailed`, and one has stretched waits. */
 import { appendFileSync } from "node:fs";
 import { defineTasks, FailedForGood, NothingHappened } from "vouch";
-import payments, { type Payment, retries } from "./payments.ts";
+import payments, { type Payment } from "./payments.ts";
 
 const { LEDGER: ledger = "", STAGE: stage, TOPIC: topic = "" } = process.env;
 const WAIT_MS = 240_000;
@@ -28,8 +28,7 @@ export default [
     topic: `${topic}-stretched`,
     onUnknown: "park",
     onError: "retry",
-    // The automatic retries make two uncounted runs and the first attempt within 20 s. The last attempt waits longer.
-    ...retries({ attempts: 2, delaysMs: [WAIT_MS] }, { attemptsMax: 2, outageMaxMs: WAIT_MS }),
+    retry: { attempts: 2, delaysMs: [WAIT_MS] },
     execute({ id, payload: { name } }, { attempt }) {
       if (stage !== "release") return book(`${name} in attempt ${attempt}`, id);
       console.log(`is refused: ${name}`);

@@ -61,9 +61,11 @@ test("status, wait, stories, cancels and reschedules agree in a cell of both rel
     expect((await client.cancel(topic, id)).outcome).toBe("cancelled");
     await expectAll(id, "cancelled");
   }
-  const tell = (root: string): Promise<unknown> => cell.command(["task", "dead-0", "--json"], root).json();
-  // The last release's command reports only what the asked node knows, which is complete only if that node leads.
-  expect(await tell(old)).toMatchObject({ state: "dead" });
-  expect(await tell(TODAY)).toMatchObject({ state: "dead", complete: true });
+  for (const root of [old, TODAY]) {
+    const told = await cell.command(["task", "dead-0", "--json"], root).json();
+    expect(told).toMatchObject({ state: "dead", complete: true });
+    expect(await cell.command(["status"], root).nothrow().text()).toMatch(/^n1 .*
+n2 /m);
+  }
   await cell.stop("SIGKILL");
 }, 300_000);

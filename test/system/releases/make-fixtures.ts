@@ -61,6 +61,7 @@ import {
   pathOf,
   PAUSED,
   PLANNED,
+  QUOTES,
   REASONS,
   REFUNDED,
   RELAYED,
@@ -81,6 +82,8 @@ import {
   STRETCHED,
   THROUGH_RECOVERY,
   TRIGGERED,
+  URGENT,
+  URGENT_DELAYED,
   WAITING,
 } from "./stored.ts";
 
@@ -123,8 +126,10 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
   if (cell.hasFormat8) await produce(old, [...RETRIED, CANCELLED_RETRY, ...PLANNED.map(delayed)], "-retried");
   if (cell.hasFormat9) await produce(old, [...IN_DOUBT, ...RERUN, CLOSED, ...REMINDERS.map(delayed)], "-stopped");
   if (cell.hasFormat11) await produceFormat11(old);
-  cell.startTwo({ root, stage: "release", options, variables: { AUTOMATIC_RETRIES: String(release === "9b92cfe8") } });
+  if (cell.hasFormat12) await produce(old, URGENT_DELAYED.map(delayed), "-urgent");
+  cell.startTwo({ root, stage: "release", options });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
+  if (cell.hasFormat12) await useFormat12(old);
   if (cell.hasFormat11) await useFormat11(old);
   if (cell.hasFormat9) await useFormat9(old);
   if (cell.hasFormat8) await useFormat8(old);
@@ -245,7 +250,7 @@ async function waitForFormat7(cell: PaymentCell): Promise<void> {
   await committed(cell, "-refunded", 2 * REFUNDED.length);
   await committed(cell, "-refunded.dead", REFUNDED.length - 1);
   await committed(cell, "-refunded.parked", 1);
-  await cell.waitFor("the refusals", () => cell.output().match(/^is refused: /gm)?.length === 3 * STRETCHED.length);
+  await cell.waitFor("the refusals", () => cell.output().match(/^is refused: /gm)?.length === STRETCHED.length);
 }
 
 async function useFormat8({ cell, root }: OldCell): Promise<void> {
@@ -395,6 +400,12 @@ async function useFormat11(old: OldCell): Promise<void> {
   await act("", "pause", "--why", "to gather");
   await client.sendMany(`${cell.name}-coalesced`, tasks);
   await client.close();
+}
+
+async function useFormat12(old: OldCell): Promise<void> {
+  await committed(old.cell, "-urgent", URGENT_DELAYED.length);
+  await actIn(old, "-urgent")("", "pause", "--why", "the provider is down");
+  await produce(old, [...QUOTES, ...URGENT], "-urgent");
 }
 
 /** Do this shortly before the kill: a node with a hanging handler stops by itself when another one waits for it. */

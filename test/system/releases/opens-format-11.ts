@@ -36,7 +36,7 @@ async function expectMarksHold(cell: PaymentCell): Promise<string[]> {
   return [unmarked!, cancelled!, notCancelled!, notCancelled!];
 }
 
-/** 0.10.0 has left these tasks to its automatic retries. They run once, and the ordered ones in their order. */
+/** The release has left these retries waiting. They run once, and the ordered ones in their order. */
 async function expectWaitingRetriesRun(cell: PaymentCell): Promise<string[]> {
   await cell.waitForPayments([...FAILING, ...FAILING_ORDERED]);
   const ordered = namesOf(FAILING_ORDERED);

@@ -6,6 +6,7 @@ import { readTopicOf } from "../../support/read-topic.ts";
 import { hasFormat4, namesOf, type PaymentCell, RELEASES } from "./cell.ts";
 import { expectFormat10GoesOn } from "./opens-format-10.ts";
 import { expectFormat11GoesOn } from "./opens-format-11.ts";
+import { expectFormat12GoesOn } from "./opens-format-12.ts";
 import {
   ABORTED,
   ABORTED_HANGING,
@@ -274,6 +275,7 @@ export async function expectOpensWhole(
   const ofNewest = await Promise.all([
     cell.hasFormat10 ? expectFormat10GoesOn(cell, fixture) : [],
     cell.hasFormat11 ? expectFormat11GoesOn(cell) : [],
+    cell.hasFormat12 ? expectFormat12GoesOn(cell) : [],
   ]);
   names.push(...ofNewest.flat());
   // The set of open copies is built from the journal.

@@ -19,11 +19,6 @@ export type Stage = "release" | "working" | "silent" | "refusing" | "flaky" | "b
 
 const { LEDGER: ledger = "", STAGE: stage, TOPIC: topic = "" } = process.env;
 
-/** With `AUTOMATIC_RETRIES`, a node of 0.10.0 gets no `retry`, but these keys, which later releases refuse. */
-export function retries(retry: { attempts: number; delaysMs: number[] }, automatic: object = {}): object {
-  return process.env["AUTOMATIC_RETRIES"] === "true" ? automatic : { retry };
-}
-
 const forever = new Promise<never>(() => {});
 
 export default defineTasks<Payment>({

@@ -23,6 +23,7 @@ import {
   hasFormat9,
   hasFormat10,
   hasFormat11,
+  hasFormat12,
   type NewPayment,
   PaymentCell,
   type Release,
@@ -148,7 +149,7 @@ export const REFUNDED: readonly NewPayment[] = [
   { name: "call-waits-2", fault: "dies" },
   { name: "call-waits-3", id: "call-waits-3", fault: "unclear" },
 ];
-/** These tasks were refused three times, and are in the stretched wait before their last attempt. */
+/** These tasks were refused, and wait for their last attempt. Before 0.11.0, that is a stretched wait. */
 export const STRETCHED: readonly NewPayment[] = [{ name: "stretched-1" }, { name: "stretched-2", id: "stretched-2" }];
 
 /** With so many partitions, a topic's `.later` has 14, of which the last takes only decisions. */
@@ -252,6 +253,22 @@ export const FAILING_ORDERED: readonly NewPayment[] = ["bug-ordered", "behind-bu
   key: "account",
 }));
 
+/** These tasks came in a pause. Their key puts them into one partition. */
+export const QUOTES: readonly NewPayment[] = Array.from({ length: 12 }, (_, index) => ({
+  ...withOwnId(`quote-${index}`),
+  key: "provider",
+}));
+/** These urgent tasks came after them. The first promotes the last quote. */
+export const URGENT: readonly NewPayment[] = [QUOTES.at(-1)!, { name: "urgent", key: "provider" }].map((payment) => ({
+  ...payment,
+  isUrgent: true,
+}));
+/** These urgent tasks wait in `<topic>.later`. */
+export const URGENT_DELAYED: readonly NewPayment[] = [
+  { name: "urgent-delayed-1", isUrgent: true },
+  { ...withOwnId("urgent-delayed-2"), isUrgent: true },
+];
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -290,6 +307,7 @@ export async function openCellOf(fixture: Fixture, servers: ClusterServers | nul
   cell.hasFormat9 = hasFormat9(fixture.release);
   cell.hasFormat10 = hasFormat10(fixture.release);
   cell.hasFormat11 = hasFormat11(fixture.release);
+  cell.hasFormat12 = hasFormat12(fixture.release);
   if (fixture.isKafkaAlone) cell.coordinator = "kafka";
   return cell;
 }
@@ -332,6 +350,7 @@ export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServe
     ...(cell.hasFormat9 ? ["-stopped"] : []),
     ...(cell.hasFormat10 ? ["-replayed", "-replayed-later", "-closed", "-snapshot", "-recovered"] : []),
     ...(cell.hasFormat11 ? ["-coalesced", "-marked", "-failing", "-failing-ordered"] : []),
+    ...(cell.hasFormat12 ? ["-urgent"] : []),
   ];
   const ofCalls = [".dead.later", ".dead.failed", ".parked.later", ".parked.failed"];
   const names = suffixes.flatMap((topic) =>

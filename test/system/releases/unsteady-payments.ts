@@ -8,8 +8,9 @@ import { defineTasks, NothingHappened } from "vouch";
 import features from "./features.ts";
 import type { Payment } from "./payments.ts";
 
-const { LEDGER: ledger = "", TOPIC: topic = "", LATE_MS: lateMs } = process.env;
+const { LEDGER: ledger = "", TOPIC: topic = "" } = process.env;
 const ANSWER_MS = 300;
+const LATE_MS = 25_000;
 
 const unchecked = defineTasks<Payment>({
   topic: `${topic}-unchecked`,
@@ -20,7 +21,7 @@ const unchecked = defineTasks<Payment>({
     const fault = attempt === 1 ? name.split("-")[0] : "none";
     if (fault === "refused") throw new NothingHappened("the account is locked");
     if (fault === "unsent") throw new Error("HTTP 500");
-    const shownAtMs = Date.now() + (fault === "late" ? Number(lateMs) : 0);
+    const shownAtMs = Date.now() + (fault === "late" ? LATE_MS : 0);
     appendFileSync(ledger, `${JSON.stringify({ name, id, shownAtMs })}\n`);
     await setTimeout(ANSWER_MS);
     if (fault === "late" || fault === "booked") throw new Error("HTTP 504");

@@ -30,16 +30,13 @@ async function openCell(
 }
 
 /** Starts the nodes. Returns a function that replaces one of them, and waits until its successor is ready. */
-async function startNodes(cell: PaymentCell, setting: NodeSetting, ids = NODE_IDS) {
-  const nodes = new Map<string, ChildProcess>(ids.map((id) => [id, cell.start(id, setting)]));
+async function startNodes(cell: PaymentCell, setting: NodeSetting) {
+  const nodes = new Map<string, ChildProcess>(NODE_IDS.map((id) => [id, cell.start(id, setting)]));
   for (const node of nodes.values()) await cell.waitFor("the old cell", () => cell.isReady(node));
   return async (id: string, signal: "SIGTERM" | "SIGKILL", next: NodeSetting): Promise<void> => {
     nodes.get(id)!.kill(signal);
     const code = await nodes.get(id)!.exited;
-    // In a mixed cell, a task waits in place for all of `effectSettleMs` after an error, which is as long as a drain.
-    const mayNotDrain = id !== NODE_IDS[0] && nodes.get(id)!.output().includes("not drained: drainTimeoutMs");
-    if (mayNotDrain) console.log(`${cell.name}: ${id} has not drained`);
-    if (signal === "SIGTERM") expect(code, nodes.get(id)!.output().slice(-3_000)).toBe(mayNotDrain ? 3 : 0);
+    if (signal === "SIGTERM") expect(code, nodes.get(id)!.output().slice(-3_000)).toBe(0);
     const node = cell.start(id, next);
     nodes.set(id, node);
     await cell.waitFor(`${id} is ready`, () => cell.isReady(node));
@@ -80,10 +77,8 @@ test.concurrent.each(COORDINATORS)(
   "on %s, a rolling upgrade and a rollback, each with a kill, lose and repeat none of the failing tasks",
   async (coordinator) => {
     await using cell = await openCell("rolling", coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
-    const module = join(import.meta.dir, "unsteady-payments.ts");
-    // Each release gets a bank that books within its own default of `effectSettleMs`.
-    const old = { module, options, variables: { LATE_MS: "1000" }, root: await cell.checkOut(LAST_RELEASE) };
-    const today = { module, options, variables: { LATE_MS: "25000" } };
+    const today = { module: join(import.meta.dir, "unsteady-payments.ts"), options };
+    const old = { ...today, root: await cell.checkOut(LAST_RELEASE) };
     const replace = await startNodes(cell, old);
     await cell.command(["pause", `${cell.name}-paused`, "--why", "an upgrade"], old.root);
     await cell.send(PAUSED, `${cell.name}-paused`);
@@ -126,65 +121,6 @@ test.concurrent.each(COORDINATORS)(
     const byKey = (all: string[]) => Object.groupBy(all, (name) => /key\d+|^ordered/.exec(name)?.[0] ?? "none");
     expect({ ...byKey(paid), none: [] }).toEqual({ ...byKey(names), none: [] });
     expect([await lettersIn(cell, "dead"), await lettersIn(cell, "parked")]).toEqual([[], []]);
-  },
-);
-
-test.concurrent.each(COORDINATORS.flatMap((coordinator) => [2, 3].map((size) => [coordinator, size] as const)))(
-  "on %s, a quick rollback of %d nodes right after a 504 does not repeat the late payment",
-  async (coordinator, size) => {
-    const ids = NODE_IDS.slice(0, size);
-    await using cell = await openCell(`quick${size}`, coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
-    const today = { module: join(import.meta.dir, "unsteady-payments.ts"), options, variables: { LATE_MS: "28000" } };
-    const old = { ...today, root: await cell.checkOut(LAST_RELEASE) };
-    const replace = await startNodes(cell, today, ids);
-    const late = Array.from({ length: 12 }, (_, number) => ({ name: `late-${number}`, key: `key${number}` }));
-    await cell.send(late, `${cell.name}-in-order`);
-    await cell.waitFor("a payment", () => namesOf(cell.paid()).some((name) => name.startsWith("late")));
-    // By now the leader has taken the failed tasks back from their nodes.
-    await Bun.sleep(3_000);
-    for (const id of ids) await replace(id, "SIGTERM", old);
-    await cell.waitForPayments(late);
-    await cell.settled([], `${cell.name}-in-order`);
-    expectPaidOnce(cell, namesOf(late));
-  },
-);
-
-test.concurrent.each(COORDINATORS)(
-  "on %s, the tasks that the automatic retries of 0.10.0 have left waiting, in place and in .later, run once",
-  async (coordinator) => {
-    const suffixes = ["-in-place", "-ordered", "-unchecked"];
-    await using cell = await openCell("automatic", coordinator, suffixes);
-    const today = { module: join(import.meta.dir, "waiting-payments.ts"), options };
-    const old = { ...today, variables: { AUTOMATIC_RETRIES: "true" }, root: await cell.checkOut("9b92cfe8") };
-    const replace = await startNodes(cell, old);
-    const names: string[] = [];
-    for (const suffix of ["", ...suffixes]) {
-      const failures = suffix === "-unchecked" ? ["outage"] : ["bug", "outage"];
-      const payments = failures.flatMap((failure) =>
-        [1, 2, 3, 4].map((number) => {
-          const name = `${failure}${suffix}-${number}`;
-          return { name, ...(number > 2 && { id: name }), ...(suffix === "-ordered" && { key: failure }) };
-        }),
-      );
-      await cell.send(payments, cell.name + suffix);
-      names.push(...namesOf(payments));
-    }
-    const firsts = names.filter((name) => !/-ordered-[2-4]/.test(name));
-    await cell.waitFor("the failures", () => firsts.every((name) => cell.output().includes(`fails: ${name}`)));
-    await cell.settled();
-    const waitingInLater = async (suffix: string) => (await cell.offsets(`${cell.name}${suffix}.later`))[0]!.logEnd;
-    expect([await waitingInLater(""), await waitingInLater("-in-place")]).toEqual([8, 0]);
-
-    for (const id of NODE_IDS) await replace(id, "SIGTERM", today);
-    // A task that the last old node has failed waits for up to 96 s, and for its late effects. Those in `.later` come last.
-    for (const name of names.toReversed()) await cell.waitFor(name, () => namesOf(cell.paid()).includes(name));
-    await cell.settled();
-    await cell.stop("SIGTERM");
-    expectPaidOnce(cell, names);
-    for (const key of ["bug-ordered", "outage-ordered"]) {
-      const hasKey = (name: string): boolean => name.startsWith(key);
-      expect(namesOf(cell.paid()).filter(hasKey)).toEqual(names.filter(hasKey));
-    }
   },
 );
 
