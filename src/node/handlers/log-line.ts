@@ -15,7 +15,7 @@ import { formatStack, shortened, summarizeError } from "../../util/errors.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { isRawNumber } from "../../util/exact-numbers.ts";
 import { jsonText, type LogFields, TEXT_LENGTH_MAX } from "../../util/log.ts";
-import { findPlaceholder } from "../../util/redact.ts";
+import { findPlaceholder } from "../../util/redact/data.ts";
 import { isError, isObject, kindOf } from "../../util/values.ts";
 
 /** The budget of a line: its message and its details together, as JSON. */

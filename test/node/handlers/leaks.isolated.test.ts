@@ -1,4 +1,5 @@
 /** What real clients throw carries secrets. None of them may reach anything that a node writes or answers. */
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -7,6 +8,7 @@ import axios from "axios";
 import { afterAll, expect, test } from "bun:test";
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
+import express from "express";
 import { Pool } from "pg";
 // Bun replaces the bare name "undici" with its own fetch.
 import undici from "undici/index.js";
@@ -17,7 +19,14 @@ import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { OtelSdk } from "../../support/otel-sdk.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 
-const SECRETS = { path: "T0-path-secret", query: "query-secret", password: "pass-secret", iban: "DE89370400440532" };
+const SECRETS = {
+  path: "T0-path-secret",
+  query: "query-secret",
+  password: "pass-secret",
+  iban: "DE89370400440532",
+  variable: "variable-secret",
+};
+process.env["PROVIDER_API_KEY"] = SECRETS.variable;
 const ANY_SECRET = new RegExp(`.{0,80}(${Object.values(SECRETS).join("|")})`);
 const TARGET = `/hooks/${SECRETS.path}?api_key=${SECRETS.query}`;
 
@@ -34,6 +43,15 @@ afterAll(() => provider.stop(true));
 const ORIGIN = provider.url.origin;
 const HOOK = ORIGIN + TARGET;
 
+/** Has no routes. */
+const app = express().listen(0, "127.0.0.1");
+afterAll(() => void app.close());
+
+async function quoteExpress(): Promise<never> {
+  const response = await fetch(`http://127.0.0.1:${(app.address() as AddressInfo).port}${TARGET}`, { method: "POST" });
+  throw new Error(`${response.status} ${await response.text()}`);
+}
+
 async function failWith(cause: unknown): Promise<never> {
   throw new Error("the provider refused", { cause: await cause });
 }
@@ -42,6 +60,13 @@ function postWithAxios(adapter: "http" | "fetch"): Promise<unknown> {
   const auth = { username: "me", password: SECRETS.password };
   return axios.post(TARGET, "", { baseURL: ORIGIN, adapter, auth, proxy: false, validateStatus: null });
 }
+
+const SUPABASE_ERROR = {
+  code: "23502",
+  details: `Failing row contains (2, ${SECRETS.iban}, null).`,
+  hint: null,
+  message: 'null value in column "amount" of relation "payout" violates not-null constraint',
+};
 
 /** By task id: a handler, and what its error still says. */
 const FAILURES: Record<string, readonly [() => unknown, string]> = {
@@ -59,9 +84,24 @@ const FAILURES: Record<string, readonly [() => unknown, string]> = {
     () => drizzle(new Pool({ host: "127.0.0.1", port: provider.port })).execute(sql`select ${SECRETS.iban}`),
     "Failed query: select $1",
   ],
+  prisma: [
+    () =>
+      failWith(
+        new Error(
+          `\nInvalid \`db.payout.create()\` invocation:\n\n{\n  iban: "${SECRETS.iban}"\n}\n\nArgument \`amount\` is missing.`,
+        ),
+      ),
+    "Argument `amount` is missing",
+  ],
+  "supabase-thrown": [() => Promise.reject(SUPABASE_ERROR), "23502"],
+  "supabase-returned": [() => ({ data: null, error: SUPABASE_ERROR }), "null value in column"],
+  "encoded-url": [() => failWith(`bad target ${encodeURIComponent(HOOK)}`), `bad target ${ORIGIN}`],
+  program: [() => execFileSync("false", [`--password=${SECRETS.password}`, "--order=4711"]), "--order=4711"],
+  express: [quoteExpress, "Cannot POST /hooks/"],
+  variable: [() => failWith(`order 4711: unknown key ${SECRETS.variable}`), "order 4711: unknown key"],
 };
 
-test("no URL's path, query or password, and no parameter of a query, is logged, stored, traced or shown", async () => {
+test("no secret of a URL, a command or the environment, and no value of a query, is logged, stored, traced or shown", async () => {
   const definition = {
     onUnknown: "park",
     onError: "unknown",
