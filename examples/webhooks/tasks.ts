@@ -52,7 +52,9 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
     throw error;
   });
   if (response.ok) return;
-  const answer = `${response.status} ${await response.text()}`;
+  // A webhook's secret is the end of its path, and a receiver may repeat that in words that Vouch does not know.
+  const secret = new URL(task.payload.url).pathname.split("/").findLast(Boolean) ?? "…";
+  const answer = `${response.status} ${(await response.text()).replaceAll(secret, "…")}`;
   // These answers promise that the event was not taken. The `cause` gives Vouch the status and its `Retry-After`.
   if ([425, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response });
   if ([400, 401, 403, 404, 405, 410, 413, 422].includes(response.status)) throw new FailedForGood(answer);
