@@ -8,6 +8,7 @@ import type { LeaderInfo, MemberInfo } from "../../backends/coordinator/coordina
 import { directFetch } from "../../util/direct-fetch.ts";
 import { codeOf, describeError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/address.ts";
+import { SENT_AT_HEADER } from "../api/sent-at.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 
@@ -115,7 +116,10 @@ export async function fetchFromNode(
 ): Promise<Response> {
   const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
-  if (body !== undefined) headers.set("content-type", "application/json");
+  if (body !== undefined) {
+    headers.set("content-type", "application/json");
+    headers.set(SENT_AT_HEADER, String(Date.now()));
+  }
   if (accept !== undefined) headers.set("accept", accept);
   const request: BunFetchRequestInit = { headers, signal: signal ?? null };
   if (body !== undefined) Object.assign(request, { method: "POST", body, redirect: "manual" });

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { type Destination, type Identified, SendQueue } from "../../../src/tasks/sending/send-queue.ts";
 import type { SendError } from "../../../src/tasks/sending/send-error.ts";
 import { TopicRefusedError, VouchError } from "../../../src/util/errors.ts";
+import { until } from "../../support/until.ts";
 
 const LONG_MS = 60_000;
 const task = (id: string | null, value = "1"): Identified => ({ id, value });
@@ -90,4 +91,31 @@ test("a full queue refuses at once, and has room again after a failure", async (
   known.reject(new TopicRefusedError("no such topic"));
   expect(await first).toMatchObject({ mayBeStored: false, retriable: false });
   expect(await queue.send("a", [task("y")], LONG_MS)).toEqual(["y"]);
+});
+
+test("a send that is abandoned while it waits for its turn, or for a retry, is not written", async () => {
+  const first = Promise.withResolvers<void>();
+  const { queue, writes } = open({ send: async () => (writes.length === 1 ? first.promise : undefined) });
+  let hasLeft = false;
+  const send = (id: string) => failureOf(queue.send("a", [task(id)], LONG_MS, async () => hasLeft));
+  const retried = send("retried");
+  await until(() => writes.length === 1);
+  const [queued, kept] = [send("queued"), queue.send("a", [task("kept")], LONG_MS)];
+  hasLeft = true;
+  first.reject(new VouchError("unavailable", "away"));
+  expect(await Promise.all([retried, queued, kept])).toMatchObject([
+    { mayBeStored: true },
+    { mayBeStored: false },
+    ["kept"],
+  ]);
+  expect(writes).toEqual([["retried"], ["kept"]]);
+});
+
+test("a write is given up when the last of its sends has timed out", async () => {
+  const givenUp: string[] = [];
+  const { queue } = open({ send: never, giveUp: (topic) => void givenUp.push(topic) });
+  const patient = failureOf(queue.send("shared", [task("x")], LONG_MS));
+  await Promise.all(["shared", "alone"].map((topic) => failureOf(queue.send(topic, [task("y")], 20))));
+  expect(givenUp).toEqual(["alone"]);
+  await Promise.all([queue.abort("the test ends"), patient]);
 });

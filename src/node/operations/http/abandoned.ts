@@ -9,8 +9,8 @@
  * Only a request with `SENT_AT_HEADER` can be abandoned. Other callers may close their side right after the body, and
  * still rely on its effect.
  */
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { SENT_AT_HEADER } from "../../../admin/api/sent-at.ts";
+import { yieldToEventLoop } from "../../../util/waiting.ts";
 import type { Call } from "./route.ts";
 
 /**
@@ -25,6 +25,6 @@ export async function isAbandoned({ request, signal }: Pick<Call, "request" | "s
   const sentAt = request.headers.get(SENT_AT_HEADER);
   if (sentAt === null) return false;
   const isFresh = Math.abs(Date.now() - Number(sentAt)) <= FRESH_MS;
-  if (!isFresh) for (let turn = 0; turn < TURNS_UNTIL_CLOSE; turn++) await nextTurn();
+  if (!isFresh) for (let turn = 0; turn < TURNS_UNTIL_CLOSE; turn++) await yieldToEventLoop();
   return signal.aborted;
 }
