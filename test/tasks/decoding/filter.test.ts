@@ -205,6 +205,8 @@ test.concurrent(
     await until(() => next.status()!.groupJoined);
     await old.stop();
     await committed(cell, "orders", 21);
+    // The task may wait for its next check in `orders.later`. Then the commit does not wait for its dead letter.
+    await until(async () => (await readDeadLetters(cell, "orders.parked")).length > 0, { everyMs: 25 });
     expect(await readDeadLetters(cell, "orders.parked")).toMatchObject([
       { headers: { "vouch-task-id": "o-1", "vouch-reason": "unknown", "vouch-error": SINCE } },
     ]);
