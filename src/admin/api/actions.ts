@@ -3,6 +3,7 @@
  * triggers a schedule, or pauses or limits a topic. The body is an `ActionRequest`, and the response is a stream of
  * `ActionProgress` lines.
  */
+import type { ExecutedBy } from "./executed-by.ts";
 
 /** A record that the operator has seen. An id can have several, each with a payload of its own. */
 export interface SeenRecord {
@@ -167,4 +168,6 @@ export interface ActionProgress {
   readonly text: string;
   /** Only if it has failed: whether `text` says if the action may be repeated. */
   readonly hasAdvice?: boolean;
+  /** Only for a replay that asks no check, from before its first task on. */
+  readonly executedBy?: readonly ExecutedBy[];
 }

@@ -8,6 +8,11 @@ export interface NodeTime {
   readonly atMs: number;
 }
 
+export interface NodeStop extends NodeTime {
+  /** The process has ended without a shutdown marker. Then the time is that of its last row in the journal. */
+  readonly wasKilled?: true;
+}
+
 /** `GET /throughput?topic=`: the last day of one topic, or of all. */
 export interface Throughput {
   /** Where the first step begins. The last step is the present one. */
@@ -24,8 +29,8 @@ export interface Throughput {
   readonly gaps: Throughput["unknown"];
   /** The oldest first. */
   readonly starts: readonly NodeTime[];
-  /** The oldest first. A node that was killed has none. */
-  readonly stops: readonly NodeTime[];
+  /** The oldest first. */
+  readonly stops: readonly NodeStop[];
 }
 
 /** `GET /replay-terms?topic=`: what the replay of a period must respect. */

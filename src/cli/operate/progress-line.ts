@@ -30,8 +30,12 @@ export class ProgressLine implements Disposable {
     }
   }
 
-  [Symbol.dispose](): void {
+  erase(): void {
     if (this.#isShown) this.#context.err("\r\u001b[K");
     this.#isShown = false;
+  }
+
+  [Symbol.dispose](): void {
+    this.erase();
   }
 }

@@ -9,7 +9,7 @@ import { actionsRoute } from "./actions/route.ts";
 import { failedRoute, failedTasksRoute } from "./failed/routes.ts";
 import { countRoute, listRoute, shareRoute } from "./lists/routes.ts";
 import { cellRoute, eventsRoute, overviewRoute, samplesRoute } from "./overview/routes.ts";
-import { replayTermsRoute, throughputRoute } from "./overview/throughput-routes.ts";
+import { executedByRoute, replayTermsRoute, throughputRoute } from "./overview/throughput-routes.ts";
 import { searchRoute } from "./search/route.ts";
 import { statusShareRoute, taskStatusRoute } from "./task-status/routes.ts";
 import { activityRoute } from "./task/activity.ts";
@@ -31,7 +31,8 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
   return [
     // A route that needs no started node is listed without `whenStarted`.
     ...PAGE_ROUTES,
-    ...[overviewRoute, eventsRoute, cellRoute, samplesRoute, throughputRoute, replayTermsRoute].map(whenStarted),
+    ...[overviewRoute, eventsRoute, cellRoute, samplesRoute].map(whenStarted),
+    ...[throughputRoute, replayTermsRoute, executedByRoute].map(whenStarted),
     ...[taskRoute, taskStoryRoute, activityRoute, historyRoute].map(whenStarted),
     ...[listRoute, countRoute, shareRoute, searchRoute].map(whenStarted),
     ...[failedRoute, failedTasksRoute, actionsRoute, abortSignalRoute, tasksRoute, taskResultsRoute].map(whenStarted),

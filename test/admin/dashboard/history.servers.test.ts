@@ -167,7 +167,6 @@ test("after a kill, the chart has all tasks, and its failed attempts do not look
   await tab.page.goto(cell.nodes[0]!.url);
   await tab.shows(new RegExp(`^${before + 6} tasks ended\\? attempts failed`), tab.page.locator(".legend"));
 
-  // The killed node has no stop.
   await plot().click();
   const { starts } = (await (await fetch(`${cell.nodes[0]!.url}/throughput`)).json()) as Throughput;
   await tab.page.getByLabel(/^From/).selectOption(String(starts[2]!.atMs));
@@ -175,4 +174,50 @@ test("after a kill, the chart has all tasks, and its failed attempts do not look
   const untilMs = Date.parse((await command().innerText()).match(/\S+Z/g)![1]!);
   expect(untilMs).toBeGreaterThan(starts[3]!.atMs);
   expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
+});
+
+test("a bad release without a check is killed: the page offers its last row, and no mail goes out twice", async () => {
+  const [unsent, sent] = [tasks("unsent", 388), tasks("sent", 259)];
+  const node = cell.nodes[0]!;
+  await tab.page.goto("about:blank");
+  writeFileSync(gateFile(cell.folder, "bad-release"), "");
+  await deploy();
+  await send(cell, mails, unsent);
+  await cell.settled();
+  await node.kill();
+  rmSync(gateFile(cell.folder, "bad-release"));
+  await cell.restartAll();
+  await cell.ready();
+  await send(cell, mails, sent);
+  await cell.settled();
+  const { starts } = (await (await fetch(`${node.url}/throughput`)).json()) as Throughput;
+  const runs = tab.page.locator(".executed-by");
+  const [bad, good] = [388, 259].map((count) => String.raw`${count} tasks by ${node.name} \(started .+\), until .+`);
+  const both = new RegExp(String.raw`${bad}\s*${good}\s*Those that a good release`);
+
+  await tab.page.goto(node.url);
+  await tab.go("task", { id: "sent-1" });
+  await tab.press("Replay");
+  await tab.shows(`1 task by ${node.name} (started`, tab.dialog);
+  await tab.press("Back");
+
+  await tab.go("topic", { name: mails });
+  await tab.shows(/^647 tasks ended/, tab.page.locator(".legend"));
+  await plot().click();
+  await tab.page.getByLabel(/^From/).selectOption(String(starts.at(-2)!.atMs));
+  const until = tab.page.getByLabel(/^Until/);
+  await until.selectOption("the present");
+  await tab.shows(both, runs);
+  await tab.page.getByLabel("None of them had its effect").check();
+  expect((await run(await command().innerText())).out).toMatch(both);
+
+  const lastRow = until.locator("option", { hasText: `last row of ${node.name}, which was killed` });
+  await until.selectOption(await lastRow.getAttribute("value"));
+  await tab.shows(new RegExp(`^Executed so far:\\s*${bad}$`), runs);
+  expect(await tab.problems()).toEqual([]);
+  const { code, out } = await run((await command().innerText()).replace(" --dry-run", ""));
+  expect(out).toMatch(new RegExp(`^No check is asked. Executed so far:\\n  ${bad}\\n388 executed`));
+  expect(code).toBe(0);
+  const mailed = cell.effects().flatMap(({ taskId }) => (taskId.includes("sent-") ? taskId : []));
+  expect(mailed.sort()).toEqual([...unsent, ...sent].map(({ id }) => id).sort());
 });

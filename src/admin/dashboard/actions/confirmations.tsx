@@ -131,7 +131,7 @@ function replay(topic: string, id: string): Confirmation {
       </p>
       <p>The task has succeeded. Pressing twice, here or elsewhere, replays it once.</p>
       <p>This also replays a task that was closed by hand, or cancelled after it had run.</p>
-      <ReplayFields topic={topic} />
+      <ReplayFields topic={topic} id={id} />
     </>
   );
   const action = (form: FormData): Action => {

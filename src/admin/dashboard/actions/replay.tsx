@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import type { ReplayTerms } from "../../api/throughput.ts";
 import { usePolling } from "../node/polling.ts";
+import { ExecutedByList } from "../parts/executed-by.tsx";
 import { withQuery } from "../route.ts";
 import { Choice } from "./choice.tsx";
 
@@ -10,11 +11,12 @@ const CHECK_IS = "code that looks up whether a task's effect has happened";
 export const HAS_CHECK = `This topic has a check: ${CHECK_IS}.`;
 export const HAS_NO_CHECK = `This topic has no check (${CHECK_IS}).`;
 
-export function ReplayFields({ topic }: { readonly topic: string }): VNode {
+export function ReplayFields({ topic, id }: { readonly topic: string; readonly id: string }): VNode {
   const hasCheck = usePolling<ReplayTerms>(withQuery("replay-terms", { topic }), () => POLL_MS).response?.hasCheck;
   return (
     <>
       <p>{hasCheck === undefined ? `A check is ${CHECK_IS}.` : hasCheck ? HAS_CHECK : HAS_NO_CHECK}</p>
+      {hasCheck === false && <ExecutedByList of={{ topic, id }} />}
       <fieldset>
         <legend>When shall its handler run again?</legend>
         {hasCheck !== false && (

@@ -3,16 +3,15 @@
  * which comes after the start of the good one if that replaces it without a gap.
  */
 import type { VNode } from "preact";
-import type { NodeTime } from "../../api/throughput.ts";
+import type { NodeStop, NodeTime } from "../../api/throughput.ts";
 import { secondText } from "./drawing.tsx";
 import type { Period } from "./periods.ts";
 
-/** A killed node has no stop, and others can write the rows of its last tasks later. */
 const PRESENT = Infinity;
 
 interface Props {
   readonly starts: readonly NodeTime[];
-  readonly stops: readonly NodeTime[];
+  readonly stops: readonly NodeStop[];
   readonly nowMs: number;
   readonly period: Period;
   readonly onSelect: (period: Period) => void;
@@ -20,8 +19,11 @@ interface Props {
 
 type Bound = readonly [atMs: number, label: string];
 
-function boundsOf(times: readonly NodeTime[], event: string): Bound[] {
-  return times.map(({ node, atMs }) => [atMs, `${secondText(atMs)}, ${event} of ${node}`]);
+function boundsOf(times: readonly NodeStop[], event: string): Bound[] {
+  return times.map(({ node, atMs, wasKilled }) => [
+    atMs,
+    `${secondText(atMs)}, ${wasKilled ? `last row of ${node}, which was killed` : `${event} of ${node}`}`,
+  ]);
 }
 
 /** If the beginning is moved past the end, the period reaches to the present. */
@@ -50,7 +52,7 @@ export function BoundsPicker({ starts, stops, nowMs, period, onSelect }: Props):
       {end("From", "sinceMs", boundsOf(starts, "start"))}
       {end("Until", "untilMs", [...boundsOf(later, "stop"), [PRESENT, "the present"]])}
       <span class="muted">
-        Choose the first start and the last stop of the bad release. If one of its nodes was killed, choose the present.
+        Choose the first start and the last stop of the bad release. A killed node stops at its last row.
       </span>
     </p>
   );

@@ -60,10 +60,12 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
     part === null
       ? `in ${hours} h; failures lag a minute`
       : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
-  const pointedAt = (times: Throughput["starts"], verb: string): string[] =>
+  const pointedAt = (times: Throughput["stops"], verb: string): string[] =>
     times
       .filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs)
-      .map(({ node, atMs }) => `${node} ${verb} at ${secondText(atMs)}`);
+      .map(
+        ({ node, atMs, wasKilled }) => `${node} ${wasKilled ? "was killed after" : `${verb} at`} ${secondText(atMs)}`,
+      );
   const events = [...pointedAt(day.starts, "started"), ...pointedAt(day.stops, "stopped")];
   const selection = selected === null ? "None" : `${secondText(selected.sinceMs)} to ${secondText(selected.untilMs)}`;
 

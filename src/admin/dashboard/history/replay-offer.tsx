@@ -6,6 +6,7 @@ import { HAS_CHECK, HAS_NO_CHECK } from "../actions/replay.tsx";
 import { useCell } from "../cell.ts";
 import { usePolling } from "../node/polling.ts";
 import { CopyButton } from "../parts/copy-button.tsx";
+import { ExecutedByList } from "../parts/executed-by.tsx";
 import { RequestStatus } from "../parts/layout.tsx";
 import { Clock, Text } from "../parts/text.tsx";
 import { withQuery } from "../route.ts";
@@ -77,6 +78,7 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
       {!terms.hasCheck && (
         <fieldset class="wrap">
           <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
+          <ExecutedByList of={{ topic, sinceMs, untilMs: period.untilMs }} />
           <p class="muted">
             While a good node ran beside a bad one, its tasks had their effect. Replay that time by task ids.
           </p>

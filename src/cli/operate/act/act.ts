@@ -15,7 +15,7 @@ import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-clie
 import { withMeantIds } from "../listed-ids.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { actOptions, localOperatorName } from "./options.ts";
-import { brokenOffText, countNotAsAsked, resultText } from "./outcome-text.ts";
+import { brokenOffText, countNotAsAsked, executedByLines, resultText } from "./outcome-text.ts";
 import { ActionInterruptedError, sendAction } from "./send.ts";
 import type { Operator } from "../../../core/protocol/operator.ts";
 
@@ -41,7 +41,8 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
     const cell = new CellClient(shared, violations, context.warn);
     const { by, why }: Operator = shared.values;
     const request = { ...asked, topic, by: by || localOperatorName(), ...(why && { why }) };
-    const last = await perform(request, cell, context);
+    // Only the JSON may be printed then, and it has what `follow` prints.
+    const last = await perform(request, cell, shared.values.json ? { ...context, out: () => undefined } : context);
     if (shared.values.json) context.out(`${escapedJson(last)}\n`);
     if (last.state === "failed") {
       const done = last.total === 0 || last.dryRun ? [] : [brokenOffText(last)];
@@ -131,7 +132,16 @@ async function follow(
   const { action, topic, dryRun = false } = request;
   let last: ActionProgress | null = null;
   try {
-    for await (last of run(interrupt.signal)) if (last.state === "running") line.show(last.text);
+    let announced = "";
+    for await (last of run(interrupt.signal)) {
+      // A dry run has these lines in its result. Another replay shows them before it begins.
+      const runs = dryRun ? "" : executedByLines(last).join("\n");
+      if (runs !== announced) {
+        line.erase();
+        context.out(`${(announced = runs)}\n`);
+      }
+      if (last.state === "running") line.show(last.text);
+    }
     return last!;
   } catch (error) {
     if (last === null && !(error instanceof ActionInterruptedError)) throw error;

@@ -1,8 +1,9 @@
 /** Formats the result of an action for a terminal, and counts the tasks that did not end as the operator asked. */
 import type { ActionOutcome, ActionProgress } from "../../../admin/api/actions.ts";
+import { executedByText, GOOD_RUNS_REPEAT } from "../../../admin/text/executed-by-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../../admin/text/layout.ts";
 import { counted, numberText } from "../../../admin/text/words.ts";
-import { idText } from "../../../util/escape.ts";
+import { escapeText, idText } from "../../../util/escape.ts";
 
 /** For each action, the outcomes that count as success. A task with any other outcome makes the exit code `partly`. */
 const AS_ASKED: Readonly<Record<ActionProgress["action"], readonly ActionOutcome[]>> = {
@@ -64,7 +65,15 @@ export function resultText(progress: ActionProgress): string {
   if (listed.length > 0 && more > 0) lines.push(`  and ${counted(more, "more task")}`);
   // The summary of a replay can have several cautions and lists of ids, among which its advice must stand out.
   const summary = progress.action === "replay" && text.length > TERMINAL_COLUMNS ? text.split(/(?<=;) /) : [text];
+  if (dryRun) lines.push(...executedByLines(progress));
   return `${[...lines, ...summary.map((part) => wrap(part))].join("\n")}\n`;
+}
+
+/** Only a replay that asks no check has such lines. Their times can be pasted into `--since` and `--until`. */
+export function executedByLines({ executedBy = [] }: ActionProgress): string[] {
+  if (executedBy.length === 0) return [];
+  const runs = executedBy.map((run) => `  ${escapeText(executedByText(run, (ms) => new Date(ms).toISOString()))}`);
+  return ["No check is asked. Executed so far:", ...runs, ...(runs.length > 1 ? [GOOD_RUNS_REPEAT] : [])];
 }
 
 function listOutcomeCounts({ outcomes }: ActionProgress): (readonly [ActionOutcome, number])[] {

@@ -5,6 +5,7 @@ import {
   type ActionRequest,
   CANCEL_WAIT_MS_MAX,
 } from "../../../admin/api/actions.ts";
+import { sumByRun } from "../../../admin/api/executed-by.ts";
 import { isConnectionRefused, replyToError } from "../../../admin/requests/node-request.ts";
 import { BODY_BYTES_MAX, IDS_MAX } from "../../../node/operations/http/action-request.ts";
 import { VouchError } from "../../../util/errors.ts";
@@ -74,7 +75,9 @@ function addProgress(before: ActionProgress, line: ActionProgress): ActionProgre
   const tasks = [...before.tasks, ...line.tasks]
     .toSorted((a, b) => Number(isAsAsked(line, a.outcome)) - Number(isAsAsked(line, b.outcome)))
     .slice(0, TASKS_MAX);
-  return { ...line, total: before.total + line.total, sent: before.sent + line.sent, outcomes, tasks };
+  const executedBy = sumByRun([before, line].flatMap((each) => each.executedBy ?? []));
+  const sums = { total: before.total + line.total, sent: before.sent + line.sent, outcomes, tasks };
+  return { ...line, ...sums, ...(executedBy.length > 0 && { executedBy }) };
 }
 
 async function* sendOne(request: ActionRequest, { cell, url, signal }: Target): AsyncGenerator<ActionProgress> {

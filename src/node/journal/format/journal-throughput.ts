@@ -36,6 +36,8 @@ export interface DaySum {
   readonly topics: readonly (readonly [topic: string, triples: readonly number[]])[];
   /** `stoppedMs` is missing unless a shutdown marker was read. 0.10.0 never writes it. */
   readonly processes: readonly (readonly [node: string, startedMs: number, lastBatch: number, stoppedMs?: number])[];
+  /** Of the processes without a stop. 0.11.0 does not write it. */
+  readonly lastRows?: readonly (readonly [node: string, atMs: number])[];
   /** When nodes wrote rows that no tally has covered yet. */
   readonly uncounted: readonly (readonly [node: string, fromMs: number, toMs: number])[];
   /** When nodes wrote rows that no tally will cover. */
@@ -54,6 +56,7 @@ export const isDaySum = isShaped<DaySum>({
   firstStep: isCount,
   topics: listOf(tupleOf(isText, areCounts)),
   processes: listOf(tupleOf(isText, isTime, isCount, orAbsent(isTime))),
+  lastRows: orAbsent(listOf(tupleOf(isText, isTime))),
   uncounted: listOf(tupleOf(isText, isTime, isTime)),
   gaps: listOf(tupleOf(isTime, isTime)),
 });

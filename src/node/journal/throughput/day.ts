@@ -5,11 +5,12 @@
  * A node that is killed takes its last failed attempts with it. An idle node writes nothing either, so silence alone
  * cannot mean a gap. The rows tell: each node covers its rows with a tally within a minute. Example: n1 writes a tally
  * at 02:11:00, and rows from 02:11:01 to 02:11:40. Then it is killed. Its next process starts at 02:12:30, and covers
- * only what comes from then on. So 02:11:01 to 02:11:40 becomes a gap.
+ * only what comes from then on. So 02:11:01 to 02:11:40 becomes a gap. The last row, at 02:11:40, stands for
+ * the stop of the killed process.
  *
  * Invariant: no batch of a tally is counted twice.
  */
-import { type NodeTime, STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
+import { type NodeStop, type NodeTime, STEP_MS, type Throughput } from "../../../admin/api/throughput.ts";
 import { ALL_TOPICS, type DaySum, type Tally, type TimeSpan } from "../format/journal-throughput.ts";
 import { StepCounts } from "./step-counts.ts";
 
@@ -24,6 +25,8 @@ interface Process {
   lastBatch: number;
   /** Unknown while it runs, and after a kill. */
   stoppedMs?: number | undefined;
+  /** When it wrote its last row. `#uncounted` can have a later one. */
+  lastRowMs?: number;
 }
 
 /** Sorts the spans, and joins those that touch. */
@@ -54,6 +57,7 @@ export class Day {
     day.#sinceMs = sum.sinceMs;
     for (const [node, startedMs, lastBatch, stoppedMs] of sum.processes)
       Object.assign(day.#processOf(node, startedMs), { lastBatch, stoppedMs });
+    for (const [node, atMs] of sum.lastRows ?? []) day.#noteRow(node, atMs);
     for (const [node, fromMs, toMs] of sum.uncounted) day.addRows(node, fromMs, toMs);
     day.#addGaps(sum.gaps);
     return day;
@@ -93,7 +97,12 @@ export class Day {
     }
     const rows = this.#uncounted.get(node);
     if (rows === undefined) return;
-    if (rows[0] < startedMs) this.#addGaps([[rows[0], Math.min(rows[1], startedMs)]]);
+    this.#noteRow(node, rows[1]);
+    if (rows[0] < startedMs) {
+      const gapToMs = Math.min(rows[1], startedMs);
+      this.#addGaps([[rows[0], gapToMs]]);
+      this.#noteRow(node, gapToMs);
+    }
     if (rows[1] <= toMs) this.#uncounted.delete(node);
     else rows[0] = Math.max(rows[0], toMs);
   }
@@ -114,13 +123,42 @@ export class Day {
     for (const day of [this, other]) day.#counts.moveTo(nowMs);
     this.#counts.raiseTo(other.#counts);
     this.#sinceMs = Math.min(this.#sinceMs, other.#sinceMs);
-    for (const { node, startedMs, lastBatch, stoppedMs } of other.#processes.values()) {
+    for (const { node, startedMs, lastBatch, stoppedMs, lastRowMs } of other.#processes.values()) {
       const process = this.#processOf(node, startedMs);
       process.lastBatch = Math.max(process.lastBatch, lastBatch);
       process.stoppedMs ??= stoppedMs;
+      if (lastRowMs !== undefined) process.lastRowMs = Math.max(process.lastRowMs ?? 0, lastRowMs);
     }
     for (const [node, [fromMs, toMs]] of other.#uncounted) this.addRows(node, fromMs, toMs);
     this.#addGaps(other.#gaps);
+  }
+
+  /** Returns when the process started that the node had at this time, or null if none is known. */
+  startBefore(node: string, atMs: number): number | null {
+    return this.#processAt(node, atMs)?.startedMs ?? null;
+  }
+
+  #processAt(node: string, atMs: number): Process | undefined {
+    let found: Process | undefined;
+    for (const each of this.#processes.values())
+      if (each.node === node && each.startedMs < atMs && each.startedMs > (found?.startedMs ?? -1)) found = each;
+    return found;
+  }
+
+  #noteRow(node: string, atMs: number): void {
+    const process = this.#processAt(node, atMs);
+    if (process !== undefined) process.lastRowMs = Math.max(process.lastRowMs ?? 0, atMs);
+  }
+
+  /** A process without a stop was killed if its node has started again, or has left the cell. */
+  #stops(isMember: (node: string) => boolean): NodeStop[] {
+    for (const [node, [, toMs]] of this.#uncounted) this.#noteRow(node, toMs);
+    return [...this.#processes.values()].flatMap((process): NodeStop | [] => {
+      const { node, stoppedMs, lastRowMs } = process;
+      if (stoppedMs !== undefined) return { node, atMs: stoppedMs };
+      if (lastRowMs === undefined || (isMember(node) && this.#processAt(node, Infinity) === process)) return [];
+      return { node, atMs: lastRowMs, wasKilled: true };
+    });
   }
 
   #processOf(node: string, startedMs: number): Process {
@@ -151,12 +189,15 @@ export class Day {
       processes: [...this.#processes.values()].map(({ node, startedMs, lastBatch, stoppedMs }) =>
         stoppedMs === undefined ? [node, startedMs, lastBatch] : [node, startedMs, lastBatch, stoppedMs],
       ),
+      lastRows: [...this.#processes.values()].flatMap(({ node, stoppedMs, lastRowMs }) =>
+        stoppedMs === undefined && lastRowMs !== undefined ? [[node, lastRowMs] as const] : [],
+      ),
       uncounted: uncounted.map(([node, span]) => [node, ...span]),
       gaps: this.#gaps,
     };
   }
 
-  report(topic: string, nowMs: number): Throughput {
+  report(topic: string, nowMs: number, isMember: (node: string) => boolean = () => true): Throughput {
     this.#counts.moveTo(nowMs);
     const fromMs = this.#counts.firstStep * STEP_MS;
     const inDay = (spans: readonly TimeSpan[]): TimeSpan[] =>
@@ -165,11 +206,10 @@ export class Day {
         .map(([from, to]) => [Math.max(from, fromMs), Math.min(to, nowMs)]);
     const leftOut = this.#counts.stepsLeftOut(topic).map((step): TimeSpan => [step * STEP_MS, (step + 1) * STEP_MS]);
     const overdue = this.#uncounted.values().filter(([firstMs]) => firstMs < nowMs - TALLY_DUE_MS);
-    const timesOf = (key: "startedMs" | "stoppedMs"): NodeTime[] =>
-      [...this.#processes.values()]
-        .flatMap(({ node, [key]: atMs }) =>
-          atMs === undefined || atMs < fromMs ? [] : { node, atMs: Math.min(atMs, nowMs) },
-        )
+    const timesInDay = <Time extends NodeTime>(times: readonly Time[]): Time[] =>
+      times
+        .filter(({ atMs }) => atMs >= fromMs)
+        .map((time) => ({ ...time, atMs: Math.min(time.atMs, nowMs) }))
         .sort((a, b) => a.atMs - b.atMs);
     return {
       fromMs,
@@ -178,8 +218,8 @@ export class Day {
       busiest: topic === ALL_TOPICS ? this.#counts.busiest() : [],
       unknown: inDay([[0, this.#sinceMs], ...leftOut]),
       gaps: inDay([...this.#gaps, ...overdue]),
-      starts: timesOf("startedMs"),
-      stops: timesOf("stoppedMs"),
+      starts: timesInDay([...this.#processes.values()].map(({ node, startedMs }) => ({ node, atMs: startedMs }))),
+      stops: timesInDay(this.#stops(isMember)),
     };
   }
 }

@@ -1,16 +1,34 @@
 /** The routes of the dashboard's chart. */
 import type { ReplayTerms } from "../../../admin/api/throughput.ts";
 import { ALL_TOPICS } from "../../journal/format/journal-throughput.ts";
+import type { Decisions } from "../actions/decisions.ts";
 import { earliestSinceMs } from "../actions/replay/successes.ts";
-import { json, requireTopic, type Route } from "../http/route.ts";
+import { json, numberParameter, requireTopic, type Route } from "../http/route.ts";
 import type { NodeHandle } from "../node-handle.ts";
+import type { CellMonitor } from "./cell-monitor.ts";
 
 /** It answers from memory, so also while Kafka is down. A topic that only other nodes run has counts too. */
-export const throughputRoute: Route<{ readonly node: NodeHandle }> = {
+export const throughputRoute: Route<{ readonly node: NodeHandle; readonly monitor: CellMonitor }> = {
   path: "/throughput",
   access: "read",
-  respond: ({ query }, { node }) =>
-    json(node.parts.journal.throughput.day.report(query.get("topic") ?? ALL_TOPICS, Math.floor(Date.now()))),
+  respond({ query }, { node, monitor }) {
+    const members = new Set(monitor.members().map(({ nodeId }) => nodeId));
+    const { day } = node.parts.journal.throughput;
+    return json(day.report(query.get("topic") ?? ALL_TOPICS, Math.floor(Date.now()), (id) => members.has(id)));
+  },
+};
+
+/** The query has a topic, and `id` or a period. */
+export const executedByRoute: Route<{ readonly node: NodeHandle; readonly decisions: Decisions }> = {
+  path: "/executed-by",
+  access: "read",
+  async respond({ query, signal }, { node, decisions }) {
+    const topic = query.get("topic") ?? "";
+    requireTopic(topic, node.names.topics);
+    const timeOf = (name: string): number => numberParameter(query, name, [0, Number.MAX_SAFE_INTEGER]) ?? 0;
+    const selection = query.get("id") ?? { sinceMs: timeOf("sinceMs"), untilMs: timeOf("untilMs") };
+    return json(await decisions.findExecutedBy(topic, selection, signal));
+  },
 };
 
 export const replayTermsRoute: Route<{ readonly node: NodeHandle }> = {

@@ -367,6 +367,31 @@ test("a stop is known to a node that has read only a sum", async () => {
   expect(throughput.day.report("", Date.now()).stops).toEqual([{ node: "n1", atMs: BEGIN_MS + 5_000 }]);
 });
 
+test("a killed process stops at its last row, also for a node that has read only a sum", async () => {
+  const [restarted, gone, stays] = [await Node.start("n1"), await Node.start("n2"), await Node.start("n3")];
+  for (const [offset, node] of [restarted, gone, stays].entries()) {
+    pass(5_000);
+    await node.row(offset, `order-${offset}`, "executed");
+  }
+  // Its tally covers the row, so this kill leaves no gap.
+  pass(MINUTE_MS);
+  await restarted.catchUp();
+  await restarted.poll();
+  pass(1_000);
+  const next = await Node.start("n1");
+  pass(80_000);
+  await next.row(3, "order-3", "executed");
+  await stays.catchUp();
+  const { throughput } = new Node("n4").journal;
+  const sum = encodeSpecial(stays.journal.headIfSettled!, { day: stays.journal.throughput.sum(Date.now()) });
+  throughput.read(99, decodeJournal(sum)!);
+  for (const { day } of [stays.journal.throughput, throughput])
+    expect(day.report("", Date.now(), (node) => node !== "n2").stops).toEqual([
+      { node: "n1", atMs: BEGIN_MS + 5_000, wasKilled: true },
+      { node: "n2", atMs: BEGIN_MS + 10_000, wasKilled: true },
+    ]);
+});
+
 test("failed writes count once, whether or not they were stored, and the shutdown marker has the rest", async () => {
   let writes = 0;
   const send = async (real: () => Promise<void>): Promise<void> => {

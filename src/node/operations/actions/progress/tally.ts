@@ -10,8 +10,10 @@ import {
   TAKEN_BACK_WARNING,
   type TaskActionResult,
 } from "../../../../admin/api/actions.ts";
+import type { ExecutedBy } from "../../../../admin/api/executed-by.ts";
 import { counted, numberText } from "../../../../admin/text/words.ts";
 import { idText } from "../../../../util/escape.ts";
+import { WakeUp } from "../../../../util/waiting.ts";
 
 export type DecisionRequest = Exclude<ActionRequest, { action: "pause" | "resume" | "limit" }>;
 export type RequestOf<Action> = Extract<ActionRequest, { action: Action }>;
@@ -105,6 +107,9 @@ export class Tally {
   advice = "";
   /** Like `advice`, for what the operator must know about the action as a whole. */
   readonly cautions: string[] = [];
+  executedBy: readonly ExecutedBy[] | undefined;
+  /** Wake this to have the next line of progress written at once. */
+  readonly news = new WakeUp();
   readonly #onResult: ((result: CountedResult) => void) | undefined;
   readonly #request: DecisionRequest;
   readonly #outcomes: Partial<Record<ActionOutcome, number>> = {};
@@ -244,8 +249,9 @@ export class Tally {
     const listed = state === "running" ? [] : [...this.#others, ...this.#asAsked].slice(0, TASKS_MAX);
     const tasks = listed.map((each) => this.#addWarning(this.#mentionOtherRecords(each)));
     const text = parts.filter((part) => part !== "").join("; ");
-    const { total, sent } = this;
-    return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };
+    const { total, sent, executedBy } = this;
+    const outcomes = { ...this.#outcomes };
+    return { action, topic, dryRun, total, sent, outcomes, tasks, state, text, ...(executedBy && { executedBy }) };
   }
 }
 

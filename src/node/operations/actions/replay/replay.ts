@@ -26,6 +26,7 @@ import { type EarlierFollowUps, toReplayLetter } from "../../../../tasks/records
 import type { Period } from "../../../journal/journal-times.ts";
 import { backgroundReader } from "../../../../backends/task-log/partition-reader.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
+import type { ExecutedBy } from "../../../../admin/api/executed-by.ts";
 import { counted } from "../../../../admin/text/words.ts";
 import { idText } from "../../../../util/escape.ts";
 import { VouchError } from "../../../../util/errors.ts";
@@ -43,7 +44,15 @@ import { hasForgottenSince } from "./follow-up-search.ts";
 import { JournalRows, type RowsById } from "./journal-rows.ts";
 import { findOpenReplays } from "./known-replays.ts";
 import { deriveReplayState, isFree, isOpen } from "./replay-state.ts";
-import { findBestSuccess, periodOf, type ReplayRequest, requirePeriod, type Success, Successes } from "./successes.ts";
+import {
+  addExecutedBy,
+  findBestSuccess,
+  periodOf,
+  type ReplayRequest,
+  requirePeriod,
+  type Success,
+  Successes,
+} from "./successes.ts";
 
 /** So many tasks are read at a time, partition by partition. With more, one node would get them all for a while. */
 const READ_TASKS = 500;
@@ -162,10 +171,13 @@ export class Replay {
       const { found, missing } = await successes.withIds(this.#request.ids!);
       tally.total = found.length + missing.length;
       for (const name of missing) this.#refuse(name, REFUSALS.noSuccess);
+      this.#announce(addExecutedBy([], found, view));
       yield* this.#selectAmong(found);
     } else {
       // A first pass only counts, so that the progress has a total.
-      for await (const batch of successes.inPeriod(this.#period)) tally.total += batch.length;
+      const counts = await successes.countIn(this.#period);
+      tally.total = counts.reduce((sum, { tasks }) => sum + tasks, 0);
+      this.#announce(counts);
       let unseen = tally.total;
       for await (const batch of successes.inPeriod(this.#period)) {
         unseen -= batch.length;
@@ -174,6 +186,14 @@ export class Replay {
       // The retention can overtake a slow replay. The ids are gone with the rows, so the tasks are only counted.
       for (; unseen > 0; unseen--) tally.count("", "refused", REFUSALS.expired);
     }
+  }
+
+  /** Without a check, nothing spares the tasks of a good release. So the caller first learns who has executed them. */
+  #announce(counts: readonly ExecutedBy[]): void {
+    if (this.#needsCheck || counts.length === 0) return;
+    const { tally } = this.#context;
+    tally.executedBy = counts;
+    tally.news.wake();
   }
 
   async *#selectAmong(successes: readonly Success[]): AsyncGenerator<SelectedTask> {

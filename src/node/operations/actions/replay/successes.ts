@@ -4,6 +4,7 @@
  */
 import { endedElsewhere, JournalOutcome } from "../../../../core/protocol/outcomes.ts";
 import type { ActionRequest } from "../../../../admin/api/actions.ts";
+import { type ExecutedBy, sumByRun } from "../../../../admin/api/executed-by.ts";
 import { parsePosition } from "../../../../tasks/records/redrive.ts";
 import { boundedTaskId, defaultIdPrefix } from "../../../../tasks/records/task-id.ts";
 import { findEarliestEndMs, type Period } from "../../../journal/journal-times.ts";
@@ -45,6 +46,25 @@ function isSuccess({ outcome, note }: Row): boolean {
 export function findBestSuccess(rows: readonly Row[]): Row | undefined {
   const all = rows.filter(isSuccess);
   return all.findLast(({ outcome }) => !endedElsewhere(outcome)) ?? all[0];
+}
+
+/** Adds tasks to the counts of the runs that have executed them. */
+export function addExecutedBy(
+  counts: readonly ExecutedBy[],
+  successes: readonly Success[],
+  { node }: LocalTopicView,
+): ExecutedBy[] {
+  const { day } = node.parts.journal.throughput;
+  const isOwn = ({ outcome, note }: Row): boolean => outcome === JournalOutcome.executed || note?.coalesced === true;
+  // The rows of one journal record are from one process.
+  const byRecord = Map.groupBy(successes, ({ row }) => (isOwn(row) ? row.journalOffset : null));
+  const added = [...byRecord].map(([offset, some]): ExecutedBy => {
+    const count = { tasks: some.length, lastMs: some.reduce((ms, { row }) => Math.max(ms, row.endedMs), 0) };
+    const { node: nodeId } = some[0]!.row;
+    if (offset === null) return { node: "", startedMs: null, ...count };
+    return { node: nodeId, startedMs: day.startBefore(nodeId, count.lastMs), ...count };
+  });
+  return sumByRun([...counts, ...added]);
 }
 
 export function periodOf({ since, until }: ReplayRequest): Period {
@@ -103,6 +123,13 @@ export class Successes {
         [last, batch] = [batch, new Map()];
       }
     if (batch.size > 0) yield [...batch.values()];
+  }
+
+  /** Returns how many tasks the period has, by the runs that have executed them. */
+  async countIn(period: Period): Promise<ExecutedBy[]> {
+    let counts: ExecutedBy[] = [];
+    for await (const batch of this.inPeriod(period)) counts = addExecutedBy(counts, batch, this.#view);
+    return counts;
   }
 
   /** An id can also be a record's position. Returns the ids without a success in `missing`. */
