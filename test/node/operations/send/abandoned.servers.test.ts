@@ -1,4 +1,4 @@
-/** A send waits in the socket of a frozen node, until the client gives it to the other node of the cell. */
+/** A send waits in the socket of a frozen node, until the client gives it to another node of the cell. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../../src/sdk/client/index.ts";
 import { sharedServers } from "../../../support/cluster-servers.ts";
@@ -14,7 +14,7 @@ test("[long] so it is on Node.js", () => play("abandoned-nodejs", NODEJS_COMMAND
 async function play(topic: string, command: readonly string[]): Promise<void> {
   await using cell = await openLedgerCell(topic, await sharedServers());
   cell.vouch = command;
-  const nodes = await startNodes(cell, ["n1", "n2"]);
+  const nodes = await startNodes(cell, ["n1", "n2", "n3"]);
   const clientOf = (some: typeof nodes) =>
     createClient({ node: some.map((node) => `http://${addressOf(node)}`), timeoutMs: 90_000 });
   const client = clientOf(nodes);
