@@ -18,7 +18,9 @@ const kill = async (signal: NodeJS.Signals): Promise<void> => void process.kill(
 
 const SUITES = {
   "the embedded task log": () =>
-    taskLogConformance(suite, async () => serviceFromSpec({ kind: "embedded", directory }, keep)),
+    taskLogConformance(suite, async () => serviceFromSpec({ kind: "embedded", directory }, keep), {
+      hasServers: false,
+    }),
   "Kafka's task log": () => taskLogConformance(suite, async () => serviceFromSpec({ kind: "kafka", brokers }, keep)),
   "the embedded coordinator": () =>
     coordinatorConformance(suite, async () => embeddedService({ path: directory, remove: keep })),

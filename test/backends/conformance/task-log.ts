@@ -5,8 +5,13 @@ import { journals } from "./task-log-journals.ts";
 import { Group, type Suite, type TaskLogService } from "./task-log-member.ts";
 import { delivery, positions } from "./task-log-reading.ts";
 import { topics } from "./task-log-topics.ts";
+import { trimming } from "./task-log-trimming.ts";
 
-export function taskLogConformance(name: string, open: () => Promise<TaskLogService>): void {
+export function taskLogConformance(
+  name: string,
+  open: () => Promise<TaskLogService>,
+  { hasServers = true } = {},
+): void {
   describe(`task log: ${name}`, () => {
     let service: TaskLogService;
     beforeAll(async () => {
@@ -27,5 +32,6 @@ export function taskLogConformance(name: string, open: () => Promise<TaskLogServ
     endings(suite);
     topics(suite);
     journals(suite);
+    if (hasServers) trimming(suite);
   });
 }

@@ -19,7 +19,7 @@ export interface SimulatedCoordinator {
   readonly inSyncVersion: number;
   readonly steps: readonly CellStep[];
   /** Returns "" if there is no such record. */
-  read(name: "in-sync" | "pauses" | "topic-list"): string;
+  read(name: "in-sync" | "pauses" | "topic-list" | "watermarks"): string;
   readTopic(name: string): string;
   isRegistered(nodeId: string): boolean;
 

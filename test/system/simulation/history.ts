@@ -135,6 +135,16 @@ export type HistoryEvent = At &
         readonly before: number | null;
         readonly metadata: string;
       } & Who)
+    /** A node has deleted the offsets [from, to). `partition` is -1 in a topic that holds no tasks. */
+    | ({
+        readonly type: "trimmed";
+        readonly topic: string;
+        readonly partition: number;
+        readonly from: number;
+        readonly to: number;
+        readonly watermark: number; // as the coordinator has it; 0 without one
+        readonly otherCommit: number | null; // 0 if the other cell has none in this partition; null if there is no such cell
+      } & Who)
     | ({ readonly type: "alarm"; readonly code: string; readonly message: string; readonly partition: number } & Who)
     /** A new leader found no member of the last in-sync set, so the grant table is lost. */
     | ({ readonly type: "state-lost" } & Who)

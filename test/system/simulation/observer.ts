@@ -144,6 +144,12 @@ export interface Killers {
   readonly failsFirst?: boolean; // the first attempt only throws
 }
 
+export interface Trimming {
+  readonly marked: readonly string[]; // the topics whose finished records the leader deletes
+  readonly keepsMs: number;
+  readonly hasOtherCell: boolean; // it reads all topics, and lags behind
+}
+
 export type OperatorAction =
   "pause" | "rerun" | "close" | "cancel" | "cancel-waiting" | "reschedule" | "trigger" | "limit" | "abort";
 
@@ -184,6 +190,7 @@ export interface SimulationSettings {
   readonly retryInPlaceMs: number;
   readonly effectSettleMs: number;
   readonly lateEffects?: number; // share of the runs whose effects need up to `effectSettleMs`, while faults come
+  readonly trimming?: Trimming; // default: no topic has the mark
   readonly remember: number;
   readonly filterFalsePositiveRate: number;
   readonly sinkChecksTokens: boolean; // the sink refuses an effect with an old fencing token (G3)

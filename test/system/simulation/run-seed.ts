@@ -49,6 +49,7 @@ import {
   withPartners,
 } from "./swarm.ts";
 import { story } from "./trace.ts";
+import { withTrimming } from "./trimming.ts";
 import { breakerMs } from "./troubles.ts";
 import { Workload } from "./workload.ts";
 import { worldIn } from "./worlds.ts";
@@ -98,7 +99,8 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
 
 /** The world of a seeded bug has none of these, unless the bug asks for it. */
 function withExtras(random: Random, swarm: SimulationSettings): SimulationSettings {
-  const settings = withPair(random.split("pair"), withBatches(random.split("batches"), swarm));
+  const trimmed = withTrimming(random.split("trimming"), swarm);
+  const settings = withPair(random.split("pair"), withBatches(random.split("batches"), trimmed));
   return withLateEffects(random.split("late effects"), withOtherDelays(random.split("retry"), settings));
 }
 

@@ -58,6 +58,7 @@ import { NodeInProcess } from "./simulated-node.ts";
 import { JOURNAL, SimulatedKafka } from "./task-log/kafka.ts";
 import type { AppendedRecord } from "./task-log/topic-store.ts";
 import { configWithGrace } from "./grace.ts";
+import { beginTrimming } from "./trimming.ts";
 import { isTroubled } from "./troubles.ts";
 import { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
 import { watchdogThreads } from "./watchdog-thread.ts";
@@ -156,6 +157,7 @@ export class Simulation implements World {
     for (const create of options.observers) this.attach(create(this));
     this.#dispatch = new Dispatch(this.#observers);
     this.#wire();
+    beginTrimming(this);
   }
 
   #createCoordinator(): SimulatedCoordinator {

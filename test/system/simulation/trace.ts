@@ -99,6 +99,8 @@ function describeEvent(event: HistoryEvent): string {
       const who = event.node === "" ? "another client" : event.node;
       return `${who}: commits partition ${event.partition} at ${event.position}, was ${event.before ?? "nothing"}`;
     }
+    case "trimmed":
+      return `${event.node}: DELETES [${event.from}, ${event.to}) of partition ${event.partition}`;
     case "alarm":
       return `${event.node}: alarm ${event.code}${event.partition >= 0 ? ` in partition ${event.partition}` : ""}: ${event.message}`;
     case "role":

@@ -161,7 +161,7 @@ export class KafkaAdmin implements TaskAdmin {
     }
     if (!isMarked) return;
     const described = await this.#request(`describing ${topic} failed`, (cluster) => describeTopics(cluster, [topic]));
-    const doubt = markWarning(topic, described.get(topic)!);
+    const doubt = markWarning(topic, described.get(topic)!.durability);
     if (doubt !== "") this.#options.onWarning(doubt);
   }
 

@@ -3,9 +3,9 @@
  * or creates it with other settings than it has accepted.
  */
 import { REPLICAS_USUAL } from "../replication.ts";
-import { type DurableTopic, TOPIC_NAME } from "../task-log.ts";
+import { type DurableTopic, TOPIC_NAME, type TopicDurability } from "../task-log.ts";
 import { isNotOffered, withCode } from "./client/kafka-errors.ts";
-import { type DescribedTopic, SETTING } from "./topic-durability.ts";
+import { SETTING } from "./topic-durability.ts";
 
 const isInvalidTopic = withCode("INVALID_TOPIC_EXCEPTION");
 const isTopicForbidden = withCode("TOPIC_AUTHORIZATION_FAILED");
@@ -38,8 +38,7 @@ export function creationAdvice(
 }
 
 /** Some brokers accept every setting, and ignore those that they lack. Returns "" if the new topic has its mark. */
-export function markWarning(topic: string, { durability }: DescribedTopic): string {
-  const { retentionMs, keepsFinishedMs } = durability;
+export function markWarning(topic: string, { retentionMs, keepsFinishedMs }: TopicDurability): string {
   if (retentionMs === null || keepsFinishedMs !== undefined) return "";
   return retentionMs < 0
     ? `topic ${topic} was created, but the broker has ignored its ${SETTING.mark}, so no finished record is deleted ` +

@@ -14,6 +14,8 @@ import { temporaryFolder, waitUntil } from "../../../support/servers/processes.t
 import { unregisterBroker } from "../../../support/servers/broker-changes.ts";
 import { olderBroker } from "./older-broker.ts";
 
+const MARKED = { retentionMs: -1, retentionBytes: -1, keepsFinishedMs: 604_800_000 };
+
 const stack = new AsyncDisposableStack();
 const warnings: string[] = [];
 let log: TaskLog;
@@ -100,12 +102,35 @@ const doctorOf = async (definition: string, group: string, ...more: string[]) =>
   return await runHere(["doctor", module, ...flags, "--timeout-ms", "60000", ...more]);
 };
 
-test("vouch produce gives a new topic a replica on each of two brokers, and the cluster's retention", async () => {
+test("vouch produce gives a new topic a replica on each of two brokers, and the mark", async () => {
   expect(await runHere(["produce", "reports", "--count", "0", "--kafka-brokers", first.brokers])).toMatchObject({
     code: 0,
   });
-  expect(await newTopic("reports")).toMatchObject({ replicas: 2, minInSyncReplicas: 1, retentionMs: 604_800_000 });
+  expect(await newTopic("reports")).toMatchObject({ replicas: 2, minInSyncReplicas: 1, ...MARKED });
   expect(await doctorOf('topic: "reports"', "reports")).toMatchObject({ code: 0 });
+});
+
+test.each([
+  ["retention.ms=-1", "strict-tasks"],
+  ["delete.retention.ms=604800868", "managed-tasks"],
+])("a task topic whose %s the policy refuses has the cluster's retention, with a warning", async (setting, topic) => {
+  await log.admin().createTopic(topic, 1);
+  const created = await newTopic(topic);
+  expect([created.retentionMs, created.keepsFinishedMs, created.replicas]).toEqual([604_800_000, undefined, 2]);
+  expect(warnings.splice(0)).toEqual([expect.stringMatching(`^topic ${topic} was created without .*${setting}`)]);
+});
+
+test.each<[string, Record<string, string>, number | undefined]>([
+  ["has a mark", { "retention.ms": "-1", "delete.retention.ms": "20868" }, 20_000],
+  ["is also compacted", { "retention.ms": "-1", "delete.retention.ms": "868", "cleanup.policy": "compact,delete" }, 0],
+  ["has only no retention", { "retention.ms": "-1" }, undefined],
+  ["has a round value", { "retention.ms": "-1", "delete.retention.ms": "20000" }, undefined],
+  ["has a retention again", { "retention.ms": "60000", "delete.retention.ms": "20868" }, undefined],
+  ["is only compacted", { "retention.ms": "-1", "delete.retention.ms": "868", "cleanup.policy": "compact" }, undefined],
+])("the keeping time of a topic that %s", async (title, configs, keepsFinishedMs) => {
+  const topic = title.replaceAll(" ", "-");
+  await createSource(topic, configs);
+  expect((await durabilityOf(topic))!.keepsFinishedMs).toBe(keepsFinishedMs);
 });
 
 test("doctor fails for a topic with one replica, and its script does not copy that", async () => {

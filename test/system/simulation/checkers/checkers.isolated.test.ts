@@ -35,6 +35,7 @@ import { retryScenes } from "./retry-scenes.ts";
 import { ruleScenes } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
 import { tickScenes } from "./tick-scenes.ts";
+import { trimScenes } from "./trim-scenes.ts";
 import { putEntry } from "../../../support/entries.ts";
 
 /** The node reads the row of an executed task whose id has the hash `id`. The tasks of `delivered` have the hash 1. */
@@ -572,6 +573,7 @@ const all = Object.entries({
   ...limitScenes,
   ...cellStepScenes,
   ...allowanceScenes,
+  ...trimScenes,
 });
 const idOf = (title: string): string => title.slice(0, title.indexOf(":"));
 

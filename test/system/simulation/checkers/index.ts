@@ -75,6 +75,7 @@ import { retriesFollowTheirPolicy } from "./retry-policy.ts";
 import { nothingBeforeItsTime } from "./run-at.ts";
 import { ticksRunOnce } from "./ticks.ts";
 import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
+import { onlyFinishedAreDeleted } from "./trimming.ts";
 import { oldEpochsRefused, oneGrant, oneLeader, startsAreGranted, tableNamesHolders } from "./tokens.ts";
 import { healthyTasksStart, neverStalled, noWakeUpIsMissed } from "./waits.ts";
 import { keepsItsShare } from "./dedup-window.ts";
@@ -197,6 +198,7 @@ export const invariants: readonly Row[] = [
   ["R29", "a tick runs once and not before its time, and a schedule goes on to its last tick", ticksRunOnce],
   ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
   ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
+  ["R33", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
 ];
 
 export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.flatMap(([, , ...each]) => each));

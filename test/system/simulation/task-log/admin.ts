@@ -10,6 +10,7 @@ import type {
 import type { SimulatedProcess } from "../virtual-time.ts";
 import type { Brokers } from "./brokers.ts";
 import { ask, type Served } from "./requests.ts";
+import { SimulatedTrimAdmin } from "./trim-admin.ts";
 
 const TOPIC_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 
@@ -23,6 +24,7 @@ const KEEPS_ALL: TopicDurability = {
 };
 
 export class SimulatedAdmin implements TaskAdmin {
+  readonly trimming: SimulatedTrimAdmin;
   readonly #process: SimulatedProcess;
   readonly #brokers: Brokers;
   readonly #durability: TopicDurability;
@@ -32,6 +34,7 @@ export class SimulatedAdmin implements TaskAdmin {
     this.#durability = { ...KEEPS_ALL, ...durability };
     this.#process = process;
     this.#brokers = brokers;
+    this.trimming = new SimulatedTrimAdmin(process, brokers, (what, serve) => this.#ask(what, serve));
   }
 
   describeTopic(topic: string): Promise<TopicDescription | null> {
@@ -43,7 +46,11 @@ export class SimulatedAdmin implements TaskAdmin {
 
   /** Answers at once, because the simulation has no faults for this call. */
   describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>> {
-    return Promise.resolve(new Map(topics.map((topic) => [topic, this.#durability])));
+    const describe = (topic: string): TopicDurability => {
+      const keepsFinishedMs = this.#brokers.keepingTimesMs.get(topic);
+      return { ...this.#durability, ...(keepsFinishedMs !== undefined && { keepsFinishedMs }) };
+    };
+    return Promise.resolve(new Map(topics.map((topic) => [topic, describe(topic)])));
   }
 
   createTopic(topic: string, partitions: number): Promise<void> {
@@ -75,14 +82,7 @@ export class SimulatedAdmin implements TaskAdmin {
   }
 
   groupCommits(groupId: string): Promise<readonly PartitionCommit[]> {
-    return this.#ask(`asking for the commits of group ${groupId}`, () => {
-      const offsets = this.#brokers.coordinator.groups.get(groupId)?.offsets ?? [];
-      const value = [...offsets].map(([name, { position, metadata }]) => {
-        const [topic = "", partition] = name.split("#");
-        return { topic, partition: Number(partition), position, metadata };
-      });
-      return { value };
-    });
+    return this.#ask(`asking for the commits of group ${groupId}`, () => ({ value: this.#brokers.commitsOf(groupId) }));
   }
 
   removeFromGroup(groupId: string, nodeId: string): Promise<boolean> {

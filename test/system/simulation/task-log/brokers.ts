@@ -1,7 +1,7 @@
 /** The server side of the simulated Kafka, which all clients share, and the switches for its faults. */
-import type { PartitionCommit } from "../../../../src/backends/task-log/task-log.ts";
+import type { PartitionCommit, TopicPartition } from "../../../../src/backends/task-log/task-log.ts";
 import type { Random } from "../random.ts";
-import type { VirtualTime } from "../virtual-time.ts";
+import type { SimulatedProcess, VirtualTime } from "../virtual-time.ts";
 import { GroupCoordinator, type GroupClient } from "./group-coordinator.ts";
 import { Group } from "./group.ts";
 import { BrokerLink } from "./link.ts";
@@ -12,6 +12,12 @@ interface CommitAnswer {
   readonly isAnswered: boolean;
   readonly error: string | null;
   readonly lateMs: number;
+}
+
+interface Trim extends TopicPartition {
+  readonly process: SimulatedProcess;
+  readonly from: number;
+  readonly to: number;
 }
 
 const METADATA_BYTES_MAX = 4_096;
@@ -34,6 +40,10 @@ export class Brokers {
   /** Lets members of an earlier group generation commit, unless a later generation has committed the partition. */
   acceptsStaleCommits = false;
   onJournalRecord: ((value: Uint8Array) => void) | null = null;
+  /** The marked topics, with their keeping times. */
+  readonly keepingTimesMs = new Map<string, number>();
+  /** Called before a client's request deletes the offsets [from, to). */
+  onTrim: ((trim: Trim) => void) | null = null;
   heldBatches = 0;
   consumers = 0;
   readonly #commits: Random;
@@ -61,6 +71,13 @@ export class Brokers {
     if (fenced !== null && isRefused) return answered(fenced);
     const error = this.#store(client, group, generation, commits);
     return trouble === "unknownApplied" ? this.#unanswered() : answered(error);
+  }
+
+  commitsOf(groupId: string): readonly PartitionCommit[] {
+    return [...(this.coordinator.groups.get(groupId)?.offsets ?? [])].map(([name, { position, metadata }]) => {
+      const [topic = "", partition] = name.split("#");
+      return { topic, partition: Number(partition), position, metadata };
+    });
   }
 
   #store(client: GroupClient, group: Group, generation: number, commits: readonly PartitionCommit[]): string | null {

@@ -180,6 +180,12 @@ export class SimulatedKafka {
     group.store(null, group.generation, { ...this.topicPartitions[partition]!, position, metadata: "" });
   }
 
+  /** A group beside that of the simulated cell, which is the first. */
+  otherGroup(groupId: string): Group {
+    this.#mainGroup();
+    return this.brokers.coordinator.group(groupId);
+  }
+
   loseOffsets(): void {
     this.#main?.offsets.clear();
     this.committed.fill(null);
