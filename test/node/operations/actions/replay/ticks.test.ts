@@ -10,6 +10,10 @@ const TIME = "2024-02-29T00:00:00Z";
 const ID = `billing:${TIME}`;
 const REPLAY_ID = `${ID}~vouch-replay-1`;
 
+/** Takes out what a replay without a check prints first. */
+const withoutRuns = (output: string): string =>
+  output.replace(/No check is asked. Executed so far: \d tasks? by a \(started \S+\), until \S+ /, "");
+
 /** A bad deploy: the run of `TIME` has succeeded without billing. Afterwards the handler works, unless it `fails`. */
 async function afterBadRun(cell: EmbeddedCell, more: Partial<TaskDefinition> = {}, config: Partial<NodeConfig> = {}) {
   const handler = { state: "does nothing" as "does nothing" | "works" | "fails" };
@@ -63,10 +67,10 @@ test("without a check, a period names a run and its replay, and redoes neither",
   await using cell = await EmbeddedCell.open();
   const { vouch, billed, period } = await afterBadRun(cell, { check: undefined });
   const refusal = `4: ${ID}: it is a scheduled run, which a period leaves out: to replay it, name its id`;
-  expect(await vouch("replay", ...period(), "--again")).toStartWith(refusal);
+  expect(withoutRuns(await vouch("replay", ...period(), "--again"))).toStartWith(refusal);
   expect(billed).toEqual([]);
   expect(await vouch("replay", ID, "--did-not-happen")).toContain("1 executed");
-  expect(await vouch("replay", ...period(), "--again")).toStartWith(refusal);
+  expect(withoutRuns(await vouch("replay", ...period(), "--again"))).toStartWith(refusal);
   expect(billed).toEqual([`orders/${ID}`]);
 });
 
@@ -76,7 +80,9 @@ test("a failed replay of a run blocks the others until it is closed, and a wrong
   handler.state = "fails";
   expect(await vouch("replay", ID)).toStartWith(`4: ${ID}: its replay has failed`);
   handler.state = "works";
-  expect(await vouch("replay", ID, "--again")).toStartWith(`4: ${ID}: its earlier replay ${REPLAY_ID} has failed`);
+  expect(withoutRuns(await vouch("replay", ID, "--again"))).toStartWith(
+    `4: ${ID}: its earlier replay ${REPLAY_ID} has failed`,
+  );
   await until(async () => (await vouch("close", REPLAY_ID, "--happened")).startsWith("0:"));
   expect(await vouch("replay", ID)).toStartWith(`0: ${ID}: it was replayed before`);
   expect(billed).toEqual([]);

@@ -7,9 +7,9 @@ import { VOUCH } from "../../../support/program.ts";
 import { addressOf, namesOf } from "../../../system/releases/cell.ts";
 import { openLedgerCell, paymentsOf, startNodes } from "../actions/replay/ledger-cell.ts";
 
-test("10 payments that were repeated at another node, and cancelled, are not paid when the frozen node wakes", () =>
+test("10 payments that were repeated at another node, and cancelled, are not paid when the node wakes", () =>
   play("abandoned-bun", VOUCH));
-test("[long] so it is on Node.js", () => play("abandoned-nodejs", NODEJS_COMMAND));
+test("so it is on Node.js", () => play("abandoned-nodejs", NODEJS_COMMAND));
 
 async function play(topic: string, command: readonly string[]): Promise<void> {
   await using cell = await openLedgerCell(topic, await sharedServers());
