@@ -76,12 +76,16 @@ function Command({ topic, period }: Pick<OfferProps, "topic" | "period">): VNode
       {sinceMs > period.sinceMs && <p class="muted">The journal, and so the command, begins only at {begins}.</p>}
       {terms.hasCheck && <p>{HAS_CHECK} Each task runs again only if the check finds no effect.</p>}
       {!terms.hasCheck && (
-        <fieldset class="wrap">
-          <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
+        <>
           <ExecutedByList of={{ topic, sinceMs, untilMs: period.untilMs }} />
           <p class="muted">
             While a good node ran beside a bad one, its tasks had their effect. Replay that time by task ids.
           </p>
+        </>
+      )}
+      {!terms.hasCheck && (
+        <fieldset class="wrap">
+          <legend>{HAS_NO_CHECK} So every task would run. Which is true?</legend>
           {WITHOUT_CHECK.map(([value, label]) => (
             <label key={value} class="choice">
               <input type="radio" name="replay" checked={flag === value} onChange={() => setFlag(value)} />
