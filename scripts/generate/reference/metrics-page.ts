@@ -55,7 +55,7 @@ ${markdownList(rows)}
 These series serve to debug the protocol, and their \`HELP\` lines explain them: ${internal.join(", ")}.
 
 Only the leader has \`vouch_in_sync_size\`, \`vouch_ledger_size\` and \`vouch_table_entries\`. Only the owner of a partition has that partition's series.
-Only the owner of partition 0 of \`<topic>.later\` has \`vouch_tasks_waiting\`, \`vouch_topic_delayed\`, \`vouch_letters_open\` and
+Only the owner of partition 0 of \`<topic>.later\` has \`vouch_topic_delayed\`, \`vouch_letters_open\` and
 \`vouch_letters_oldest_seconds\`. Every node with a topic's handler has the topic's other series.
 Each node with an [outbox relay](../tasks/outbox.md) reports the whole outbox, so take the maximum over the nodes.
 

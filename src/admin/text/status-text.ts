@@ -325,11 +325,13 @@ function unhandledNotes(answered: readonly NodeStatus[]): string[] {
 }
 
 function waitingNotes(answered: readonly NodeStatus[]): string[] {
-  return answered.flatMap(({ waitingTasks }) =>
-    Object.entries(waitingTasks).flatMap(([topic, count]) =>
+  return answered.flatMap(({ delayedTasks }) =>
+    Object.entries(delayedTasks).flatMap(([topic, count]) =>
       count === 0
         ? []
-        : [`${topic}: ${countText(count)} ${count === 1 ? "task waits until it is" : "tasks wait until they are"} due`],
+        : [
+            `${topic}.later: ${countText(count)} ${count === 1 ? "task waits until it is" : "tasks wait until they are"} due`,
+          ],
     ),
   );
 }

@@ -38,7 +38,7 @@ import type { RunningCore, RuntimeOptions } from "./options.ts";
 import { PartitionNames } from "../topics/partition-names.ts";
 import { Relays, relaysOf } from "./relays.ts";
 import { openParts, type NodeParts, takeLock } from "./start-up.ts";
-import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../operations/task/task-query.ts";
+import { answerTask, withRunning } from "../operations/task/task-query.ts";
 import { StandstillMonitor } from "../operations/overview/standstill-monitor.ts";
 import { withDefinedLimits } from "../../admin/text/operator-limits.ts";
 import { TopicSampler } from "../operations/overview/topic-sampler.ts";
@@ -46,7 +46,6 @@ import { waitsBehindLeader } from "./standby.ts";
 import { WaitNotice, waitText } from "./wait-notice.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { memberUrl } from "../../admin/requests/node-request.ts";
-import type { TopicCount } from "../journal/format/journal-throughput.ts";
 import { advertisedAddress } from "../../config/advertised.ts";
 import { formatAddress } from "../../util/address.ts";
 import { openHttp } from "../operations/http/server.ts";
@@ -213,15 +212,13 @@ export class RunningNode implements AsyncDisposable {
   }
 
   /** What this node and the journal know of a task; null while the node is starting. */
-  task(question: TaskQuestion): Promise<NodeTaskAnswer | null>;
-  /** Returns at once, from this node's memory. `await` the result to get the journal's rows too. */
-  task(id: string): InstantAnswer | null;
-  task(asked: TaskQuestion | string): Promise<NodeTaskAnswer | null> | InstantAnswer | null {
+  async task(question: TaskQuestion): Promise<NodeTaskAnswer | null> {
+    if (typeof question !== "object") throw new TypeError(`task: expected { id, topic }, got a ${typeof question}`);
     const [core, parts, { decisions, states } = {}] = [this.#core, this.#parts, this.#adminServices ?? undefined];
-    if (core === null || parts === null) return typeof asked === "string" ? null : Promise.resolve(null);
+    if (core === null || parts === null) return null;
     const query = (query: TaskQuery): TaskView => withRunning(core.query(query, this.#clock.sync()), parts.runner);
     const sources = { ...parts, names: this.#names, decisions, states, query, status: () => this.status()! };
-    return typeof asked === "string" ? answerAtOnce(asked, sources) : answerTask(asked, sources);
+    return answerTask(question, sources);
   }
 
   /** Returns finished tasks from the journal, or null while the node is starting. */
@@ -434,7 +431,7 @@ export class RunningNode implements AsyncDisposable {
   }
 
   #poll(core: RunningCore, parts: NodeParts, now: number): void {
-    parts.throughput.poll(() => totalsOf(core), now, this.#stopping);
+    parts.throughput.poll(() => core.topicCounts(), now, this.#stopping);
     if (now < this.#pollsAt) return;
     this.#pollsAt = now + POLL_MS;
     if (!this.#stopping) parts.topics.poll(now);
@@ -512,7 +509,7 @@ export class RunningNode implements AsyncDisposable {
   async #writeShutdownMarker({ journal, throughput }: NodeParts): Promise<void> {
     const { coordinator, log } = this.#options;
     const { incarnation } = this;
-    const tally = throughput.lastTally(() => totalsOf(this.#core!));
+    const tally = throughput.lastTally(() => this.#core!.topicCounts());
     try {
       const others = (await coordinator.observe()).members.map(nameOf).filter((other) => other !== incarnation);
       await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }, tally));
@@ -541,11 +538,4 @@ export class RunningNode implements AsyncDisposable {
     if (isDrained && running) this.#ended.resolve({ clean: false, reason: HANDLER_HANGS, error: null });
     else this.#ended.resolve({ clean: isDrained, reason, error: this.#error });
   }
-}
-
-/** For the node's tallies. A record that Kafka has delivered again was counted when it first ended. */
-function totalsOf(core: RunningCore): TopicCount[] {
-  return core.topicCounts().map(({ topic, executed, dropped, redelivered, dead, parked, failedAttempts }) => {
-    return [topic, executed + dropped - redelivered + dead + parked, failedAttempts];
-  });
 }

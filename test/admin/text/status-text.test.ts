@@ -81,6 +81,11 @@ test("the text has a summary, the nodes, the partitions in order, and every prob
   expect(lines.find((line) => line.startsWith("n3"))).toContain("no answer");
 });
 
+test("the delayed tasks of a topic are counted", () => {
+  const text = textOf(nodeStatus({ delayedTasks: { payments: 1_234, mails: 0 } }));
+  expect(text.match(/.* due$/gm)).toEqual(["payments.later: 1234 tasks wait until they are due"]);
+});
+
 test("the text about a cell without a leader says so", () => {
   expect(cellText({ leader: null, members: [] })).toStartWith("leader none   epoch ?   in-sync ?");
 });

@@ -98,7 +98,9 @@ test("each task is paid once and none is parked, although both instances are awa
   });
   const node = await cell.start(resolveTasks([{ name: "test", exported }]), { checkBackoffMs: 100, unknownMax: 20 });
   const ends = () =>
-    Promise.all(ids.map(async (id) => (await node.task(id))!.journal!.ends.map(({ outcome }) => outcome)));
+    Promise.all(
+      ids.map(async (id) => (await node.task({ id, topic: "" }))!.journal!.ends.map(({ outcome }) => outcome)),
+    );
   const areDone = async () => (await ends()).every((each) => each.includes("executed") || each.includes("checked"));
   await waitUntil("checks beside a slow run", async () => checksWithoutAnswer >= 4 || (await areDone()), 60_000);
   await brake.query("SELECT pg_advisory_unlock(1)");

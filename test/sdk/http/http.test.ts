@@ -373,7 +373,7 @@ test("in a node, a 409 uses no attempt, and the check is asked before each POST"
   await cell.produce("orders", [{ value: "1", headers: [["task-id", "o-1"]] }]);
   const exported = nodeSide(service.url, { retry: { attempts: 1, delaysMs: [] }, effectSettleMs: 0 });
   const node = await cell.start(resolveTasks([{ name: "test", exported }]));
-  const end = async () => (await node.task("o-1"))!.journal!.ends[0]?.outcome;
+  const end = async () => (await node.task({ id: "o-1", topic: "" }))!.journal!.ends[0]?.outcome;
   await waitUntil("its end", async () => (await end()) !== undefined, 120_000);
   expect([await end(), seen.join(" ")]).toEqual(["executed", "POST GET POST GET GET POST"]);
 });

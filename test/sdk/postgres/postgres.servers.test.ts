@@ -345,7 +345,7 @@ test("in a node, a task is executed if the response to its last COMMIT is lost, 
     await cell.produce("mails", []);
     const config = { dedupEpoch, kafkaGroupId: "billing" };
     const node = await cell.start(resolveTasks([{ name: "test", exported }], cell.config(config)), config);
-    const end = async () => (await node.task("o-1"))!.journal!.ends[0]?.outcome;
+    const end = async () => (await node.task({ id: "o-1", topic: "" }))!.journal!.ends[0]?.outcome;
     await waitUntil("its end", async () => (await end()) !== undefined, 30_000);
     expect(await end()).toBe(dedupEpoch === 0 ? "checked" : "executed");
     expect(JSON.stringify(cell.logged)).not.toContain("sent no follow-up");
@@ -470,7 +470,7 @@ test.each(["in a node", "under createHandler"])(
     const node = await cell.start(
       resolveTasks([{ name: "test", exported: where === "in a node" ? tasksOf() : overHttp }]),
     );
-    const textsOf = async (id: string) => (await node.task(id))!.journal!.ends.map(endText);
+    const textsOf = async (id: string) => (await node.task({ id, topic: "" }))!.journal!.ends.map(endText);
     const texts = async () => (await Promise.all(ids.map(textsOf))).flat();
     await waitUntil("their ends", async () => (await texts()).length === 2, 30_000);
     expect(await texts()).toEqual([

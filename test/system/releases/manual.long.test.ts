@@ -93,7 +93,11 @@ test.each([
   const ports = ["--peer-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"];
   await using node = startProcess("node", [...VOUCH, ...argv, ...ports], { cwd: project, env });
   const countMarks = (): number => [node.output(), ...readdirSync(project)].join().split(mark).length - 1;
-  await waitUntil(node.output, () => countMarks() > 0, 90_000);
+  await waitUntil(
+    () => node.output(),
+    () => countMarks() > 0,
+    90_000,
+  );
   node.kill("SIGTERM");
   expect([await node.exited, countMarks()], node.output()).toEqual([0, 1]);
 });

@@ -10,7 +10,7 @@ import { isTime } from "./stored-value.ts";
 /** In place of a topic's name: all topics together. */
 export const ALL_TOPICS = "";
 
-/** Only 0.10.0 reads the `ended` of a tally. Later releases count the rows. */
+/** In a tally, `ended` is reserved: it is written as 0 and ignored, because the rows are counted. */
 export type TopicCount = readonly [topic: string, ended: number, failed: number];
 /** A process numbers its batches from 1 on, so that a reader can count a repeated one only once. */
 export type Batch = readonly [number: number, step: number, counts: readonly TopicCount[]];

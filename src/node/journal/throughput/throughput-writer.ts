@@ -22,8 +22,8 @@ const UNWRITTEN_MAX = 3;
 /** Of one batch. That holds 1,000 topics with names of 45 characters. */
 export const BATCH_BYTES_MAX = 64_000;
 
-/** The topics that the node has counted, and their totals since its start. */
-export type ReadTotals = () => readonly TopicCount[];
+/** The topics that the node has counted, and their failed attempts since its start. */
+export type ReadTotals = () => readonly { readonly topic: string; readonly failedAttempts: number }[];
 
 export interface ThroughputWriterOptions {
   readonly node: string;
@@ -41,7 +41,7 @@ export class ThroughputWriter {
   readonly #options: ThroughputWriterOptions;
   readonly #startedMs = Math.floor(Date.now());
   /** By topic: the totals at `#countedToMs`. */
-  readonly #counted = new Map<string, TopicCount>();
+  readonly #counted = new Map<string, number>();
   #countedToMs = this.#startedMs;
   #lastBatch = 0;
   #unwritten: Batch[] = [];
@@ -100,12 +100,11 @@ export class ThroughputWriter {
   /** Makes a batch of what the counters have gained. */
   #count(totals: ReadTotals, nowMs: number): void {
     const gains: TopicCount[] = [];
-    for (const total of totals()) {
-      const [topic, ended, failed] = total;
-      const [, endedBefore = 0, failedBefore = 0] = this.#counted.get(topic) ?? [];
-      if (ended <= endedBefore && failed <= failedBefore) continue;
-      gains.push([topic, Math.max(0, ended - endedBefore), Math.max(0, failed - failedBefore)]);
-      this.#counted.set(topic, total);
+    for (const { topic, failedAttempts } of totals()) {
+      const gain = failedAttempts - (this.#counted.get(topic) ?? 0);
+      if (gain <= 0) continue;
+      gains.push([topic, 0, gain]);
+      this.#counted.set(topic, failedAttempts);
     }
     if (gains.length > 0) this.#unwritten.push([++this.#lastBatch, stepAt(this.#countedToMs), withTotal(gains)]);
     this.#countedToMs = nowMs;
@@ -141,9 +140,9 @@ export class ThroughputWriter {
 
 /** Returns the total of all topics, and as many topics as fit, the busiest first. */
 function withTotal(gains: readonly TopicCount[]): TopicCount[] {
-  const sumOf = (column: 1 | 2): number => gains.reduce((sum, gain) => sum + gain[column], 0);
-  const busiest = gains.toSorted((a, b) => b[1] + b[2] - a[1] - a[2]);
+  const total = gains.reduce((sum, [, , failed]) => sum + failed, 0);
+  const busiest = gains.toSorted((a, b) => b[2] - a[2]);
   let bytes = 0;
   const fitting = busiest.filter(([topic, ...counts]) => (bytes += packedBytes(topic, counts)) <= BATCH_BYTES_MAX);
-  return [[ALL_TOPICS, sumOf(1), sumOf(2)], ...fitting];
+  return [[ALL_TOPICS, 0, total], ...fitting];
 }

@@ -19,9 +19,9 @@ export function toRows(series: Series, labels: Labels = {}): MetricRow[] {
   return Object.entries(series).map(([name, [value, help]]) => ({ name, help, value: Number(value), labels }));
 }
 
-type CounterName = Exclude<keyof CoreCounters, "limitHits">;
+/** The outcomes and the starts have series by topic. */
+type CounterName = Exclude<keyof CoreCounters, "limitHits" | "executed" | "dropped" | "dead" | "parked" | "started">;
 
-const TASKS = ["vouch_tasks_total", "Tasks by outcome"] as const;
 const BAD_ENDS = ["vouch_attempts_ended_badly_total", "Attempts that failed or ended unknown"] as const;
 const FAILED_COMMITS = [
   "vouch_commits_failed_total",
@@ -29,10 +29,6 @@ const FAILED_COMMITS = [
 ] as const;
 
 const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: string, labels?: Labels]>> = {
-  executed: [...TASKS, { outcome: "executed" }],
-  dropped: [...TASKS, { outcome: "dropped" }],
-  dead: [...TASKS, { outcome: "dead" }],
-  parked: [...TASKS, { outcome: "parked" }],
   later: ["vouch_tasks_later_total", "How often a task was moved to <topic>.later, to run when it is due"],
   failedAttempts: [...BAD_ENDS, { end: "failed" }],
   unknownEnds: [...BAD_ENDS, { end: "unknown" }],
@@ -43,7 +39,6 @@ const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: strin
   discardedBatches: ["vouch_discarded_batches_total", "Batches discarded: an old ownership, or not continuous"],
   claimed: ["vouch_claimed_total", "Tasks asked for"],
   granted: ["vouch_granted_total", "Tasks granted to this node"],
-  started: ["vouch_started_total", "Handler starts, attempts included"],
   doubts: ["vouch_doubts_total", "Tasks that came into doubt"],
   verdictsLost: ["vouch_verdicts_lost_total", "Verdicts that were outstanding when the leader changed"],
   staleVerdicts: ["vouch_stale_verdicts_total", "Verdicts refused: an old epoch, ownership or revoke"],
@@ -97,9 +92,7 @@ export function metricRows(node: NodeStatus): MetricRow[] {
       node.crashes.length,
       "Crashes of all nodes of the cell in the last 10 minutes; the same on each node",
     ],
-    vouch_running: [core.running, "Handlers that run"],
     vouch_in_flight: [core.inFlight, "Tasks delivered and not final"],
-    vouch_oldest_unfinished_seconds: [core.oldestUnfinishedMs / 1_000, "Age of the oldest unfinished task"],
     vouch_oldest_question_seconds: [
       core.oldestAskMs / 1_000,
       "Age of the oldest question to the leader without a verdict",
@@ -118,8 +111,6 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   });
   const add = (series: Series, labels?: Labels): void => void rows.push(...toRows(series, labels));
   add({ vouch_node_info: [1, "Always 1; the labels name this node"] }, { node: nodeId, cell, version });
-  for (const [topic, count] of Object.entries(node.waitingTasks))
-    add({ vouch_tasks_waiting: [count, "Tasks that wait in <topic>.later until they are due"] }, { topic });
   for (const [topic, counts] of Object.entries(node.openLetters))
     for (const [kind, count] of Object.entries(counts))
       add({ vouch_letters_open: [count, "Dead and parked tasks that have not run since"] }, { topic, kind });

@@ -66,9 +66,6 @@ interface Sources extends Pick<NodeHandle, "names" | "status">, Pick<RuntimeServ
 /** The search for one response. `details` collects the notes of its rows. */
 type Search = Sources & Pick<LocatedQuestion, "rowsAt"> & { readonly details: TaskDetails[] };
 
-/** A promise of the whole response. It also has the response's fields itself, as far as they need no journal. */
-export type InstantAnswer = NodeTaskAnswer & Promise<NodeTaskAnswer>;
-
 export async function answerTask({ rowsAt, ...question }: LocatedQuestion, sources: Sources): Promise<NodeTaskAnswer> {
   await sources.journal.pace.catchUp();
   const details: TaskDetails[] = [];
@@ -88,15 +85,6 @@ export async function answerTask({ rowsAt, ...question }: LocatedQuestion, sourc
     if (note !== undefined) details.push(noteToDetails(note, topic, answer.nodeId));
   }
   return details.length === 0 ? answer : { ...answer, details: mergeDetails(details) };
-}
-
-/** For `RunningNode.task`, whose result can be read at once or awaited. */
-export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
-  const question = { id, topic: "" };
-  const view = sources.query(taskQuery(question, sources));
-  const journal = { ends: [], trouble: "the journal is read only when the answer is awaited" };
-  const answer = nodeTaskAnswer(question, sources.status(), { view, journal }, new Date());
-  return Object.assign(answerTask(question, sources), answer);
 }
 
 /** A text can be a task id and the position of a record at the same time. So both are looked up. */

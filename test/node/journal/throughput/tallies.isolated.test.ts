@@ -12,7 +12,7 @@ import { BatchHasher } from "../../../../src/node/hashing/batch-hasher.ts";
 import { Journal } from "../../../../src/node/journal/journal.ts";
 import { Day } from "../../../../src/node/journal/throughput/day.ts";
 import { stepAt } from "../../../../src/node/journal/throughput/step-counts.ts";
-import { ThroughputWriter } from "../../../../src/node/journal/throughput/throughput-writer.ts";
+import { type ReadTotals, ThroughputWriter } from "../../../../src/node/journal/throughput/throughput-writer.ts";
 import { PartitionNames } from "../../../../src/node/topics/partition-names.ts";
 import { openEmbeddedTaskLog } from "../../../../src/backends/task-log/embedded/embedded-task-log.ts";
 import type { DirectTopic, TaskProducer } from "../../../../src/backends/task-log/task-log.ts";
@@ -68,7 +68,7 @@ class Node {
   readonly journal: Journal;
   readonly writer: ThroughputWriter;
   readonly ids: IdMemory;
-  readonly totals = new Map<string, TopicCount>();
+  readonly totals = new Map<string, number>();
   readonly seen = { records: 0, checkpoints: 0, totals: 0 };
   readonly logged: string[] = [];
   readonly #name: string;
@@ -125,15 +125,13 @@ class Node {
     this.seen.checkpoints++;
   }
 
-  readonly readTotals = (): TopicCount[] => (this.seen.totals++, [...this.totals.values()]);
+  readonly readTotals: ReadTotals = () => {
+    this.seen.totals++;
+    return Array.from(this.totals, ([topic, failedAttempts]) => ({ topic, failedAttempts }));
+  };
 
-  count(ended: number, failed = 0, name = "orders"): void {
-    const [, endedBefore = 0, failedBefore = 0] = this.totals.get(name) ?? [];
-    this.totals.set(name, [name, endedBefore + ended, failedBefore + failed]);
-  }
-
-  fail(attempts: number): void {
-    this.count(0, attempts);
+  fail(attempts: number, name = "orders"): void {
+    this.totals.set(name, (this.totals.get(name) ?? 0) + attempts);
   }
 
   /** Writes one row. `id`: null for a task without one. */
@@ -155,7 +153,6 @@ class Node {
   /** Ends tasks, each with a record of its own. */
   async work(count: number): Promise<void> {
     await topic.append(Array.from({ length: count }, () => this.#record(tasks, `id-${tasks}`)));
-    this.count(count);
     await this.catchUp();
   }
 
@@ -487,7 +484,7 @@ test.each([
   await killed.journal.close();
   for (let round = 0; round < rounds; round++) {
     await first.work(perRound);
-    first.count(0, round);
+    first.fail(round);
     pass(90 * MINUTE_MS);
     first.journal.poll(first.ids, { bytes: retentionBytes, ms: Infinity });
     await Bun.sleep(retentionBytes === Infinity ? 0 : 50);
@@ -544,7 +541,7 @@ test.each([
 ])("records stay small with %d busy topics whose names have %d characters", async (count, length, keptMin) => {
   const names = Array.from({ length: count }, (_, i) => `${i}`.padEnd(length, "x"));
   const node = await Node.start("n1");
-  for (const name of names) node.count(50_000, 100, name);
+  for (const name of names) node.fail(100, name);
   await node.stop();
   expect((await topic.read(1, 0)).records[0]!.value!.length).toBeLessThan(65_000);
   expect(totalsOf(await node.day())).toEqual([0, count * 100]);

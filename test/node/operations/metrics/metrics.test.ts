@@ -19,10 +19,6 @@ describe("metrics", () => {
   test("have the values of the status", async () => {
     const found = samples(metrics().scrape(nodeStatus()));
     const expected: Record<string, number> = {
-      'vouch_tasks_total{outcome="executed"}': 6,
-      'vouch_tasks_total{outcome="dropped"}': 9,
-      'vouch_tasks_total{outcome="dead"}': 10,
-      'vouch_tasks_total{outcome="parked"}': 11,
       'vouch_doubts_settled_total{how="attested-executed"}': 31,
       'vouch_doubts_settled_total{how="checked-not-executed"}': 34,
       'vouch_doubts_settled_total{how="by-policy"}': 38,
@@ -34,7 +30,6 @@ describe("metrics", () => {
       vouch_epoch: 7,
       vouch_in_sync_size: 2,
       vouch_in_flight: 12,
-      vouch_oldest_unfinished_seconds: 2.5,
       vouch_doubtful: 4,
       vouch_oldest_doubt_seconds: 1.5,
       vouch_elections_won_total: 21,
@@ -45,8 +40,10 @@ describe("metrics", () => {
   });
 
   test("every counter of the status appears", async () => {
-    const found = [...samples(metrics().scrape(nodeStatus())).values()];
     const { limitHits, ...counters } = coreStatus().counters;
+    const { started, executed, dropped, dead, parked } = counters;
+    const status = nodeStatus({ topicStatus: [topicStatus({ started, executed, dropped, dead, parked })] });
+    const found = [...samples(metrics().scrape(status)).values()];
     const wanted = [
       ...Object.values(counters),
       ...Object.values(limitHits),
@@ -89,11 +86,11 @@ describe("metrics", () => {
         role: "member",
         leaderStatus: null,
         partitions: [],
-        counters: { ...coreStatus().counters, executed: 60 },
+        counters: { ...coreStatus().counters, checks: 60 },
       },
     );
     const found = samples(registry.scrape(later));
-    expect(found.get('vouch_tasks_total{outcome="executed"}')).toBe(60);
+    expect(found.get("vouch_checks_total")).toBe(60);
     expect(found.get("vouch_epoch")).toBe(8);
     expect(found.get('vouch_role{role="leader"}')).toBe(0);
     expect(found.has('vouch_commit_lag{topic="payments",partition="2"}')).toBe(false);
