@@ -19,7 +19,7 @@ import { DedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
 import type { IndexedRow } from "../../journal/id-index.ts";
 import type { Hang } from "../../journal/hanging-handlers.ts";
 import { topicIndexOf, type PartitionId, type RecordPosition } from "../../protocol/identity.ts";
-import { summarizeCancels, isCancelOf, type TaskRow } from "./task-rows.ts";
+import { summarizeCancels, isCancelOf, isOverruledByOperator, putsInDoubt, type TaskRow } from "./task-rows.ts";
 import type { OpenDecisions } from "./open-decisions.ts";
 import { overruleByDenial, overruleByRedrive } from "./overruling.ts";
 import {
@@ -164,9 +164,16 @@ export class DedupLookup {
   #listRowsForDecisions(asked: AskedTask, asker: string): readonly TaskRow[] | null {
     const { cancelTarget = null } = asked;
     const known = this.listRows(asked, asker, Infinity);
-    // The result "too late" has the class failed, which `known` leaves out. So read all rows from the cancel on.
-    const cancel = cancelTarget === null ? undefined : known?.find((row) => isCancelOf(row, cancelTarget));
-    return cancel === undefined ? known : this.listRows(asked, asker, cancel.journalOffset);
+    if (known === null) return null;
+    // `known` leaves out the class failed. A cancel's result "too late" has that class, and so has a dead letter, whose
+    // row shows how far its close reaches.
+    const isClosed = known.some(({ outcome }) => outcome === JournalOutcome.notHappened);
+    const first = known.find(
+      (row) =>
+        (cancelTarget !== null && isCancelOf(row, cancelTarget)) ||
+        (isClosed && putsInDoubt(row) && !isOverruledByOperator(row, known)),
+    );
+    return first === undefined ? known : this.listRows(asked, asker, first.journalOffset);
   }
 
   /** J14: returns null if no cancel has ended the asked record, and it need not wait for one. */

@@ -48,8 +48,6 @@ export interface AskedId {
 /** A row that a decision overrules (J8). */
 export interface OverruledRow extends RecordPosition {
   readonly outcomeClass: DedupClass;
-  /** Only if a close with "did not happen" overrules the row. */
-  readonly outcome?: TaskRow["outcome"];
 }
 
 /** The task was executed (by that record), it may have had an effect ("unknown"), or it had none ("nothing"). */

@@ -63,13 +63,30 @@ export function putsInDoubt({ outcome }: TaskRow): boolean {
   return toDedupClass(outcome) === DedupClass.unknown && !isDecisionRow(outcome);
 }
 
-/** Whether an operator has overruled this row with "did not happen". */
+/**
+ * Whether an operator has overruled this row with "did not happen". A close speaks for its dead letter, and so for the
+ * rows that have led to it. It says nothing about a later send of the id:
+ *
+ *     row 10   offset 3 is dead
+ *     row 20   offset 9 gets a 504, and waits in doubt
+ *     row 31   the dead letter of offset 3 is closed, as of row 30. Row 20 still counts
+ *
+ * An id lists only its newest dead letter. So each one that lies before the close's `since` is this or an older one.
+ */
 export function isOverruledByOperator(row: TaskRow, rows: readonly TaskRow[]): boolean {
-  return rows.some(
-    (other) =>
-      other.outcome === JournalOutcome.notHappened &&
-      (isDecisionAbout(other, row) || row.journalOffset < Math.min(other.journalOffset, other.decision?.since ?? 0)),
-  );
+  return rows.some((close) => {
+    if (close.outcome !== JournalOutcome.notHappened) return false;
+    if (isDecisionAbout(close, row)) return true;
+    const seenTo = Math.min(close.journalOffset, close.decision?.since ?? 0);
+    const isClosed = (letter: TaskRow): boolean =>
+      answersEarlierRuns(letter) && (letter.journalOffset < seenTo || isDecisionAbout(close, letter));
+    return row.journalOffset < seenTo && rows.some((each) => each.journalOffset >= row.journalOffset && isClosed(each));
+  });
+}
+
+/** Whether the row is that of a dead letter whose record was judged by the earlier runs of its id. */
+function answersEarlierRuns({ outcome }: TaskRow): boolean {
+  return isDeadOrParked(outcome) && outcome !== JournalOutcome.conflict && outcome !== JournalOutcome.invalid;
 }
 
 /**

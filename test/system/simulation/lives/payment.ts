@@ -160,6 +160,7 @@ export class Payment {
     "run now": () => this.#reschedule(0),
     rerun: () => this.#decide("rerun"),
     close: () => this.#decide("close"),
+    "close the old letter": () => this.#closeOldLetter(),
     replay: () => this.#replay(),
     "replay twice": () => Promise.all([this.#replay(), this.#replay()]),
     "replay and take back": () => this.#inPause(() => this.#replay().then(() => this.#force())),
@@ -250,6 +251,15 @@ export class Payment {
       this.note({ type: "declared", payload: Number(failure.record?.value?.text), wasDead: failure.kind === "dead" });
     const decision = action === "rerun" ? { action, didNotHappen } : { action, happened: this.#isPaid };
     this.note(`  ${failure.reason}: ${(await this.#shop.act({ ...which, ...decision })).text}`);
+  }
+
+  async #closeOldLetter(): Promise<void> {
+    const { open } = await this.#shop.client.task(this.id, { topic: TOPIC });
+    const failure = open.find(({ kind }) => kind === "dead");
+    if (failure === undefined) return;
+    const { group, asOf } = failure;
+    this.note({ type: "close" });
+    this.note(`  ${(await this.#shop.act({ action: "close", ids: [this.id], group, asOf, happened: false })).text}`);
   }
 
   /** With a check, the operator replays blindly. Without one, only a task that has ended and was not paid. */

@@ -25,7 +25,9 @@ const REMEDIES = [
   "end the follow-ups",
   "the bank declines",
 ] as const;
-export type Step = (typeof STEPS | typeof REPLAYS | typeof REMEDIES)[number];
+/** The operator says that a dead record had no effect. That is true also if a later send of its id has paid. */
+const CLOSE_OLD = "close the old letter";
+export type Step = typeof CLOSE_OLD | (typeof STEPS | typeof REPLAYS | typeof REMEDIES)[number];
 
 const RUNS = [
   "pays",
@@ -109,7 +111,7 @@ const lives: fc.Arbitrary<Life> = fc.record({
 
 /** Unlike `lives`, this can shrink a life that it has not drawn itself. */
 export const anyLife: fc.Arbitrary<Life> = fc.record({
-  steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS, ...REMEDIES]),
+  steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS, ...REMEDIES, CLOSE_OLD]),
   runs: fc.array(fc.constantFrom<Run>(...RUNS, ...LATE_RUNS, LIE), { maxLength: 9 }),
   hasFollowUps: fc.boolean(),
 });
@@ -147,6 +149,21 @@ const lateRuns = fc.option(fc.record({ run: fc.constantFrom(...LATE_RUNS), at: f
   freq: 2,
 });
 
+/** A tenth of the lives begin with a dead letter, a second send whose answer is lost, a decision, and a third send. */
+const oldLetters: fc.Arbitrary<Life> = fc.record({
+  steps: inTurn(
+    one(["send"]),
+    one(["wait"]),
+    one(["send"]),
+    upTo(2, WAITS),
+    one([CLOSE_OLD, CLOSE_OLD, "rerun"]),
+    upTo(6, ["wait"]),
+    one(SENDS),
+  ),
+  runs: fc.tuple(fc.constant<Run>("fails for good"), fc.constantFrom<Run>("pays and loses the answer", ...LATE_RUNS)),
+});
+const LIVES_PER_OLD_LETTER = 10;
+
 /** While a long time settles, most steps of a life find its task in doubt. So some cells have a short one. */
 const SETTLE_MS = [30_000, 10_000, 2_000] as const;
 
@@ -177,8 +194,18 @@ export async function drawCell(seed: number): Promise<DrawnCell> {
     const late = lateDrawn[index];
     return late ? { ...life, runs: life.runs.toSpliced(late.at, 0, late.run) } : life;
   };
+  const openings = await sample(oldLetters, seed, LIVES_PER_CELL / LIVES_PER_OLD_LETTER);
+  const withOldLetter = (life: Life, index: number): Life => {
+    const opening = openings[index / LIVES_PER_OLD_LETTER];
+    return opening
+      ? { ...life, steps: [...opening.steps, ...life.steps], runs: [...opening.runs, ...life.runs] }
+      : life;
+  };
   const effectSettleMs = SETTLE_MS[Math.floor(seed / 4) % SETTLE_MS.length]!;
-  return { setting: { ...cell.setting, effectSettleMs }, lives: cell.lives.map(withReplays).map(withLateRun) };
+  return {
+    setting: { ...cell.setting, effectSettleMs },
+    lives: cell.lives.map(withReplays).map(withLateRun).map(withOldLetter),
+  };
 }
 
 // The cell's time ignores a difference of up to 3 s, and outvotes one clock that is further off.
