@@ -88,9 +88,9 @@ test("in a rolling deploy the new owners park the tasks, and the draining node d
 });
 
 test.each([
-  ["threwForGood", "execute", 3],
-  ["returnedError", "drop", 3],
-  ["returnedError", "execute", 3],
+  ["threwForGood", "execute", 255],
+  ["returnedError", "drop", 255],
+  ["returnedError", "execute", 255],
   ["returnedError", "park", undefined],
   ["threw", "drop", undefined],
 ] as const)("R23b: a run ends as %s in a drain, under %p: the last commit's count is %p", (end, onUnknown, count) => {

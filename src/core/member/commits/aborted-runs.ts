@@ -1,7 +1,7 @@
 /**
  * Puts operators' aborts into the last commits of a draining node (R23h).
  *
- * A draining node asks the leader nothing, so it parks no task. If all nodes stop, the grant table is lost too, and only
+ * A draining node asks the leader nothing, so it parks no poison. If all nodes stop, the grant table is lost too, and only
  * a count of `unknownMax` unknown runs in the partition's commit makes the next owner park an aborted task.
  *
  * Example: offset 7 is aborted on n1, which has left the consumer group. n1 tells the leader and joins again

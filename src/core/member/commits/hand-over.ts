@@ -31,6 +31,7 @@ import type { Commits } from "./commits.ts";
 import type { MemberState } from "../state/state.ts";
 import { takeOutcomesFromTable } from "./table-outcomes.ts";
 import { isFinal, LocalTaskState } from "../partition/task-life.ts";
+import { parksAfterRun } from "../partition/writes.ts";
 
 /**
  * The leader sends "regroup" if another node can take over. Without that message, all nodes may be draining, and the
@@ -159,13 +160,15 @@ export class HandOver {
 
   /**
    * Whether the writes to side topics are over, or have had their time. A commit can pass a task only after its write.
-   * A write that has not begun is left to the next owner.
+   * A write that has not begun is left to the next owner, unless it parks a task whose error only this node has (R23b).
    */
   #hasWritten(): boolean {
     const { ctx, group, partitions } = this.#state;
-    if (group.readsToCommit || !partitions.values().some(({ writes }) => writes.isUnderWay)) return true;
+    if (group.readsToCommit) return true;
+    const parks = partitions.values().some(({ writes }) => writes.values().some(parksAfterRun));
+    if (!parks && !partitions.values().some(({ writes }) => writes.isUnderWay)) return true;
     this.#idleSince = Math.min(this.#idleSince, ctx.now);
-    const waitMs = Math.min(this.#waitMs, group.othersMayWork ? LEAVE_AFTER_MS : Infinity);
+    const waitMs = Math.min(this.#waitMs, group.othersMayWork && !parks ? LEAVE_AFTER_MS : Infinity);
     return ctx.now >= this.#idleSince + waitMs;
   }
 

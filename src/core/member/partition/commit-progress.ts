@@ -4,6 +4,12 @@
 import type { Tracked } from "../../collections/tracked.ts";
 import { NO_ROWS, type RowsEnd } from "../../protocol/rows.ts";
 
+/**
+ * The count of unknown runs with which a commit says that a task must be parked (R23b). It is the highest that fits, so
+ * it reaches every `unknownMax`.
+ */
+const MUST_PARK = 255;
+
 export class CommitProgress {
   /** The newest journal record that has rows with task ids of this partition. Each commit stores it (J4). */
   journalEnd = NO_ROWS;
@@ -26,6 +32,8 @@ export class CommitProgress {
    * See `state/poison-guard.ts`.
    */
   readonly unknownRuns = new Map<number, number>();
+  /** The offsets of the tasks that this node is about to park, and that another owner might run or drop (R23b). */
+  readonly toPark = new Set<number>();
   /**
    * A commit of this assignment has counted a run as unknown before it began. The last commit before the node gives up
    * the partition must take that back.
@@ -63,6 +71,23 @@ export class CommitProgress {
     if (count < committed) return;
     this.hasChanges ||= count > committed;
     this.unknownRuns.set(offset, count);
+  }
+
+  /** Adds `toPark` to the counts for a commit. */
+  withTasksToPark(counts: ReadonlyMap<number, number>): ReadonlyMap<number, number> {
+    if (this.toPark.size === 0) return counts;
+    return new Map([...counts, ...this.toPark.values().map((offset) => [offset, MUST_PARK] as const)]);
+  }
+
+  /** Whether a former owner was about to park the task. The leader takes it for poison, which it is not. */
+  wasToBeParked(offset: number): boolean {
+    return this.unknownRuns.get(offset) === MUST_PARK;
+  }
+
+  /** The task is final, and the journal has its row. */
+  forgetCounts(offset: number): void {
+    if (this.unknownRuns.size > 0) this.unknownRuns.delete(offset);
+    if (this.toPark.size > 0) this.toPark.delete(offset);
   }
 
   countRunInAdvance(): void {

@@ -411,7 +411,7 @@ export class PartitionState extends Tracked {
       const offset = offsetAt(offsets, i);
       if (!isFinal(this.stateOf(offset))) continue;
       this.flags[offset & this.#mask]! |= Flag.recorded;
-      if (this.commits.unknownRuns.size > 0) this.commits.unknownRuns.delete(offset);
+      this.commits.forgetCounts(offset);
       // `isLazy`: the commit of an executed task can wait, because after a crash the user's check finds it.
       this.commits.ended(this.preReservation.isLazy && this.states[offset & this.#mask] === LocalTaskState.executed);
     }

@@ -8,6 +8,7 @@ import { JournalOutcome } from "../../protocol/outcomes.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
 import { Flag, isFinal, isUnstarted, LocalTaskState, type RevokedTask } from "./task-life.ts";
+import { parksAfterRun } from "./writes.ts";
 import type { PartitionState } from "./partition-state.ts";
 
 export class RevokedPartitions {
@@ -59,7 +60,8 @@ function toRevokedTask(partition: PartitionState, offset: number): RevokedTask |
   // `postponedUnclear`: the task moves to `<topic>.later` after an attempt that may have had an effect. `openRun` says
   // how such a run ended, and is `none` if there was none.
   const mayHaveRun = sideWrite?.outcome === JournalOutcome.postponedUnclear;
-  const openRun = partition.doubts.get(offset)?.openRun ?? (mayHaveRun ? LastRunEnd.threw : LastRunEnd.none);
+  const hasThrown = mayHaveRun || (sideWrite !== null && parksAfterRun(sideWrite));
+  const openRun = partition.doubts.get(offset)?.openRun ?? (hasThrown ? LastRunEnd.threw : LastRunEnd.none);
   // These failures used no attempt, because the task's service was down.
   const uncountedRetries = partition.waits.uncountedRetries.get(offset);
   const hasFailed =

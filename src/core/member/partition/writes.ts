@@ -3,11 +3,17 @@
  * offset.
  */
 import { PriorityQueue } from "../../collections/priority-queue.ts";
+import { JournalOutcome } from "../../protocol/outcomes.ts";
 import type { SideTopicWrite } from "./task-life.ts";
 
 interface Write extends SideTopicWrite {
   readonly retryAt: number; // when the next write begins; Infinity while a write is under way
   readonly hasFailed: boolean; // the last write was not acknowledged
+}
+
+/** Whether the write parks a task whose run has just ended on this node. See `parkWhenSettled`. */
+export function parksAfterRun({ outcome, from }: SideTopicWrite): boolean {
+  return outcome === JournalOutcome.parked && from !== undefined;
 }
 
 export class Writes extends Map<number, Write> {

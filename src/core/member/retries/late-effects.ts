@@ -8,12 +8,12 @@
  *
  * Invariant: before `settlesAt`, no handler starts, `onUnknown` decides nothing, and the task is not cancelled or dead.
  *
- * The files beside this one call `moveInDoubt`, `verdicts.ts` calls `waitInDoubt`, `starts.ts` calls
+ * The files beside this one call `moveInDoubt` and `parkWhenSettled`, `verdicts.ts` calls `waitInDoubt`, `starts.ts` calls
  * `delayIfUnsettled`, and `check-results.ts` calls `endEarlyCheck`.
  */
 import { LastRunEnd } from "../../protocol/messages.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
-import { parksOrDropsUnknownRuns, settlesAfterHold } from "../../protocol/settings.ts";
+import { parksOrDropsUnknownRuns, parksUnknownRuns, settlesAfterHold } from "../../protocol/settings.ts";
 import { isSparedFromDrop } from "../attempts.ts";
 import type { Doubt } from "../partition/doubt.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -31,6 +31,19 @@ export function moveInDoubt(state: MemberState, partition: PartitionState, offse
   if (settlesAfterHold(topic)) return state.doubt(partition, offset, { openRun: LastRunEnd.threw });
   const from = state.ctx.now + topic.effectSettleMs;
   moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at, from });
+}
+
+/**
+ * Parks a task whose attempt has just ended so that neither its check nor `onUnknown` may decide (R23b). As in
+ * `moveInDoubt`, its effect must settle first. Only this node knows of that end, so until then its commits say so.
+ */
+export function parkWhenSettled(state: MemberState, partition: PartitionState, offset: number): void {
+  const topic = state.ctx.topic(partition.partitionId);
+  partition.waits.attemptFailed(offset);
+  if (!parksUnknownRuns(topic)) partition.commits.toPark.add(offset);
+  if (settlesAfterHold(topic)) return state.doubt(partition, offset, { openRun: LastRunEnd.threw, mustPark: true });
+  const from = state.ctx.now + topic.effectSettleMs;
+  moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.parked, from });
 }
 
 /** Lets an adopted task wait until it is due and its effect has settled. */

@@ -3,7 +3,7 @@
  * no task is lost or runs twice as a result.
  */
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
-import type { EventOf } from "../../../../src/core/protocol/events.ts";
+import { AttemptResult, type EventOf } from "../../../../src/core/protocol/events.ts";
 import { nodeIdOf, toPartitionId, type PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { isDeadOrDelayed, LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
@@ -267,6 +267,9 @@ export function endsAreCertain(world: World): Observer {
       // The task moves to `<topic>.later`, and is in doubt when it returns.
       const written = partition.writes.get(offset)?.outcome;
       if (written === JournalOutcome.postponedUnclear || written === JournalOutcome.hanging) return;
+      // R23b parks the task after these two results, which keeps its doubt.
+      const mayPark = outcome === AttemptResult.threwForGood || outcome === AttemptResult.returnedError;
+      if (written === JournalOutcome.parked && mayPark) return;
       if (state === LocalTaskState.granted || state === LocalTaskState.writing || state === LocalTaskState.executed)
         fail(node, event.partitionId, offset, `may have happened, and is in state ${state}`);
     });
