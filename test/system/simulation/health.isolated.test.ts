@@ -14,6 +14,12 @@ beforeAll(loadKeyHash);
 /** Without an order, a task whose check gives no answer first visits the other nodes. */
 const IN_PLACE = { isOrdered: true };
 
+/** After `ms`, the alarm has the headline, and another problem says what waits. */
+function expectCheckOutage(watched: WatchedCell, ms: number, problem: RegExp): void {
+  expect(watched.headlines(ms).at(-1)).toBe(`The check of ${FIRST_TOPIC} gives no answer, and no task succeeds`);
+  expect(watched.problems.map(({ text }) => text)).toContainEqual(expect.stringMatching(problem));
+}
+
 /** Expects "All well" for nearly a minute, and then the standstill, while no node has an alarm and all are ready. */
 function expectStandstill(watched: WatchedCell, topic: string, reason: string): void {
   expect(watched.headlines(55_000)).toEqual(["All well"]);
@@ -40,7 +46,8 @@ describe("the headline names a standstill that no alarm knows:", () => {
       watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
       watched.send(1);
       watched.headlines(5_000);
-      expectStandstill(watched, FIRST_TOPIC, "its oldest task, task-0, waits for .*check");
+      expect(watched.headlines(50_000)).toEqual(["All well"]);
+      expectCheckOutage(watched, 20_000, /has stood still for \d+ s: its oldest task, task-0, waits for .*check/);
     });
   });
 
@@ -48,7 +55,7 @@ describe("the headline names a standstill that no alarm knows:", () => {
     watch({}, { outcome: "lost" }, (watched) => {
       watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
       for (const partition of [0, 1]) watched.cell.produce(partition, "task-0", 1);
-      expect(watched.headlines(80_000).at(-1)).toMatch(/has stood still .* task-0, waits for .*check/);
+      expectCheckOutage(watched, 80_000, /has stood still .* task-0, waits for .*check/);
     });
   });
 
@@ -148,7 +155,7 @@ test("a task goes from node to node, and its check never answers: a warning name
   watch({}, { outcome: "lost" }, (watched) => {
     watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
     watched.send(1);
-    expect(watched.headlines(150_000).at(-1)).toContain(`1 task of ${FIRST_TOPIC} has waited for 2 min`);
+    expectCheckOutage(watched, 150_000, new RegExp(`1 task of ${FIRST_TOPIC} has waited for 2 min`));
   });
 });
 

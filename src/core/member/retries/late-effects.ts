@@ -51,9 +51,10 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
   const { offset } = doubt;
   const { waits } = partition;
   const at = Math.max(dueAt(partition, offset), doubt.settlesAt);
+  // A task with a cancel marker is about to end, so a move would not pay.
+  const mayMove = !waits.cancelMarkers.has(offset) && !endsHere(state, partition, doubt);
   if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
-  else if (!endsHere(state, partition, doubt))
-    moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  else if (mayMove) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
   else if (at === doubt.settlesAt) waits.startAt(offset, at);
   else {
     // Its own time may be days away. Once the effect has settled, a new adoption decides where it waits for that.
@@ -62,13 +63,12 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
   }
 }
 
-/** A record in `<topic>.later` could not say that its task is cancelled, is being rerun, or must not be dropped. */
+/** A record in `<topic>.later` could not say that its task is being rerun, or must not be dropped. */
 export function endsHere(state: MemberState, partition: PartitionState, doubt: Doubt): boolean {
   const { offset } = doubt;
   const { waits } = partition;
   const topic = state.ctx.topic(partition.partitionId);
   return (
-    waits.cancelMarkers.has(offset) ||
     (partition.requeued.decisionAt(offset) !== undefined && !waits.wasTried(offset)) ||
     doubt.mustPark ||
     (doubt.hasReturnedError && topic.onUnknown === "drop") ||
