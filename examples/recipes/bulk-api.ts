@@ -10,10 +10,14 @@ export default defineTasks<{ email: string }>({
     const response = await fetch("https://crm.example/contacts/bulk", {
       method: "POST",
       body,
+      redirect: "manual",
       keepalive: false,
       signal,
     });
-    if (response.status === 429) throw new Snooze(1_000 * (Number(response.headers.get("retry-after")) || 1));
-    if (!response.ok) throw new Error("the import has failed", { cause: response });
+    if (response.ok) return undefined;
+    if (response.status !== 429) throw new Error("the import has failed", { cause: response });
+    // Return the snooze for each task. A thrown one may be true of only some, and would leave all in doubt.
+    const snooze = new Snooze(1_000 * (Number(response.headers.get("retry-after")) || 1));
+    return tasks.map(() => snooze);
   }),
 });
