@@ -26,6 +26,16 @@ class Logger {
   }
 }
 
+/** As in neverthrow. */
+class Ok {
+  constructor(readonly value: unknown) {}
+}
+
+const BAD_GATEWAY = new Response(null, { status: 502 });
+/** What openapi-fetch returns for an answer without a body. */
+const OPENAPI_502 = { error: undefined, response: BAD_GATEWAY };
+const MANY_RESPONSES = Array.from({ length: 5_000 }, () => new Response(null));
+
 const lateRejection = await Promise.allSettled([
   ...Array.from({ length: 500 }, (_, i) => Promise.resolve(i)),
   Promise.reject(new Error("declined")),
@@ -45,6 +55,22 @@ test.each<[string, unknown, string]>([
   ["a NothingHappened that may concern only one step", { error: new NothingHappened("refused") }, "refused"],
   ["a rejection after 500 fulfilled promises", lateRejection, "declined"],
   ["one rejected result", lateRejection.at(-1), "declined"],
+  ["{ success: false }", { success: false, errors: [] }, "{ success: false }"],
+  ["a row with a column success", { id: 7, status: "failed", success: false, error: null }, "{ success: false }"],
+  ["openapi-fetch's result of a 502 without a body", OPENAPI_502, "HTTP 502"],
+  ["that result in a wrapper", { order: 7, payment: OPENAPI_502 }, "HTTP 502"],
+  ["that result in neverthrow's Ok", new Ok(OPENAPI_502), "HTTP 502"],
+  ["that result of Promise.allSettled", await Promise.allSettled([Promise.resolve(OPENAPI_502)]), "HTTP 502"],
+  ["that result after 5,000 responses", [...MANY_RESPONSES, OPENAPI_502], "HTTP 502"],
+  ["a failed response after a row", [{ id: 7 }, undefined, BAD_GATEWAY], "HTTP 502"],
+  ["a failed response beside its id", [{ id: 7, answer: BAD_GATEWAY }], "HTTP 502"],
+  ["Resend's result in a list", { mails: [{ data: {}, error: null }, RESEND_REFUSAL] }, "Too many requests"],
+  ["Slack's answer in a list", [{ ok: false, error: "channel_not_found" }], "channel_not_found"],
+  ["Slack's answer in a response of axios", { status: 200, headers: {}, data: { ok: false } }, "{ ok: false }"],
+  ["neverthrow's Err in a list", [new Ok(1), new Err(new Error("declined"))], "declined"],
+  ["a caught error in a list", ["sent", new Error("declined")], "declined"],
+  ["an { error } two levels down", { steps: { mail: { error: "bounced" } } }, "bounced"],
+  ["an { error } with headers", { error: "bounced", headers: new Headers() }, "bounced"],
 ])("a handler that returns %s has an unknown outcome, and the log says what to do", async (_, value, cause) => {
   await using bench = new Bench({ onUnknown: "execute", execute: () => value });
   expect(await bench.outcomes([1])).toEqual([returnedError]);
@@ -55,7 +81,15 @@ test.each<[string, unknown, string]>([
 
 test.each<[string, unknown]>([
   ["a row", { id: 7, email: "a@mail.example", createdAt: new Date(0) }],
-  ["a row that records a failure", { id: 7, status: "failed", success: false, error: null }],
+  ["rows that record a failure", [{ id: 7, status: "failed", success: false, error: null }]],
+  ["rows of a table of jobs", [{ id: 7, data: null, error: { message: "bounced" }, result: { ok: false, to: "a" } }]],
+  ["rows of a table of requests", [{ status: 502, headers: {}, response: { status: 502, headers: {} } }]],
+  ["rows with only a column error", [{ error: "bounced" }]],
+  ["pg's result with such rows", { rowCount: 1, rows: [{ to: "ann", success: false, error: "bounced" }] }],
+  ["Supabase's result with such rows", { success: true, error: null, data: [{ id: 7, error: "bounced" }] }],
+  ["openapi-fetch's success", { data: { id: 7 }, response: new Response(null) }],
+  ["5,000 responses", MANY_RESPONSES],
+  ["a value that holds itself", ((self: Record<string, unknown>) => Object.assign(self, { self }))({})],
   ["rows that were rejected", [{ id: 7, status: "rejected", reason: "too late" }]],
   ["rows with a column error", [{ id: 7, error: "bounced" }]],
   ["Resend's success", { data: { id: "m1" }, error: null, headers: {} }],
@@ -102,6 +136,10 @@ test.each(["execute", "drop", "park"] as const)(
     expect(await sendTen({ onUnknown, execute: () => RESEND_REFUSAL })).toMatchObject(PARKED_AT_ONCE);
   },
 );
+
+test("without a check, 10 tasks that return openapi-fetch's result of a 502 are parked after one run", async () => {
+  expect(await sendTen({ execute: () => OPENAPI_502 })).toMatchObject(PARKED_AT_ONCE);
+});
 
 test("with a check, 10 mails that Resend refuses at first are all sent once", async () => {
   const sent: string[] = [];
