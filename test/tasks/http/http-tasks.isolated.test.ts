@@ -67,15 +67,15 @@ async function check(tasks: TaskDefinition, given?: Given): Promise<string> {
 
 describe("the response to a POST", () => {
   test.each([
-    [404, true],
-    [405, true],
-    [400, false],
-    [422, false],
-  ])("the status %d can slow its topic: %p", async (status, slows) => {
+    [404, "failed", true],
+    [405, "failed", true],
+    [400, "failed-for-good", false],
+    [422, "failed-for-good", false],
+  ])("the status %d ends its attempt as %s, and can slow its topic: %p", async (status, end, slows) => {
     using service = await rawService(() => reply(status));
     const tasks = tasksAt(service.url);
     const thrown = await Promise.resolve(tasks.execute(...callOf(tasks))).catch((error) => error);
-    expect([classifyThrown(thrown, false), findServiceFailure(thrown) !== null]).toEqual(["failed-for-good", slows]);
+    expect([classifyThrown(thrown, false), findServiceFailure(thrown) !== null]).toEqual([end, slows]);
   });
 
   test("every status has the meaning of the table, with and without Retry-After, and is asked for once", async () => {
@@ -83,7 +83,7 @@ describe("the response to a POST", () => {
     using service = await rawService(() => next);
     const tasks = tasksAt(service.url);
     const statuses = [200, 201, 202, 204, 299, 300, 301, 302, 303, 304, 307, 308, 400, 401, 402, 403, 404, 405, 407];
-    statuses.push(408, 409, 410, 413, 421, 422, 425, 429, 451, 499, 500, 501, 502, 503, 504, 599);
+    statuses.push(408, 409, 410, 413, 421, 422, 425, 426, 429, 451, 499, 500, 501, 502, 503, 504, 599);
     for (const waits of [false, true]) {
       const ends: Record<string, number[]> = {};
       for (const status of statuses) {
@@ -94,11 +94,11 @@ describe("the response to a POST", () => {
       expect(ends).toEqual({
         done: [200, 201, 202, 204, 299],
         ...(waits
-          ? { "nothing happened, 7000 ms": [401, 403, 421, 425, 429, 503] }
-          : { "nothing happened, 0 ms": [401, 403, 421, 425, 429] }),
+          ? { "nothing happened, 7000 ms": [401, 403, 404, 405, 407, 410, 421, 425, 426, 429, 503] }
+          : { "nothing happened, 0 ms": [401, 403, 404, 405, 407, 410, 421, 425, 426, 429] }),
         [`unknown, ${waits ? 7_000 : 0} ms`]: [409],
-        dead: [400, 402, 404, 405, 407, 410, 413, 422, 451, 499],
-        unknown: [300, 301, 302, 303, 304, 307, 308, 408, 500, 501, 502, ...(waits ? [] : [503]), 504, 599],
+        dead: [400, 402, 413, 422, 451],
+        unknown: [300, 301, 302, 303, 304, 307, 308, 408, 499, 500, 501, 502, ...(waits ? [] : [503]), 504, 599],
       });
     }
     expect(service.requests).toHaveLength(2 * statuses.length);

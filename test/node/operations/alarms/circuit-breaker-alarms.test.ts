@@ -43,9 +43,3 @@ test("the alarm has two sentences, and says so if failures with an unknown outco
     "all tasks of unchecked fail. This node slows the topic until one succeeds, and parks each task that may have had an effect",
   ]);
 });
-
-test("the alarm promises no attempts to tasks that a gateway's 404 makes dead at once", () => {
-  const failing = new CircuitBreakerAlarms();
-  failing.begin("hooks", { name: "FailedForGood", message: "answered 404" }, "park");
-  expect(failing.conditions[0]!.message).toEndWith("each is dead at once. To stop that: vouch pause hooks");
-});
