@@ -53,7 +53,7 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
   });
   if (response.ok) return;
   // A webhook's secret is the end of its path, and a receiver may repeat that in words that Vouch does not know.
-  const secret = new URL(task.payload.url).pathname.split("/").findLast(Boolean) ?? "…";
+  const secret = new URL(task.payload.url).pathname.split("/").findLast((part) => part.length >= 8) ?? "…";
   const answer = `${response.status} ${(await response.text()).replaceAll(secret, "…")}`;
   // These answers promise that the event was not taken. The `cause` gives Vouch the status and its `Retry-After`.
   if ([425, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response });
