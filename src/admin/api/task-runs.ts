@@ -21,6 +21,9 @@ export interface TaskRun {
   readonly error: string;
 }
 
+/** An error that a handler or a check has left uncaught, such as the rejection of a promise that it did not await. */
+export type StrayError = Pick<TaskRun, "topic" | "attempt" | "node" | "at" | "error">;
+
 export interface RelatedTask {
   readonly topic: string;
   readonly id: string;
@@ -33,6 +36,8 @@ export interface TaskDetails {
   readonly hasMoreFollowUps: boolean;
   /** Only for a scheduled task that operators have triggered. */
   readonly triggers?: readonly (Trigger & { readonly topic: string })[];
+  /** At most one for each run. Missing if there are none. */
+  readonly strayErrors?: readonly StrayError[];
 }
 
 export function noteToDetails(
@@ -60,11 +65,13 @@ export function mergeDetails(all: readonly TaskDetails[], ends: readonly TaskEnd
   });
   const noted = distinct(all.flatMap(({ runs }) => runs)).sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const triggers = distinct(all.flatMap((details) => details.triggers ?? []));
+  const strayErrors = distinct(all.flatMap((details) => details.strayErrors ?? []));
   return {
     runs: [...noted, ...successes],
     followUps: distinct(all.flatMap(({ followUps }) => followUps)),
     hasMoreFollowUps: all.some(({ hasMoreFollowUps }) => hasMoreFollowUps),
     ...(triggers.length > 0 && { triggers }),
+    ...(strayErrors.length > 0 && { strayErrors }),
   };
 }
 

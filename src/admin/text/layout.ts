@@ -51,8 +51,8 @@ function cutMiddle(text: string, width: number): string {
   return `${text.slice(0, head)}…${text.slice(text.length - (width - 1 - head))}`;
 }
 
-/** A suggested command with a quoted word. A line break in that word would change it. */
-const QUOTED_COMMAND = /`vouch [^`']*'[^']*'(?:\\.|'[^']*'|[^`'\\])*`/g;
+/** A suggested command that a line break would change: one with a quoted word, or a replay, which would lose ids. */
+const WHOLE_COMMAND = /`vouch (?:replay [^`' ]+ |[^`']*'[^']*')(?:\\.|'[^']*'|[^`'\\])*`/g;
 /** Stands for the spaces of such a command. An escaped text has no control character. */
 const KEPT_SPACE = "\0";
 
@@ -69,7 +69,7 @@ export function wrap(text: string, indent = "  ", width: number = TERMINAL_COLUM
   };
   for (let word of escapeText(text)
     .trim()
-    .replace(QUOTED_COMMAND, (command) => command.replaceAll(" ", KEPT_SPACE))
+    .replace(WHOLE_COMMAND, (command) => command.replaceAll(" ", KEPT_SPACE))
     .split(/(?<! ) /)) {
     if (!empty && line.length + 1 + word.length > width) next();
     while (line.length + word.length > width && empty && !word.includes(KEPT_SPACE)) {

@@ -4,7 +4,7 @@
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
 import { counted, durationText, measuredText, plainOutcome } from "./words.ts";
-import type { TaskRun } from "../api/task-runs.ts";
+import type { StrayError, TaskRun } from "../api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
 
 export interface StoryEvent extends TaskEvent {
@@ -20,7 +20,8 @@ const TICK_TIME = /:(\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/;
 const DUE_EVENT = /^(due$|was due$|attempt \d+ of \d+, next on )/;
 const MOVE_DUE_TIME = /(?<=^later[^"]*, to wait until it is due) at [\d :.-]+ UTC/;
 
-export function buildStoryEvents({ timeline, records, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
+export function buildStoryEvents(story: TaskStory): StoryEvent[] {
+  const { timeline, records, sent = [], runs = [], strayErrors = [], text } = story;
   // A replay always begins with its check, so that shows no doubt.
   const isReplay = records.some(({ end }) => end?.replay !== undefined);
   const sends = sent.map(({ at, topic, place, isUrgent }, index) => {
@@ -40,7 +41,7 @@ export function buildStoryEvents({ timeline, records, sent = [], runs = [], text
   }));
   // Insert each event by its time. The timeline is not sorted again, because it ends with the present state and the due
   // times, which must stay last.
-  for (const event of [...sends.slice(1), ...calls].reverse()) {
+  for (const event of [...sends.slice(1), ...calls, ...strayErrors.map(strayEvent)].reverse()) {
     const before = events.findLastIndex(({ at }) => at !== null && event.at !== null && at < event.at);
     events.splice(before + 1, 0, event);
   }
@@ -71,6 +72,11 @@ function beginsWithCheck(runs: readonly TaskRun[], run: TaskRun): boolean {
 
 function doubtEvent({ at, topic }: TaskRun): StoryEvent {
   return { at, topic, kind: "waiting", text: "in doubt: an earlier run may exist, as after the crash of a node" };
+}
+
+function strayEvent({ at, topic, attempt, node, error }: StrayError): StoryEvent {
+  const run = attempt === 0 ? "check" : `attempt ${attempt}`;
+  return { at, topic, error, kind: "failed", text: `${run}: something that it did not await has failed on ${node}` };
 }
 
 function runEvent({ at, topic, kind, attempt, node, tookMs, result, error }: TaskRun): StoryEvent {

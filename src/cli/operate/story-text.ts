@@ -77,7 +77,11 @@ function runLines(story: TaskStory): string[] {
   const { runs = [] } = story;
   const missing = missingRunsText(story);
   const hasOperator = story.timeline.some(({ kind }) => kind === "decision");
-  if (!hasOperator && runs.every(({ kind, result }) => kind === "run" && result === "executed"))
+  if (
+    !hasOperator &&
+    story.strayErrors === undefined &&
+    runs.every(({ kind, result }) => kind === "run" && result === "executed")
+  )
     return missing === "" ? [] : [wrap(missing)];
   const events = buildStoryEvents(story);
   const hasSeveralTopics = events.some(({ topic }) => topic !== events[0]!.topic);

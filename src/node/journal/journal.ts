@@ -31,6 +31,7 @@ import {
   encodeSpecial,
   type JournalHead,
   type ShutdownMarker,
+  type SpecialFields,
 } from "./format/journal-record.ts";
 import type { JournalPause } from "./format/journal-pause.ts";
 import type { Tally } from "./format/journal-throughput.ts";
@@ -42,6 +43,7 @@ import { JournalRepair, type RecordStamp } from "./journal-repair.ts";
 import { Checkpoints, type NewCheckpoint } from "./checkpoints.ts";
 import { RowTranslator, type RowTranslatorOptions, withoutNotes } from "./journal-rows.ts";
 import { ErrorHandOver } from "./error-hand-over.ts";
+import { StrayMemory } from "./stray-memory.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
 import { JournalScan } from "./journal-scan.ts";
 import { CellRecordReader } from "./journal-snapshot.ts";
@@ -93,6 +95,7 @@ export class Journal {
   end = -1;
   readonly scan: JournalScan;
   readonly taskErrors: ErrorHandOver;
+  readonly strays = new StrayMemory();
   /** The incarnations whose shutdown markers this node has read lately. */
   readonly stopped = new RecentMap<string, true>(1_024);
   readonly #options: JournalOptions;
@@ -146,7 +149,7 @@ export class Journal {
     this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     this.taskErrors = new ErrorHandOver({
-      write: (errors) => this.#appendUnlessClosing(encodeSpecial(this.#head(), { errors })),
+      write: (errors) => this.writeDetails({ errors }),
       hashesIds: options.head.hashing.endsWith(HASHED_SUFFIX),
       log: options.log,
     });
@@ -239,12 +242,13 @@ export class Journal {
   }
 
   writePause(pause: JournalPause): Promise<void> {
-    return this.#appendUnlessClosing(encodeSpecial(this.#head(), { pause }));
+    return this.writeDetails({ pause });
   }
 
-  async #appendUnlessClosing(record: Uint8Array): Promise<void> {
+  /** Writes a record that only operators need. */
+  async writeDetails(fields: Pick<SpecialFields, "errors" | "strays" | "pause">): Promise<void> {
     if (this.#isClosing) throw new VouchError("closed", "this node has written its shutdown marker");
-    await this.#options.topic.append([record]);
+    await this.#options.topic.append([encodeSpecial(this.#head(), fields)]);
   }
 
   /**
@@ -454,6 +458,7 @@ export class Journal {
     this.window.read(stored, isOurs ? record : null);
     if (!isOurs) return [];
     if (record.errors !== undefined) this.taskErrors.recordRead(record.errors);
+    if (record.strays !== undefined) this.strays.recordRead(record.strays);
     // `closing` is a shutdown marker.
     if (record.closing !== null) this.stopped.set(record.closing.incarnation, true);
     if (record.list === null && record.snapshot === undefined) this.#repair.recordRead(stored, record);

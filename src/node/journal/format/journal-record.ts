@@ -19,6 +19,7 @@ import { isRowKind } from "../../../core/protocol/row-kinds.ts";
 import { NewerFormatError } from "../../../util/errors.ts";
 import { type NamedRows, type PackedRows, packRows, unpackRows } from "./journal-columns.ts";
 import { type JournalError, parseErrors } from "./journal-errors.ts";
+import { type JournalStray, parseStrays } from "./journal-strays.ts";
 import { type JournalPause, parsePause } from "./journal-pause.ts";
 import { type SnapshotEnd, parseSnapshot, type SnapshotPart } from "./journal-snapshot.ts";
 import { type DaySum, isDaySum, isTally, type Tally } from "./journal-throughput.ts";
@@ -132,13 +133,14 @@ export interface DecodedRecord extends JournalHead {
   readonly snapshot?: SnapshotPart | SnapshotEnd;
   readonly pause?: JournalPause;
   readonly errors?: readonly JournalError[];
+  readonly strays?: readonly JournalStray[];
   /** Alone, or beside `closing`. */
   readonly tally?: Tally;
   readonly day?: DaySum;
 }
 
 export type SpecialFields = {
-  readonly [Name in "closing" | "snapshot" | "pause" | "errors" | "tally" | "day"]?: DecodedRecord[Name];
+  readonly [Name in "closing" | "snapshot" | "pause" | "errors" | "strays" | "tally" | "day"]?: DecodedRecord[Name];
 };
 
 /** The msgpack map of a record. */
@@ -316,7 +318,7 @@ function parseRecord(record: Fields): DecodedRecord | null {
   if (!isCount(atMs) || !isCount(named) || typeof hashing !== "string" || !Array.isArray(tasks)) return null;
   const rows = tasks.map(unpackRows);
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
-  const { closing, list, errors, boot, newestList, formerOffset, identity, revision, tally, day } = record;
+  const { closing, list, errors, strays, boot, newestList, formerOffset, identity, revision, tally, day } = record;
   return {
     group,
     dedupEpoch,
@@ -331,6 +333,7 @@ function parseRecord(record: Fields): DecodedRecord | null {
     pause: parsePause(record["pause"]) ?? undefined,
     window: parseWindowStart(record["window"]) ?? undefined,
     errors: errors === undefined ? undefined : parseErrors(errors),
+    strays: strays === undefined ? undefined : parseStrays(strays),
     tally: isTally(tally) ? tally : undefined,
     day: isDaySum(day) ? day : undefined,
     revision: isCount(revision) ? revision : undefined,

@@ -80,10 +80,12 @@ export async function answerTask({ rowsAt, ...question }: LocatedQuestion, sourc
   const answer = nodeTaskAnswer(question, sources.status(), found, new Date());
   // Add the notes that this node holds in memory. A former owner of the partition keeps them even after the task has
   // ended, because another node writes the row.
-  for (const { topic, partition, offset } of [...answer.records, ...answer.journal.ends]) {
+  const positions = [...answer.records, ...answer.journal.ends];
+  for (const { topic, partition, offset } of positions) {
     const note = sources.notes.of(toPartitionId(sources.names.topics.indexOf(topic), partition), offset);
     if (note !== undefined) details.push(noteToDetails(note, topic, answer.nodeId));
   }
+  details.push(...sources.journal.strays.detailsOf(positions));
   return details.length === 0 ? answer : { ...answer, details: mergeDetails(details) };
 }
 
