@@ -38,4 +38,14 @@ const checked = defineTasks<Payment>({
   },
 });
 
-export default [checked, defineTasks({ ...checked, topic: `${topic}-in-order`, order: "key" }), unchecked, ...features];
+/** Today's nodes find out that this check never sees a payment, and store that. */
+const blind = defineTasks<Payment>({
+  ...checked,
+  topic: `${topic}-blind`,
+  effectSettleMs: 0,
+  check: () => "not-executed",
+});
+
+const inOrder = defineTasks<Payment>({ ...checked, topic: `${topic}-in-order`, order: "key" });
+
+export default [checked, inOrder, unchecked, blind, ...features];

@@ -2,6 +2,7 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
 import type { TaskCount } from "../../../src/admin/api/task-count.ts";
+import type * as Kafka from "../../../src/backends/task-log/kafka/index.ts";
 import { sharedServers, TEST_TIMING } from "../../support/cluster-servers.ts";
 import { readTopicOf } from "../../support/read-topic.ts";
 import type { ChildProcess } from "../../support/servers/processes.ts";
@@ -18,15 +19,15 @@ const DEFAULT_TIMES = Object.fromEntries(Object.keys(TEST_TIMING).map((name) => 
 const options = { ...DEFAULT_TIMES, startAt: "earliest" };
 const TOO_OLD = "or later on all nodes, got an older release on";
 
-async function openCell(
-  name: string,
-  coordinator: PaymentCell["coordinator"],
-  suffixes: string[],
-): Promise<PaymentCell> {
-  const cell = await PaymentCell.open(`${name}-${coordinator}`, await sharedServers());
-  cell.coordinator = coordinator;
-  for (const suffix of ["", ...suffixes]) await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
-  return cell;
+/** The last release creates most topics, with the cluster's retention. Two are marked, as the changelog advises. */
+async function createTopics(cell: PaymentCell, root: string): Promise<void> {
+  const kafka = (await import(join(root, "src/backends/task-log/kafka/index.ts"))) as typeof Kafka;
+  const log = kafka.openKafkaTaskLog({ brokers: [cell.servers!.kafka.brokers], clientId: "old", onWarning: () => {} });
+  const admin = log.admin();
+  for (const suffix of ["", "-blind", ...FEATURE_SUFFIXES]) await admin.createTopic(cell.name + suffix, PARTITIONS);
+  await admin.close();
+  await log.close();
+  for (const suffix of ["-in-order", "-unchecked"]) await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
 }
 
 /** Starts the nodes. Returns a function that replaces one of them, and waits until its successor is ready. */
@@ -73,12 +74,27 @@ function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   };
 }
 
+/** Leaves a finding in the coordinator that the last release does not know. Returns the names of the payments. */
+async function payUntilCheckIsFoundBlind(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-blind`;
+  const names: string[] = [];
+  await cell.waitFor("the alarm about the check", async () => {
+    names.push(`plain-blind-${names.length}`);
+    await cell.send([{ name: names.at(-1)! }], topic);
+    await cell.settled(names, topic);
+    return (await cell.metrics('vouch_alarm{alarm="check-misses"} 1')).length > 0;
+  });
+  return names;
+}
+
 test.concurrent.each(COORDINATORS)(
   "on %s, a rolling upgrade and a rollback, each with a kill, lose and repeat none of the failing tasks",
   async (coordinator) => {
-    await using cell = await openCell("rolling", coordinator, [...FEATURE_SUFFIXES, "-in-order", "-unchecked"]);
+    await using cell = await PaymentCell.open(`rolling-${coordinator}`, await sharedServers());
+    cell.coordinator = coordinator;
     const today = { module: join(import.meta.dir, "unsteady-payments.ts"), options };
     const old = { ...today, root: await cell.checkOut(LAST_RELEASE) };
+    await createTopics(cell, old.root);
     const replace = await startNodes(cell, old);
     await cell.command(["pause", `${cell.name}-paused`, "--why", "an upgrade"], old.root);
     await cell.send(PAUSED, `${cell.name}-paused`);
@@ -87,16 +103,17 @@ test.concurrent.each(COORDINATORS)(
       const count = cell.paid().length + 50;
       await cell.waitFor("more payments", () => cell.paid().length >= count);
     };
-    for (const [setting, killed] of [
-      [today, "n2"],
-      [old, "n3"],
-    ] as const)
+    const roll = async (setting: NodeSetting, killed: string): Promise<void> => {
       for (const id of NODE_IDS) {
         await payMore();
         await replace(id, id === killed ? "SIGKILL" : "SIGTERM", setting);
       }
+    };
+    await roll(today, "n2");
+    const blind = await payUntilCheckIsFoundBlind(cell);
+    await roll(old, "n3");
     await payMore();
-    const names = await stopSending();
+    const names = [...blind, ...(await stopSending())];
 
     // Without a check, a task that a kill has put in doubt is parked, and may be unpaid.
     const isUnchecked = (name: string): boolean => name.includes("-unchecked-");
