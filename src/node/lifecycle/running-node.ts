@@ -18,6 +18,7 @@ import { flushSpans } from "../handlers/tracing/sdk.ts";
 import { noRunText, runAfterUnknownText } from "../../admin/text/no-run-text.ts";
 import type { LogFields, RuntimeLog } from "../../util/log.ts";
 import { recordShutdown } from "../journal/journal-topic.ts";
+import { Trimmer } from "../trimming/trimmer.ts";
 import { nameOf } from "../pauses/acks.ts";
 import { LoopLag } from "./loop-lag.ts";
 import type { HistoryPage, HistoryQuery } from "../../admin/api/history.ts";
@@ -114,6 +115,7 @@ export class RunningNode implements AsyncDisposable {
   readonly #sampler = new TopicSampler(() => this.#cellClock.nowMs());
   readonly #standstills = new StandstillMonitor();
   readonly #relays = new Relays();
+  readonly #trimmer: Trimmer;
   readonly #alarms: NodeAlarms;
   #pollsAt = 0;
   /** How long before the core's isolation deadline the handlers are aborted (`kill-delay.ts`); usually 0. */
@@ -128,6 +130,8 @@ export class RunningNode implements AsyncDisposable {
     this.#clock = new NodeClock(options.clocks ?? { ...self, monotonicMs: () => performance.now() });
     this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.sync() });
     this.#startedAt = this.#clock.now();
+    const cellMs = (): number => this.#cellClock.nowMs();
+    this.#trimmer = new Trimmer({ ...options, groupId: options.consumer.groupId, cellMs });
     this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock, this.#relays);
     this.incarnation = toIncarnation(options.nodeId, options.self.bootId);
   }
@@ -438,6 +442,7 @@ export class RunningNode implements AsyncDisposable {
     const reason = findRestartReason(parts.runner, parts.settings);
     if (reason !== "" && !this.#stopping) this.#failForHangs(reason);
     if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
+    this.#trimmer.poll(core.leads() && !this.#stopping ? parts.topics.handlers([]) : [], now);
     this.#alarms.poll(core, parts, now);
     this.#standstills.poll(core, parts, now);
     this.#sampler.limits.poll(core, parts.consumption.joined, now);

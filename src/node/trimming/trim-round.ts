@@ -1,5 +1,5 @@
 /**
- * One round of deleting the finished records of marked topics (R33), for `trimmer.ts`. This is the only code that
+ * One round of deleting the finished records of marked topics (R34), for `trimmer.ts`. This is the only code that
  * deletes a user's records.
  *
  * A partition is trimmed up to the lowest of these offsets:

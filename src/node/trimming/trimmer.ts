@@ -1,5 +1,5 @@
 /**
- * Lets the leader delete the finished records of the cell's marked topics (R33), and says why a topic grows if that does
+ * Lets the leader delete the finished records of the cell's marked topics (R34), and says why a topic grows if that does
  * not work. `trim-round.ts` decides what may go.
  *
  * One request a minute reads the settings of all topics. A marked topic has a round every five minutes, which is how

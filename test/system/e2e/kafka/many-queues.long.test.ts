@@ -54,7 +54,12 @@ test("on three brokers, 39 queues start with no command in at most 220 partition
       it.close(),
     );
     const settings = (await log.admin().describeDurability(["queue-0"])).get("queue-0");
-    expect(settings).toMatchObject({ retentionMs: 604_800_000, recordBytesMax: 1_048_588, cleanupPolicy: "delete" });
+    expect(settings).toMatchObject({
+      retentionMs: -1,
+      keepsFinishedMs: 604_800_000,
+      recordBytesMax: 1_048_588,
+      cleanupPolicy: "delete",
+    });
   }
 
   const client = stack.adopt(createClient({ kafkaBrokers, timeoutMs: WAIT_MS }), (it) => it.close());
