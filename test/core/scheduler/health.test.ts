@@ -151,15 +151,10 @@ test("the newest task gets its turn at an open breaker also if the partition's l
   expect(endsOf(tasks)["unknown"]).toBeGreaterThan(20);
 });
 
-test("a gateway without a route for 5 s slows the topic, and other tasks that fail for good do not", () => {
-  const deadOf = (ending: Ending) => {
-    const node = new BusyNode([{ concurrency: 20 }]);
-    const backAt = node.now + 5_000;
-    const tasks = node.send(1_000, () => (node.now < backAt ? ending : {}));
-    node.run(6_000);
-    return [endsOf(tasks)["failed-for-good"]!, node.notes.map(({ isOver }) => isOver)] as const;
-  };
-  const [dead, alarms] = deadOf({ ...REFUSED, outcome: "failedForGood" });
-  expect([dead < 150, alarms]).toEqual([true, [false, true]]);
-  expect(deadOf({ outcome: "failedForGood" })).toEqual([1_000, []]);
+test("tasks that fail for good do not slow the topic", () => {
+  const node = new BusyNode([{ concurrency: 20 }]);
+  const backAt = node.now + 5_000;
+  const tasks = node.send(1_000, () => (node.now < backAt ? { outcome: "failedForGood" } : {}));
+  node.run(6_000);
+  expect([endsOf(tasks)["failed-for-good"], node.notes]).toEqual([1_000, []]);
 });

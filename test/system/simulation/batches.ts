@@ -68,7 +68,7 @@ export class BatchCalls {
     const failed = results.find((result) => result.status === "rejected");
     if (plan.end === "first-error" && failed !== undefined) {
       this.#endWithErrorOf(runs[results.indexOf(failed)]!, signal);
-      // Without a check, `batched` would believe a `Snooze` of all tasks. The manual warns of that.
+      // Without a check, an error that denies an effect parks all tasks, which `#endWithoutEffect` covers.
       const mayRethrow = this.#settings.hasCheck || runs.length === 1;
       throw mayRethrow ? failed.reason : new Error("the batch is half done", { cause: failed.reason });
     }
