@@ -77,6 +77,18 @@ test("an outage outlasts the retries, and the look-up recovers 10 s after the pa
   expect(endsOf(tasks)).toEqual({ executed: 15 });
 });
 
+test.each([
+  ["with an order is parked, so that its key goes on", "key", "unknown"],
+  ["without an order waits for its check", undefined, ""],
+] as const)("in an outage, a cancelled task %s", (_, order, end) => {
+  const node = nodeWithBrokenCheck({ order, attemptsMax: 2 });
+  const tasks = node.send(1, throws(), { keyOf: () => 1 });
+  node.run(5 * MINUTE_MS);
+  node.cancel(tasks);
+  node.run(5 * MINUTE_MS);
+  expect(tasks[0]!.end).toBe(end);
+});
+
 test("a bad record times out after all others in the read-ahead have succeeded: that is no outage", () => {
   const node = nodeWithBrokenCheck(ORDERED, { uncommittedSpanMax: 200 });
   const [bad] = node.send(1, throws(30_000), { keyOf: () => 1 });

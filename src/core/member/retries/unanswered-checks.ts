@@ -45,14 +45,15 @@ export function pauseAfterNoAnswer(state: MemberState, partition: PartitionState
 
 /**
  * Whether no task of the topic has succeeded on any node since the doubt began. There are two exceptions. An operator
- * who cancels the task does not want to wait for a day. And where the task holds up healthy ones, nothing can succeed.
+ * who cancels a task that holds a key wants that key to go on. And behind a full read-ahead, nothing can succeed.
  */
 export function isOutage(state: MemberState, partition: PartitionState, { offset, since }: Doubt): boolean {
   const { ctx, ids, slots } = state;
   const { partitionId } = partition;
   if (slots.of(partitionId).health.succeededAt >= since) return false;
   if (ids.lastSuccesses.atMs(topicIndexOf(partitionId)) >= ctx.cellMs - (ctx.now - since)) return false;
-  return !partition.waits.cancelMarkers.has(offset) && !holdsUpHealthyTasks(state, partition);
+  const isGivenUp = partition.waits.cancelMarkers.has(offset) && staysInPlace(partition, offset);
+  return !isGivenUp && !holdsUpHealthyTasks(state, partition);
 }
 
 /**

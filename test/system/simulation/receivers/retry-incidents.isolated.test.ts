@@ -50,6 +50,7 @@ const INCIDENTS: Readonly<Record<string, Incident>> = {
   "a bad deploy of 2 minutes, on 12 nodes": { ...BAD_DEPLOY, nodes: 12 },
   "a bad deploy of 2 minutes, on 30 nodes": { ...BAD_DEPLOY, nodes: 30 },
   "refused connections for 20 minutes": { ...REFUSED, lastsMs: 20 * MINUTE, isCheckDown: true },
+  "refused connections for 67 minutes": { ...REFUSED, lastsMs: 67 * MINUTE, isCheckDown: true },
   "refused connections for 90 minutes": { ...REFUSED, lastsMs: 90 * MINUTE },
   "one receiver hangs for 5 minutes": { lastsMs: 5 * MINUTE, tasks: 100, oneIn: 10, key: "slow" },
 };
@@ -98,8 +99,3 @@ for (const [name, incident] of Object.entries(INCIDENTS))
       expect(cost.requests).toBeGreaterThan(incident.tasks);
     });
   }
-
-test("after an hour of a silent check, `onUnknown` still decides [long]", () => {
-  const cost = play({ ...REFUSED, lastsMs: 67 * MINUTE, isCheckDown: true }, true);
-  expect(cost).toMatchObject({ parked: 10, requests: 10 });
-});
