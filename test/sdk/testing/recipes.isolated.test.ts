@@ -30,6 +30,7 @@ function recipeOf(name: string): string {
 async function importRecipe(name: string) {
   const source = recipeOf(name)
     .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
+    .replace("https://crm.example", service.url.origin)
     .replace(/process\.env\.\w+_URL/, `"${service.url.origin}"`);
   const path = join(folder.path, `${name}.ts`);
   await Bun.write(path, source);
@@ -39,6 +40,7 @@ async function importRecipe(name: string) {
 const codes = await importRecipe("expiring");
 const indexing = await importRecipe("debounce");
 const prompts = await importRecipe("paid-call");
+const contacts = await importRecipe("bulk-api");
 
 // This recipe comes with its own test, which the import declares.
 await Bun.write(join(folder.path, "invoices.ts"), recipeOf("invoices"));
@@ -87,6 +89,22 @@ describe("a task that expires", () => {
   test("counts as executed if its check finds the effect after the deadline", async () => {
     expect(await runWithLateFailure({ isSent: true })).toMatchObject({ result: "checked", posts: 1 });
   });
+});
+
+test("a bulk API refuses each contact once with 429: none is parked, and each is imported once", async () => {
+  const refused = new Set<string>();
+  const imported: string[] = [];
+  respond = async (request) => {
+    const emails = ((await request.json()) as { email: string }[]).map(({ email }) => email);
+    if (emails.every((email) => refused.has(email))) return Response.json(imported.push(...emails));
+    for (const email of emails) refused.add(email);
+    return new Response(null, { status: 429, headers: { "retry-after": "600" } });
+  };
+  await using cell = await startTestCell(contacts.default, OPTIONS);
+  const tasks = Array.from({ length: 30 }, (_, n) => ({ payload: { email: `${n}@example.org` } }));
+  await cell.sendMany("contacts", tasks);
+  expect((await cell.settle()).map(({ result }) => result)).toEqual(Array(30).fill("executed"));
+  expect([imported.length, new Set(imported).size]).toEqual([30, 30]);
 });
 
 describe("a debounce", () => {
