@@ -26,8 +26,7 @@ export default [
     onUnknown: "park",
     retry,
   }),
-  // These receivers cannot be asked, so an event that may have been delivered is parked. If every receiver ignores a
-  // `webhook-id` that it already has, use "execute" instead.
+  // These cannot be asked, so an event in doubt is parked. If they all ignore a repeated `webhook-id`, use "execute".
   defineTasks<Webhook>({
     topic: "webhooks-blind",
     startAt: "earliest",
@@ -55,8 +54,7 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
   // A webhook's secret is the end of its path, and a receiver may repeat that in words that Vouch does not know.
   const secret = new URL(task.payload.url).pathname.split("/").findLast((part) => part.length >= 8) ?? "…";
   const answer = `${response.status} ${(await response.text()).replaceAll(secret, "…")}`;
-  // These answers promise that the event was not taken. The `cause` gives Vouch the status and its `Retry-After`.
-  if ([425, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response });
+  if ([425, 429].includes(response.status)) throw new NothingHappened(answer, { cause: response }); // not taken now
   if ([400, 401, 403, 404, 405, 410, 413, 422].includes(response.status)) throw new FailedForGood(answer);
   throw new Error(answer, { cause: response }); // a redirect, or a proxy's 503, can come after the event was taken
 }
