@@ -167,5 +167,5 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.topic }} in the cell {{ $labels.cell }} has been paused for 12 hours or more."
-          action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
+          action: "`vouch status` says who paused it, and why."
           docs: "docs/operate/actions.md#during-a-pause"

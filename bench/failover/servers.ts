@@ -2,7 +2,7 @@
 import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
 import type { TaskLog } from "../../src/backends/task-log/task-log.ts";
 import { NEVER_KILLED } from "../../test/support/cluster-servers.ts";
-import { adminOf, createTopics } from "../../test/support/foreign-client.ts";
+import { adminOf, createTaskTopics } from "../../test/support/foreign-client.ts";
 import { AUTHORIZER } from "../../test/support/acls.ts";
 import { type KafkaServer, startKafka, startKafkaCluster } from "../../test/support/servers/kafka.ts";
 import { allow, nodeAcls } from "../../test/support/servers/secured-kafka.ts";
@@ -49,7 +49,7 @@ export async function openServers(isCluster: boolean, coordinator: CoordinatorKi
     },
     async prepare(name, partitions) {
       await using admin = await adminOf({ kafka });
-      await createTopics(admin, [{ topic: name, numPartitions: partitions }]);
+      await createTaskTopics(admin, [{ topic: name, numPartitions: partitions }]);
       if (isCluster) await allow(kafka, USER, nodeAcls(name, name, coordinator === "kafka" ? [`${name}.cell`] : []));
     },
     [Symbol.asyncDispose]: () => opened.disposeAsync(),

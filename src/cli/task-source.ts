@@ -88,7 +88,7 @@ export async function loadTasks({ modules, post }: TaskSource, defaults?: TaskDe
 }
 
 function buildPostDefinition(values: PostValues): TaskDefinition {
-  const { topic, post, check, onUnknown, allowCompaction, postAuthorization, postHeadersFile } = values;
+  const { topic, post, check, onUnknown, allowCompaction, allowExpiry, postAuthorization, postHeadersFile } = values;
   const fixed: HeaderValues = postAuthorization === "" ? {} : { authorization: postAuthorization };
   const fromFile =
     postHeadersFile === ""
@@ -100,6 +100,7 @@ function buildPostDefinition(values: PostValues): TaskDefinition {
     check: check === "" ? undefined : check,
     onUnknown: onUnknown as OnUnknown,
     ...(allowCompaction && { allowCompaction }),
+    ...(allowExpiry && { allowExpiry }),
     headers: fromFile === null ? fixed : () => ({ ...fixed, ...fromFile.current() }),
   });
 }

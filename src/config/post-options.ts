@@ -16,6 +16,7 @@ export const postOptions = {
     description: "what happens to a task of --post if nobody knows whether it ran",
   }),
   allowCompaction: offByDefault(group, "the topic of --post may be compacted, which deletes tasks that share a key"),
+  allowExpiry: offByDefault(group, "the topic of --post may have a retention, which deletes tasks that have not run"),
   postAuthorization: {
     ...textOption(group, text("TEXT"), "value of the header Authorization for --post and --check"),
     secret: true,

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { checkCompaction, checkReplicas } from "../../src/cli/doctor/durability-checks.ts";
+import { checkReplicas, checkTaskLoss } from "../../src/cli/doctor/durability-checks.ts";
 import { tasksOf } from "../support/embedded-cell.ts";
 
 const KAFKA_DEFAULTS = {
@@ -32,8 +32,8 @@ test("the remedy for one replica raises the minimum only after the replicas", ()
 
 test("compaction is a problem without allowCompaction, and a warning in a topic that is only sent to", () => {
   const topics = ["orders", "prices", "elsewhere"];
-  const settings = new Map(topics.map((name) => [name, { ...KAFKA_DEFAULTS, cleanupPolicy: "compact,delete" }]));
-  const findings = checkCompaction(topics, settings, tasksOf({}, { topic: "prices", allowCompaction: true }));
+  const settings = new Map(topics.map((name) => [name, { ...KAFKA_DEFAULTS, cleanupPolicy: "compact" }]));
+  const findings = checkTaskLoss(topics, settings, tasksOf({}, { topic: "prices", allowCompaction: true }), []);
   expect(findings.map(({ level, message }) => `${level}: ${message.split(",")[0]}`)).toEqual([
     "problem: topic orders is compacted",
     "warning: topic elsewhere is compacted",

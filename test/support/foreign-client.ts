@@ -2,6 +2,7 @@
 import { type Admin, ConfigResourceTypes, type ITopicConfig, Kafka, logLevel } from "kafkajs";
 import { connect } from "node:net";
 import { CellPaths } from "../../src/backends/coordinator/zookeeper/connect-string.ts";
+import { KAFKA_RETENTION_MS, markedTopicSettings } from "../../src/backends/task-log/keeping-time.ts";
 import { valueOf, withClient } from "../backends/conformance/zookeeper-client.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 import { waitUntil } from "./servers/processes.ts";
@@ -132,7 +133,19 @@ export async function deleteTopic({ servers, topic }: Pick<Cell, "servers" | "to
 
 export async function createTopicAgain({ servers, topic, partitions }: Cell): Promise<void> {
   await using admin = await adminOf(servers);
-  await createTopics(admin, [{ topic, numPartitions: partitions }]);
+  await createTaskTopics(admin, [{ topic, numPartitions: partitions }]);
+}
+
+/** With the settings that the manual asks of a task topic. One with the broker's retention would wait. */
+export function createTaskTopics(admin: Admin, topics: ITopicConfig[]): Promise<void> {
+  const marked = Object.entries(markedTopicSettings(KAFKA_RETENTION_MS)).map(([name, value]) => ({
+    name,
+    value: String(value),
+  }));
+  return createTopics(
+    admin,
+    topics.map((each) => ({ ...each, configEntries: [...marked, ...(each.configEntries ?? [])] })),
+  );
 }
 
 /**

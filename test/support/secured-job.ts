@@ -7,7 +7,7 @@ import { openKafkaTaskLog } from "../../src/backends/task-log/kafka/index.ts";
 import { runHere } from "../cli/run-here.ts";
 import { nodeFlags, TestNode } from "./cluster-node.ts";
 import { TEST_TIMING } from "./cluster-servers.ts";
-import { adminOf, createTopics } from "./foreign-client.ts";
+import { adminOf, createTaskTopics } from "./foreign-client.ts";
 import { readTopicOf } from "./read-topic.ts";
 import { freePorts, waitUntil } from "./servers/processes.ts";
 import { nodeAcls, type SecuredKafka } from "./servers/secured-kafka.ts";
@@ -53,7 +53,7 @@ export class SecuredJob implements AsyncDisposable {
 
   async prepare(rights = nodeAcls(this.name, this.name)): Promise<this> {
     await using admin = await adminOf(this.#secured);
-    await createTopics(admin, [{ topic: this.name, numPartitions: 4 }]);
+    await createTaskTopics(admin, [{ topic: this.name, numPartitions: 4 }]);
     if (rights.length > 0) await this.#secured.allow(NODE_USER, rights);
     await this.#secured.allow(SENDER_USER, [["WRITE", "TOPIC", this.name]]);
     return this;

@@ -211,11 +211,10 @@ export const isTopicRecord = objectOf({
    */
   renewal: orAbsent(isCount),
   dedupEpoch: isCount,
-  /**
-   * Where the cell begins to read. "wait": the topic had records when the cell first saw it, and no operator has chosen
-   * yet where to begin.
-   */
+  /** Where the cell begins to read. "wait": the topic is new to the cell, and no node reads it yet. */
   startAt: isStartAt,
+  /** Only with "wait": where the cell will begin, unless the topic has older records and no operator has chosen yet. */
+  plannedStart: orAbsent(isOneOf("earliest", "latest", "committed")),
   /** Only with "latest": the end of each partition when the cell decided to begin there. Older records lack it. */
   startOffsets: orAbsent(areCounts),
   /** Kafka's id of the topic, and its number of partitions, when a node first read it. */

@@ -3,16 +3,17 @@
  * docs/operate/security.md all come from this list.
  */
 
-export type Operation = "Read" | "Write" | "Create" | "DescribeConfigs" | "IdempotentWrite";
+export type Operation = "Read" | "Write" | "Create" | "Delete" | "DescribeConfigs" | "IdempotentWrite";
 
 /**
  * "deadLetters": the topics `.dead` and `.parked`. "cell": the topic of `--coordinator kafka`. "destinations" get tasks
  * from `context.send`, HTTP or the outbox. "failures": the dead-letter topics of definitions with `onFailed`. "initial":
- * the task topics of definitions with `initialPartitions`.
+ * the task topics of definitions with `initialPartitions`. "marked": those whose finished records the leader deletes.
  */
 export type Resource =
   | "tasks"
   | "initial"
+  | "marked"
   | "later"
   | "deadLetters"
   | "failures"
@@ -55,7 +56,9 @@ export const ACL_REQUIREMENTS: readonly AclRequirement[] = [
   always("Read", ["failures"], "the calls of onFailed wait"),
   always("Write", ["destinations"], "no task can be sent to it"),
   advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
-  advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
+  advised("Delete", ["marked"], "its finished records stay, and it grows"),
+  advised("DescribeConfigs", ["tasks"], "its settings are not checked, and it grows if it is marked"),
+  advised("DescribeConfigs", OWN, "its settings are neither copied nor checked"),
   row("node", "if it is missing")("Create", OWN, "a node does not start"),
   row("node", "if it is missing")("Create", ["initial"], "a node does not start"),
   row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),

@@ -1,15 +1,20 @@
-/** The checks of `vouch doctor` that no existing topic loses tasks with one disk, or to compaction. */
+/** The checks of `vouch doctor` that no existing topic loses tasks with one disk, or to its settings. */
 import { counted } from "../../admin/text/words.ts";
+import { numberIn, type Setting } from "../../backends/task-log/kafka/policy-search.ts";
+import { SETTING } from "../../backends/task-log/kafka/topic-durability.ts";
 import { minInSyncFor, REPLICAS_USUAL } from "../../backends/task-log/replication.ts";
-import type { TopicDurability } from "../../backends/task-log/task-log.ts";
-import { compactedText, isCompacted, losesTasksToCompaction } from "../../node/topics/compaction.ts";
 import { alterCommand } from "../../node/topics/side-topics.ts";
-import type { TaskType } from "../../tasks/definition/task-type.ts";
+import {
+  ALLOW_EXPIRY,
+  describeLoss,
+  describeTaskLoss,
+  expiryText,
+  type SettingsByTopic,
+} from "../../node/topics/task-loss.ts";
+import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { type Finding, finding } from "./finding.ts";
 
-type Settings = ReadonlyMap<string, TopicDurability>;
-
-export function checkReplicas(settings: Settings, brokers: number): readonly Finding[] {
+export function checkReplicas(settings: SettingsByTopic, brokers: number): readonly Finding[] {
   const wanted = Math.min(brokers, REPLICAS_USUAL);
   return [...settings].flatMap(([name, { replicas, minInSyncReplicas }]) => {
     if (replicas === null || replicas >= wanted) return [];
@@ -26,16 +31,47 @@ export function checkReplicas(settings: Settings, brokers: number): readonly Fin
   });
 }
 
-/** A topic that the nodes only send to gets a warning: its definition is in another cell, and may allow compaction. */
-export function checkCompaction(
+/** A topic that the nodes only send to gets a warning: its definition is in another cell, and may allow the loss. */
+export function checkTaskLoss(
   topics: readonly string[],
-  settings: Settings,
+  settings: SettingsByTopic,
   tasks: readonly TaskType[],
+  brokers: readonly string[],
 ): readonly Finding[] {
   return topics.flatMap((name) => {
     const task = tasks.find(({ topic }) => topic === name);
+    const loss =
+      task === undefined
+        ? describeLoss({ topic: name, laterTopic: "" }, settings, brokers)
+        : describeTaskLoss(task, settings, brokers);
+    if (loss !== "") return finding(task === undefined ? "warning" : "problem", "topics", `topic ${name} ${loss}`);
     const own = settings.get(name);
-    if (task === undefined) return isCompacted(own) ? finding("warning", "topics", compactedText(name)) : [];
-    return losesTasksToCompaction(task, own) ? finding("problem", "topics", compactedText(name)) : [];
+    if (own === undefined || own.replicas === null || own.cleanupPolicy !== null) return [];
+    const text = `whether topic ${name} deletes tasks that have not run, because its settings cannot be read`;
+    return task === undefined ? [] : finding("unchecked", "topics", text);
   });
+}
+
+/** A missing topic, with the settings that the cluster's policy leaves of the wanted ones. */
+interface AllowedTopic {
+  readonly name: string;
+  readonly settings: readonly Setting[];
+  readonly retentionMs: number;
+}
+
+/** No command mends such a topic, because the policy would refuse that too. */
+export function checkAllowedSettings(
+  { name, settings, retentionMs }: AllowedTopic,
+  tasks: readonly TaskType[],
+): readonly Finding[] {
+  const task = tasks.filter(isUserDefined).find(({ topic, laterTopic }) => name === topic || name === laterTopic);
+  const cleanupPolicy = settings.find((each) => each.name === SETTING.cleanupPolicy)?.value ?? "delete";
+  const expires = expiryText({
+    cleanupPolicy,
+    retentionMs,
+    retentionBytes: numberIn(settings, SETTING.retentionBytes),
+  });
+  if (task === undefined || task.allowExpiry === true || expires === "") return [];
+  const text = `topic ${task.topic} would wait, because under the cluster's policy ${name} deletes its tasks ${expires}`;
+  return [finding("problem", "topics", text, `${ALLOW_EXPIRY}; otherwise have the policy changed`)];
 }

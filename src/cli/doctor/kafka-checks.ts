@@ -22,6 +22,7 @@ import type { FailureStage } from "../../backends/task-log/kafka/inspection/reac
 import { missingAclText, type Acl, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
 import { refuseOtherCoordinator } from "../../node/lifecycle/other-coordinator.ts";
 import { refuseForeignJournal } from "../../node/journal/journal-topic.ts";
+import { withoutNeedlessDelete } from "../../node/topics/acl-monitor.ts";
 import { refuseUnnamedCell } from "../../node/lifecycle/cell-name.ts";
 import { cellTagOf, refuseOthersGroup } from "../../node/start-guards/group-owner.ts";
 import { refuseNewerCommits } from "../../node/start-guards/stored-data.ts";
@@ -55,7 +56,7 @@ export async function checkKafka(
 
   const journal = journalTopicOf(target.config);
   const acls = listRequiredAcls("node", listResourceNames(target));
-  const verdicts = kafka.acls(acls);
+  const verdicts = withoutNeedlessDelete(acls, target.tasks, kafka).then((needed) => kafka.acls(needed));
   const mayRead = async (type: Acl["type"], name: string): Promise<boolean> => {
     const acl = acls.find((each) => each.operation === "Read" && each.type === type && each.name === name)!;
     return (await verdicts.catch(() => null))?.get(acl) !== "denied";

@@ -5,6 +5,8 @@
 import { describeError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { type AllowedSettings, settingsByHand } from "../../backends/task-log/kafka/durable-topics.ts";
+import { type Acl, listRequiredAcls } from "../../backends/task-log/acls.ts";
+import { withoutNeedlessDelete } from "../../node/topics/acl-monitor.ts";
 import {
   buildKafkaConnection,
   initialPartitionsOf,
@@ -31,17 +33,19 @@ export interface ManualSetup {
   readonly unseen: string;
   /** True if the cluster does not use ACLs. */
   readonly lacksAcls: boolean;
+  readonly nodeAcls: readonly Acl[];
 }
 
 export function planManualSetup(target: DoctorTarget): Promise<ManualSetup> {
-  return planWithKafka(target).catch((error: unknown) => {
+  const nodeAcls = listRequiredAcls("node", listResourceNames(target));
+  return planWithKafka(target, nodeAcls).catch((error: unknown) => {
     const planned = plannedTopics(target, () => 0);
     const topics = planned.map((each) => ({ ...each, settings: settingsByHand(each.durable), changes: "" }));
-    return { topics, brokers: 0, unseen: describeError(error), lacksAcls: false };
+    return { topics, brokers: 0, unseen: describeError(error), lacksAcls: false, nodeAcls };
   });
 }
 
-async function planWithKafka(target: DoctorTarget): Promise<ManualSetup> {
+async function planWithKafka(target: DoctorTarget, acls: readonly Acl[]): Promise<ManualSetup> {
   if (target.config.kafkaBrokers.length === 0) throw new Error("no --kafka-brokers are given");
   using kafka = await inspectKafka(target, buildKafkaConnection(target, new FileMonitor(() => undefined)));
   if (kafka.size === 0) throw new Error(kafka.brokers.map(({ address, cause }) => `${address}: ${cause}`).join("; "));
@@ -54,7 +58,8 @@ async function planWithKafka(target: DoctorTarget): Promise<ManualSetup> {
   const unseen = [...reports].flatMap(([name, { state }]) =>
     state === "exists" || initialPartitionsOf(target, name) > 0 ? [] : [`${name} is ${state}`],
   );
-  return { topics, brokers: kafka.size, unseen: unseen.join(", "), lacksAcls: await kafka.lacksAcls() };
+  const nodeAcls = await withoutNeedlessDelete(acls, target.tasks, kafka);
+  return { topics, brokers: kafka.size, unseen: unseen.join(", "), lacksAcls: await kafka.lacksAcls(), nodeAcls };
 }
 
 function plannedTopics(

@@ -4,16 +4,17 @@ import { ConfigurationError } from "../../util/errors.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { type DoctorTarget, listResourceNames } from "./plan.ts";
 import { type Acl, listRequiredAcls } from "../../backends/task-log/acls.ts";
+import { KAFKA_RETENTION_MS, markedTopicSettings } from "../../backends/task-log/keeping-time.ts";
 import { MIN_IN_SYNC_USUAL, REPLICAS_USUAL } from "../../backends/task-log/replication.ts";
 import { flagWith, shellWord } from "../../util/shell.ts";
 
 const REPLICAS = "replication.factor";
 const SERVER = '--bootstrap-server "$BOOTSTRAP" "$@"';
 
-export function buildSetupScript(target: DoctorTarget, { topics, brokers, unseen, lacksAcls }: ManualSetup): string {
+export function buildSetupScript(target: DoctorTarget, setup: ManualSetup): string {
+  const { topics, brokers, unseen, lacksAcls, nodeAcls } = setup;
   const { config } = target;
   const names = listResourceNames(target);
-  const nodeAcls = listRequiredAcls("node", names);
   const group = config.kafkaGroupId;
   // In an ACL, "*" is a wildcard: the script would give access to every group.
   if (group === "*")
@@ -55,7 +56,10 @@ export function buildSetupScript(target: DoctorTarget, { topics, brokers, unseen
 
 /** `minInSyncFor` in bash, because the operator can overrule REPLICAS. */
 const MIN_IN_SYNC = `[ -n "\${MIN_IN_SYNC:-}" ] || MIN_IN_SYNC=$((REPLICAS > ${MIN_IN_SYNC_USUAL} ? ${MIN_IN_SYNC_USUAL} : 1))`;
-const CREATE_YOURSELF = "# Create them yourself. Afterwards, vouch doctor says whether the topics below fit them.";
+const MARKED = Object.entries(markedTopicSettings(KAFKA_RETENTION_MS)).map(([name, value]) => `--config ${name}=${value}`);
+const CREATE_YOURSELF =
+  `# Create them yourself, with ${MARKED.join(" ")}.\n` +
+  "# Afterwards, vouch doctor says whether the topics below fit them.";
 const IF_SENDER = 'if [ -n "${SENDER:-}" ]; then';
 
 function comment(text: string): string {

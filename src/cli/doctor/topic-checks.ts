@@ -8,13 +8,14 @@ import { decodeTopic } from "../../backends/coordinator/records.ts";
 import type { GroupReport, KafkaInspection, TopicReport } from "../../backends/task-log/kafka/inspection/inspection.ts";
 import { createCommand } from "../../backends/task-log/kafka/client/kafka-errors.ts";
 import { missingAclText, listRequiredAcls, formatAcl } from "../../backends/task-log/acls.ts";
+import { KAFKA_RETENTION_MS } from "../../backends/task-log/keeping-time.ts";
 import { checkDurability, LATER_PARTITIONS_MIN } from "../../node/topics/side-topics.ts";
 import { laterViolations, partitionViolations } from "../../node/topics/open-topics.ts";
 import { fewPartitionsWarning, hasExisted, notCreatedAgainText } from "../../node/topics/initial-topic.ts";
 import { smallLaterWarning } from "../../node/topics/later-size.ts";
 import { counted } from "../../admin/text/words.ts";
 import type { CellFindings } from "./cell-checks.ts";
-import { checkCompaction, checkReplicas } from "./durability-checks.ts";
+import { checkAllowedSettings, checkReplicas, checkTaskLoss } from "./durability-checks.ts";
 import { runCheck, type Finding, finding, type Level } from "./finding.ts";
 import {
   initialPartitionsOf,
@@ -24,9 +25,6 @@ import {
   planOwnTopics,
   type DoctorTarget,
 } from "./plan.ts";
-
-/** Kafka's default, 7 days. It is assumed where the cluster's own is not known. */
-const KAFKA_RETENTION_MS = 604_800_000;
 
 const topicFinding = (level: Level, text: string, remedy?: string): Finding => finding(level, "topics", text, remedy);
 
@@ -53,7 +51,8 @@ export async function checkTopics(
   );
   const durability = runCheck("topics", "asking for the settings of the topics failed", async () => {
     const settings = await kafka.describeDurability([...reports.keys()]);
-    return [...checkReplicas(settings, kafka.size), ...checkCompaction(withTasks, settings, target.tasks)];
+    const losses = checkTaskLoss(withTasks, settings, target.tasks, target.config.kafkaBrokers);
+    return [...checkReplicas(settings, kafka.size), ...losses];
   });
   const planned = planOwnTopics(target, partitionsOf);
   const own = planned.map((topic) =>
@@ -187,7 +186,11 @@ async function checkAbsentTopic(
   }
   if (outcome === "refused") return [topicFinding("problem", text, byHand)];
   if (text === "") return [topicFinding("ok", `topic ${name} does not exist yet; a node can create it`)];
-  if (!names.cell.includes(name)) return [topicFinding("warning", text)];
+  if (!names.cell.includes(name)) {
+    const { settings } = await kafka.settingsByHand(name, partitions, durable);
+    const allowed = { name, settings, retentionMs: retentionMs ?? KAFKA_RETENTION_MS };
+    return [topicFinding("warning", text), ...checkAllowedSettings(allowed, target.tasks)];
+  }
   const { violations, risks } = checkCellRetention(name, retentionMs ?? KAFKA_RETENTION_MS);
   return [
     ...violations.map((each) => topicFinding("problem", each)),

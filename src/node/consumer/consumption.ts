@@ -64,6 +64,8 @@ export interface ConsumptionOptions {
   readonly onFatal: (error: Error) => void;
   /** Knows the recorded id of each topic, and so notices a topic that was deleted and created again. */
   readonly identity?: TopicIdentity;
+  /** The missing topics that the consumer does not look for, because the cell has not begun to read them. */
+  readonly missingNewTopics?: ReadonlySet<string>;
   readonly groupId?: string;
   readonly log: RuntimeLog;
   readonly recordBytesMax: number;
@@ -145,7 +147,8 @@ export class Consumption {
 
   /** Lists only topics of tasks. A missing `<topic>.later` has an alarm of its own. */
   get missingTopics(): readonly string[] {
-    return this.#options.names.topics.filter((topic) => this.#consumer?.missingTopics?.has(topic) === true);
+    const { names, missingNewTopics } = this.#options;
+    return names.topics.filter((topic) => this.#consumer?.missingTopics?.has(topic) || missingNewTopics?.has(topic));
   }
 
   mustRead({ partitionId, end }: EffectOf<"must-read">): void {

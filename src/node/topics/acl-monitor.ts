@@ -12,6 +12,7 @@ import {
   formatAcl,
 } from "../../backends/task-log/acls.ts";
 import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
+import { timeLimitOf } from "./task-loss.ts";
 
 /** While no required ACL is missing, the node asks once in this many lease times. */
 const EVERY_LEASES = 10;
@@ -24,11 +25,14 @@ interface CellNames {
   readonly cellTopic: string;
 }
 
+/** `marked` has every task topic. Pass the ACLs through `withoutNeedlessDelete` to leave out those without a mark. */
 export function resourceNames(names: CellNames, destinations: readonly string[] = []): ResourceNames {
   const { tasks } = names;
+  const taskTopics = tasks.filter(isUserDefined).map(({ topic }) => topic);
   return {
-    tasks: tasks.filter(isUserDefined).map(({ topic }) => topic),
+    tasks: taskTopics,
     initial: tasks.flatMap(({ topic, initialPartitions }) => (initialPartitions === undefined ? [] : topic)),
+    marked: taskTopics,
     failures: tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)),
     later: tasks.map(({ laterTopic }) => laterTopic),
     deadLetters: tasks.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]),
@@ -37,6 +41,26 @@ export function resourceNames(names: CellNames, destinations: readonly string[] 
     group: [names.consumer.groupId],
     destinations,
   };
+}
+
+/**
+ * `Delete` also lets a user delete the whole topic, so it is asked for only where the leader needs it: if the topic is
+ * marked, if the command of `task-loss.ts` will mark it, or if it is missing, since Vouch creates marked ones.
+ */
+export async function withoutNeedlessDelete(
+  acls: readonly Acl[],
+  tasks: readonly TaskType[],
+  admin: Pick<TaskAdmin, "describeDurability">,
+): Promise<readonly Acl[]> {
+  const topics = acls.flatMap(({ operation, name }) => (operation === "Delete" ? name : []));
+  if (topics.length === 0) return acls;
+  const settings = await admin.describeDurability(topics);
+  const needsDelete = (name: string): boolean => {
+    const own = settings.get(name)!;
+    if (own.keepsFinishedMs !== undefined || own.cleanupPolicy === null) return true;
+    return timeLimitOf(own) !== null && tasks.find(({ topic }) => topic === name)?.allowExpiry !== true;
+  };
+  return acls.filter(({ operation, name }) => operation !== "Delete" || needsDelete(name));
 }
 
 interface Options extends CellNames {
@@ -98,7 +122,11 @@ export class AclMonitor {
   /** If Kafka does not respond, the last result stays. Other alarms report that Kafka is unreachable. */
   async #newlyDenied(admin: TaskAdmin): Promise<readonly Acl[]> {
     const before = this.#denied;
-    this.#denied = (await admin.deniedAcls?.(this.#needed).catch(() => null)) ?? before;
+    this.#denied =
+      (await admin
+        .deniedAcls?.(this.#needed)
+        .then((denied) => withoutNeedlessDelete(denied, this.#options.tasks, admin))
+        .catch(() => null)) ?? before;
     return this.#denied.filter((acl) => !before.includes(acl));
   }
 }

@@ -21,6 +21,8 @@ export interface CellTopicsOptions {
   readonly incarnation: Incarnation;
   /** The topics for which this node has a handler. */
   readonly own: readonly OpenedTopic[];
+  /** Whether a topic that waited when this node started still does. */
+  readonly isWaiting: (topic: string) => boolean;
   /** Called with the entries that are new or have changed, by topic number. An error keeps the node from going on. */
   readonly learn: (topics: ReadonlyMap<number, CellTopic>) => void;
   /** Called with all topics that this node may read, whenever their number changes. */
@@ -165,9 +167,8 @@ export class CellTopics {
   }
 
   async #beginKnownTopics(list: TopicList): Promise<void> {
-    const { begin, coordinator, own } = this.#options;
-    // "wait": the topic had records before the cell first saw it, and no operator has chosen yet where to begin.
-    const wanted = own.filter(({ startAt }) => startAt !== "wait");
+    const { begin, coordinator, own, isWaiting } = this.#options;
+    const wanted = own.filter(({ task, waiting }) => waiting === "" || !isWaiting(task.topic));
     if (wanted.length === this.#begun.length) return;
     const { members } = await coordinator.observe();
     const present = new Set(members.map(nameOf));

@@ -4,17 +4,13 @@
  * `initialPartitions`, it also creates the topic itself.
  *
  * The side topics are `.dead`, `.parked` and `.later`. An operator raises the dedup epoch to make the cell forget all
- * task ids. The generation rises when the topic's offsets get another meaning. `startAt` "wait" means that nobody has
- * chosen where to begin: an empty topic is then read from its start, and one with records is not read. Nor is a
- * compacted topic that is new to the cell, until its definition allows that.
+ * task ids. The generation rises when the topic's offsets get another meaning. `topic-start.ts` says where and when a
+ * topic that is new to the cell begins.
  */
-import type { Coordinator, TopicRecord } from "../../backends/coordinator/coordinator.ts";
+import type { TopicRecord } from "../../backends/coordinator/coordinator.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
-import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
-import type { RuntimeLog } from "../../util/log.ts";
-import type { TaskAdmin } from "../../backends/task-log/task-log.ts";
 import {
   openSideTopic,
   type JournalNeeds,
@@ -24,32 +20,39 @@ import {
   checkDurability,
 } from "./side-topics.ts";
 import { TopicCreations } from "./topic-creations.ts";
-import { compactedWaitText, losesTasksToCompaction } from "./compaction.ts";
+import { describeTaskLoss, type SettingsByTopic } from "./task-loss.ts";
+import {
+  beginTopic,
+  FIRST_GENERATION,
+  firstStart,
+  hasOwnCommits,
+  type PlannedStart,
+  planStart,
+  resolveStart,
+  type Start,
+  startOf,
+  type StartOptions,
+  waitText,
+} from "./topic-start.ts";
 import { createInitialTopic, fewPartitionsWarning } from "./initial-topic.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import { retry } from "../../util/retry.ts";
-import { counted } from "../../admin/text/words.ts";
 
-export interface TopicsOptions {
-  readonly coordinator: Coordinator;
-  readonly admin: TaskAdmin;
+export interface TopicsOptions extends StartOptions {
   readonly tasks: readonly TaskType[];
   readonly dedupEpoch: number;
   readonly journal: JournalNeeds;
   /** True if the cell has moved to another Kafka cluster (J11). */
   readonly hasMoved: boolean;
-  readonly startAt: TopicRecord["startAt"];
-  readonly groupId: string;
-  readonly log: RuntimeLog;
+  /** Empty for the embedded log. */
+  readonly kafkaBrokers: readonly string[];
   readonly signal: AbortSignal;
 }
 
 interface Opening extends TopicsOptions {
   readonly creations: TopicCreations;
 }
-
-const FIRST_GENERATION = 1;
 
 /**
  * Opens all topics. Keeps trying while a server does not answer.
@@ -69,14 +72,7 @@ async function openTogether(
   alsoChecked: readonly JournalNeeds[],
   options: Opening,
 ): Promise<readonly OpenedTopic[]> {
-  // Only the task topics matter here. With the others in the same call, hidden settings get one warning, and not two.
-  const names = [...tasks.flatMap((task) => [task.topic, ...sideTopicNames(task)]), options.journal.name];
-  const settings = await retry(options, "the settings of the topics", () =>
-    options.admin.describeDurability([...new Set(names)]),
-  );
-  const opened = await mapConcurrently(tasks, (task) =>
-    openTaskTopic(task, losesTasksToCompaction(task, settings.get(task.topic)), options),
-  );
+  const opened = await mapConcurrently(tasks, (task) => openTaskTopic(task, options));
   const violations = opened.flatMap((each) => [
     ...dedupEpochViolations(each, options.dedupEpoch),
     ...partitionViolations(each.task.topic, each.partitions),
@@ -96,8 +92,13 @@ async function openTogether(
     if (notice !== "") options.log("info", notice, {});
   }
   const withTimeRetention = new Set(weaknesses.filter((each) => each.hasTimeRetention).map(({ name }) => name));
-  return opened.map((topic) => ({
+  const settings = new Map(weaknesses.map((each) => [each.name, each.settings]));
+  const decided = await mapConcurrently(opened, (topic) =>
+    retry(options, `the start of topic ${topic.task.topic}`, () => beginOrWait(topic, settings, options)),
+  );
+  return decided.map((topic) => ({
     ...topic,
+    startAt: startOf(topic.record),
     // Partition 0 does not count: delayed tasks only wait there, and no consumer reads it.
     laterPartitions: found.get(topic.task.laterTopic)!.partitions - 1,
     laterIsNew: found.get(topic.task.laterTopic)!.isNew,
@@ -105,31 +106,48 @@ async function openTogether(
   }));
 }
 
-type TaskTopic = Omit<OpenedTopic, "topicsWithTimeRetention" | "laterPartitions" | "laterIsNew">;
+type TaskTopic = PlannedStart & Pick<OpenedTopic, "task" | "generation" | "partitions">;
 
 /**
  * A topic that the cell creates is read from its start, although a waiting sender may fill it at once. So its start is
  * recorded before it is created, and each node looks for the topic before it reads the record: a node that finds the
  * topic of another node also finds its start.
  */
-async function openTaskTopic(task: TaskType, isCompacted: boolean, options: Opening): Promise<TaskTopic> {
+async function openTaskTopic(task: TaskType, options: Opening): Promise<TaskTopic> {
   const { topic } = task;
   const ask = <Answer>(attempt: () => Promise<Answer>): Promise<Answer> => retry(options, `topic ${topic}`, attempt);
   // Look at the log before the record: if several nodes start at once, each saw its ends before any node was ready.
   const start = await retry(options, `the end of topic ${topic}`, () => resolveStart(task, options));
   const creates =
     task.initialPartitions !== undefined && (await ask(() => options.admin.describeTopic(topic))) === null;
-  const record = await retry(options, `the record of topic ${topic}`, () =>
-    ensureTopicRecord({ topic, start, isCompacted }, options),
-  );
+  const record = await retry(options, `the record of topic ${topic}`, () => ensureTopicRecord(task, start, options));
   const found = creates ? 0 : await ask(() => countPartitions(topic, options));
-  const begun = await retry(options, `where to begin in ${topic}`, () =>
-    decideStart({ topic, partitions: found, start, isCompacted }, record, options),
+  const planned = await retry(options, `where to begin in ${topic}`, () =>
+    planStart({ topic, partitions: found, start }, record, options),
   );
   const partitions = creates ? await ask(() => createInitialTopic(task, record, options)) : found;
   const warning = fewPartitionsWarning(task, partitions);
   if (warning !== "") options.log("warn", warning, {});
-  return { task, generation: record.generation, partitions, ...begun };
+  return { task, generation: record.generation, partitions, ...planned };
+}
+
+/** This comes last, because only now do the topic and its `<topic>.later` exist, with the settings that Kafka allowed. */
+async function beginOrWait(
+  opened: TaskTopic,
+  settings: SettingsByTopic,
+  options: TopicsOptions,
+): Promise<TaskTopic & Pick<OpenedTopic, "waiting">> {
+  const { task, record, partitions, question } = opened;
+  const { admin, coordinator, groupId, kafkaBrokers, log } = options;
+  if (record.startAt !== "wait") return { ...opened, waiting: "" };
+  const loss = describeTaskLoss(task, settings, kafkaBrokers);
+  const wasRead =
+    loss !== "" && partitions > 0 && hasOwnCommits(await admin.groupOffsets(groupId, task.topic), options);
+  const waiting = waitText(task.topic, question, wasRead ? "" : loss);
+  if (waiting !== "") log("error", waiting, { alarm: "start-at" });
+  // Nobody knows yet which settings a missing topic will get. The embedded log deletes no task.
+  if (waiting !== "" || (partitions === 0 && kafkaBrokers.length > 0)) return { ...opened, waiting };
+  return { ...opened, record: await beginTopic(task.topic, record, coordinator), waiting };
 }
 
 function dedupEpochViolations({ task, record }: TaskTopic, dedupEpoch: number): readonly string[] {
@@ -150,88 +168,13 @@ export function laterViolations(laterTopic: string, partitions: number): readonl
   return [`topic ${laterTopic}: expected ${LATER_PARTITIONS_MIN} or more partitions, got ${partitions}`];
 }
 
-type Start = Pick<TopicRecord, "startAt" | "startOffsets">;
-
-interface AskedStart {
-  readonly topic: string;
-  readonly start: Start;
-  /** The topic is compacted, and its definition does not allow that. */
-  readonly isCompacted: boolean;
-}
-
-/**
- * Returns where the definition asks to begin. "latest" is resolved to offsets now: the partitions are assigned later,
- * perhaps after this node is ready and tasks were sent.
- */
-async function resolveStart(
-  task: TaskType,
-  { admin, coordinator, groupId, ...options }: TopicsOptions,
-): Promise<Start> {
-  const startAt = task.startAt ?? options.startAt;
-  if (startAt !== "latest") return { startAt };
-  // Only the first start needs the ends. A later one must not wait for the leader of every partition.
-  const { topics } = await coordinator.changeTopicList((list) => list);
-  if (topics.some((known) => known.topic === task.topic && known.startAt !== "wait")) return { startAt };
-  const offsets = (await admin.describeTopic(task.topic)) === null ? [] : await admin.groupOffsets(groupId, task.topic);
-  return { startAt, startOffsets: offsets.toSorted((a, b) => a.partition - b.partition).map(({ logEnd }) => logEnd) };
-}
-
-/**
- * Decides where the cell begins to read. If a topic already has records when this cell first sees it, another program
- * may have done these tasks. So the cell does not read the topic until an operator has set `startAt`. A compacted
- * topic waits in the same way, whatever `startAt` says.
- */
-async function decideStart(
-  { topic, partitions, start, isCompacted }: AskedStart & { readonly partitions: number },
-  record: TopicRecord,
-  { admin, coordinator, groupId, log }: TopicsOptions,
-): Promise<Pick<OpenedTopic, "startAt" | "record" | "waiting">> {
-  const asked = start.startAt;
-  if (record.startAt !== "wait") {
-    // A higher dedup epoch and a move to another cluster record "committed", whatever the definition says.
-    const isForced = record.startAt === "committed" && (record.dedupEpoch > 0 || record.generation > FIRST_GENERATION);
-    if (asked !== "wait" && asked !== record.startAt && !isForced)
-      log("warn", `topic ${topic} begins at "${record.startAt}", as this cell recorded it at its first use`, {});
-    return { startAt: record.startAt, record, waiting: "" };
-  }
-  const offsets = (asked === "wait" || isCompacted) && partitions > 0 ? await admin.groupOffsets(groupId, topic) : [];
-  const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
-  // If the coordinator's data was lost, only the commits still say that this cell has begun with the topic.
-  const hasBegun = offsets.some(
-    ({ committed, metadata }) =>
-      committed !== null && parseMetadata(metadata, committed)?.clusterUuid === coordinator.clusterUuid(),
-  );
-  const reasons = [
-    ...(isCompacted ? [compactedWaitText(topic, asked)] : []),
-    ...(asked === "wait" && records > 0 ? [olderRecordsText(topic, records, groupId)] : []),
-  ];
-  if (reasons.length > 0 && !hasBegun) {
-    const waiting = reasons.join(". Also, ");
-    log("error", waiting, { alarm: "start-at" });
-    return { startAt: "wait", record, waiting };
-  }
-  const begun = { ...record, ...start, startAt: asked === "wait" ? ("earliest" as const) : asked };
-  await coordinator.replaceTopic(topic, begun);
-  return { startAt: begun.startAt, record: begun, waiting: "" };
-}
-
-function olderRecordsText(topic: string, records: number, groupId: string): string {
-  return (
-    `topic ${topic} waits: it has ${counted(records, "record")} from before this cell, and perhaps ` +
-    `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +
-    `of them, "committed" those after the committed offsets of group ${groupId}`
-  );
-}
-
 /**
  * Returns the coordinator's record of the topic. Creates it, or updates it after a move or for a higher dedup epoch.
  */
-async function ensureTopicRecord(
-  { topic, start, isCompacted }: AskedStart,
-  options: TopicsOptions,
-): Promise<TopicRecord> {
+async function ensureTopicRecord(task: TaskType, start: Start, options: TopicsOptions): Promise<TopicRecord> {
+  const { topic } = task;
   const { coordinator, dedupEpoch, hasMoved, log } = options;
-  const first: Start = isCompacted ? { startAt: "wait" } : start;
+  const first = firstStart(task, start);
   const record = await coordinator.ensureTopic(topic, { generation: FIRST_GENERATION, dedupEpoch, ...first });
   if (hasMoved && record.topicId !== undefined && (await coordinator.observe()).leader === null)
     return resetAfterMove(topic, record, options);

@@ -9,7 +9,9 @@ export interface OpenedTopic {
   readonly generation: number;
   /** Where the cell begins to read. "wait": the topic has older records, and no operator has chosen yet. */
   readonly startAt: TopicRecord["startAt"];
-  /** Why this node does not read the topic; "" if it does. */
+  /** Asks an operator for that choice; "" if it is made. */
+  readonly question: string;
+  /** The message of the alarm `start-at` when the node started; "" if there was none. */
   readonly waiting: string;
   readonly partitions: number; // 0 if the topic does not exist yet
   readonly laterIsNew: boolean; // true if this node has just created `<topic>.later`

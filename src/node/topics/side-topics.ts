@@ -9,6 +9,7 @@ import { minInSyncFor } from "../../backends/task-log/replication.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../backends/task-log/task-log.ts";
 import { durationText } from "../../admin/text/words.ts";
 import { retry, type RetryOptions } from "../../util/retry.ts";
+import { shellWord } from "../../util/shell.ts";
 import type { TopicCreations } from "./topic-creations.ts";
 import { laterPartitionsFor } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
@@ -172,8 +173,9 @@ function retentionNotice({ name, isCompacted = false }: SideTopic, own: TopicDur
   );
 }
 
-export function alterCommand(name: string, changes: string): string {
-  return `kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name ${name} --add-config ${changes}`;
+export function alterCommand(name: string, changes: string, brokers: readonly string[] = []): string {
+  const server = shellWord(brokers.join(",") || "BROKER");
+  return `kafka-configs.sh --bootstrap-server ${server} --alter --entity-type topics --entity-name ${name} --add-config ${changes}`;
 }
 
 /** `bytes`: the least `retention.bytes`. Only the journal may have a limit there. */

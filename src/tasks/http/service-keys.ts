@@ -38,6 +38,7 @@ export const SERVICE_KEYS: Readonly<Record<keyof TaskDefinition, "applied" | "co
   dedupWindowMs: "refused",
   initialPartitions: "refused",
   allowCompaction: "refused",
+  allowExpiry: "refused",
   startAt: "refused",
   deadTopic: "refused",
   parkedTopic: "refused",

@@ -20,7 +20,7 @@ class Cell {
     const begun: string[][] = [];
     const opened = tasksOf(...own).map((task) => {
       const sizes = { partitions: 1, laterPartitions: 3, laterIsNew: true, generation: 1, record: {} };
-      return partialFake<OpenedTopic>({ task, startAt: "earliest", ...sizes });
+      return partialFake<OpenedTopic>({ task, startAt: "earliest", waiting: "", ...sizes });
     });
     const topics = new CellTopics({
       coordinator: {
@@ -30,6 +30,7 @@ class Cell {
       },
       incarnation: `${nodeId}/1`,
       own: opened,
+      isWaiting: () => false,
       learn: (news) => learnt.push(...news.values()),
       begin: (ready) => begun.push(ready.map(({ task }) => task.topic)),
       log: () => undefined,

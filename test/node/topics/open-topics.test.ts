@@ -28,7 +28,7 @@ function make(
   records: Record<string, TopicRecord>,
   existing: Record<string, number>,
   failures = 0,
-  more: { tasks?: typeof tasks; hasMoved?: boolean } = {},
+  more: { tasks?: typeof tasks; hasMoved?: boolean; kafkaBrokers?: readonly string[] } = {},
 ) {
   const created: string[] = [];
   const log: string[] = [];
@@ -72,6 +72,7 @@ function make(
       dedupEpoch,
       journal: { name: "vouch.journal", sources: ["orders", "payments"], bytesMin: 1_000 },
       hasMoved: more.hasMoved ?? false,
+      kafkaBrokers: more.kafkaBrokers ?? [],
       startAt,
       groupId: "vouch",
       log: (_level, message) => log.push(message),
@@ -139,6 +140,7 @@ test("a retention that is set on .parked itself gets one notice, but .later may 
     "topic orders.later is compacted, so its retention.ms deletes nothing",
     expect.stringContaining("payments.later can lose or refuse records: retention.ms is 2592000000, should be -1"),
     expect.stringContaining("topic orders.parked deletes its records after 30 days"),
+    expect.stringContaining("topic payments waits: it has its delayed tasks in payments.later"),
   ]);
 });
 
@@ -263,7 +265,7 @@ test("a new compacted topic waits whatever its startAt is, until it is no longer
   cell.durabilities["orders"] = { cleanupPolicy: "compact,delete" };
   for (const asked of ["earliest", "wait", "latest"] as const) {
     const [orders, payments] = await cell.open(0, undefined, asked);
-    expect([orders!.startAt, payments!.startAt]).toEqual(["wait", "earliest"]);
+    expect([orders!.record.startAt, payments!.record.startAt]).toEqual(["wait", "earliest"]);
     expect(orders!.waiting).toContain("topic orders waits: it is compacted");
   }
   delete cell.durabilities["orders"];
@@ -274,7 +276,37 @@ test("a new compacted topic with older records names allowCompaction and startAt
   const cell = make({}, { orders: 2, payments: 1 });
   cell.durabilities["orders"] = { cleanupPolicy: "compact" };
   cell.recordsIn["orders"] = 1;
-  expect((await cell.open(0, undefined, "wait"))[0]!.waiting).toMatch(/set allowCompaction.*set startAt/);
+  expect((await cell.open(0, undefined, "wait"))[0]!.waiting).toMatch(/set startAt.*set allowCompaction/);
+});
+
+test("an empty topic that waits for its settings is not asked for startAt when it has got tasks meanwhile", async () => {
+  const cell = make({}, { orders: 2, payments: 1 });
+  cell.durabilities["orders"] = { retentionMs: 604_800_000 };
+  expect((await cell.open(0, undefined, "wait"))[0]!.waiting).toContain("allowExpiry: true");
+  cell.recordsIn["orders"] = 3;
+  delete cell.durabilities["orders"];
+  expect((await cell.open(0, undefined, "wait"))[0]!.waiting).toBe("");
+  expect(cell.records["orders"]).toEqual({ generation: 1, dedupEpoch: 0, startAt: "earliest" });
+});
+
+test('"latest" skips no task that is sent while the topic waits for its settings', async () => {
+  const cell = make({}, { orders: 2, payments: 1 });
+  cell.durabilities["orders.later"] = { cleanupPolicy: "delete", retentionMs: 604_800_000 };
+  cell.recordsIn["orders"] = 10;
+  await cell.open(0, undefined, "earliest");
+  expect((await cell.open(0, undefined, "latest"))[0]!.waiting).toContain("delayed tasks in orders.later");
+  cell.recordsIn["orders"] = 20;
+  delete cell.durabilities["orders.later"];
+  expect((await cell.open(0, undefined, "latest"))[0]!.record).toMatchObject({
+    startAt: "latest",
+    startOffsets: [15, 15],
+  });
+});
+
+test("a missing topic has not begun on Kafka, where it may get a retention, but has on the embedded log", async () => {
+  const startsOn = async (kafkaBrokers: readonly string[]) => (await make({}, {}, 0, { kafkaBrokers }).open())[0]!;
+  expect(await startsOn(["k1:9092"])).toMatchObject({ record: { startAt: "wait" }, waiting: "" });
+  expect(await startsOn([])).toMatchObject({ record: { startAt: "earliest" }, waiting: "" });
 });
 
 test("a compacted topic does not wait if the cell has a record of it, or commits in it", async () => {

@@ -61,6 +61,7 @@ function serversWith(count: number, startAt: TopicRecord["startAt"] = "earliest"
     dedupEpoch: 0,
     journal: { name: "journal", sources: names, bytesMin: 1 },
     hasMoved: false,
+    kafkaBrokers: ["k1:9092"],
     startAt,
     groupId: "vouch",
     log: (_level, message) => void logged.push(message),
@@ -75,9 +76,9 @@ function serversWith(count: number, startAt: TopicRecord["startAt"] = "earliest"
 }
 
 test.each([
-  ["earliest", 7, 5],
-  ["wait", 9, 5],
-  ["latest", 10, 8],
+  ["earliest", 8, 4],
+  ["wait", 10, 4],
+  ["latest", 11, 7],
 ] as const)(
   "with startAt %s, 1 or 50 topics take %d round trips at first, and then %d",
   async (startAt, first, later) => {

@@ -45,12 +45,16 @@ function openQueue(backAtMs: number, signal = new AbortController().signal, forb
     },
   });
   const opening = openTopics({
-    coordinator: partialFake<Coordinator>({ ensureTopic: async (_topic: string, initial: TopicRecord) => initial }),
+    coordinator: partialFake<Coordinator>({
+      ensureTopic: async (_topic: string, initial: TopicRecord) => initial,
+      replaceTopic: async () => undefined,
+    }),
     admin,
     tasks: tasksOf({ initialPartitions: 2 }),
     dedupEpoch: 0,
     journal: { name: "shop.journal", sources: ["orders"], bytesMin: 1 },
     hasMoved: false,
+    kafkaBrokers: ["k1:9092"],
     startAt: "earliest",
     groupId: "shop",
     log: (_level, message) => void logged.push(message),

@@ -94,6 +94,8 @@ class Owner implements AsyncDisposable {
     const topics = [{ task: tasksOf()[0]!, partitions: 1 }];
     this.watch = new SideTopicMonitor({
       topics,
+      isNew: () => false,
+      kafkaBrokers: [],
       unresolvedTasks: this.reconciler,
       admin,
       withTimeRetention: new Set(),

@@ -281,7 +281,7 @@ tests:
           - exp_labels: { severity: warning, cell: shop, group_id: vouch, job: vouch, topic: mails }
             exp_annotations:
               summary: "mails in the cell shop has been paused for 12 hours or more."
-              action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
+              action: "`vouch status` says who paused it, and why."
               docs: "docs/operate/actions.md#during-a-pause"
 
   - name: a series of crashes fires, also while no node answers; one loss of all nodes does not

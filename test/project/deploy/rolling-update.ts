@@ -11,7 +11,7 @@ import { createClient } from "../../../src/sdk/client/index.ts";
 import { formatAddress } from "../../../src/util/address.ts";
 import type { CellView } from "../../../src/admin/requests/cell-status.ts";
 import { type Certificate, newAuthority } from "../../support/certificates.ts";
-import { adminOf } from "../../support/foreign-client.ts";
+import { adminOf, createTaskTopics } from "../../support/foreign-client.ts";
 import { startKafka } from "../../support/servers/kafka.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { startZooKeeper } from "../../support/servers/zookeeper.ts";
@@ -80,7 +80,7 @@ createServer((pod) => {
 }).listen(2181, network.gateway);
 {
   await using admin = await adminOf({ kafka });
-  await admin.createTopics({ topics: [{ topic: "payments", numPartitions: 6 }] });
+  await createTaskTopics(admin, [{ topic: "payments", numPartitions: 6 }]);
 }
 
 /** The bank pays as often as it is told to. */

@@ -6,6 +6,7 @@ import { codeCell, markdownTable } from "../../../scripts/generate/reference/mar
 const RESOURCES: Readonly<Record<Resource, string>> = {
   tasks: "the task topic",
   initial: "a task topic with `initialPartitions`",
+  marked: "a [marked](kafka.md#retention) task topic",
   later: "`.later`",
   deadLetters: "`.dead`, `.parked`",
   failures: "`.dead`, `.parked` of a topic with `onFailed`",

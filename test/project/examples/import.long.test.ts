@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Kafka, logLevel } from "kafkajs";
+import { createTaskTopics } from "../../support/foreign-client.ts";
 import { untilReady } from "../../../bench/harness/vouch-process.ts";
 import { sampleFile } from "../../../examples/import/src/sample.ts";
 import { Store } from "../../../examples/import/src/store.ts";
@@ -26,7 +27,7 @@ test("through a kill and a rolling deploy, an import of 20,000 rows reports once
   const admin = new Kafka({ brokers: [kafka.brokers], logLevel: logLevel.NOTHING }).admin();
   await admin.connect();
   const topics = ["imports", "import-rows", "import-reports"].map((topic) => ({ topic, numPartitions: 6 }));
-  await admin.createTopics({ topics, waitForLeaders: false });
+  await createTaskTopics(admin, topics);
   await admin.disconnect();
 
   const [path, database] = [join(folder.path, "customers.csv"), join(folder.path, "import.sqlite")];

@@ -274,6 +274,7 @@ test("a key that belongs into the node's definition is refused, with the way out
     dedupWindowMs: 5,
     initialPartitions: 5,
     allowCompaction: true,
+    allowExpiry: true,
     startAt: "latest",
     deadTopic: "a",
     parkedTopic: "b",

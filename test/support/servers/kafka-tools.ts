@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { KAFKA_VERSION, serverJars } from "./jars.ts";
 
 const CLASSES = {
+  "kafka-configs.sh": "kafka.admin.ConfigCommand",
   "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
   "kafka-console-producer.sh": `${KAFKA_VERSION.startsWith("3.") ? "kafka" : "org.apache.kafka"}.tools.ConsoleProducer`,
   "kafka-acls.sh": KAFKA_VERSION.startsWith("3.") ? "kafka.admin.AclCommand" : "org.apache.kafka.tools.AclCommand",

@@ -19,7 +19,7 @@ const SECURITY = "org.apache.kafka.common.security";
 const SCRAM_ITERATIONS = 4_096;
 const ALTER_USER_SCRAM_CREDENTIALS = 51;
 
-export type Operation = "READ" | "WRITE" | "CREATE" | "DESCRIBE" | "DESCRIBE_CONFIGS";
+export type Operation = "READ" | "WRITE" | "CREATE" | "DELETE" | "DESCRIBE" | "DESCRIBE_CONFIGS";
 export type AclRule = readonly [operation: Operation, type: "TOPIC" | "GROUP", name: string];
 
 export interface SecuredKafka extends AsyncDisposable {
@@ -55,7 +55,7 @@ export function documentedAcls(topic: string, group: string, cell: readonly stri
     [`${group}.journal`],
   ];
   const names = { tasks: [topic], later, deadLetters, journal, cell, group: [group], destinations: [], failures: [] };
-  return listRequiredAcls("node", { ...names, initial: [] }).filter(({ type }) => type !== "cluster");
+  return listRequiredAcls("node", { ...names, initial: [], marked: [topic] }).filter(({ type }) => type !== "cluster");
 }
 
 export function aclOf({ operation, type, name }: DocumentedRight): AclRule {

@@ -63,7 +63,9 @@ public final class KafkaClient {
 
   private static boolean createTopics(JsonNode partitionsByTopic) throws Exception {
     var topics = new ArrayList<NewTopic>();
-    for (var each : partitionsByTopic.properties()) topics.add(new NewTopic(each.getKey(), each.getValue().asInt(), (short) 3));
+    var marked = Map.of("retention.ms", "-1", "retention.bytes", "-1", "delete.retention.ms", "604800868");
+    for (var each : partitionsByTopic.properties())
+      topics.add(new NewTopic(each.getKey(), each.getValue().asInt(), (short) 3).configs(marked));
     admin.createTopics(topics).all().get();
     return true;
   }

@@ -67,7 +67,7 @@ describe("a definition is refused", () => {
   test("with all violations of all modules in one error", () => {
     const found = violationsOf([good, { topic: 7, timeout: 5 }], { ...good, topic: "orders", concurrency: 0 }, good);
     expect(found.map((line) => line.split(":").slice(0, 2).join(":"))).toEqual([
-      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onError, onConflict, startAt, order, limits, coalesce, retry, schedules, allowCompaction, deadTopic, parkedTopic, laterTopic, execute, check, onFailed, decode, filter, setup, close, schema, concurrency, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs, dedupWindowMs, initialPartitions',
+      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onError, onConflict, startAt, order, limits, coalesce, retry, schedules, allowCompaction, allowExpiry, deadTopic, parkedTopic, laterTopic, execute, check, onFailed, decode, filter, setup, close, schema, concurrency, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs, dedupWindowMs, initialPartitions',
       "m0[1]: topic",
       "m0[1]: execute",
       "m0[1]: onUnknown",

@@ -6,12 +6,13 @@
 import type { UnresolvedTasksRecord } from "../../../backends/coordinator/coordinator.ts";
 import { countText } from "../../../admin/text/layout.ts";
 import { timeText } from "../../../admin/text/words.ts";
+import { isUserDefined } from "../../../tasks/definition/task-type.ts";
 import type { OpenedTopic } from "../../topics/opened-topic.ts";
 import type { RuntimeLog } from "../../../util/log.ts";
 import { type Condition, toConditions } from "./alarms.ts";
 import type { TaskAdmin } from "../../../backends/task-log/task-log.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
-import { compactedText, losesTasksToCompaction } from "../../topics/compaction.ts";
+import { describeTaskLoss } from "../../topics/task-loss.ts";
 import { listSideTopics, checkDurability, type DurabilityReport } from "../../topics/side-topics.ts";
 import type { UnresolvedEntry } from "../../unresolved/entry-records.ts";
 import type { UnresolvedTaskReconciler } from "../../unresolved/reconciler.ts";
@@ -21,7 +22,10 @@ import { closing } from "../../../util/closing.ts";
 type Admin = Pick<TaskAdmin, "describeDurability" | "describeTopic" | "close">;
 
 export interface SideTopicMonitorOptions {
-  readonly topics: readonly Pick<OpenedTopic, "task" | "partitions" | "waiting">[];
+  readonly topics: readonly Pick<OpenedTopic, "task" | "partitions">[];
+  /** Whether the cell has not begun to read the topic. Its settings then raise the alarm `start-at`. */
+  readonly isNew: (topic: string) => boolean;
+  readonly kafkaBrokers: readonly string[];
   /** Only with Kafka as the coordinator: the settings of `<group>.cell` with which no node would start. */
   readonly findCellViolations?: (admin: Admin) => Promise<readonly string[]>;
   readonly unresolvedTasks: Pick<UnresolvedTaskReconciler, "indexes" | "stored">;
@@ -42,7 +46,8 @@ export class SideTopicMonitor {
   readonly #reports = new Map<string, DurabilityReport>();
   /** The topics whose `<topic>.later` does not exist, and how many tasks waited there. */
   #deleted: ReadonlyMap<string, number> = new Map();
-  #unsafeSettings = "";
+  /** The messages of `topic-settings` by task topic. The subject "" is for the other topics of the cell. */
+  #unsafeSettings: ReadonlyMap<string, string> = new Map();
   #pollsAt = 0;
 
   constructor(options: SideTopicMonitorOptions) {
@@ -69,7 +74,11 @@ export class SideTopicMonitor {
     }
     return [
       ...toConditions("copies-gone", messages, (topic) => `this node sees no new loss of waiting tasks of ${topic}`),
-      ...toConditions("topic-settings", this.#unsafeSettings, () => "the settings of the cell's topics are safe again"),
+      ...toConditions(
+        "topic-settings",
+        this.#unsafeSettings,
+        (topic) => `the settings of ${topic || "the cell's own topics"} are safe from now on`,
+      ),
     ];
   }
 
@@ -98,7 +107,7 @@ export class SideTopicMonitor {
   }
 
   async #inspectSettings(admin: Admin): Promise<void> {
-    const { topics, findCellViolations, withTimeRetention, log } = this.#options;
+    const { topics, isNew, kafkaBrokers, findCellViolations, withTimeRetention, log } = this.#options;
     const sideTopics = listSideTopics(topics);
     const found = await checkDurability(sideTopics, admin);
     for (const report of found) {
@@ -111,13 +120,14 @@ export class SideTopicMonitor {
     }
     const settings = new Map(found.map((report) => [report.name, report.settings]));
     const cellViolations = (await findCellViolations?.(admin)) ?? [];
-    // A topic that waits has the alarm `start-at`.
-    const compacted = topics
-      .filter(({ task, waiting }) => waiting === "" && losesTasksToCompaction(task, settings.get(task.topic)))
-      .map(({ task }) => compactedText(task.topic));
-    this.#unsafeSettings = [describeUnsafeSettings(sideTopics, settings, cellViolations), ...compacted]
-      .filter((text) => text !== "")
-      .join("; ");
+    const tasks = topics.map(({ task }) => task).filter(isUserDefined);
+    // A `<topic>.later` is judged together with its task topic.
+    const others = sideTopics.filter(({ name }) => !tasks.some(({ laterTopic }) => laterTopic === name));
+    const losses = tasks.map((task) => {
+      const loss = isNew(task.topic) ? "" : describeTaskLoss(task, settings, kafkaBrokers);
+      return [task.topic, loss === "" ? "" : `topic ${task.topic} ${loss}`] as const;
+    });
+    this.#unsafeSettings = new Map([["", describeUnsafeSettings(others, settings, cellViolations)], ...losses]);
   }
 }
 

@@ -3,8 +3,9 @@
  * fault to lose a task or to stop a start. The others, such as too few replicas, only get a warning in the log.
  */
 import type { SideTopic } from "../../topics/side-topics.ts";
+import { expiryText } from "../../topics/task-loss.ts";
 import type { TopicDurability } from "../../../backends/task-log/task-log.ts";
-import { durationText, listText } from "../../../admin/text/words.ts";
+import { listText } from "../../../admin/text/words.ts";
 
 /** `cellViolations` are those of `<group>.cell`. Returns "" if all is safe. */
 export function describeUnsafeSettings(
@@ -21,12 +22,11 @@ export function describeUnsafeSettings(
 }
 
 function describeLoss({ isCompacted: isLater = false }: SideTopic, settings: TopicDurability): string {
-  const { cleanupPolicy, retentionMs, retentionBytes, hasOwnTimeLimit = false } = settings;
+  const { cleanupPolicy, hasOwnTimeLimit = false } = settings;
   const deletes = `cleanup.policy=${cleanupPolicy} deletes ${isLater ? "waiting tasks" : "the payloads of failed tasks"}`;
   if (!isLater && cleanupPolicy?.includes("compact")) return `${deletes} that share a key`;
-  if (!cleanupPolicy?.includes("delete")) return "";
   // An operator may let dead letters expire. A broker's default is no such decision.
   if (!isLater && hasOwnTimeLimit) return "";
-  if (retentionMs !== null && retentionMs >= 0) return `${deletes} after ${durationText(retentionMs)} (retention.ms)`;
-  return retentionBytes !== null && retentionBytes >= 0 ? `${deletes} beyond retention.bytes=${retentionBytes}` : "";
+  const expires = expiryText(settings);
+  return expires === "" ? "" : `${deletes} ${expires}`;
 }

@@ -4,7 +4,7 @@ import { AclOperationTypes, AclResourceTypes, type Admin, ConfigResourceTypes, K
 import { join } from "node:path";
 import { runHere } from "../../../cli/run-here.ts";
 import { ROOT } from "../../../support/cluster-node.ts";
-import { createTopics } from "../../../support/foreign-client.ts";
+import { createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { AUTHORIZER, forbid } from "../../../support/acls.ts";
 import { sharedServers } from "../../../support/cluster-servers.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
@@ -34,7 +34,7 @@ afterAll(() => stack.disposeAsync());
 
 /** Runs a node of a new cell until it has opened its topics, or has ended. */
 async function start(topic: string, brokers = kafka.brokers): Promise<{ lines: string[]; hasEnded: boolean }> {
-  await createTopics(company, [{ topic, numPartitions: 1 }]);
+  await createTaskTopics(company, [{ topic, numPartitions: 1 }]);
   const module = join(folder, `${topic}.ts`);
   await Bun.write(module, `export default { topic: "${topic}", onUnknown: "park", onError: "retry", execute() {} };`);
   const flags = {

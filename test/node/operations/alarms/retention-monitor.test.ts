@@ -13,6 +13,8 @@ interface Topic {
   /** By offset: how old the record is at the time 0. null is the marker of a transaction. */
   ageDays: readonly (number | null)[];
   committed?: number;
+  logStart?: number;
+  retentionBytes?: number;
   retentionMs?: number;
   cleanupPolicy?: string;
   startAt?: "latest";
@@ -36,9 +38,9 @@ function watch(topics: Record<string, Topic>) {
     },
     async groupOffsets(_group: string, name: string) {
       requests.offsets++;
-      const { committed = null, ageDays, isLeaderless } = topics[name]!;
+      const { committed = null, logStart = 0, ageDays, isLeaderless } = topics[name]!;
       if (isLeaderless) throw new VouchError("unavailable", "no leader");
-      return [{ partition: 0, committed, metadata: "", logStart: 0, logEnd: ageDays.length }];
+      return [{ partition: 0, committed, metadata: "", logStart, logEnd: ageDays.length }];
     },
     close: async () => undefined,
   });
@@ -55,6 +57,7 @@ function watch(topics: Record<string, Topic>) {
   const monitor = new RetentionMonitor({
     taskLog: { admin: () => admin, journal },
     coordinator: partialFake<Coordinator>({ ensureTopic: async (name: string) => topics[name] }),
+    kafkaBrokers: ["k1:9092"],
     groupId: "shop",
     dedupEpoch: 0,
     log: (_level, message) => void logged.push(message),
@@ -70,7 +73,7 @@ function watch(topics: Record<string, Topic>) {
     }
     return Object.fromEntries(monitor.poll(watched, now - 1).map(({ subject, message }) => [subject, message]));
   }
-  return { monitor, after, requests, logged };
+  return { monitor, after, requests, logged, conditions: () => monitor.poll(watched, now - 1) };
 }
 
 test("the alarm comes within a minute of half the retention, and its command ends it", async () => {
@@ -80,10 +83,10 @@ test("the alarm comes within a minute of half the retention, and its command end
   expect(await after(2)).toEqual({
     orders:
       "the oldest unfinished record of orders is 4 days old, and Kafka deletes it after 7 days (retention.ms); to do: " +
-      "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics --entity-name orders " +
-      `--add-config retention.ms=${14 * DAY_MS}`,
+      "kafka-configs.sh --bootstrap-server k1:9092 --alter --entity-type topics --entity-name orders " +
+      "--add-config retention.ms=-1,retention.bytes=-1,delete.retention.ms=604800868",
   });
-  orders.retentionMs = 14 * DAY_MS;
+  orders.retentionMs = -1;
   expect(await after(1)).toEqual({});
 });
 
@@ -95,8 +98,31 @@ test("the alarm ends within a minute of the commit of the old record", async () 
   expect(await after(1)).toEqual({});
 });
 
-test("a record beyond the retention gets a command that ends the alarm too", async () => {
-  expect((await watch({ orders: { ageDays: [8] } }).after(1))["orders"]).toEndWith(`retention.ms=${28 * DAY_MS}`);
+test.each([0, undefined])(
+  "with the commit %p, the alarm outlasts the loss of 40 tasks and new settings, and its end is no all-clear",
+  async (committed) => {
+    const orders: Topic = { ageDays: Array.from({ length: 40 }, () => 6), committed };
+    const { after, conditions } = watch({ orders });
+    await after(1);
+    const [before] = conditions();
+    orders.logStart = 40;
+    const lost = "Kafka has deleted 40 records of orders that the cell had not finished";
+    expect((await after(120))["orders"]).toStartWith(`${lost}; to do: kafka-configs.sh`);
+    orders.retentionMs = -1;
+    expect(await after(120)).toEqual({ orders: lost });
+    const [last] = conditions();
+    expect(last!.occurrence).not.toBe(before!.occurrence); // so the loss is logged
+    orders.committed = 40;
+    expect(await after(1)).toEqual({});
+    expect(last!.over("orders")).toEndWith("tasks that had not run stay lost");
+  },
+);
+
+test("a loss to retention.bytes raises the alarm too", async () => {
+  const orders: Topic = { ageDays: [0, 0], committed: 0, logStart: 1, retentionMs: -1, retentionBytes: 100 };
+  expect((await watch({ orders }).after(1))["orders"]).toMatch(
+    /has deleted 1 record .*--add-config retention.bytes=-1$/,
+  );
 });
 
 test("a lowered retention raises the alarm within a minute", async () => {

@@ -1,4 +1,4 @@
-import { adminOf, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import type { KafkaServer } from "../../../support/servers/kafka.ts";
 import { defineCase } from "../harness/case.ts";
 import type { LiveCell } from "../harness/cell.ts";
@@ -76,10 +76,8 @@ async function copyTasks(cell: LiveCell, to: KafkaServer): Promise<void> {
   const { topic } = cell;
   const records = await readRecords(cell.servers.kafka, topic);
   await using admin = await adminOf({ kafka: to });
-  await createTopics(admin, [
-    { topic, numPartitions: cell.partitions },
-    { topic: `${cell.name}.journal`, numPartitions: 1 },
-  ]);
+  await createTaskTopics(admin, [{ topic, numPartitions: cell.partitions }]);
+  await createTopics(admin, [{ topic: `${cell.name}.journal`, numPartitions: 1 }]);
   await writeRecords(
     to,
     topic,

@@ -6,7 +6,7 @@ import { runHere } from "../../../cli/run-here.ts";
 import { valueOf, withClient } from "../../../backends/conformance/zookeeper-client.ts";
 import { type Certificate, newAuthority } from "../../../support/certificates.ts";
 import { TICK_MS } from "../../../support/cluster-servers.ts";
-import { adminOf, clientOf, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, clientOf, createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { NODE_USER, SecuredJob, SENDER_USER } from "../../../support/secured-job.ts";
 import { installKafkaTools } from "../../../support/servers/kafka-tools.ts";
 import { startKafka } from "../../../support/servers/kafka.ts";
@@ -124,7 +124,12 @@ test("weak settings, too few partitions, a name that collides and a foreign cons
   await consumer.run({ eachMessage: async () => undefined });
   const { problems, warnings } = await diagnosis(job, as(NODE_USER));
   expect(problems).toEqual(
-    containing("choose another name with parkedTopic", "expected 2 or more partitions", "in use by another cell or"),
+    containing(
+      `has its delayed tasks in ${job.name}.later`,
+      "choose another name with parkedTopic",
+      "expected 2 or more partitions",
+      "in use by another cell or",
+    ),
   );
   expect(warnings).toEqual(containing("cleanup.policy is delete, should be compact -> kafka-configs.sh"));
 });
@@ -141,7 +146,7 @@ test("a broker that lacks a request is a problem, and what it cannot say is not 
 test("the printed script, run with Kafka's own tools, gives a cell all that it needs, without the ACL to create topics", async () => {
   await using job = newJob();
   await using admin = await adminOf(secured);
-  await createTopics(admin, [{ topic: job.name, numPartitions: 4 }]);
+  await createTaskTopics(admin, [{ topic: job.name, numPartitions: 4 }]);
   await installKafkaTools(secured.folder);
   const script = job.file("setup.sh", (await job.doctor(as(NODE_USER), "--print")).out);
   const environment = { BOOTSTRAP: secured.kafka.brokers, SENDER: `User:${SENDER_USER}` };
@@ -167,7 +172,7 @@ test("the printed script, run with Kafka's own tools, gives a cell all that it n
 test("with Kafka alone, over TLS and SASL, the script's ACLs are enough for three nodes and the commands", async () => {
   await using job = new SecuredJob(secured, "");
   await using admin = await adminOf(secured);
-  await createTopics(admin, [{ topic: job.name, numPartitions: 4 }]);
+  await createTaskTopics(admin, [{ topic: job.name, numPartitions: 4 }]);
   const login = { kafkaBrokers: secured.saslBrokers, kafkaCaFile: secured.authority.certFile };
   const options = { ...as(NODE_USER), ...login, kafkaSaslMechanism: "scram-sha-512", coordinator: "kafka" };
   const lacking = ["Read", "Write"].map((operation) => `lacks the ACL ${operation} on topic ${job.name}.cell,`);
@@ -235,7 +240,7 @@ test("each wrong credential for ZooKeeper is a problem that names its cause, and
   for (const [wrong, cause] of mistakes) {
     const found = await diagnosis(job, { ...as(NODE_USER), ...wrong });
     expect(found.problems).toContainEqual(expect.stringContaining(cause));
-    expect(found.fine).toContainEqual(expect.stringContaining("15 of 15 ACLs"));
+    expect(found.fine).toContainEqual(expect.stringContaining("16 of 16 ACLs"));
     expect(JSON.stringify(found)).not.toContain("hush");
   }
 }, 480_000);
@@ -252,5 +257,5 @@ test("an advertised broker that is silent is a problem, and all else is still ch
   expect(problems).toEqual(
     containing(`Kafka ${second.brokers}: no answer within 3000 ms`, "has 1 replica on 2 brokers"),
   );
-  expect(fine).toEqual(expect.arrayContaining(containing("15 of 15 ACLs", `topic ${job.name} has 4 partitions`)));
+  expect(fine).toEqual(expect.arrayContaining(containing("16 of 16 ACLs", `topic ${job.name} has 4 partitions`)));
 });

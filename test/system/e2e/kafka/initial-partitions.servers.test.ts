@@ -12,7 +12,7 @@ import { runHere } from "../../../cli/run-here.ts";
 import { AUTHORIZER, forbid } from "../../../support/acls.ts";
 import { NEVER_KILLED, sharedServers, TEST_TIMING } from "../../../support/cluster-servers.ts";
 import { LOCAL } from "../../../support/embedded-cell.ts";
-import { adminOf, createTopics, deleteTopic } from "../../../support/foreign-client.ts";
+import { adminOf, createTaskTopics, deleteTopic } from "../../../support/foreign-client.ts";
 import { installKafkaTools } from "../../../support/servers/kafka-tools.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
 import { temporaryFolder, waitUntil } from "../../../support/servers/processes.ts";
@@ -99,7 +99,7 @@ test.concurrent.each(["kafka", "zookeeper"] as const)(
     const name = `initial-${coordinator}`;
     const [topic, small] = [`${name}-new`, `${name}-small`];
     await using admin = await adminOf(servers);
-    await createTopics(admin, [{ topic: small, numPartitions: 2 }]);
+    await createTaskTopics(admin, [{ topic: small, numPartitions: 2 }]);
     const defined = [topic, small].map((each) => ({ topic: each, initialPartitions: 3 }));
     const cell = cellOf(name, coordinator, defined, servers.kafka);
     const few = `topic ${small} has 2 partitions, and not the 3 of initialPartitions`;

@@ -1,7 +1,7 @@
 /** The steps of "Moving to another Kafka cluster" in docs/operate/changes.md, with tasks that have no id of their own. */
 import { expect, test } from "bun:test";
 import { EmbeddedCell, tasksOf } from "../../../support/embedded-cell.ts";
-import { adminOf, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 import { startZooKeeper } from "../../../support/servers/zookeeper.ts";
@@ -33,7 +33,7 @@ test.each(["zookeeper", "kafka"] as const)(
       await node.stop();
     };
     await using formerAdmin = await adminOf({ kafka: former });
-    await createTopics(formerAdmin, [{ topic: "orders", numPartitions: 1 }]);
+    await createTaskTopics(formerAdmin, [{ topic: "orders", numPartitions: 1 }]);
     await work(former, 0, "earliest");
 
     await using admin = await adminOf({ kafka: next });

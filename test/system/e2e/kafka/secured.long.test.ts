@@ -89,7 +89,7 @@ const WAYS: Readonly<Record<string, Way>> = {
 test.each(Object.keys(WAYS))("%s: a node, produce and the client do the job with the documented ACLs", async (way) => {
   await using job = await newJob().prepare();
   const options = await WAYS[way]!(NODE_USER, job);
-  expect(await job.doctor(options)).toMatchObject({ code: 0, out: expect.stringContaining("has 15 of 15 ACLs") });
+  expect(await job.doctor(options)).toMatchObject({ code: 0, out: expect.stringContaining("has 16 of 16 ACLs") });
   const node = await job.start(options);
   const sender = await WAYS[way]!(SENDER_USER, job);
   await using client = job.client(sender);

@@ -8,7 +8,7 @@ import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.
 import type { TaskAdmin, TaskLog, TopicDurability } from "../../../../src/backends/task-log/task-log.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
-import { adminOf, configure, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, configure, createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { compilePlugin } from "../../../support/servers/kafka-plugin.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
@@ -60,10 +60,15 @@ async function expire(...topics: readonly string[]): Promise<void> {
   }
 }
 
-/** A cell of one node, whose group and topic have this name. A task whose id begins with "bad" fails. */
+/**
+ * A cell of one node, whose group and topic have this name. A task whose id begins with "bad" fails. Where the policy or
+ * the test gives the topic a retention, its definition allows that.
+ */
 async function openCell(name: string) {
   const here = await EmbeddedCell.open();
-  await createTopics(company, [{ topic: name, numPartitions: 1 }]);
+  const allowExpiry = /days|expiring/.test(name);
+  await (allowExpiry ? createTopics : createTaskTopics)(company, [{ topic: name, numPartitions: 1 }]);
+  const post = ["--topic", name, "--post", `http://${kafka.brokers}`, "--on-unknown", "park"];
   const ran: string[] = [];
   const execute = ({ id }: { readonly id: string }): void => {
     if (id.startsWith("bad")) throw new Error("no such account");
@@ -86,7 +91,14 @@ async function openCell(name: string) {
       onError: "retry" | "unknown" = "retry",
     ): Promise<RunningNode> =>
       here.start(
-        tasksOf({ topic: name, execute, onError, retry: { attempts: 1, delaysMs: [] }, startAt: "earliest" }),
+        tasksOf({
+          topic: name,
+          execute,
+          onError,
+          retry: { attempts: 1, delaysMs: [] },
+          startAt: "earliest",
+          allowExpiry,
+        }),
         {
           coordinator: "kafka",
           kafkaBrokers: [kafka.brokers],
@@ -98,7 +110,7 @@ async function openCell(name: string) {
         },
       ),
     doctor: (...flags: string[]): Promise<string> =>
-      vouch("doctor", "--topic", name, "--post", `http://${kafka.brokers}`, "--on-unknown", "park", ...flags),
+      vouch("doctor", ...post, ...(allowExpiry ? ["--allow-expiry"] : []), ...flags),
     async send(id: string, delayMs = 0): Promise<void> {
       const headers = { "task-id": id, "run-at": new Date(Date.now() + delayMs).toISOString() };
       await log.producer().send(name, [{ value: '"Ann Example"', headers }]);
@@ -133,7 +145,7 @@ test("the doctor gives no number of partitions until all task topics exist, and 
   expect(before).not.toMatch(/needs \d+ partitions/);
   expect(before).toContain("how many partitions the cell needs, because that depends on task topics");
 
-  await createTopics(company, [{ topic: "counted-late", numPartitions: 12 }]);
+  await createTaskTopics(company, [{ topic: "counted-late", numPartitions: 12 }]);
   const report = await cell.vouch("doctor", module);
   await cell.here.start(tasksOf(...(await import(module)).default), {
     coordinator: "kafka",
@@ -167,6 +179,30 @@ test("with 90 days, 2 partitions and segments from 50 MiB, a cell runs a delayed
   ]);
   expect(cell.logged("one replica")).toHaveLength(1);
   expect(await cell.doctor()).toMatch(/^warning .*\.cell: it has one replica/m);
+});
+
+test("under a cap on the retention, a topic that the node creates waits for allowExpiry, as doctor foretells", async () => {
+  const topic = "uncompacted-days90-initial";
+  await using cell = await openCell("capped");
+  const module = join(cell.here.path, "tasks.ts");
+  await Bun.write(
+    module,
+    `export default { topic: "${topic}", initialPartitions: 1, onUnknown: "execute", execute() {} };`,
+  );
+  const report = await cell.vouch("doctor", module);
+  for (const name of [topic, `${topic}.later`])
+    expect(report).toMatch(
+      new RegExp(`^PROBLEM .* would wait, because .* ${name} deletes .*\\s.*allowExpiry: true`, "m"),
+    );
+  const node = await cell.here.start(tasksOf((await import(module)).default), {
+    coordinator: "kafka",
+    kafkaBrokers: [kafka.brokers],
+    kafkaGroupId: "capped",
+    isolationGraceMs: 12_000,
+  });
+  expect(node.status()!.raised).toMatchObject([
+    { alarm: "start-at", message: expect.stringMatching(/after 7 days.*\.later, which .* after 90 days.*allowExpiry/) },
+  ]);
 });
 
 test("a cap of 29 days is a problem for doctor, and no node starts [long]", async () => {
@@ -300,8 +336,11 @@ test("the overview names the settings that a topic operator has reset to the bro
   );
   expect(JSON.parse(await cell.vouch("status", "--json"))).toMatchObject({
     sentence: expect.stringContaining("Topic settings will lose tasks"),
-    problems: [{ level: "warning", detail: expect.stringMatching(/^reset.later: .* tasks after 7 days/) }],
+    problems: [
+      { level: "warning", detail: expect.stringMatching(/^reset.dead and reset.parked: .* tasks after 7 days/) },
+    ],
   });
+  expect(cell.logged("has its delayed tasks in reset.later, which deletes them after 7 days")).toHaveLength(1);
   for (const topic of topics) await configure({ kafka }, topic, { "retention.ms": -1 });
   await cell.prints(/All well/, "status");
 });
@@ -309,7 +348,7 @@ test("the overview names the settings that a topic operator has reset to the bro
 test("with 120 compacted partitions, six topics of 12 with onFailed start after the error's remedy [long]", async () => {
   await using cell = await openCell("quota120");
   const topics = "abcdef".split("").map((letter) => `quota120-${letter}`);
-  await createTopics(
+  await createTaskTopics(
     company,
     topics.map((topic) => ({ topic, numPartitions: 12 })),
   );

@@ -1,5 +1,5 @@
 import { AclResourceTypes } from "kafkajs";
-import { adminOf, createTopics, deleteRecordsBelow } from "../../../support/foreign-client.ts";
+import { adminOf, createTaskTopics, deleteRecordsBelow } from "../../../support/foreign-client.ts";
 import { flushed } from "../../../support/power-cut.ts";
 import { AUTHORIZER, forbidReading } from "../../../support/acls.ts";
 import { defineCase } from "../harness/case.ts";
@@ -77,7 +77,7 @@ defineCase({
     await using brokers = await addBrokers(servers.kafka, 2);
     const { admin, other } = brokers;
     // With one replica, the partitions of the killed broker have no leader.
-    await createTopics(admin, [{ topic: "orders", numPartitions: 8, replicationFactor: 1 }]);
+    await createTaskTopics(admin, [{ topic: "orders", numPartitions: 8, replicationFactor: 1 }]);
     const cell = await world.cell({ servers, topics: ["orders"], plainTopicNames: true, partitions: 8 });
     await cell.load(tasks, () => ({ ms: handlerMs }));
     const { topics } = await admin.fetchTopicMetadata({ topics: [cell.topic] });

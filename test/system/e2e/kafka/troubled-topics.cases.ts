@@ -1,7 +1,7 @@
 import { AclResourceTypes, type Admin } from "kafkajs";
 import type { ClusterServers } from "../../../support/cluster-servers.ts";
 import { damage } from "../../../support/damage.ts";
-import { createTopics } from "../../../support/foreign-client.ts";
+import { createTaskTopics } from "../../../support/foreign-client.ts";
 import { AUTHORIZER, forbidReading } from "../../../support/acls.ts";
 import { defineCase } from "../harness/case.ts";
 import { expectAllDone } from "../harness/expectations.ts";
@@ -119,5 +119,5 @@ defineCase({
 
 async function createOn(admin: Admin, topic: string, broker: number): Promise<void> {
   const replicaAssignment = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, replicas: [broker] }));
-  await createTopics(admin, [{ topic, replicaAssignment }]);
+  await createTaskTopics(admin, [{ topic, replicaAssignment }]);
 }

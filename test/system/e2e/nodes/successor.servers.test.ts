@@ -8,7 +8,7 @@ import { lockFile } from "../../../../src/util/files/locked-file.ts";
 import { resolveTasks } from "../../../../src/tasks/loading/resolve.ts";
 import { nodeFlags, TestNode } from "../../../support/cluster-node.ts";
 import { sharedServers, TEST_TIMING } from "../../../support/cluster-servers.ts";
-import { adminOf, clientOf, createTopics } from "../../../support/foreign-client.ts";
+import { adminOf, clientOf, createTaskTopics } from "../../../support/foreign-client.ts";
 import { LINUX, needs } from "../../../support/needs.ts";
 import { freePorts, temporaryFolder, waitUntil } from "../../../support/servers/processes.ts";
 
@@ -43,7 +43,7 @@ async function prepare(dataDir: string) {
   const servers = await sharedServers();
   const name = `successor-${crypto.randomUUID().slice(0, 8)}`;
   await using admin = await adminOf(servers);
-  await createTopics(admin, [{ topic: name, numPartitions: 1 }]);
+  await createTaskTopics(admin, [{ topic: name, numPartitions: 1 }]);
   const producer = clientOf(servers).producer({ createPartitioner: () => () => 0 });
   await producer.connect();
   await producer.send({ topic: name, messages: [{ value: "1" }] });

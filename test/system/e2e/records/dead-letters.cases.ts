@@ -1,5 +1,5 @@
 import { type Admin, ConfigResourceTypes } from "kafkajs";
-import { createTopics } from "../../../support/foreign-client.ts";
+import { createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { defineCase } from "../harness/case.ts";
 import { expectEachOnce } from "../harness/expectations.ts";
 import { logEntries } from "../harness/log-lines.ts";
@@ -49,7 +49,8 @@ defineCase({
     const sources = ["orders", "payments"];
     const configEntries = [{ name: "min.insync.replicas", value: "2" }];
     const safe = sources.map((topic) => ({ topic, numPartitions: 2, replicationFactor: brokers, configEntries }));
-    await createTopics(admin, [...safe, { topic: WEAK, numPartitions: 2, replicationFactor: 1 }]);
+    await createTaskTopics(admin, safe);
+    await createTopics(admin, [{ topic: WEAK, numPartitions: 2, replicationFactor: 1 }]);
     const cell = await world.cell({ servers, plainTopicNames: true, topics: sources, partitions: 2 });
     await cell.start(2);
     await cell.joined();

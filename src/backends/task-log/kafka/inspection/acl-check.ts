@@ -17,7 +17,12 @@ export type AclStatus = "granted" | "denied" | "unknown";
 
 const METADATA = { apiKey: API_KEY.metadata, apiVersion: 8, apiName: "Metadata" };
 /** The bits of a topic's authorized operations. */
-const BITS: Partial<Record<Operation, number>> = { Read: 1 << 3, Write: 1 << 4, DescribeConfigs: 1 << 10 };
+const BITS: Partial<Record<Operation, number>> = {
+  Read: 1 << 3,
+  Write: 1 << 4,
+  Delete: 1 << 6,
+  DescribeConfigs: 1 << 10,
+};
 const DESCRIBE_BIT = 1 << 8;
 
 const isGroupForbidden = withCode("GROUP_AUTHORIZATION_FAILED");
