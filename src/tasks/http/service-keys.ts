@@ -11,7 +11,7 @@ import type { TaskDefinition } from "../definition/define.ts";
  * - "compared": the node applies it. Each POST carries the node's value, and the service runs no task while it differs.
  * - "refused": it belongs into the node's definition alone.
  */
-export const SERVICE_KEYS: Readonly<Record<keyof TaskDefinition, "applied" | "compared" | "refused">> = {
+export const SERVICE_KEYS: Readonly<Record<keyof TaskDefinition | "allowExpiry", "applied" | "compared" | "refused">> = {
   topic: "applied",
   setup: "applied",
   close: "applied",
