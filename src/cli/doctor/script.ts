@@ -56,7 +56,9 @@ export function buildSetupScript(target: DoctorTarget, setup: ManualSetup): stri
 
 /** `minInSyncFor` in bash, because the operator can overrule REPLICAS. */
 const MIN_IN_SYNC = `[ -n "\${MIN_IN_SYNC:-}" ] || MIN_IN_SYNC=$((REPLICAS > ${MIN_IN_SYNC_USUAL} ? ${MIN_IN_SYNC_USUAL} : 1))`;
-const MARKED = Object.entries(markedTopicSettings(KAFKA_RETENTION_MS)).map(([name, value]) => `--config ${name}=${value}`);
+const MARKED = Object.entries(markedTopicSettings(KAFKA_RETENTION_MS)).map(
+  ([name, value]) => `--config ${name}=${value}`,
+);
 const CREATE_YOURSELF =
   `# Create them yourself, with ${MARKED.join(" ")}.\n` +
   "# Afterwards, vouch doctor says whether the topics below fit them.";

@@ -64,8 +64,8 @@ export function firstStart(task: TaskType, start: Start): Start & Pick<TopicReco
 }
 
 /** Where the cell has begun or will begin; "wait" if nobody has chosen. */
-export function startOf({ startAt, plannedStart = "wait" }: TopicRecord): TopicRecord["startAt"] {
-  return startAt === "wait" ? plannedStart : startAt;
+export function startOf({ startAt, plannedStart }: TopicRecord): TopicRecord["startAt"] {
+  return startAt === "wait" ? (plannedStart ?? "wait") : startAt;
 }
 
 /** Until the topic has begun, a definition's `startAt` replaces an earlier plan. `partitions` is 0 if it is missing. */

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { Finding } from "../../../../src/cli/doctor/finding.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
-import { adminOf, deleteTopic } from "../../../support/foreign-client.ts";
+import { adminOf, createTopics, deleteTopic } from "../../../support/foreign-client.ts";
 import { installKafkaTools } from "../../../support/servers/kafka-tools.ts";
 import { type LiveCell, withCell } from "../harness/cell.ts";
 
@@ -122,7 +122,8 @@ test("the cell's topic is deleted under a running node: the commands and the nod
 test("a topic that would lose the cell is a problem for doctor, and no node starts with it", async () => {
   await withCell({ nodes: 0, partitions: 1 }, async (cell) => {
     await using here = await EmbeddedCell.open();
-    await cell.createTopic(`${cell.name}.cell`, 1);
+    await using admin = await adminOf(cell.servers);
+    await createTopics(admin, [{ topic: `${cell.name}.cell`, numPartitions: 1 }]);
     expect(await diagnosis(cell, "problem")).toEqual([expect.stringContaining("expected retention.ms=-1")]);
     expect(await here.start(tasksOf({ topic: cell.topic }), optionsOf(cell)).catch(String)).toContain(
       "retention.ms=-1",
