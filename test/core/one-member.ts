@@ -3,6 +3,7 @@ import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import {
   type AssignedEvent,
   type CheckResult,
+  type Distrust,
   type DeliveredBatch,
   AttemptResult,
   type PositionInTopic,
@@ -232,9 +233,17 @@ export class OneMember extends OneCore {
       this.#answer(number, ownership, offsets.count, doubts ? ClaimVerdict.adopted : ClaimVerdict.granted, 0);
   }
 
-  answerCheck(answer: CheckResult): readonly CoreEffect[] {
+  answerCheck(answer: CheckResult, distrust?: Distrust): readonly CoreEffect[] {
     const { offset, grantNumber } = this.last("check");
-    return this.step({ type: "check-result", partitionId: 0, offset, epoch: this.epoch, grantNumber, answer });
+    return this.step({
+      type: "check-result",
+      partitionId: 0,
+      offset,
+      epoch: this.epoch,
+      grantNumber,
+      answer,
+      distrust,
+    });
   }
 
   #answer(number: number, ownership: number, count: number, verdict: ClaimVerdict, attempts: number): number {

@@ -256,6 +256,18 @@ export const ALARMS = byName({
       "meanwhile. Its tasks wait for up to a day, and an ordered one holds up its key.",
     moreAdvice: "That task is parked once the check has failed for as long as `retry` lasts.",
   },
+  "check-misses": {
+    level: "error",
+    headline: "The check of {subjects} does not find tasks that have succeeded",
+    advice: "Repair the check, or a handler that has no effect. Then rerun the parked tasks.",
+    cause: "The check has failed [its test](../concepts/checks.md#how-a-check-is-tested), so it could repeat effects.",
+  },
+  "check-follow-ups": {
+    level: "error",
+    headline: "The check of {subjects} does not send the handler's follow-ups",
+    advice: "Call context.send in the check too. Then rerun the parked tasks.",
+    cause: "The check has failed [its test](../concepts/checks.md#how-a-check-is-tested), so it could lose follow-ups.",
+  },
   "handler-hangs": {
     level: "error",
     headline: "A handler or a check hangs on {nodes}",

@@ -11,6 +11,7 @@
  * Two unrelated numbers are called epoch. `epoch` numbers a leader's term. `dedupEpoch` is a number that an operator
  * raises to make the cell forget all task ids. The journal is the Kafka topic that records how each task ended.
  */
+import { isCheckFindings } from "./check-findings.ts";
 import type { PausesRecord } from "./pauses-record.ts";
 import {
   areCounts,
@@ -351,6 +352,7 @@ export const isTopicList = objectOf({
   recreated: orAbsent(namedRows(listOf(isName))),
   /** The parked task whose payload a process decodes for `onFailed`, or was decoding when it died. */
   decoding: orAbsent(namedRows(isName)), // the hash of the task, by boot id
+  checks: orAbsent(namedRows(isCheckFindings)), // by topic
 });
 
 type KnownRow = readonly [

@@ -41,6 +41,7 @@ import { cancelMarkedTasks } from "./decisions.ts";
 import { MarkerScan } from "./marker-scan.ts";
 import { takeComparison } from "./original-records.ts";
 import { takeResults } from "./results.ts";
+import { SampleSlots } from "./sample-slots.ts";
 import { takeSideTopicResult, beginDueWrites } from "./side-topics.ts";
 import { endWithoutStart, start } from "./starts.ts";
 import { releaseIdleGrants } from "./retries/idle-grants.ts";
@@ -67,6 +68,7 @@ export class Member {
   readonly #send: (message: PeerMessage) => void;
   readonly #handOver: HandOver;
   readonly #markerScan: MarkerScan;
+  readonly #samples: SampleSlots;
   readonly sweep: Sweep;
   readonly #start: Start = (partition, lane, most) => start(this.state, partition, lane, most);
   /** The conditions that all partitions depend on, as bits. When one changes, all partitions are visited. */
@@ -84,6 +86,7 @@ export class Member {
     this.commits = new Commits(this.state);
     this.#handOver = new HandOver(this.state, this.commits, send);
     this.#markerScan = new MarkerScan(this.state);
+    this.#samples = new SampleSlots(this.state);
     this.limits = this.state.scheduler.limits;
     this.reports = new Reports(this.state, send);
     this.sweep = new Sweep(this.state, this.commits, () => this.#pass());
@@ -217,6 +220,12 @@ export class Member {
         return;
       case "check-result":
         takeCheckResult(state, event);
+        return;
+      case "sample-due":
+        this.#samples.add(event.partitionId, event.key);
+        return;
+      case "sample-ended":
+        this.#samples.end(event.partitionId);
         return;
       case "overdue-checks":
         // `change` is 1 for a check that goes on after its time limit, and -1 when such a check ends.
@@ -377,6 +386,7 @@ export class Member {
     this.#conditions = conditions;
     this.limits.expire();
     this.#visitChanged();
+    this.#samples.start();
     state.scheduler.start(this.#start);
     state.hangs.advance();
     state.rows.advance();

@@ -102,6 +102,10 @@ export class Attempt implements InternalContext, Clocked {
   /** Only in a topic with `coalesce`. */
   coveringRun: CoveringRun | null = null;
   isOverHttp = false;
+  /** The call has used `context.send`. */
+  hasSent = false;
+  /** A call of the check about a task that has succeeded (R33). Its `context.send` sends nothing. */
+  isSample = false;
   /** The number of the call of a `batched` function that includes this task; 0 if none does. */
   batch = 0;
   readonly #type: TaskType;

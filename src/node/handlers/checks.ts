@@ -13,11 +13,15 @@
  * - At 14 s, its answer is discarded, because another run may have had the effect meanwhile. A second event
  *   `overdue-checks` frees the slot.
  *
- * Invariant: each call of `ask` leads to exactly one event `check-result`. A check is in `#running` until that result
+ * A *sample* is a call about a task that has succeeded, which tests the check (R33). It runs in the same way, but its
+ * answer goes to `onSampled`, and leaves no trace in its task.
+ *
+ * Invariant: each call of `ask` leads to exactly one result. A check is in `#running` until that result
  * is queued, and in `#overdue` only afterwards.
  */
 import type { EffectOf } from "../../core/protocol/effects.ts";
-import type { CheckResult } from "../../core/protocol/events.ts";
+import type { CheckResult, Distrust } from "../../core/protocol/events.ts";
+import { topicIndexOf } from "../../core/protocol/identity.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 import { Attempt, type AttemptHost, computeHangCost } from "./attempt.ts";
 import type { HangingCall, SharedOptions } from "./attempts.ts";
@@ -26,17 +30,24 @@ import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { mayBePromise } from "../../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../../tasks/decoding/task-maker.ts";
 
-export type CheckEffect = EffectOf<"check">;
+export type CheckEffect = Omit<EffectOf<"check">, "type">;
+export type OnSampled = (answer: CheckResult, hasSent: boolean) => void;
 
 interface RunningCheck {
   readonly type: TaskType;
   readonly attempt: Attempt;
   readonly effect: CheckEffect;
+  /** Only for a sample. */
+  readonly onSampled: OnSampled | undefined;
+  distrust?: Distrust | undefined;
 }
 
-const NO_FOLLOW_UPS =
-  'a check answered "executed" and sent no follow-up, but handlers of its topic send some. If the run ended before ' +
-  "its context.send, that follow-up is lost: send it from the check too";
+/** The error of a task whose check's answer is not believed. */
+const WRONG_ANSWERS: Readonly<Partial<Record<CheckResult, string>>> = {
+  "not-executed":
+    'the check answered "not-executed", but it says that of tasks that have succeeded too (alarm check-misses)',
+  executed: "the check has found the effect, but sent no follow-up, which may be lost (alarm check-follow-ups)",
+};
 
 export class Checks {
   readonly #options: SharedOptions;
@@ -71,7 +82,7 @@ export class Checks {
   }
 
   /** Decodes the record and calls the check. A topic without a check gets the result "unknown" at once. */
-  ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null): void {
+  ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null, onSampled?: OnSampled): void {
     const { type } = maker;
     const deadlineMs = this.#options.now() + type.checkTimeoutMs;
     const { partitionId, offset, epoch, grantNumber } = effect;
@@ -79,7 +90,8 @@ export class Checks {
     const killAtMs = Number.POSITIVE_INFINITY;
     // The attempt number 0 marks a check.
     const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, this.#host);
-    const running = { type, attempt, effect };
+    attempt.isSample = onSampled !== undefined;
+    const running = { type, attempt, effect, onSampled };
     this.#running.add(running);
     if (type.check === null) this.#end(running, "unknown", "");
     else if (record === null) this.#end(running, "none", "its record is not kept any more");
@@ -89,7 +101,7 @@ export class Checks {
   /** Awaits only what is pending, so that user code begins while the watchdog has the check's time limit. */
   async #run(running: RunningCheck, maker: TaskMaker, record: TaskRecord): Promise<void> {
     const { type, attempt } = running;
-    const { tracing, call, followUps, failures } = this.#options;
+    const { tracing, call, followUps, testers } = this.#options;
     tracing.findSdk();
     tracing.start(attempt, maker, record);
     attempt.setParent(maker, record);
@@ -103,8 +115,9 @@ export class Checks {
       if (mayBePromise(answer)) answer = await answer;
       // An answer counts only when the check's follow-ups are stored.
       if (followUps.has(attempt)) await followUps.finish(attempt, answer);
-      else if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
-        failures.warn({ message: NO_FOLLOW_UPS }, type.topic, attempt.logFields());
+      const tester = attempt.isSample || attempt.poll() ? undefined : testers?.get(topicIndexOf(attempt.partitionId));
+      if (answer === "not-executed") running.distrust = tester?.judgeNotExecuted();
+      else if (answer === "executed" && tester) running.distrust = await tester.judgeExecuted(attempt, record);
     } catch (thrown) {
       return this.#onThrown(running, thrown);
     }
@@ -164,7 +177,7 @@ export class Checks {
 
   #onThrown(running: RunningCheck, thrown: unknown): void {
     if (this.#discardIfAborted(running)) return;
-    this.#options.failures.rememberForTask(running.effect, thrown);
+    if (!running.attempt.isSample) this.#options.failures.rememberForTask(running.effect, thrown);
     // If an earlier run may have decoded the record that is refused now, the task stays in doubt.
     if (isInvalidRecord(thrown)) this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);
     else this.#end(running, "none", "it threw", thrown);
@@ -172,14 +185,27 @@ export class Checks {
 
   /** Queues the check's result for the core. `problem` is the logged reason why there is no answer, or "". */
   #end(running: RunningCheck, answer: CheckResult, problem: string, thrown?: unknown): void {
-    const { type, attempt, effect } = running;
-    const { now, tracing, followUps, notes, failures, batcher } = this.#options;
+    const { type, attempt, onSampled } = running;
+    const { tracing, followUps, failures, batcher } = this.#options;
     this.#running.delete(running);
     tracing.end(attempt, answer, thrown);
     followUps.end(attempt);
+    if (onSampled === undefined) return this.#report(running, answer, problem, thrown);
+    const message = `the check was tested on a task that has succeeded, and gave no answer: ${problem}`;
+    if (problem !== "") failures.warn({ message }, type.topic, attempt.logFields(), thrown);
+    onSampled(answer, attempt.hasSent);
+    batcher.schedule(); // its flush tells the runner that a call has ended
+  }
+
+  #report(running: RunningCheck, answer: CheckResult, problem: string, thrown: unknown): void {
+    const { type, attempt, effect } = running;
+    const { now, notes, failures, batcher } = this.#options;
+    const distrust = answer === "none" ? undefined : running.distrust;
+    const wrong = distrust === "wrong" ? new Error(WRONG_ANSWERS[answer]) : undefined;
+    if (wrong !== undefined) failures.rememberForTask(effect, wrong);
     if (type.check !== null) {
       const tookMs = now() - attempt.deadlineMs + type.checkTimeoutMs;
-      notes.recordCall(attempt, tookMs, answer, thrown ?? (problem || undefined));
+      notes.recordCall(attempt, tookMs, answer, thrown ?? wrong ?? (problem || undefined));
     }
     failures.recordCheck(effect.partitionId, problem, thrown);
     if (problem !== "") {
@@ -191,7 +217,15 @@ export class Checks {
       );
     }
     const { partitionId, offset, epoch, grantNumber } = effect;
-    batcher.add({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
+    batcher.add({
+      type: "check-result",
+      partitionId,
+      offset,
+      epoch,
+      grantNumber,
+      answer,
+      ...(distrust && { distrust }),
+    });
   }
 }
 

@@ -15,6 +15,7 @@
  *   caught its error. A failed send is an `OutcomeUnknown`, because the parent's effect may have happened before it.
  * - A follow-up with a derived id that was cancelled is not sent again, also not by a replay with `--again`.
  * - A plain replay sends no follow-up that the first run has sent (`replayed-follow-ups.ts`).
+ * - A sample of the check sends nothing (R33).
  * - Nothing is allocated for a run that sends no follow-up.
  */
 import { isUint8Array } from "node:util/types";
@@ -116,7 +117,6 @@ export class FollowUps {
   readonly #options: FollowUpsOptions;
   readonly #sendQueue: SendQueue<OutgoingTask>;
   readonly #runs = new Map<Attempt, Run>();
-  readonly #sendingTypes = new Set<TaskType>();
   readonly #ownIdError = new WeakSet<Attempt>();
 
   constructor(options: FollowUpsOptions) {
@@ -195,11 +195,6 @@ export class FollowUps {
     if (this.#runs.size > 0) this.#runs.delete(attempt);
   }
 
-  /** True if a handler of this type has sent a follow-up on this node. */
-  areSentBy(type: TaskType): boolean {
-    return this.#sendingTypes.has(type);
-  }
-
   close(): Promise<void> {
     return this.#sendQueue.abort("the node stops");
   }
@@ -224,8 +219,7 @@ export class FollowUps {
   async #send(run: Run, attempt: Attempt, given: Record<"topic" | "payload" | "options", unknown>): Promise<Sent> {
     attempt.signal.throwIfAborted();
     const parent = attempt.parent()!;
-    const isHandler = attempt.attempt > 0;
-    if (isHandler) this.#sendingTypes.add(parent.maker.type);
+    attempt.hasSent = true;
     let key = ""; // stays "" if the arguments are refused, so that no later send clears that failure
     try {
       const topic = checkedTopic(given.topic);
@@ -253,6 +247,7 @@ export class FollowUps {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);
       }
+      if (attempt.isSample) return { id };
       const isDerived = task.isIdGenerated && id === task.id;
       const earlierIds =
         isDerived && replay ? earlierEffectIds(senderId).map((each) => deriveId({ ...sender, id: each })) : [];

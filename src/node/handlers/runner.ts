@@ -1,10 +1,11 @@
 /**
- * The entrance to this folder. It performs three effects of the core, which `node/lifecycle/effects.ts` passes on, and reports
+ * The entrance to this folder. It performs four effects of the core, which `node/lifecycle/effects.ts` passes on, and reports
  * each result back exactly once, as an event:
  *
  *   effect              method             done by             event
  *   execute             execute            Attempts            results
  *   check               check              Checks              check-result
+ *   sample              sample             Checks              (its caller posts sample-ended)
  *   side-topic-write    moveToSideTopic    SideTopicWriter     side-topic-result
  *
  * The core has decided that a task may start, but time passes before it does. Suppose that an effect has the offsets
@@ -29,7 +30,8 @@ import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
 import { Attempts } from "./attempts.ts";
-import { type CheckEffect, Checks } from "./checks.ts";
+import type { CheckTester } from "./check-tester.ts";
+import { type CheckEffect, Checks, type OnSampled } from "./checks.ts";
 import { FailureLog, type Refusals } from "./failure-log.ts";
 import { type FindCancel, FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";
@@ -72,6 +74,8 @@ export interface RunnerOptions extends SideTopicOptions {
   readonly killTimer?: Pick<KillTimer, "setArmed">;
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
   readonly identityOf: (topic: string) => string;
+  /** By topic number. */
+  readonly testers?: ReadonlyMap<number, CheckTester>;
   readonly findFollowUp?: FindFollowUp;
   readonly findCancel?: FindCancel;
   readonly post: (event: CoreEvent) => void;
@@ -186,12 +190,20 @@ export class Runner implements AsyncDisposable {
 
   /** Calls the user's check for one task in doubt. */
   check(effect: CheckEffect): void {
+    this.#ask(effect, this.#options.record(effect.partitionId, effect.offset));
+  }
+
+  /** Calls it for a task that has succeeded, with that run's fencing token (R33). */
+  sample(run: CheckEffect & { readonly record: TaskRecord }, onSampled: OnSampled): void {
+    this.#ask(run, run.record, onSampled);
+  }
+
+  #ask(effect: CheckEffect, record: TaskRecord | null, onSampled?: OnSampled): void {
     const maker = this.#makers.of(effect.partitionId);
     const { type } = maker;
-    const record = this.#closed ? null : this.#options.record(effect.partitionId, effect.offset);
     this.#updateWatchdog(this.#options.now(), type.checkTimeoutMs + type.abortGraceMs);
     this.#options.guard?.setCurrentTask(effect.partitionId, effect.offset, true);
-    this.checks.ask(maker, effect, record);
+    this.checks.ask(maker, effect, this.#closed ? null : record, onSampled);
     this.#updateWatchdog(this.#options.now(), null);
     if (this.checks.size > 0) this.#startSweep();
   }

@@ -95,6 +95,7 @@ const BEHIND = {
     return `${taskName(rival.partition, rival.offset)}, which has the same key`;
   },
   "key-backlog": () => "the tasks that have waited longer for its key, in .later",
+  "key-sample": () => "the check, which is being tested on a finished task of its key",
   "key-round": () => "a turn: the tasks of other keys have waited longer",
 } satisfies Texts;
 

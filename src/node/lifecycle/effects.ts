@@ -3,6 +3,7 @@
  * is the node's state machine, and an effect is its request for I/O. `core/protocol/effects.ts` explains each.
  */
 import type { CoreEffect, EffectOf } from "../../core/protocol/effects.ts";
+import { topicIndexOf } from "../../core/protocol/identity.ts";
 import type { NodeParts } from "./start-up.ts";
 
 type Routes = { readonly [Type in CoreEffect["type"]]: (effect: EffectOf<Type>) => void };
@@ -63,6 +64,8 @@ export function routeEffects(parts: NodeParts, reports: ReportRoutes): (effect: 
     // start after these writes, because a handler may kill the process.
     execute: (effect) => (effect.afterSends ? setImmediate(() => runner.execute(effect)) : runner.execute(effect)),
     check: (effect) => setImmediate(() => runner.check(effect)),
+    sample: ({ partitionId }) =>
+      setImmediate(() => parts.checkTesters.byTopic.get(topicIndexOf(partitionId))!.takeSample(runner)),
     "side-topic-write": (effect) => runner.moveToSideTopic(effect),
     "abort-all": ({ reason }) => runner.abortAll(reason),
     pull: (effect) => parts.later.pull(effect),

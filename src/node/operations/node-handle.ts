@@ -29,6 +29,7 @@ import type { TaskLog, ConsumerOptions } from "../../backends/task-log/task-log.
 import type { BearerToken } from "./bearer-token.ts";
 import type { RequestOptions } from "../../admin/requests/node-request.ts";
 import type { Address } from "../../util/address.ts";
+import type { CheckTesters } from "../samples/check-testers.ts";
 import type { CoreQueries } from "../inspect/core-queries.ts";
 
 /** The part of the node's options that `src/node/operations` reads. */
@@ -64,6 +65,7 @@ export interface RuntimeServices {
   readonly crashes: Pick<CrashLog, "withoutReturn">;
   /** For each topic that waits for its `startAt`: what an operator must do. */
   readonly waitingTopics: ReadonlyMap<string, string>;
+  readonly checkTesters: CheckTesters;
   readonly pauses: PauseManager;
   readonly schedules: ScheduleManager;
   readonly hasher: BatchHasher;

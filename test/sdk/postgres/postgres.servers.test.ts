@@ -348,7 +348,7 @@ test("in a node, a task is executed if the response to its last COMMIT is lost, 
     const end = async () => (await node.task({ id: "o-1", topic: "" }))!.journal!.ends[0]?.outcome;
     await waitUntil("its end", async () => (await end()) !== undefined, 30_000);
     expect(await end()).toBe(dedupEpoch === 0 ? "checked" : "executed");
-    expect(JSON.stringify(cell.logged)).not.toContain("sent no follow-up");
+    expect(JSON.stringify(cell.logged)).not.toContain("check-follow-ups");
   }
   const { rows } = await pool.query("SELECT service, reference FROM vouch_tasks");
   expect([relay.cuts(), await effects(), rows]).toEqual([

@@ -52,6 +52,8 @@ export interface CheckPlan {
 export interface Behaviour {
   runPlan(run: Run, isTroubled: boolean): RunPlan;
   checkPlan(taskId: string): CheckPlan;
+  /** For a check about a task that has succeeded (R33). Default: the truth, at once. */
+  samplePlan?(taskId: string): CheckPlan;
   /** Only with `settings.batches`. Default: each call returns the outcomes of its tasks. */
   callPlan?(runs: readonly Run[]): CallPlan;
 }
@@ -373,18 +375,20 @@ export class Handlers {
   async #check(task: Task<unknown>, context: TaskContext): Promise<CheckAnswer> {
     const process = this.#time.current!;
     const check = ++this.#checks;
-    const plan = this.behaviour.checkPlan(shortIdOf(task));
-    this.#history.add({
-      type: "check-start",
-      at: this.#time.now,
-      check,
-      ...(context instanceof Attempt && this.isCancelAt(process, context) && { isForCancel: true }),
-      node: process.name,
-      pid: process.pid,
-      partition: partitionNumberOf(task),
-      offset: task.offset,
-      taskId: shortIdOf(task),
-    });
+    const taskId = shortIdOf(task);
+    const isSample = context instanceof Attempt && context.isSample;
+    const plan = isSample
+      ? (this.behaviour.samplePlan?.(taskId) ?? { ms: 0, answer: "truth" })
+      : this.behaviour.checkPlan(taskId);
+    const who = { at: this.#time.now, check, node: process.name, pid: process.pid };
+    const start = { ...who, partition: partitionNumberOf(task), offset: task.offset, taskId };
+    const { epoch, sequence: grantNumber } = context.token;
+    const isForCancel = !isSample && context instanceof Attempt && this.isCancelAt(process, context);
+    this.#history.add(
+      isSample
+        ? { type: "sample-start", ...start, epoch, grantNumber }
+        : { type: "check-start", ...start, ...(isForCancel && { isForCancel }) },
+    );
     if (task.payload === KILLER_PAYLOAD && this.#settings.killers!.checksKill)
       return this.#kill(process, shortIdOf(task));
     if (plan.answer === "hang") return Promise.withResolvers<CheckAnswer>().promise;
@@ -397,13 +401,8 @@ export class Handlers {
         : truth === (plan.answer === "truth")
           ? "executed"
           : "not-executed";
-    this.#history.add({
-      type: "check-end",
-      at: this.#time.now,
-      check,
-      answer: plan.answer === "throw" ? "threw" : answer,
-      truth,
-    });
+    const end = { at: this.#time.now, check, answer: plan.answer === "throw" ? "threw" : answer } as const;
+    this.#history.add(isSample ? { type: "sample-end", ...end } : { type: "check-end", ...end, truth });
     if (plan.answer === "throw") throw new Error("the check throws");
     return answer;
   }

@@ -110,6 +110,20 @@ export type HistoryEvent = At &
         readonly isForCancel?: true;
       } & Where &
         Who)
+    /** A call of the check about a run that has succeeded, which has this fencing token (R33). */
+    | ({
+        readonly type: "sample-start";
+        readonly check: number;
+        readonly taskId: string;
+        readonly epoch: number;
+        readonly grantNumber: number;
+      } & Where &
+        Who)
+    | {
+        readonly type: "sample-end";
+        readonly check: number;
+        readonly answer: "executed" | "not-executed" | "unknown" | "threw";
+      }
     | {
         readonly type: "check-end";
         readonly check: number;

@@ -24,13 +24,13 @@ function concerns(violation: Violation, events: readonly HistoryEvent[]): (event
     if (!("taskId" in event) || !tasks.has(event.taskId)) continue;
     if (event.type === "produced") records.push(event);
     else if (event.type === "handler-start") runs.add(event.run);
-    else if (event.type === "check-start") checks.add(event.check);
+    else if (event.type === "check-start" || event.type === "sample-start") checks.add(event.check);
   }
   const notesFrom = tasks.size > 0 ? Infinity : events.at(-1)!.at - LAST_NOTES_MS;
   return (event) => {
     if ("taskId" in event) return tasks.has(event.taskId);
     if (event.type === "handler-end") return runs.has(event.run);
-    if (event.type === "check-end") return checks.has(event.check);
+    if (event.type === "check-end" || event.type === "sample-end") return checks.has(event.check);
     if (event.type === "note") return event.at >= notesFrom;
     if (event.type !== "committed") return true;
     const [low, high] = [event.before ?? 0, event.position].toSorted((a, b) => a - b) as [number, number];
@@ -89,6 +89,10 @@ function describeEvent(event: HistoryEvent): string {
       return `${event.node}: ${event.taskId}, record ${event.partition}:${event.offset}, joins a batch`;
     case "check-start":
       return `${event.node}: checks ${event.taskId} for ${event.isForCancel ? "the cancel of " : ""}record ${event.partition}:${event.offset} (check ${event.check})`;
+    case "sample-start":
+      return `${event.node}: tests the check on ${event.taskId} (check ${event.check})`;
+    case "sample-end":
+      return `check ${event.check} says ${event.answer}`;
     case "check-end":
       return `check ${event.check} says ${event.answer}; in truth ${event.truth ? "executed" : "not executed"} at that moment`;
     case "set-aside":

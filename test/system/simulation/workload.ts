@@ -322,4 +322,8 @@ export class Workload implements Behaviour {
       return { ms, answer: this.#settings.checkIsTruthful || random.chance(0.8) ? "truth" : "lie" };
     return { ms, answer: random.pick(["unknown", "throw", "hang"] as const) };
   }
+
+  samplePlan(taskId: string): CheckPlan {
+    return this.checkPlan(taskId);
+  }
 }

@@ -91,15 +91,18 @@ export class StartForecast {
     const { ctx, slots } = this.#state;
     const share = topic.share!;
     this.#readyAt = this.#hasReadyTask ? ctx.now : Math.max(this.#readyAt, topic.startedAt);
-    if (ctx.now - this.#readyAt >= READY_MS) return share.setWaiting(0, 0);
+    const areTasksReady = ctx.now - this.#readyAt < READY_MS;
+    const samples = Number(topic.awaitsSample);
     const count = (limit: number, ms: number): number => {
+      if (!areTasksReady) return samples;
       const ending = topic.used === 0 ? 0 : topic.finishingIn(ms);
       // Retries and checks may fill only a part of the slots, which they share. The rest of them is no demand.
       const retries = Math.min(lanes.retries.waiting, slots.roomIn(topic, "retries") + ending);
       const checks = Math.min(lanes.checks.waiting, slots.roomIn(topic, "checks", retries));
       // A start needs a slot of both the topic and the node. A handler that ends frees one of each.
       const room = Math.max(0, Math.min(limit - topic.used, free)) + ending;
-      return Math.min(lanes.untried.waiting + lanes.urgent.waiting + retries + checks, room, topic.attemptsAllowed(ms));
+      const tasks = lanes.untried.waiting + lanes.urgent.waiting + retries + checks;
+      return Math.max(samples, Math.min(tasks, room, topic.attemptsAllowed(ms)));
     };
     // Tokens are of use only in the slots of the present share. The demand for slots ignores that share, or it could
     // never grow.

@@ -13,6 +13,7 @@ import {
 } from "../../../../src/definitions.ts";
 import { decodeJson } from "../../../../src/tasks/decoding/decode-json.ts";
 import { QUICK_RETRY } from "../../../support/retry.ts";
+import type { Attempt } from "../../../../src/node/handlers/attempt.ts";
 import { blockFor, CHECK_TRICKS, type CheckTrick, HANDLER_TRICKS, type HandlerTrick, sendCourier } from "./tricks.ts";
 
 /** A handler has its effect at the end. So a handler that throws or hangs has no effect. */
@@ -95,7 +96,13 @@ export interface TimeLine {
   readonly atMs: number;
 }
 
-export const FILES = { effects: "effects.log", checks: "checks.log", gated: "gated.log", times: "times.log" } as const;
+export const FILES = {
+  effects: "effects.log",
+  samples: "samples.log",
+  checks: "checks.log",
+  gated: "gated.log",
+  times: "times.log",
+} as const;
 export const SETTING_ENVIRONMENT = "TEST_TASK_SETTING";
 export const READS_PAYLOAD = "reads-payload";
 /** Once this gate is open, `throws` and `failsForGood` count no more. */
@@ -216,7 +223,7 @@ function checkOf(setting: TaskSetting): NonNullable<Definition["check"]> {
   };
   // Read the file regularly. Otherwise the first check after a crash reads the whole file and blocks the event loop.
   setInterval(readNew, 250).unref();
-  const lookUp = async (taskId: string, signal: AbortSignal): Promise<CheckAnswer> => {
+  const lookUp = async (taskId: string, signal: AbortSignal, file: string): Promise<CheckAnswer> => {
     let answer: CheckAnswer = "unknown";
     try {
       if (setting.check === "service") await fetch(setting.service!, { signal });
@@ -225,16 +232,18 @@ function checkOf(setting: TaskSetting): NonNullable<Definition["check"]> {
       answer = done.has(taskId) ? "executed" : "not-executed";
       return answer;
     } finally {
-      note(setting, FILES.checks, { taskId, answer });
+      note(setting, file, { taskId, answer });
     }
   };
   const recovered = new Set<string>();
   // Not async: an async wrapper would turn a misbehaving handler's synchronous throw into a rejection.
-  return (task, { signal }) => {
+  return (task, context) => {
+    const { signal, isSample } = context as Attempt;
+    const file = isSample ? FILES.samples : FILES.checks;
     const kind = recovered.has(nameOf(task)) ? "says-unknown" : (task.payload.check ?? setting.check ?? "truth");
     if (task.payload.checkRecovers === true) recovered.add(nameOf(task));
-    if (kind === "truth" || kind === "service" || kind === "none") return lookUp(nameOf(task), signal);
-    note(setting, FILES.checks, { taskId: nameOf(task), answer: kind });
+    if (kind === "truth" || kind === "service" || kind === "none") return lookUp(nameOf(task), signal, file);
+    note(setting, file, { taskId: nameOf(task), answer: kind });
     return CHECK_TRICKS[kind]() as CheckAnswer;
   };
 }

@@ -10,7 +10,7 @@ import { DRIFT, startEventOf, violated } from "./checker.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
 import { zombiesOf } from "./zombies.ts";
 
-type Start = HistoryEventOf<"handler-start" | "check-start">;
+type Start = HistoryEventOf<"handler-start" | "check-start" | "sample-start">;
 
 /**
  * The burst that docs/tasks/ordering.md allows beyond the rate: the leader and each node may have saved the tokens
@@ -23,7 +23,7 @@ function burstOf(perSecond: number, nodes: number, burst = 1): number {
 export function withinCellLimits(world: World): Observer {
   const zombies = zombiesOf(world);
   const handlers = new Map<number, HistoryEventOf<"handler-start">>();
-  const checks = new Map<number, HistoryEventOf<"check-start">>();
+  const checks = new Map<number, HistoryEventOf<"check-start" | "sample-start">>();
   /**
    * By process and task: the checks that have started. The handler that follows a check does not count as a second
    * start.
@@ -42,7 +42,7 @@ export function withinCellLimits(world: World): Observer {
     const node = world.nodes.get(start.node);
     if (node?.process.pid !== start.pid || node.process.state === "dead") return false;
     const isCutOff = node.process.monotonicMs() >= node.core!.member.isolationDeadline;
-    if (start.type === "check-start") return !isCutOff && world.now < start.at + world.settings.timing.checkTimeoutMs;
+    if (start.type !== "handler-start") return !isCutOff && world.now < start.at + world.settings.timing.checkTimeoutMs;
     return !zombies.has(start.run) && !(isCutOff && node.process.state === "stopped");
   };
 
@@ -72,8 +72,9 @@ export function withinCellLimits(world: World): Observer {
     if (start.type === "check-start") {
       checks.set(start.check, start);
       checked.add(name);
-    } else if (start.type === "handler-start") handlers.set(start.run, start);
-    const pays = start.type === "check-start" || (start.type === startEventOf(world) && !checked.delete(name));
+    } else if (start.type === "sample-start") checks.set(start.check, start);
+    else if (start.type === "handler-start") handlers.set(start.run, start);
+    const pays = "check" in start || (start.type === startEventOf(world) && !checked.delete(name));
     if (pays) countedAt.set(name, start.at);
     const byOperator = confirmed.get(topic);
     const isBound = byOperator !== undefined && countedAt.get(name)! >= byOperator.at;
@@ -90,8 +91,9 @@ export function withinCellLimits(world: World): Observer {
       // After the coordinator has lost its records, there can be two leaders at once. Then nothing is checked.
       if (world.past.hadFault("coordinator-wipe")) return;
       if (event.type === "handler-start" || event.type === "batch-join" || event.type === "check-start") started(event);
+      else if (event.type === "sample-start") started(event);
       else if (event.type === "handler-end") handlers.delete(event.run);
-      else if (event.type === "check-end") checks.delete(event.check);
+      else if (event.type === "check-end" || event.type === "sample-end") checks.delete(event.check);
     },
   };
 }

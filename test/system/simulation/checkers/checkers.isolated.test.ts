@@ -27,6 +27,7 @@ import {
 import { invariants } from "./index.ts";
 import { cellStepScenes } from "./cell-step-scenes.ts";
 import { keyScenes } from "./key-scenes.ts";
+import { sampleScenes } from "./sample-scenes.ts";
 import { limitScenes } from "./limit-scenes.ts";
 import { operatorScenes } from "./operator-scenes.ts";
 import { endsOf } from "./outcome.ts";
@@ -566,6 +567,7 @@ const all = Object.entries({
   ...ruleScenes,
   ...schedulerScenes,
   ...keyScenes,
+  ...sampleScenes,
   ...poisonScenes,
   ...retryScenes,
   ...tickScenes,

@@ -73,6 +73,7 @@ import { replicasAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
 import { deadLettersAreListed, executedIsExecuted, indexTakesOver, rowsComeFirst } from "./rows.ts";
 import { retriesFollowTheirPolicy } from "./retry-policy.ts";
 import { nothingBeforeItsTime } from "./run-at.ts";
+import { samplesFollowSuccesses } from "./samples.ts";
 import { ticksRunOnce } from "./ticks.ts";
 import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
 import { onlyFinishedAreDeleted } from "./trimming.ts";
@@ -198,6 +199,7 @@ export const invariants: readonly Row[] = [
   ["R29", "a tick runs once and not before its time, and a schedule goes on to its last tick", ticksRunOnce],
   ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
   ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
+  ["R33", "a check is tested on the successes of its own process, one at a time", samplesFollowSuccesses],
   ["R33", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
 ];
 

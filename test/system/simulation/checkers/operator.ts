@@ -41,10 +41,11 @@ export function nothingStartsInAPause(world: World): Observer {
     onStep(node, _event, effects) {
       if (confirmed.size === 0) return;
       for (const effect of effects) {
-        if (effect.type !== "execute" && effect.type !== "check") continue;
+        if (effect.type !== "execute" && effect.type !== "check" && effect.type !== "sample") continue;
         const pause = confirmed.get(TOPICS[topicIndexOf(effect.partitionId)]!);
         if (pause === undefined) continue;
-        const position = placeOf(effect.partitionId, "offset" in effect ? effect.offset : effect.offsets[0]!);
+        const offset = effect.type === "sample" ? null : "offset" in effect ? effect.offset : effect.offsets[0]!;
+        const position = offset === null ? "its check" : placeOf(effect.partitionId, offset);
         const what = `${node.name} ${effect.type}s ${position} at ${world.now}`;
         violated("R25", `${what}; the pause of ${pause.topic} was confirmed at ${pause.at}`);
       }

@@ -31,7 +31,10 @@ export function keysKeepTheirLimits(world: World): Observer {
       violated("R28", `key ${name} is ${ahead.toFixed(1)} starts ahead of ${perSecond} per second at ${world.now}`);
   };
 
-  const judgeRate = (event: HistoryEventOf<"handler-start" | "batch-join" | "check-start">, name: string): void => {
+  const judgeRate = (
+    event: HistoryEventOf<"handler-start" | "batch-join" | "check-start" | "sample-start">,
+    name: string,
+  ): void => {
     const perSecond = world.settings.perKey!.perSecond;
     if (perSecond === undefined) return;
     const burst = (world.settings.perKey!.burst ?? 1) + perSecond / 10;
@@ -76,13 +79,14 @@ export function keysKeepTheirLimits(world: World): Observer {
       if (world.settings.perKey === null) return;
       if (event.type === "fault" && FREEZING.includes(event.kind)) frozen.add(event.node);
       else if (event.type === "process" && event.what === "stopped") frozen.add(event.node);
-      if (event.type !== "handler-start" && event.type !== "batch-join" && event.type !== "check-start") return;
+      const isSample = event.type === "sample-start";
+      if (event.type !== "handler-start" && event.type !== "batch-join" && event.type !== "check-start" && !isSample)
+        return;
       const name = countedAs(world, event);
       if (name === null || (event.type === "check-start" && event.isForCancel)) return;
       const task = `${event.pid} ${event.partition}:${event.offset}`;
       if (event.type === "check-start") checked.add(task);
-      if (event.type === "check-start" || (event.type === startEventOf(world) && !checked.delete(task)))
-        judgeRate(event, name);
+      if ("check" in event || (event.type === startEventOf(world) && !checked.delete(task))) judgeRate(event, name);
       if (event.type === "handler-start") judgeConcurrency(world.runs[event.run - 1]!, name);
     },
   };
@@ -101,8 +105,9 @@ class BusyKeys extends Tracker implements Observer {
   onHistory: NonNullable<Observer["onHistory"]> = (event) => {
     const { perKey, timing } = this.world.settings;
     if (perKey === null) return;
-    if (event.type !== "set-aside" && event.type !== "check-start" && event.type !== "handler-start") return;
-    const until = event.at + (event.type === "check-start" ? timing.checkTimeoutMs : 0);
+    const isCheck = event.type === "check-start" || event.type === "sample-start";
+    if (event.type !== "set-aside" && event.type !== "handler-start" && !isCheck) return;
+    const until = event.at + (isCheck ? timing.checkTimeoutMs : 0);
     const name = recordKeyOf(this.world, event);
     this.#until.set(name, Math.max(this.#until.get(name) ?? 0, until + 1_000 / (perKey.perSecond ?? Infinity)));
   };

@@ -64,7 +64,10 @@ function play(options: object, plan: Omit<CellPlan, "definitions">, use: (stage:
     await Bun.sleep(GATEWAY_MS);
     throw new Error("HTTP 504");
   };
-  const check = (task: Task<number>) => (checks.push(call(task)), paid(nameOf(task)) ? "executed" : "not-executed");
+  const check = (task: Task<number>, { isSample }) => {
+    if (!isSample) checks.push(call(task));
+    return paid(nameOf(task)) ? "executed" : "not-executed";
+  };
   const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute, check, ...options }];
   inDefaultCell({ definitions, nodes: 3, hasOperator: true, ...plan }, (cell) => {
     world = cell;

@@ -5,6 +5,7 @@ import type { CancelOptions } from "../../../../src/sdk/client/task-actions.ts";
 import type { NodeConfig } from "../../../../src/config/option-table.ts";
 import type { Action, ActionProgress } from "../../../../src/admin/api/actions.ts";
 import type { FailedReport } from "../../../../src/admin/api/failures.ts";
+import type { Attempt } from "../../../../src/node/handlers/attempt.ts";
 import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../lives/live.ts";
@@ -31,6 +32,8 @@ export class Shop {
   /** Runs after it, also in a bad deploy, and in a check that finds the payment. */
   after: (task: Task<number>, context: TaskContext) => unknown = () => {};
   cannotTell = false;
+  /** As in a cell that has worked before its bad deploy, the check passes its test with the first success (R33). */
+  hasTestedCheck = true;
   #sent = 0;
   readonly #idsByHash = new Map<string, string>();
 
@@ -41,6 +44,7 @@ export class Shop {
   };
 
   readonly check = async (task: Task<number>, context: TaskContext) => {
+    if (this.hasTestedCheck && (context as Attempt).isSample) return context.send(NEW_TOPIC, 0).then(() => "executed");
     if (this.cannotTell) return "unknown";
     if (!this.payments.some(({ reference }) => reference === task.reference)) return "not-executed";
     await this.after(task, context);

@@ -37,6 +37,8 @@ export class KeyGate {
    * How many of its handlers and checks run, also those that hang and those of partitions that have moved away (R28).
    */
   running = 0;
+  /** No task passes, because a sample of the check goes first (R33). */
+  isClosedForSample = false;
   /** Its tasks that wait in `<topic>.later` because of its limits or its circuit breaker (R28). */
   backlog: Backlog | null = null;
   /** The pace of a key that a circuit breaker holds back (R23e). Null for a healthy key. */
@@ -78,6 +80,24 @@ export class KeyGate {
 
   countRunning(change: 1 | -1): void {
     this.running += change;
+  }
+
+  /** A sample counts as running while it waits too, so that no task takes its room. */
+  closeForSample(): void {
+    this.isClosedForSample = true;
+    this.running++;
+  }
+
+  /** With an order, the key's next task waits for the sample's answer. Otherwise it needs only room beside it. */
+  sampleStarted(isOrdered: boolean): void {
+    this.isClosedForSample = isOrdered;
+    this.touch();
+  }
+
+  sampleEnded(): void {
+    this.isClosedForSample = false;
+    this.running--;
+    this.touch();
   }
 
   retryOvertaken(now: number): void {

@@ -18,6 +18,7 @@ import type { NodeWith } from "../../node-handle.ts";
 
 export type ActingNode = NodeWith<
   "options" | "core" | "names" | "cellClock" | "now" | "status",
+  | "checkTesters"
   | "coordination"
   | "unresolvedTasks"
   | "hasher"

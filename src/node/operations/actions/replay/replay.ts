@@ -94,6 +94,10 @@ const PRESENT_PAYLOAD: Warning = {
   ofAll: "a scheduled run gets the payload that its schedule has now",
 };
 
+const UNTRUSTED_CHECK =
+  "has not found tasks that have succeeded (alarm check-misses), so the replay would park its tasks. " +
+  "That ends when it finds one: wait until a new task succeeds, or replay one by its id with --did-not-happen";
+
 /** Whether a task runs only after its check has said "not-executed". Otherwise the operator's word stands for that. */
 function needsCheck({ again, didNotHappen }: ReplayRequest): boolean {
   return again !== true && didNotHappen !== true;
@@ -109,6 +113,9 @@ export async function requireValidReplay(view: LocalTopicView, request: ReplayRe
     const choices = "add --did-not-happen if none had its effect, or --again for a second effect";
     throw new VouchError("usage", `${view.topic} has no check, so every task would run: ${choices}`);
   }
+  const tester = view.node.parts.checkTesters.byTopic.get(view.node.names.topics.indexOf(view.topic));
+  if (needsCheck(request) && tester?.parksNotExecuted === true)
+    throw new VouchError("usage", `the check of ${view.topic} ${UNTRUSTED_CHECK}`);
   if (request.ids === undefined) await requirePeriod(view, periodOf(request));
 }
 
