@@ -104,5 +104,8 @@ export function withdraw({ task }: SampledTask): Change {
 
 /** With null, the check sends the follow-ups, or the handler sends none any more. */
 export function setWithoutFollowUp(sampled: SampledTask | null): Change {
-  return ({ withoutFollowUp: _, ...rest }) => (sampled === null ? rest : { ...rest, withoutFollowUp: sampled });
+  return (findings) => {
+    const { withoutFollowUp: _earlier, ...rest } = findings;
+    return sampled === null ? rest : { ...rest, withoutFollowUp: sampled };
+  };
 }
