@@ -104,7 +104,7 @@ export const ALARMS = byName({
   "out-of-range": {
     level: "error",
     headline: "Records of {subjects} were deleted before they were read",
-    advice: "Go on as the message says, and raise the topic's retention.",
+    advice: "Go on as the message says, and end the topic's retention: vouch doctor says how.",
     cause:
       "The topic's retention was shorter than its backlog, so records are gone. The node still runs those that it " +
       "has in memory, and then the partition stops. **A restart or a rebalance loses these too.** So first resume a" +
@@ -220,20 +220,20 @@ export const ALARMS = byName({
   },
   "start-at": {
     level: "error",
-    headline: "A new topic is not read, because it has older records or is compacted",
-    advice: "Set startAt or allowCompaction in its definition, as the message says, and restart the nodes.",
+    headline: "A new topic is not read, because it has older records or can lose tasks",
+    advice: "Do what the message says. After a change of the definition, restart the nodes.",
     cause:
       "A topic has records from before this cell, and no [`startAt`](../operate/deploying.md#changing-a-cell). " +
-      "Another program may have done these tasks, so the topic waits. So does a new topic that is " +
-      "[compacted](../operate/kafka.md#compaction).",
+      "Another program may have done these tasks, so the topic waits. So does a new topic with " +
+      "[a retention or compaction](../operate/kafka.md#retention).",
   },
   retention: {
     level: "error",
-    headline: "Kafka will delete unfinished tasks of {subjects}",
-    advice: "Raise the topic's retention with the command in the message. Then find out why its tasks wait.",
+    headline: "Kafka deletes unfinished tasks of {subjects}",
+    advice: "Run the command in the message, or raise the retention. Then find out why its tasks wait.",
     cause:
       "The oldest unfinished record of a task topic has used half of the topic's [`retention.ms`](../operate/kafka.md#retention). " +
-      "The leader looks at all topics of the cell, also at those that are paused, or have no handler.",
+      "Once such records are deleted, the alarm says so, and lasts until the cell has gone past them.",
   },
   "topic-fails": {
     level: "error",
@@ -284,7 +284,7 @@ export const ALARMS = byName({
     advice: "Correct them, also in a topic operator that manages them. vouch doctor says how.",
     cause:
       "The [settings](../operate/kafka.md#topics) of `<topic>.later` delete tasks that wait, those of `.dead` or `.parked` " +
-      "delete payloads, a task topic is [compacted](../operate/kafka.md#compaction), or no node would start with those of " +
+      "delete payloads, a task topic has [a retention or compaction](../operate/kafka.md#retention), or no node would start with those of " +
       "`<group>.cell`. Often a topic operator has reset them " +
       "to the broker's defaults. A `retention.ms` that you set on `.dead` or `.parked` raises no alarm.",
   },

@@ -29,7 +29,7 @@ import { closing } from "../../../util/closing.ts";
 export interface RetentionMonitorOptions {
   readonly taskLog: Pick<TaskLog, "admin" | "journal">;
   readonly coordinator: Pick<Coordinator, "ensureTopic">;
-  readonly kafkaBrokers?: readonly string[];
+  readonly kafkaBrokers: readonly string[];
   readonly groupId: string;
   readonly dedupEpoch: number;
   readonly log: RuntimeLog;
