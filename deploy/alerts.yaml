@@ -80,7 +80,7 @@ groups:
           ) == 1
         for: 2m
         labels:
-          severity: '{{ if match "^(calls-lost|clock|coalesce|dedup-window|event-loop|file|foreign-commit|offsets-lost|order|quota|ticks-skipped|topic-settings|twins-apart|verdicts)$" $labels.alarm }}warning{{ else }}critical{{ end }}'
+          severity: '{{ if match "^(calls-lost|clock|coalesce|dedup-window|event-loop|file|foreign-commit|offsets-lost|order|quota|ticks-skipped|topic-settings|trimming|twins-apart|verdicts)$" $labels.alarm }}warning{{ else }}critical{{ end }}'
         annotations:
           summary: "The node {{ $labels.node }} of the cell {{ $labels.cell }} has raised the alarm {{ $labels.alarm }}."
           action: "Run `vouch status`. It shows the alarm's message, which says what to do."

@@ -363,6 +363,15 @@ export const ALARMS = byName({
       "node waits as in an outage. A TLS proxy whose broker is down can look like a refused client certificate.",
     moreAdvice: "The node needs no restart.",
   },
+  trimming: {
+    level: "warning",
+    headline: "Old records of {subjects} are not deleted",
+    advice: "The topic grows. Remove the cause that the message names before the brokers' disks are full.",
+    cause:
+      "The leader cannot delete the records of a task topic that are older than its [keeping time](../operate/kafka.md#retention). " +
+      "It lacks the ACL `Delete`, its requests keep failing, or a cell has not finished such a record.",
+    moreAdvice: "Delete the group of a cell that is gone for good.",
+  },
   quota: {
     level: "warning",
     headline: "A Kafka quota throttles {nodes}",

@@ -132,7 +132,10 @@ export class RunningNode implements AsyncDisposable {
     this.#startedAt = this.#clock.now();
     const cellMs = (): number => this.#cellClock.nowMs();
     this.#trimmer = new Trimmer({ ...options, groupId: options.consumer.groupId, cellMs });
-    this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock, this.#relays);
+    this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock, {
+      relays: this.#relays,
+      trimmer: this.#trimmer,
+    });
     this.incarnation = toIncarnation(options.nodeId, options.self.bootId);
   }
 

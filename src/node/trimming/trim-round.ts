@@ -54,6 +54,9 @@ export interface Finished {
   readonly logEpoch: number;
 }
 
+/** By partition: what each commit and the stored watermark say. */
+type Positions = ReadonlyMap<number, readonly Finished[]>;
+
 export interface TrimResult {
   /** By partition, if it has old records: the cell that has finished the least. The next round gets it as `before`. */
   readonly finished: ReadonlyMap<number, Finished>;
@@ -88,8 +91,8 @@ export class TrimRound {
     const partitions = [...old.keys()].filter((partition) => old[partition]!.end > old[partition]!.logStart);
     if (partitions.length === 0) return { finished: new Map(), obstacle: "" };
 
-    const claims = await this.#findFinished(trimmed, partitions);
-    const finished = new Map(claims.entries().map(([partition, all]) => [partition, lowestOf(all)]));
+    const positions = await this.#findFinished(trimmed, partitions);
+    const finished = new Map(positions.entries().map(([partition, all]) => [partition, lowestOf(all)]));
     const ends = new Map<number, number>();
     let obstacle = "";
     for (const [partition, { group, offset }] of finished) {
@@ -107,25 +110,33 @@ export class TrimRound {
       ends.delete(partition);
       obstacle ||= `the timestamps in partition ${partition} do not show how old its records are`;
     }
-    await this.#leaveOutRewritten(topic, ends, claims);
+    // A cell has committed 800 in the log epoch 3, say, and an unclean election has left 600 records. Epoch 3 then ends
+    // at 600, and 600 to 799 are new.
+    for (const [partition, epochEnd] of await this.#trimming.findEpochEnds(
+      topic,
+      oldestEpochs(ends.keys(), positions),
+    )) {
+      if (epochEnd >= ends.get(partition)!) continue;
+      if (epochEnd > old[partition]!.logStart) ends.set(partition, epochEnd);
+      else ends.delete(partition);
+      obstacle ||= `partition ${partition} has other records than a cell has read there`;
+    }
     if (!(await this.#isSameTopic(trimmed, direct))) return { finished, obstacle: "it was deleted and created again" };
-    for (const [partition, end] of ends) if (end <= old[partition]!.logStart) ends.delete(partition);
     if (ends.size > 0) await this.#trimming.deleteRecords(topic, ends);
     return { finished, obstacle };
   }
 
-  /** By partition: what each commit and the stored watermark say. */
-  async #findFinished(
-    { topic, generation }: TrimmedTopic,
-    partitions: readonly number[],
-  ): Promise<ReadonlyMap<number, readonly Finished[]>> {
+  async #findFinished({ topic, generation }: TrimmedTopic, partitions: readonly number[]): Promise<Positions> {
     const { groupId, coordinator, dedupEpoch } = this.#options;
     const offsets = await this.#admin.groupOffsets(groupId, topic);
-    const claims = new Map(partitions.map((partition) => [partition, [toOwnFinished(groupId, offsets[partition]!)]]));
-    if (claims.entries().every(([partition, [own]]) => own!.offset <= offsets[partition]!.logStart)) return claims;
+    const positions = new Map(
+      partitions.map((partition) => [partition, [toOwnFinished(groupId, offsets[partition]!)]]),
+    );
+    if (positions.entries().every(([partition, [own]]) => own!.offset <= offsets[partition]!.logStart))
+      return positions;
 
     const { value: stored } = await (this.#watermarks ??= coordinator.readWatermarks());
-    for (const [partition, all] of claims) {
+    for (const [partition, all] of positions) {
       const row = stored.partitions[partitionKey(topic, partition)] ?? [0, 0];
       const [, watermark, rowEpoch = 0, logEpoch = -1, rowGeneration = 1] = row;
       const isCurrent = rowEpoch === dedupEpoch && rowGeneration === generation;
@@ -134,30 +145,12 @@ export class TrimRound {
     for (const [group, commits] of await (this.#otherCommits ??= this.#otherCells.findCommits(this.#trimming))) {
       const ofTopic = new Map(commits.filter((each) => each.topic === topic).map((each) => [each.partition, each]));
       if (ofTopic.size === 0) continue;
-      for (const [partition, all] of claims) {
+      for (const [partition, all] of positions) {
         const { position = 0, metadata = "" } = ofTopic.get(partition) ?? {};
         all.push(toFinished(group, position, metadata));
       }
     }
-    return claims;
-  }
-
-  /**
-   * Lowers `ends` to where the log is still the one that the cells have read. For example, a cell has committed 800 in
-   * the log epoch 3, and an unclean election has left 600 records. Epoch 3 then ends at 600, and 600 to 799 are new.
-   */
-  async #leaveOutRewritten(
-    topic: string,
-    ends: Map<number, number>,
-    claims: ReadonlyMap<number, readonly Finished[]>,
-  ): Promise<void> {
-    const logEpochs = new Map<number, number>();
-    for (const partition of ends.keys()) {
-      const known = claims.get(partition)!.flatMap(({ logEpoch }) => (logEpoch < 0 ? [] : logEpoch));
-      if (known.length > 0) logEpochs.set(partition, Math.min(...known));
-    }
-    for (const [partition, epochEnd] of await this.#trimming.findEpochEnds(topic, logEpochs))
-      ends.set(partition, Math.min(ends.get(partition)!, epochEnd));
+    return positions;
   }
 
   /** The last step before the deletion, which names the topic and not its id. */
@@ -180,8 +173,18 @@ function toOwnFinished(group: string, { committed, metadata, logEnd }: GroupOffs
   return toFinished(group, committed === null || committed > logEnd ? 0 : committed, metadata);
 }
 
-function lowestOf(claims: readonly Finished[]): Finished {
-  return claims.reduce((lowest, each) => (each.offset < lowest.offset ? each : lowest));
+function lowestOf(positions: readonly Finished[]): Finished {
+  return positions.reduce((lowest, each) => (each.offset < lowest.offset ? each : lowest));
+}
+
+/** Leaves out the partitions in which no cell knows its log epoch. */
+function oldestEpochs(partitions: Iterable<number>, positions: Positions): ReadonlyMap<number, number> {
+  const epochs = new Map<number, number>();
+  for (const partition of partitions) {
+    const known = positions.get(partition)!.flatMap(({ logEpoch }) => (logEpoch < 0 ? [] : logEpoch));
+    if (known.length > 0) epochs.set(partition, Math.min(...known));
+  }
+  return epochs;
 }
 
 /**

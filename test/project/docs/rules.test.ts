@@ -29,7 +29,7 @@ test("each numbered rule is defined once, except R18, which is gone", () => {
   expect(defined.filter((rule, i) => defined.indexOf(rule) !== i)).toEqual([]);
   const numbered = (letter: string, last: number) => Array.from({ length: last }, (_, i) => `${letter}${i + 1}`);
   expect(defined.filter((rule) => /^[RJ]\d+$/.test(rule)).sort()).toEqual(
-    [...numbered("R", 33).filter((rule) => rule !== "R18"), ...numbered("J", 17)].sort(),
+    [...numbered("R", 34).filter((rule) => rule !== "R18"), ...numbered("J", 17)].sort(),
   );
 });
 
@@ -39,7 +39,7 @@ test("each rule that the core keeps has a test in test/core whose title begins w
     const text = await Bun.file(join(ROOT, file)).text();
     for (const [, rule] of text.matchAll(/^test\("(?:rule )?([RCJ]\d+)[a-z]?: /gm)) tested.add(rule!);
   }
-  const ofTheCore = defined.filter((rule) => /^([RC]\d+|J([2-68]|10))$/.test(rule) && rule !== "R29");
+  const ofTheCore = defined.filter((rule) => /^([RC]\d+|J([2-68]|10))$/.test(rule) && !["R29", "R34"].includes(rule));
   expect(ofTheCore.filter((rule) => !tested.has(rule))).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 /**
  * Gives some runs marked topics with a keeping time of seconds, so that the leader deletes records while the faults come
- * (R33). Another cell may read the same topics, and lag behind. checkers/trimming.ts judges each deletion.
+ * (R34). Another cell may read the same topics, and lag behind. checkers/trimming.ts judges each deletion.
  */
 import { decodeWatermarks } from "../../../src/backends/coordinator/records.ts";
 import { partitionKey } from "../../../src/backends/task-log/partition-positions.ts";

@@ -4,6 +4,7 @@ import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import deleteRecordsRequests from "kafkajs/src/protocol/requests/deleteRecords";
 import { VouchError } from "../../../util/errors.ts";
 import { mapConcurrently } from "../../../util/map-concurrently.ts";
+import { formatAcl } from "../acls.ts";
 import type { OldRecords, PartitionCommit, TrimAdmin } from "../task-log.ts";
 import { anyBroker, findBrokerById, findGroupCoordinator } from "./admin-requests.ts";
 import { isAccessDenied, toVouchError, withCode } from "./client/kafka-errors.ts";
@@ -109,9 +110,8 @@ export class KafkaTrimAdmin implements TrimAdmin {
       const failed = (await Promise.all(deleting)).flat().find(({ errorCode }) => errorCode !== ERROR.none);
       if (failed === undefined) return;
       const error = createErrorFromCode(failed.errorCode);
-      throw isAccessDenied(error)
-        ? toVouchError(what, error, `allow this node's user Delete on topic ${topic}`)
-        : error;
+      const acl = formatAcl({ operation: "Delete", type: "topic", name: topic });
+      throw isAccessDenied(error) ? toVouchError(what, error, `allow this node's user ${acl}`) : error;
     });
   }
 }

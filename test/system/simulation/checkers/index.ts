@@ -200,7 +200,7 @@ export const invariants: readonly Row[] = [
   ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
   ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
   ["R33", "a check is tested on the successes of its own process, one at a time", samplesFollowSuccesses],
-  ["R33", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
+  ["R34", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
 ];
 
 export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.flatMap(([, , ...each]) => each));

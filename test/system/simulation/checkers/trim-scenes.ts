@@ -1,4 +1,4 @@
-/** Scenes for R33. checkers.isolated.test.ts plays them. */
+/** Scenes for R34. checkers.isolated.test.ts plays them. */
 import type { HistoryEventOf } from "../history.ts";
 import type { Bench, Scene } from "./bench.ts";
 
@@ -25,9 +25,9 @@ function sceneWith(bad: Changes): Scene {
 }
 
 export const trimScenes: Readonly<Record<string, Scene>> = {
-  "R33: a record whose task has not run is deleted": sceneWith({ hasRun: false }),
-  "R33: a record is deleted before its keeping time is over": sceneWith({ ageMs: KEEPS_MS - 1 }),
-  "R33: a record of another cell's backlog is deleted": sceneWith({ otherCommit: 0 }),
-  "R33: a record above the stored watermark is deleted": sceneWith({ watermark: 0 }),
-  "R33: a record of a topic without the mark is deleted": sceneWith({ topic: "events" }),
+  "R34: a record whose task has not run is deleted": sceneWith({ hasRun: false }),
+  "R34: a record is deleted before its keeping time is over": sceneWith({ ageMs: KEEPS_MS - 1 }),
+  "R34: a record of another cell's backlog is deleted": sceneWith({ otherCommit: 0 }),
+  "R34: a record above the stored watermark is deleted": sceneWith({ watermark: 0 }),
+  "R34: a record of a topic without the mark is deleted": sceneWith({ topic: "events" }),
 };

@@ -1,11 +1,11 @@
-/** R33: which records a leader may delete. trimming.ts makes the runs in which it does. */
+/** R34: which records a leader may delete. trimming.ts makes the runs in which it does. */
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
 import { keyOf, violated } from "./checker.ts";
 import { endsOf } from "./outcome.ts";
 
 /**
- * R33: a deleted record is in a marked topic, older than the keeping time, finished, below the stored watermark, and
+ * R34: a deleted record is in a marked topic, older than the keeping time, finished, below the stored watermark, and
  * not in the backlog of another cell. Another client's commit has skipped records, which then count as finished (R7).
  */
 export function onlyFinishedAreDeleted(world: World): Observer {
@@ -15,7 +15,7 @@ export function onlyFinishedAreDeleted(world: World): Observer {
   const judge = ({ node, topic, partition, from, to, watermark, otherCommit }: HistoryEventOf<"trimmed">): void => {
     const { past, now, settings } = world;
     const fail = (why: string): never =>
-      violated("R33", `${node} deleted [${from}, ${to}) of partition ${partition} at ${now}: ${why}`);
+      violated("R34", `${node} deleted [${from}, ${to}) of partition ${partition} at ${now}: ${why}`);
     if (settings.trimming?.marked.includes(topic) !== true) return fail(`${topic} has no mark`);
     for (let offset = from; offset < to; offset++) {
       if (world.log[partition]![offset]!.isGap) continue;

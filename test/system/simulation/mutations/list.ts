@@ -156,6 +156,8 @@ const KILLERS = {
   onUnknown: "execute",
 } as const;
 
+const TRIMS = { keepsMs: 2_000, marked: ["tasks"], hasOtherCell: false } as const;
+
 export const seededBugs: readonly SeededBug[] = [
   {
     id: "r27-handlers",
@@ -1641,5 +1643,39 @@ export const seededBugs: readonly SeededBug[] = [
     find: "if (asksCheck && isAnnounced && leader.settling.remainingMs(question) > 0) return ClaimVerdict.wait;",
     replace: "",
     overrides: { ...LATE, operator: ["cancel"] },
+  },
+  {
+    id: "r34-unfinished",
+    bug: "the leader deletes every old record, as a retention does",
+    find: "const end = Math.min(oldEnd, offset, offsetBefore ?? 0);",
+    replace: "const end = oldEnd;",
+    overrides: { trimming: TRIMS },
+  },
+  {
+    id: "r34-young",
+    bug: "the leader deletes finished records before their keeping time is over",
+    find: "const youngFromMs = Math.floor(this.#options.cellMs()) - keepsMs;",
+    replace: "const youngFromMs = Math.floor(this.#options.cellMs());",
+    overrides: { trimming: { ...TRIMS, keepsMs: 10_000 } },
+  },
+  {
+    id: "r34-other-cell",
+    bug: "the leader deletes the backlog of another cell",
+    find: "if (ofTopic.size === 0) continue;",
+    replace: "if (ofTopic.size >= 0) continue;",
+    overrides: { trimming: { ...TRIMS, hasOtherCell: true } },
+  },
+  {
+    id: "r34-watermark",
+    bug: "the leader deletes records above the stored watermark",
+    find: "offset: isCurrent ? watermark : 0,",
+    replace: "offset: Infinity,",
+    overrides: { trimming: { ...TRIMS, keepsMs: 0 } },
+  },
+  {
+    id: "r34-unmarked",
+    bug: "the leader trims a topic without the mark",
+    find: "const { keepsFinishedMs } = settings.get(topic)!;",
+    replace: "const { keepsFinishedMs = 0 } = settings.get(topic)!;",
   },
 ];
