@@ -452,6 +452,38 @@ export const seededBugs: readonly SeededBug[] = [
     coreTest: "decisions",
   },
   {
+    id: "r20-outage-unseen",
+    bug: "a failing check is given up in an outage",
+    find: "mayBeDown ? OUTAGE_MS_MAX : 0",
+    replace: "0",
+    // No seed's checks fail for longer than a minute.
+    coreTest: "r20-unanswered-checks",
+  },
+  {
+    id: "r20-drops-unanswered",
+    bug: '"drop" drops a task whose check gives no answer',
+    find: ' && doubt.lastCheckResult !== "none";',
+    replace: ";",
+    // No seed's checks fail for longer than a minute.
+    coreTest: "r20-unanswered-checks",
+  },
+  {
+    id: "r23-park-uncommitted",
+    bug: "the next owner does not learn that a task must be parked",
+    find: "if (!parksUnknownRuns(topic)) partition.commits.toPark.add(offset);",
+    replace: "",
+    // The checkers let `onUnknown` decide about each run that may have had an effect.
+    coreTest: "r23-aborts-in-a-stop",
+  },
+  {
+    id: "j14-closes-later-send",
+    bug: "a close overrules the doubt of a later send",
+    find: "each.journalOffset >= row.journalOffset && isClosed(each)",
+    replace: "true",
+    // The simulated operator says what is true of the whole id.
+    coreTest: "decisions",
+  },
+  {
     id: "j14-overrules-unseen",
     bug: "a decision also overrules a run whose row is forgotten or deleted",
     find: " && !mayLackRows",
