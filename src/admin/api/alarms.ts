@@ -250,11 +250,11 @@ export const ALARMS = byName({
   "check-outage": {
     level: "error",
     headline: "The check of {subjects} gives no answer, and no task succeeds",
-    advice: "Repair the check or its service. To give up on one bad record: vouch cancel ID --force.",
+    advice: "Repair the check or its service. To park a bad record that holds its key: vouch cancel ID --force.",
     cause:
       "A [check](../concepts/checks.md) has thrown or timed out for a minute, and no task of its topic has succeeded " +
       "meanwhile. Its tasks wait for up to a day, and an ordered one holds up its key.",
-    moreAdvice: "That task is parked once the check has failed for as long as `retry` lasts.",
+    moreAdvice: "That takes effect once the check has failed for as long as `retry` lasts.",
   },
   "check-misses": {
     level: "error",
