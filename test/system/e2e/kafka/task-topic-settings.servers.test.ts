@@ -229,3 +229,12 @@ test.concurrent(
     );
   },
 );
+
+test.concurrent("a node is ready without its topic, and runs what vouch produce sends into the new one", async () => {
+  await using cell = await openCell("produced", true);
+  const node = await cell.start({ startAt: undefined });
+  await waitUntil("the node's readiness", () => cell.logged().some((line) => line.includes("ready for")), WAIT_MS);
+  await runHere(["produce", cell.name, "--count", "20", "--kafka-brokers", cell.servers.kafka.brokers]);
+  await waitUntil("all tasks", () => cell.ran.length === 20, WAIT_MS);
+  expect(node.status()).toMatchObject({ raised: [], missingTopics: [] });
+});
