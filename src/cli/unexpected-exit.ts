@@ -4,6 +4,8 @@ import { classOf, codeOf, describeError, formatStack, summarizeError } from "../
 import { escapeText } from "../util/escape.ts";
 import type { Logger } from "../util/log.ts";
 import { currentAttempt } from "../node/handlers/handler-context.ts";
+import { keepContextOfRejections, reportRejection, withdrawRejection } from "../node/lifecycle/rejections.ts";
+import { rejectionText } from "../node/handlers/stray-errors.ts";
 import type { RunningNode } from "../node/lifecycle/node.ts";
 import { ExitCode } from "./exit-code.ts";
 
@@ -26,6 +28,7 @@ interface SharedError {
 export class UnexpectedExit implements Disposable {
   node: RunningNode | null = null;
   readonly #logger: Logger;
+  readonly #keptContext = keepContextOfRejections();
   #lastSharedError: SharedError | null = null;
   /** The runs of handlers and checks that have thrown such an error. Its listeners run in their async context. */
   readonly #throwers = new WeakSet<object>();
@@ -46,14 +49,10 @@ export class UnexpectedExit implements Disposable {
     this.#lastSharedError = null; // this exit is no other listener's
     process.exit(ExitCode.gaveUp);
   };
-  /**
-   * Only logs the error. It usually comes from a promise that a handler did not await, so all other tasks can go on.
-   */
-  readonly #onRejection = (thrown: unknown): void => {
-    this.#logger.error(
-      `a promise was rejected and nobody awaited it: ${describeError(thrown)}; to do: await every promise in the handler that makes it`,
-      { stack: formatStack(thrown) },
-    );
+  /** It usually comes from a promise that a handler did not await, so all tasks can go on. */
+  readonly #onRejection = (thrown: unknown, promise: Promise<unknown>): void => {
+    if (!reportRejection(thrown, promise, this.node?.strays))
+      this.#logger.error(rejectionText(thrown), { stack: formatStack(thrown) });
   };
   readonly #onExit = (code: number): void => {
     const busyWith = this.node?.busyWith() ?? "";
@@ -76,6 +75,7 @@ export class UnexpectedExit implements Disposable {
     process.on("exit", this.#onExit);
     process.on("uncaughtException", this.#onException);
     process.on("unhandledRejection", this.#onRejection);
+    process.on("rejectionHandled", withdrawRejection);
     process.prependListener("uncaughtException", this.#beforeException);
     process.prependListener("unhandledRejection", this.#beforeRejection);
   }
@@ -108,6 +108,8 @@ export class UnexpectedExit implements Disposable {
     process.off("exit", this.#onExit);
     process.off("uncaughtException", this.#onException);
     process.off("unhandledRejection", this.#onRejection);
+    process.off("rejectionHandled", withdrawRejection);
+    this.#keptContext[Symbol.dispose]();
     process.off("uncaughtException", this.#beforeException);
     process.off("unhandledRejection", this.#beforeRejection);
   }

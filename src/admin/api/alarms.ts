@@ -278,6 +278,13 @@ export const ALARMS = byName({
       "supervisor restarts it. It also stops if checks fill their slots for a minute, or one hangs for " +
       "`--hang-max-ms`.",
   },
+  "stray-errors": {
+    level: "error",
+    headline: "Tasks count as executed, but something that they did not await has failed",
+    advice: "Catch a promise whose failure does not matter. vouch task shows each task's error.",
+    cause:
+      "Within the last 10 minutes, a successful handler left [an uncaught error](../tasks/retries.md#uncaught-errors).",
+  },
   "topic-settings": {
     level: "warning",
     headline: "Topic settings will lose tasks, or stop the next start",

@@ -55,9 +55,25 @@ export function formatTaskPosition(topic: string, partitionId: PartitionId, offs
   return `${formatPartition(topic, partitionOf(partitionId))}:${offset}`;
 }
 
+/** An error of user code that has not come through the promise of its run. */
+export interface Stray {
+  readonly thrown: unknown;
+  /** It is a rejection, and has got a handler later. */
+  isAwaited: boolean;
+}
+
+/** Implemented by `StrayErrors`. `source` is null for an error that could not be traced. */
+export interface StraySink {
+  add(source: Attempt | null, stray: Stray): void;
+  /** Also logs it. */
+  addRejection(source: Attempt | null, stray: Stray): void;
+  joinBatch(attempt: Attempt): void;
+}
+
 /** What an `Attempt` needs from the runner. `Attempts` implements it, for checks too. */
 export interface AttemptHost {
   readonly log: RuntimeLog;
+  readonly strays?: StraySink | undefined;
   /** Aborts the attempt if its time is over or the node is cut off. Must be fast: every read of a signal calls it. */
   abortIfDue(attempt: Attempt): void;
   send(attempt: Attempt, topic: unknown, payload: unknown, options: unknown): Promise<Sent>;
@@ -99,6 +115,7 @@ export class Attempt implements InternalContext, Clocked {
   progressNote = "";
   ranMs = 0;
   wasSkipped = false;
+  hasSucceeded = false;
   /** Only in a topic with `coalesce`. */
   coveringRun: CoveringRun | null = null;
   isOverHttp = false;
@@ -183,6 +200,11 @@ export class Attempt implements InternalContext, Clocked {
     return this.#type.group;
   }
 
+  /** Not public. */
+  get strays(): StraySink | undefined {
+    return this.#host.strays;
+  }
+
   get hasCheck(): boolean {
     return this.#type.check !== null;
   }
@@ -201,6 +223,7 @@ export class Attempt implements InternalContext, Clocked {
 
   joinBatch(batch: number): void {
     this.batch = batch;
+    this.strays?.joinBatch(this);
   }
 
   mayStartLate(): boolean {

@@ -28,7 +28,7 @@ import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts"
 import type { CoveringRun } from "../../core/protocol/runs.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskProducer, TaskRecord } from "../../backends/task-log/task-log.ts";
-import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
+import { Attempt, computeKillTime, formatTaskPosition, type StraySink } from "./attempt.ts";
 import { Attempts } from "./attempts.ts";
 import type { CheckTester } from "./check-tester.ts";
 import { type CheckEffect, Checks, type OnSampled } from "./checks.ts";
@@ -78,6 +78,7 @@ export interface RunnerOptions extends SideTopicOptions {
   readonly testers?: ReadonlyMap<number, CheckTester>;
   readonly findFollowUp?: FindFollowUp;
   readonly findCancel?: FindCancel;
+  readonly strays?: StraySink;
   readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
   readonly log: RuntimeLog;

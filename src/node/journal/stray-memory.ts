@@ -6,7 +6,7 @@
 import type { NamedPosition } from "../../admin/api/task-end.ts";
 import type { TaskDetails } from "../../admin/api/task-runs.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
-import type { JournalStray } from "./format/journal-strays.ts";
+import type { JournalStray } from "../../core/protocol/runs.ts";
 
 const REMEMBERED_MAX = 20_000;
 

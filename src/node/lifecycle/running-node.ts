@@ -13,6 +13,7 @@ import type { CoreEvent } from "../../core/protocol/events.ts";
 import { toIncarnation, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
 
 import { describeError, formatStack, toError, VouchError } from "../../util/errors.ts";
+import type { StraySink } from "../handlers/attempt.ts";
 import { currentAttempt } from "../handlers/handler-context.ts";
 import { flushSpans } from "../handlers/tracing/sdk.ts";
 import { noRunText, runAfterUnknownText } from "../../admin/text/no-run-text.ts";
@@ -165,6 +166,11 @@ export class RunningNode implements AsyncDisposable {
    */
   blame(thrown: unknown): boolean {
     return this.#parts?.runner.attempts.blame(thrown) ?? false;
+  }
+
+  /** @internal For the rejections that cannot be traced to a task. Undefined while the node is starting. */
+  get strays(): StraySink | undefined {
+    return this.#parts?.strays;
   }
 
   /** null while the node is starting. */
@@ -514,11 +520,12 @@ export class RunningNode implements AsyncDisposable {
    * nobody could know whether a copy of the journal in another Kafka cluster is complete (J11). A failure is logged, and
    * the node stops all the same.
    */
-  async #writeShutdownMarker({ journal, throughput }: NodeParts): Promise<void> {
+  async #writeShutdownMarker({ journal, throughput, strays }: NodeParts): Promise<void> {
     const { coordinator, log } = this.#options;
     const { incarnation } = this;
     const tally = throughput.lastTally(() => this.#core!.topicCounts());
     try {
+      await strays.close();
       const others = (await coordinator.observe()).members.map(nameOf).filter((other) => other !== incarnation);
       await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }, tally));
     } catch (error) {

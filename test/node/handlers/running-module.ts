@@ -22,6 +22,7 @@ export async function runModule({ path }: EmbeddedCell, files: Record<string, st
       .catch(() => "");
   return {
     read,
+    address,
     exited: node.exited,
     command: (...argv: string[]): Promise<string> => Bun.$`${VOUCH} ${argv} --node ${address}`.cwd(path).text(),
     /** Waits until a file of the folder has `count` times the `text`. Fails if the node has exited. */
