@@ -17,7 +17,7 @@ interface Listener {
 
 const HOST = "127.0.0.1";
 const LATENCY_MS = 1;
-const LIMIT_MS = 3_600_000;
+const LIMIT_MS = 7_200_000;
 
 export const nodeUrls = ({ names }: Simulation): string[] => names.map((_, index) => `http://${HOST}:${index + 1}`);
 
