@@ -8,6 +8,7 @@
  * An error is held until its run has ended, because only then is it known whether the task counts as executed, and
  * whether the handler has awaited the promise after all, as in `const b = mail(); await pay(); await b`.
  */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { type PartitionId, partitionOf } from "../../core/protocol/identity.ts";
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
 import { classOf, describeError, formatStack, summarizeError } from "../../util/errors.ts";
@@ -35,6 +36,8 @@ export interface StrayErrorsOptions {
 interface Held extends Pick<JournalStray, "atMs" | "error"> {
   readonly stray: Stray;
   readonly attempt: Attempt | null;
+  /** An earlier round has seen the end of the run. The event `rejectionHandled` can come a turn after that end. */
+  hasEnded: boolean;
 }
 
 export function rejectionText(thrown: unknown): string {
@@ -48,6 +51,8 @@ export class StrayErrors implements StraySink {
   readonly #written = new WeakSet<Attempt>();
   /** By the first run of a batch, in whose async context the user's function is called. */
   readonly #batches = new WeakMap<Attempt, readonly Attempt[]>();
+  /** The journal must not be written in a handler's async context, or its errors would be blamed on that handler. */
+  readonly #outside = AsyncLocalStorage.snapshot();
   #lastBatch: Attempt[] = [];
   #timer: ReturnType<typeof setTimeout> | null = null;
   #writing: Promise<void> = Promise.resolve();
@@ -77,8 +82,8 @@ export class StrayErrors implements StraySink {
     const error = hashesIds ? name : `${name}: ${summarizeError(stray.thrown, ERROR_LENGTH_MAX)}`;
     const atMs = Math.floor(cellMs());
     for (const attempt of (source && this.#batches.get(source)) ?? [source])
-      if (this.#held.size < HELD_MAX) this.#held.add({ stray, attempt, atMs, error });
-    this.#schedule();
+      if (this.#held.size < HELD_MAX) this.#held.add({ stray, attempt, atMs, error, hasEnded: false });
+    this.#outside(() => this.#schedule());
   }
 
   /** Writes what it can. Call this before the node's shutdown marker. */
@@ -117,7 +122,9 @@ export class StrayErrors implements StraySink {
     const strays: JournalStray[] = [];
     for (const held of this.#held) {
       const { stray, attempt, atMs, error } = held;
-      if (attempt !== null && attempt.parent() !== null) continue; // it still runs
+      const hadEnded = held.hasEnded;
+      held.hasEnded = attempt === null || attempt.parent() === null;
+      if (!(this.#isClosed ? held.hasEnded : hadEnded)) continue;
       this.#held.delete(held);
       if (stray.isAwaited || (attempt !== null && this.#written.has(attempt))) continue;
       if (attempt !== null) this.#written.add(attempt);

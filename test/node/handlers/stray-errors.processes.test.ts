@@ -73,6 +73,7 @@ test("the provider refuses ten requests that nobody awaits: the stories say so, 
   expect(await storyOf("unchecked", "--data-dir", cell.path)).toMatch(STORY);
 
   refuses = false;
+  await Bun.file(join(cell.path, "log")).delete();
   await using node = await runModule(cell, files);
   await node.waitFor("log", "ended as executed", alarmed.length);
   expect(await storyOf("checked", "--node", node.address)).toMatch(STORY);
