@@ -6,7 +6,7 @@ import type { Logger } from "../util/log.ts";
 import { currentAttempt } from "../node/handlers/handler-context.ts";
 import { keepContextOfRejections, reportRejection, withdrawRejection } from "../node/lifecycle/rejections.ts";
 import { rejectionText } from "../node/handlers/stray-errors.ts";
-import type { RunningNode } from "../node/lifecycle/node.ts";
+import { RunningNode } from "../node/lifecycle/running-node.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A listener first flushes its own log, and then exits. winston takes 3 s. */
@@ -51,7 +51,7 @@ export class UnexpectedExit implements Disposable {
   };
   /** It usually comes from a promise that a handler did not await, so all tasks can go on. */
   readonly #onRejection = (thrown: unknown, promise: Promise<unknown>): void => {
-    if (!reportRejection(thrown, promise, this.node?.strays))
+    if (!reportRejection(thrown, promise, RunningNode.straysOf(this.node)))
       this.#logger.error(rejectionText(thrown), { stack: formatStack(thrown) });
   };
   readonly #onExit = (code: number): void => {

@@ -116,6 +116,8 @@ export class Attempt implements InternalContext, Clocked {
   ranMs = 0;
   wasSkipped = false;
   hasSucceeded = false;
+  /** The run has ended, and has left an error that nobody caught. */
+  hasStrayError = false;
   /** Only in a topic with `coalesce`. */
   coveringRun: CoveringRun | null = null;
   isOverHttp = false;

@@ -47,8 +47,6 @@ export function rejectionText(thrown: unknown): string {
 export class StrayErrors implements StraySink {
   readonly #options: StrayErrorsOptions;
   readonly #held = new Set<Held>();
-  /** Only the first error of a run is written, because a timer that it has left behind can throw for ever. */
-  readonly #written = new WeakSet<Attempt>();
   /** By the first run of a batch, in whose async context the user's function is called. */
   readonly #batches = new WeakMap<Attempt, readonly Attempt[]>();
   /** The journal must not be written in a handler's async context, or its errors would be blamed on that handler. */
@@ -126,8 +124,9 @@ export class StrayErrors implements StraySink {
       held.hasEnded = attempt === null || attempt.parent() === null;
       if (!(this.#isClosed ? held.hasEnded : hadEnded)) continue;
       this.#held.delete(held);
-      if (stray.isAwaited || (attempt !== null && this.#written.has(attempt))) continue;
-      if (attempt !== null) this.#written.add(attempt);
+      // Only the first error of a run is written, because a timer that it has left behind can throw for ever.
+      if (stray.isAwaited || attempt?.hasStrayError === true) continue;
+      if (attempt !== null) attempt.hasStrayError = true;
       strays.push({ node: this.#options.nodeId, atMs, error, ...(attempt && { run: this.#describeRun(attempt) }) });
     }
     return strays;

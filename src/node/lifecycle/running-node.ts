@@ -169,8 +169,8 @@ export class RunningNode implements AsyncDisposable {
   }
 
   /** @internal For the rejections that cannot be traced to a task. Undefined while the node is starting. */
-  get strays(): StraySink | undefined {
-    return this.#parts?.strays;
+  static straysOf(node: RunningNode | null): StraySink | undefined {
+    return node === null ? undefined : node.#parts?.strays;
   }
 
   /** null while the node is starting. */

@@ -26,7 +26,7 @@ import type { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { boundedTaskId } from "../../tasks/records/task-id.ts";
 import { escapedJson } from "../../util/escape.ts";
-import { addHit, addMiss, type FindingsStore, MISSES_MAX, setWithoutFollowUp, withdraw } from "./findings.ts";
+import { addHit, addMiss, excuse, type FindingsStore, MISSES_MAX, setWithoutFollowUp, withdraw } from "./findings.ts";
 import { type Sample, SAMPLE_INTERVAL_MS, SampleBudget, SampleQueue } from "./sample-queue.ts";
 
 export interface TesterOptions {
@@ -50,6 +50,7 @@ interface Call {
   readonly token: FencingToken;
   readonly startedAtMs: number;
   readonly hasSent: boolean;
+  readonly hasStrayError: boolean;
   logFields(): { readonly task: string; readonly taskId?: string };
 }
 
@@ -74,6 +75,8 @@ export class CheckTester {
   #hitAtMs: number | null = null;
   /** The newest miss. It is asked about again if no task succeeds, so that a mended provider ends the verdict. */
   #lastMiss: Sample | null = null;
+  /** The samples whose misses this node has stored. */
+  readonly #evidence = new Set<Sample>();
   /** The sample that waits for its slot, or runs. */
   #current: Sample | null = null;
   #runsWithoutFollowUp = 0;
@@ -117,6 +120,7 @@ export class CheckTester {
       record,
       name: { task: boundedTaskId(taskId), node: this.#options.incarnation, sinceMs: this.#sinceMs },
       hasSentFollowUp: hasSent,
+      run,
       endedAt,
       settlesAt: endedAt + this.type.effectSettleMs,
       askedAt: -Infinity,
@@ -126,6 +130,7 @@ export class CheckTester {
 
   /** Call this once a second. */
   poll(): void {
+    for (const sample of this.#evidence) if (sample.run.hasStrayError) this.#excuse(sample);
     const { hitAtMs = -1 } = this.#findings;
     if (this.#hitBudget !== null && hitAtMs >= this.#sinceMs) this.#hit(hitAtMs);
     else if (this.#hitAtMs !== null) this.#change(addHit(this.#hitAtMs));
@@ -173,8 +178,17 @@ export class CheckTester {
       if (sample.hasSentFollowUp) this.#endFollowUpTest(hasSent ? null : sample.name);
       this.#hitNow();
     } else if (answer !== "not-executed") this.#change(withdraw(sample.name));
+    else if (sample.run.hasStrayError) this.#excuse(sample);
     else if (this.#hitBudget !== null) this.#miss(sample, isSettled);
     this.#requestSlot();
+  }
+
+  /** If a handler did not await its request, and that has failed, then "not-executed" is the right answer. */
+  #excuse(sample: Sample): void {
+    this.#evidence.delete(sample);
+    this.#queue.keep((each) => each !== sample);
+    if (this.#lastMiss === sample) this.#lastMiss = null;
+    this.#change(excuse(sample.name));
   }
 
   /** It ends every known test, also one that a wrong clock has dated later. */
@@ -186,6 +200,7 @@ export class CheckTester {
   #hit(atMs: number): void {
     this.#hitAtMs = atMs;
     this.#hitBudget = this.#lastMiss = null;
+    this.#evidence.clear();
     this.#queue.keep(({ hasSentFollowUp }) => hasSentFollowUp && this.#followUpBudget !== null);
     this.#change(addHit(this.#hitAtMs));
   }
@@ -195,6 +210,7 @@ export class CheckTester {
     const { missed } = this.#findings;
     // A verdict that a running node has reached needs no more evidence.
     const isDecided = missed.length >= MISSES_MAX && !missed.every(this.#isAbandoned);
+    if (!isDecided) this.#evidence.add(sample);
     this.#change(isDecided ? withdraw(sample.name) : addMiss(sample.name, isSettled ? "missed" : "unsettled"));
   }
 

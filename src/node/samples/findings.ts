@@ -102,6 +102,14 @@ export function withdraw({ task }: SampledTask): Change {
   return (findings) => ({ ...findings, unsettled: findings.unsettled.filter((each) => each.task !== task) });
 }
 
+/** The task may have had no effect after all, so the check may have been right. */
+export function excuse(sampled: SampledTask): Change {
+  return (findings) => ({
+    ...withdraw(sampled)(findings),
+    missed: findings.missed.filter(({ task }) => task !== sampled.task),
+  });
+}
+
 /** With null, the check sends the follow-ups, or the handler sends none any more. */
 export function setWithoutFollowUp(sampled: SampledTask | null): Change {
   return (findings) => {

@@ -23,6 +23,8 @@ export interface Sample {
   readonly record: TaskRecord;
   readonly name: SampledTask;
   readonly hasSentFollowUp: boolean;
+  /** This can become true long after the run. */
+  readonly run: { readonly hasStrayError: boolean };
   readonly endedAt: number;
   readonly settlesAt: number;
   /** When the last check began; -Infinity before the first. */

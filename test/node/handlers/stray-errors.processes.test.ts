@@ -69,6 +69,10 @@ test("the provider refuses ten requests that nobody awaits: the stories say so, 
     for (const topic of ["checked", "lingering", "batches", "failing"])
       expect(await storyOf(topic, "--node", node.address)).toMatch(STORY);
     expect(await storyOf("patient", "--node", node.address)).not.toContain("no mail");
+    // The check is right about these tasks, so it must not count as blind.
+    const isBelieved = async () =>
+      !(await (await fetch(`http://${node.address}/status`)).text()).includes("check-misses");
+    await waitUntil("the end of the doubt about the check", isBelieved, 60_000);
   }
   expect(await storyOf("unchecked", "--data-dir", cell.path)).toMatch(STORY);
 
