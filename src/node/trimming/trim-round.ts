@@ -119,7 +119,7 @@ export class TrimRound {
       if (epochEnd >= ends.get(partition)!) continue;
       if (epochEnd > old[partition]!.logStart) ends.set(partition, epochEnd);
       else ends.delete(partition);
-      obstacle ||= `partition ${partition} has other records than a cell has read there`;
+      obstacle = `partition ${partition} has other records than a cell has read there`;
     }
     if (!(await this.#isSameTopic(trimmed, direct))) return { finished, obstacle: "it was deleted and created again" };
     if (ends.size > 0) await this.#trimming.deleteRecords(topic, ends);
