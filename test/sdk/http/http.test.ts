@@ -376,7 +376,9 @@ test("in a node, a 409 uses no attempt, and the check is asked before each POST"
   const node = await cell.start(resolveTasks([{ name: "test", exported }]));
   const end = async () => (await node.task({ id: "o-1", topic: "" }))!.journal!.ends[0]?.outcome;
   await waitUntil("its end", async () => (await end()) !== undefined, 120_000);
-  expect([await end(), seen.join(" ")]).toEqual(["executed", "POST GET POST GET GET POST"]);
+  // The last request tests the check on the success (R33).
+  await waitUntil("its sample", () => seen.length === 7, 120_000);
+  expect([await end(), seen.join(" ")]).toEqual(["executed", "POST GET POST GET GET POST GET"]);
 });
 
 test("a clean restart of the service under a backlog parks no task", async () => {

@@ -25,6 +25,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/start-config.ts": "refuses options before a node starts",
   "src/node/lifecycle/preflight.ts": "refuses options and definitions before a node starts",
   "src/node/lifecycle/name-collisions.ts": "refuses topic names before a node starts",
+  "src/node/lifecycle/rejections.ts": "listens to the process",
   "src/config/flags.ts": "reads arguments",
   "src/config/env-files.ts": "reads files into the environment",
   "src/backends/coordinator/zookeeper/connection.ts":
@@ -53,6 +54,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/admin/text/activity-text.ts": "text for an operator",
   "src/admin/text/call-text.ts": "text for an operator",
   "src/admin/text/count-text.ts": "text for an operator",
+  "src/admin/text/executed-by-text.ts": "text for an operator",
   "src/admin/text/key-text.ts": "text for an operator",
   "src/admin/text/payload-text.ts": "text for an operator",
   "src/admin/text/story-events.ts": "text for an operator",

@@ -257,8 +257,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r28-rate",
     bug: "a start takes no token of its key",
-    find: "gate.rate.take(1, now, -Infinity);",
-    replace: "",
+    find: "is owed.\n    gate.rate.take(1, now, -Infinity);",
+    replace: "is owed.",
     overrides: { ...ONE_TENANT, ...CALM, perKey: { perSecond: 4 } },
   },
   {
@@ -1119,8 +1119,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r20-answers",
     bug: '"not executed" drops the task',
-    find: 'if (answer === "executed") {',
-    replace: 'if (answer !== "unknown") {',
+    find: 'if (answer === "executed") {\n    countEffect',
+    replace: 'if (answer !== "unknown") {\n    countEffect',
   },
   {
     id: "r20-checked-first",
@@ -1675,6 +1675,21 @@ export const seededBugs: readonly SeededBug[] = [
     find: "if (asksCheck && isAnnounced && leader.settling.remainingMs(question) > 0) return ClaimVerdict.wait;",
     replace: "",
     overrides: { ...LATE, operator: ["cancel"] },
+  },
+  {
+    id: "r33-token",
+    bug: "a sample has a newer token than its run",
+    find: "grantNumber: token.sequence,",
+    replace: "grantNumber: token.sequence + 1,",
+    overrides: { hasCheck: true },
+  },
+  {
+    id: "r33-believed",
+    bug: "a check that has failed its test is believed",
+    find: 'if (distrust === "wrong") {',
+    replace: "if (false) {",
+    // Where the seeds' checks lie, any second effect is allowed.
+    coreTest: "r33-samples",
   },
   {
     id: "r34-unfinished",
