@@ -82,7 +82,7 @@ async function payUntilCheckIsFoundBlind(cell: PaymentCell): Promise<string[]> {
     names.push(`plain-blind-${names.length}`);
     await cell.send([{ name: names.at(-1)! }], topic);
     await cell.settled(names, topic);
-    return (await cell.metrics('vouch_alarm{alarm="check-misses"} 1')).length > 0;
+    return cell.output().includes('"alarm":"check-misses"');
   });
   return names;
 }

@@ -26,7 +26,10 @@ const READ_SECRETS_EVERY_MS = 1_000;
 const STARTING = "this node is still starting";
 
 export interface EndpointHandlers {
-  /** Is asked at both ends about a peer whose hello is right. Both nodes log the reason. null accepts the peer. */
+  /**
+   * Is asked at both ends, before the hello is judged: an old release may have other parameters, but those are not what
+   * to mend. Both nodes log the reason. null accepts the peer.
+   */
   whyUnwanted?(peer: Incarnation): string | null;
   onLink(link: Link): void;
   /** `receiverBootId`: the process that the sender meant. A message for an earlier process must be refused (R2). */
@@ -231,12 +234,12 @@ export class PeerEndpoint {
       throw new VouchError("protocol", `unexpected handshake frame "${frame.type}"`);
     }
     if (self === null) refuse(connection, STARTING);
+    const unwanted = frame.hello && this.#handlers.whyUnwanted?.(toIncarnation(frame.hello.nodeId, frame.hello.bootId));
+    if (unwanted) refuse(connection, unwanted);
     const judgement = judgeHello(self, frame, dial?.expected ?? null);
     if (!judgement.accepted) refuse(connection, judgement.reason, judgement.peerReason);
     const { nodeId, bootId } = judgement.hello;
     const peer = toIncarnation(nodeId, bootId);
-    const unwanted = this.#handlers.whyUnwanted?.(peer) ?? null;
-    if (unwanted !== null) refuse(connection, unwanted);
     if (dial === undefined) connection.sendFrame(encodeHello("accepted", helloTo(self, { nodeId, bootId })));
     connection.open(peer);
     if (!connection.isSealed) this.counters.unsealedLinks++;
