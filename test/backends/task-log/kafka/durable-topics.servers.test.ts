@@ -223,7 +223,7 @@ test("doctor --print leaves out what the cluster refuses, also if the task topic
   await using folder = await temporaryFolder("vouch-print");
   const script = await printedScript("managed-missing", folder.path);
   expect(script).not.toMatch(/--config "?(min.insync|unclean|segment)/);
-  expect(script.match(/--config retention.ms=-1/g)).toHaveLength(5);
+  expect(script.match(/^(?!#).*--config retention.ms=-1/gm)).toHaveLength(5);
   expect(script).toContain("# managed-missing.dead is created without min.insync.replicas=1, ");
   expect(script).toContain("ACLS=no");
 });
