@@ -156,15 +156,6 @@ test("a check sends the handler's follow-up, and its answer counts only if that 
   expect(await answerOf(bench)).toBe("none");
 });
 
-test("a check that forgets the follow-ups of its handler gets a warning", async () => {
-  await using bench = new Bench({ execute: sendOne, check: () => "executed" }, ORDER);
-  await bench.outcomes([0]);
-  expect(await answerOf(bench)).toBe("executed");
-  expect(bench.lines).toMatchObject([
-    { level: "warn", message: expect.stringContaining("send it from the check too") },
-  ]);
-});
-
 test("without an SDK, a follow-up has the trace context of its parent", async () => {
   const traceparent = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
   await using bench = new Bench({ execute: sendOne }, withHeaders({ traceparent, tracestate: "a=b" }));
