@@ -76,9 +76,127 @@ var __esm = (fn, res, err) => () => {
   return res;
 };
 
-// src/util/redact.ts
+// src/util/redact/data.ts
+function shownFieldsOf(data) {
+  const names = Object.keys(data);
+  const { message, code, name } = data;
+  const isError = typeof message === "string" || typeof code === "string" || typeof name === "string" && name.endsWith("Error");
+  if (code === "" || !isError)
+    return names;
+  return names.filter((each) => ERROR_FIELD.test(each) || ID_FIELD.test(each) && typeof data[each] !== "object");
+}
+function findPlaceholder(value) {
+  if ("pipe" in value && typeof value.pipe === "function" && "on" in value)
+    return "[a stream]";
+  return isAxiosRequest(value) ? "[a request]" : null;
+}
+function isAxiosRequest(value) {
+  return typeof value === "object" && value !== null && "validateStatus" in value && "headers" in value;
+}
+var ERROR_FIELD, ID_FIELD;
+var init_data = __esm(() => {
+  ERROR_FIELD = /message$|code$|^status|^(?:msg|title|description|reason|name|type|kind|errno|sqlState|severity|cause|errors?)$|^(?:constraint|table|column)(?:_name)?$/i;
+  ID_FIELD = /^id$|_id$|[a-z]Id$|^order(?:_?[Nn]umber)?$/;
+});
+
+// src/util/redact/secrets.ts
+function redactNamedSecrets(text) {
+  const withoutNamed = withoutValues(text, NAME, (match) => findNamedValue(text, match));
+  return withoutValues(withoutNamed, SHORT_OPTION, ({ 0: option, index }) => {
+    const at = index + option.length;
+    return { at, openQuote: /["'](?=[^\s"']*$)/.exec(option)?.[0] ?? "" };
+  }).replace(BEARER_TOKEN, "$1…");
+}
+function findNamedValue(text, { 0: whole, 1: name = "", 2: spaced = "", index }) {
+  const joint = spaced.trim();
+  const joinsArguments = joint === "" || joint.endsWith(",");
+  if (joinsArguments && !name.startsWith("-"))
+    return null;
+  if (!isSecretName(name, VARIABLE_OR_OPTION.test(name)))
+    return null;
+  const at = index + whole.length;
+  const openQuote = joint.length <= 1 ? quoteAt(text.charAt(index - 1), 0) : "";
+  if (joinsArguments)
+    return text[at] === "-" ? null : { at, openQuote };
+  if (joint === "=" || quoteAt(text, at) !== "")
+    return { at, openQuote };
+  return joint === ":" && HEADER_NAME.test(name) ? { at, openQuote, isHeader: true } : null;
+}
+function isSecretName(name, isVariable) {
+  const words = name.replace(/([a-z])([A-Z])/g, "$1_$2").replaceAll("-", "_").toLowerCase();
+  return (SECRET_NAME.test(words) || isVariable && SECRET_VARIABLE.test(words)) && !NO_SECRET.test(words);
+}
+function quoteAt(text, at) {
+  return /^\\?["']/.exec(text.slice(at, at + 2))?.[0] ?? "";
+}
+function withoutValues(text, pattern, find) {
+  let kept = "";
+  let position = pattern.lastIndex = 0;
+  for (let match = pattern.exec(text);match !== null; match = pattern.exec(text)) {
+    const start = find(match);
+    if (start === null)
+      continue;
+    const ownQuote = quoteAt(text, start.at);
+    const from = start.at + ownQuote.length;
+    const to = findValueEnd(text, from, ownQuote || start.openQuote, start.isHeader === true);
+    if (to === from)
+      continue;
+    kept += `${text.slice(position, from)}…`;
+    pattern.lastIndex = position = to;
+  }
+  return kept + text.slice(position);
+}
+function findValueEnd(text, from, quote, isHeader) {
+  for (let at = from;at < text.length; at++) {
+    if (quote === "") {
+      NEXT_FIELD.lastIndex = at;
+      if (text[at] === `
+` || !isHeader && text[at] === " " || NEXT_FIELD.test(text))
+        return at;
+    } else if (text.startsWith(String.raw`'\''`, at))
+      at += 3;
+    else if (text.startsWith(quote, at) && !/\w/.test(text.charAt(at + quote.length)))
+      return at;
+    else if (text[at] === "\\")
+      at++;
+  }
+  return text.length;
+}
+function secretsInEnvironment() {
+  if (valuesOfThisTurn !== null)
+    return valuesOfThisTurn;
+  queueMicrotask(() => valuesOfThisTurn = null);
+  const values = Object.entries(globalThis.process?.env ?? {}).flatMap(([name, value = ""]) => secretsOfVariable(name, value.trim().toWellFormed())).filter((value) => value.length >= VALUE_LENGTH_MIN && !SHORT_NUMBER.test(value)).flatMap((value) => [value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)]);
+  return valuesOfThisTurn = [...new Set(values)].sort((a, b) => b.length - a.length);
+}
+function secretsOfVariable(name, value) {
+  if (isSecretName(name, true))
+    return [value, value.replace(/^(?:Bearer|Basic) /, "")];
+  return value.includes("@") ? [URL.parse(value)?.password ?? ""] : [];
+}
+var SECRET_NAME, SECRET_VARIABLE, NO_SECRET, VALUE_LENGTH_MIN = 6, SHORT_NUMBER, NAME, VARIABLE_OR_OPTION, HEADER_NAME, SHORT_OPTION, BEARER_TOKEN, NEXT_FIELD, valuesOfThisTurn = null;
+var init_secrets = __esm(() => {
+  SECRET_NAME = /(?:password|passwd|passphrase|secret|token|credentials?|authorization|cookie|(?:^|_)(?:pass|auth)|_pwd|(?:api|access|secret|private|signing|encryption|license|account)_?key)$/;
+  SECRET_VARIABLE = /password|passwd|(?:^|_)(?:secrets?|tokens?|keys?|apikey|pass|pw|pat|salt)(?:_|$)/;
+  NO_SECRET = /_(?:file|path|dir|url|uri|endpoint|id|name|user|username|prefix|header|field|type|ms|seconds|ttl)$|(?:public|partition|sort|primary|routing|cache|order|task|object|^_+)_key|idempotency|max_tokens/;
+  SHORT_NUMBER = /^\d{1,9}$/;
+  NAME = /(?<![\w-])([\w-]{1,64})( ?= ?|\\?["']?: ?| |\\?["'], ?)/g;
+  VARIABLE_OR_OPTION = /^(?:--|[A-Z\d_]+$)/;
+  HEADER_NAME = /authorization$|cookie$|^x-|^api-?key$|^private-token$/i;
+  SHORT_OPTION = /\s(?:-u|--user)[ =]["']?[\w.@-]{0,100}:|\b(?:mysql|mariadb)[\w-]{0,10} [^\n]{0,200}?-p(?<=[\s"']-p)|\bsshpass -p ?|\bredis-cli [^\n]{0,200}?-a (?<=\s-a )/g;
+  BEARER_TOKEN = /\b(Bearer )(?=[\w.~+/-]{0,15}\d|\S{16})[\w.~+/=-]{8,}/g;
+  NEXT_FIELD = /[&;]\w{1,64}=|\\?"(?:[\]}]|,\\?")/y;
+});
+
+// src/util/redact/urls.ts
 function redactUrls(text) {
-  return text.replace(INVALID_URL, "…").replace(AFTER_SCHEME, (rest) => keepingPunctuation(rest, hostOf)).replace(QUERY, (query) => keepingPunctuation(query, () => "?…"));
+  return text.replace(INVALID_URL, "…").replace(ENCODED_URL, decodeDelimiters).replace(AFTER_SCHEME, (rest) => keepingPunctuation(rest, hostOf)).replace(QUERY, (query) => keepingPunctuation(query, () => "?…")).replace(REQUEST_PATH, (_, before, path) => {
+    return before + keepingPunctuation(path, (whole) => plainStartOf(whole, !NO_WEBHOOK.test(before)));
+  });
+}
+function decodeDelimiters(encoded) {
+  const decoded = encoded.replace(ENCODED_DELIMITER, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
+  return decoded.startsWith("://") ? decoded : encoded;
 }
 function keepingPunctuation(match, redact) {
   let end = match.length;
@@ -94,25 +212,98 @@ function hostOf(afterScheme) {
     return "…";
   return host + (rest.length > 1 ? "/…" : rest);
 }
-function withoutQueryParameters(message) {
-  const at = message.indexOf(PARAMETERS);
-  return at < 0 ? message : message.slice(0, at);
+function plainStartOf(path, mayBeWebhook) {
+  const segments = path.split("/");
+  const last = segments.findLastIndex((segment) => segment !== "");
+  const cut = segments.findIndex((segment, i) => !PLAIN_SEGMENT.test(segment) && !(RANDOM_ID.test(segment) && !(mayBeWebhook && i === last)));
+  return cut < 0 ? path : [...segments.slice(0, cut), "…"].join("/");
 }
-function findPlaceholder(value) {
-  if ("pipe" in value && typeof value.pipe === "function" && "on" in value)
-    return "[a stream]";
-  return isAxiosRequest(value) ? "[a request]" : null;
-}
-function isAxiosRequest(value) {
-  return typeof value === "object" && value !== null && "validateStatus" in value && "headers" in value;
-}
-var AFTER_SCHEME, HOST_AND_PORT, PUNCTUATION = ".,:;!?')}\\", QUERY, INVALID_URL, PARAMETERS = `
-params: `;
-var init_redact = __esm(() => {
+var AFTER_SCHEME, ENCODED_URL, ENCODED_DELIMITER, HOST_AND_PORT, PUNCTUATION = ".,:;!?')}\\", QUERY, INVALID_URL, REQUEST_PATH, PLAIN_SEGMENT, RANDOM_ID, NO_WEBHOOK;
+var init_urls = __esm(() => {
   AFTER_SCHEME = /(?<=[a-z\d]:(?:\/\/|\\\/\\\/))[^\s"<>`/][^\s"<>`]*/gi;
+  ENCODED_URL = /(?:%(?:25)?3a(?:\/|%(?:25)?2f)|:%(?:25)?2f)[^\s"<>`]*/gi;
+  ENCODED_DELIMITER = /%(?:25)?(23|2f|3a|3f|40|5b|5d)/gi;
   HOST_AND_PORT = /^(?:\[[\da-f:.]+\]|[^:]*)(?::\d*)?$/i;
-  QUERY = /\?[\w.%[\]-]{1,100}=[^\s"<>`]*/g;
+  QUERY = /(?:\?[\w.%[\]-]{1,100}=|%3[Ff][\w.-]{1,100}%3[Dd])[^\s"<>`]*/g;
   INVALID_URL = /(?<=Failed to parse URL from )\S.*|(?<=^").*(?=" cannot be parsed as a URL)/g;
+  REQUEST_PATH = /(\b(?:GET|HEAD|POST|PUT|PATCH|DELETE)[ :]["'`]?(?=\/)|"(?:path|url|uri|instance)\\?": ?\\?"(?=\\?\/)|requested URL (?=\/)|No static resource )([^\s"<>`?]+)/g;
+  PLAIN_SEGMENT = /^(?:|[a-z]{1,15}(?:_[a-z]{1,15})?|v\d{1,2}|(?:[A-Za-z]{1,15}[-_])?\d[\d.-]{0,19})\\?$/;
+  RANDOM_ID = /^(?:[\da-f]{8}-[\da-f-]{27}|[a-z]{2,4}_[A-Za-z\d]{1,40})\\?$/;
+  NO_WEBHOOK = /^(?:GET|HEAD|PUT|PATCH|DELETE)/;
+});
+
+// src/util/redact/redact.ts
+function redactSecrets(text) {
+  const { first = [], last = [] } = Object.groupBy(secretsInEnvironment(), (it) => WORD.test(it) ? "last" : "first");
+  return without(last, redactNamedSecrets(redactUrls(without(first, text))));
+}
+function without(secrets, text) {
+  return secrets.reduce((rest, secret) => rest.replaceAll(secret, "…"), text);
+}
+var WORD;
+var init_redact = __esm(() => {
+  init_secrets();
+  init_urls();
+  WORD = /^[a-z]+$/i;
+});
+
+// src/util/redact/rows.ts
+function redactRows(text) {
+  const [statement = ""] = text.split(DRIZZLE_PARAMETERS, 1);
+  return withoutKnexValues(QUOTATIONS.reduce(withoutQuotation, withoutPrismaArguments(statement)));
+}
+function withoutQuotation(text, [before, after]) {
+  const start = before.exec(text);
+  if (start === null)
+    return text;
+  const from = start.index + start[0].length;
+  return `${text.slice(0, from)}…${fromLast(after, text.slice(from))}`;
+}
+function fromLast(pattern, text) {
+  let at = text.length;
+  for (const { index } of text.matchAll(pattern))
+    at = index;
+  return text.slice(at);
+}
+function withoutPrismaArguments(colored) {
+  if (!colored.includes(PRISMA_CALL))
+    return colored;
+  const text = colored.replace(COLOR, "");
+  const at = text.search(PRISMA_ARGUMENTS);
+  if (at < 0)
+    return text;
+  const reason = fromLast(PRISMA_ARGUMENTS_END, text.slice(at)).replace(PRISMA_ARGUMENTS_END, "");
+  return `${text.slice(0, at).trimStart()}\`${PRISMA_CALL}: ${reason || "…"}`;
+}
+function withoutKnexValues(text) {
+  const [start, end] = [text.search(KNEX_STATEMENT), text.lastIndexOf(" - ")];
+  if (start < 0 || end < start)
+    return text;
+  const statement = text.slice(start, end);
+  const keyword = KNEX_VALUES.exec(statement);
+  if (keyword === null || !/[`']/.test(statement))
+    return text;
+  return `${text.slice(0, start + keyword.index + keyword[0].length)}…${text.slice(end)}`;
+}
+var DRIZZLE_PARAMETERS, QUOTATIONS, PRISMA_CALL = " invocation", PRISMA_ARGUMENTS, PRISMA_ARGUMENTS_END, COLOR, KNEX_STATEMENT, KNEX_VALUES;
+var init_rows = __esm(() => {
+  DRIZZLE_PARAMETERS = /(?:\n|\\n)params: /;
+  QUOTATIONS = [
+    [/[Ff]ailing row contains \(/, /\)\./g],
+    [/\bKey \([^\n=]{1,200}\)=\(/, /\)(?:\.| already exists| is )/g],
+    [/(?:invalid input (?:syntax|value) for [\w ."\\]{1,80}|malformed \w+ literal|value out of range): \\?"/, /\\?"/g],
+    [/\bvalue \\?"(?=[^"]{1,100}" is out of range)/, /\\?" is out of range/g],
+    [/Duplicate entry '/, /' for key/g],
+    [/[Ii]ncorrect \w{1,20} value: '/, /'(?: for |$)/g],
+    [/syntax to use near '/, /' at line/g],
+    [/ dup key: \{/, /\}/g],
+    [/entity of type \S{1,100} matching: [{[]/, /[}\]]/g]
+  ];
+  PRISMA_ARGUMENTS = /` invocation(?::\n\n| in\n[^→]{1,2000}→[^\n]{1,500}\()\{\n/;
+  PRISMA_ARGUMENTS_END = /\n {0,200}\}\)?\n\n/g;
+  COLOR = /\x1b\[\d{1,3}m/g;
+  KNEX_STATEMENT = /(?:^|: |")(?:insert|replace|update|delete|select) /i;
+  KNEX_VALUES = / (?:values|set|where) /i;
 });
 
 // src/util/escape.ts
@@ -197,6 +388,12 @@ function isJsonObject(value) {
 function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
+function isPlainObject(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
 function fieldsOf(value) {
   return isObject(value) ? value : {};
 }
@@ -277,11 +474,11 @@ function describeResponse(value) {
   return `HTTP ${String(status)}${known === undefined ? "" : ` from ${known.origin}`}`;
 }
 function describeData(value) {
-  for (const make of [() => smallJson(value), () => plainText(value)]) {
+  for (const make of [() => smallJson(value), () => redactRows(plainText(value))]) {
     try {
       const text = make();
       if (typeof text === "string")
-        return redactUrls(shortened(text, MESSAGE_LENGTH_MAX));
+        return redactSecrets(shortened(text, MESSAGE_LENGTH_MAX));
     } catch {}
   }
   return "something that has no text";
@@ -303,7 +500,7 @@ function smallJson(data) {
       return Array.from(parent, simplify);
     if (!isJsonObject(parent))
       return parent;
-    return Object.fromEntries(Object.keys(parent).map((name) => [name, simplify(parent[name])]));
+    return Object.fromEntries(shownFieldsOf(parent).map((name) => [name, simplify(parent[name])]));
   });
 }
 function plainText(data) {
@@ -345,8 +542,12 @@ function findRootIndex(causes) {
 }
 function messageOf(thrown) {
   try {
-    const message = shortened(withoutQueryParameters(String(toError(thrown).message)), MESSAGE_LENGTH_MAX);
-    return thrown instanceof VouchError ? message : redactUrls(message);
+    const error = toError(thrown);
+    const message = String(error.message);
+    const isRedacted = thrown instanceof VouchError || error !== thrown && typeof thrown !== "string";
+    if (isRedacted)
+      return shortened(message, MESSAGE_LENGTH_MAX);
+    return redactSecrets(shortened(redactRows(message), MESSAGE_LENGTH_MAX));
   } catch {
     return NO_TEXT;
   }
@@ -419,11 +620,13 @@ function extractFrames(stack) {
     at `);
   if (start < 0)
     return "";
+  const end = stack.indexOf(`
+`, start + 1);
   for (let line = start;line > 0 && stack.startsWith(`
     at `, line); line = stack.lastIndexOf(`
 `, line - 1))
     start = line;
-  return stack.slice(start);
+  return stack.slice(start, end < 0 ? undefined : end);
 }
 function describeSourceLocation(thrown) {
   if (typeof thrown !== "object" || thrown === null)
@@ -452,7 +655,9 @@ function codeOf(thrown) {
 }
 var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TaskLogError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
+  init_data();
   init_redact();
+  init_rows();
   init_values();
   VouchError = class VouchError extends Error {
     code;
@@ -602,7 +807,7 @@ function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
   if (isRejected)
     return isBroken(error);
   const message = typeof error.message === "string" ? error.message : "";
-  const own = error.cause === undefined ? message : message.replace(PARAMETERS2, "");
+  const own = error.cause === undefined ? message : message.replace(PARAMETERS, "");
   const text = refusal === null ? own : withoutQuotedRefusal(own, chain).replace(REFUSAL_IN_WORDS[refusal.status], "");
   const rest = text.replace(UNREACHED_IN_WORDS, "");
   if (SOCKET_CODE_IN_WORDS.test(rest))
@@ -630,12 +835,6 @@ function withoutQuotedRefusal(text, chain) {
 function isBodyOfDefiniteResponse(error, inner) {
   const isData = typeof inner === "string" || isPlainObject(inner);
   return isData && hasResponse(error) && (isHttpRejection(error) || parseRefusal(error) !== null);
-}
-function isPlainObject(value) {
-  if (typeof value !== "object" || value === null)
-    return false;
-  const prototype = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 function isRejection(error) {
   const { name, code, errno, sqlState, responseCode } = error;
@@ -727,7 +926,7 @@ function asWords(text) {
   return text.replace(/(?<=[a-z])(?=[A-Z])|_/g, " ");
 }
 function isFailingStatus(status) {
-  return status !== null && (status >= 500 || status === 408 || status === 429) && status < 600;
+  return status !== null && (status >= 499 || status === 408 || status === 429) && status < 600;
 }
 function isAmbiguousStatus(status) {
   if (status === null || status === 307 || status === 308)
@@ -737,8 +936,9 @@ function isAmbiguousStatus(status) {
 function anyOf(...patterns) {
   return new RegExp(`^(?:${patterns.map((each) => typeof each === "string" ? each : each.source).join("|")})$`);
 }
-var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS2, NO_NUMBER, IMPLIES_RESPONSE, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
+var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, IMPLIES_RESPONSE, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
 var init_ambiguous_errors = __esm(() => {
+  init_values();
   init_retry_after();
   SOCKET_CODES = [
     "ECONNRESET",
@@ -769,21 +969,48 @@ var init_ambiguous_errors = __esm(() => {
   UNREACHED_IN_WORDS = new RegExp(`\\b(?:connect (?:${SOCKET_CODES.join("|")})|getaddrinfo E[A-Z_]+|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)\\b`, "g");
   SOCKET_CODE_IN_WORDS = new RegExp(`\\b(?:${SOCKET_CODES.join("|")}|ESOCKETTIMEDOUT)\\b`);
   LOST_IN_WORDS = [
-    /\btime[ds]?[ -]?outs?\b|\bdeadline\b.{0,20}\bexceeded\b|\btook too long\b|\bcontext cancell?ed\b/i,
+    /\btim(?:e[ds]?|ing)[ -]?outs?\b|\bdeadline\b.{0,20}\bexceeded\b|\btook too long\b|\bcontext cancell?ed\b/i,
     /\b(?:connection|socket|stream|request|session|channel)\b.{0,40}\b(?:closed|lost|reset|terminated|ended|aborted|broken?|dropped|killed|destroyed|cancell?ed|hang ?up|unexpectedly)\b/i,
     /\b(?:closed|lost|reset|terminat\w+|aborted|broken|dropped)\b.{0,12}\b(?:connection|socket|stream|pipe)\b/i,
     /\b(?:other side closed|premature close|gone away|unexpected EOF|EOF$|disconnect(?:ed)?|network error|operation was (?:aborted|cancell?ed))\b/i,
     /\bno (?:answer|response|reply)\b|\b(?:did not|didn't) (?:answer|respond|reply)\b/i,
-    /^(?:aborted|terminated|redirect count exceeded|unexpected redirect|unknown RESP type.*)$/i,
+    /^(?:\w*\s?Error: )?(?:aborted|terminated|redirect count exceeded|unexpected redirect|unknown RESP type.*)$/i,
     /\bnot queryable\b|\balready (?:released|committed)\b|\b(?:cannot|could not|fail\w*)\b.{0,12}\broll(?:ed)? ?back\b|\brollback failed\b/i,
     /\b(?:http|status|code|respon\w+|answer\w*|return\w*|said|got)\b\D{0,24}\b(?:5\d\d|30[123]|408|429)\b/i,
     /(?:^|\b(?:fail\w*|error)(?: with)?\W{1,3})(?:5\d\d|30[123]|408|429)\b(?![.,]\d)/i,
-    /\b(?:Internal Server Error|Bad Gateway|Service Unavailable|Too Many Requests)\b/i
+    /\b(?:Internal Server Error|Bad Gateway|Service (?:Temporarily )?Unavailable|Too Many Requests)\b/i,
+    /\binvalid response\b.{0,30}\bupstream\b|\bupstream\b.{0,24}\bunavailable\b/i
   ];
-  PARAMETERS2 = /\nparams: .*/s;
+  PARAMETERS = /\nparams: .*/s;
   NO_NUMBER = /\bBigInt\b|\.to(?:Fixed|Precision|Exponential) is not a function/;
   IMPLIES_RESPONSE = anyOf(/RestException|TwilioServiceException/);
-  REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi };
+  REFUSAL_IN_WORDS = {
+    429: /\b429\b|Too Many Requests/gi,
+    503: /\b503\b|Service (?:Temporarily )?Unavailable/gi
+  };
+});
+
+// src/tasks/errors/hidden-causes.ts
+function hiddenCauses({ code, details, context }) {
+  if (isError(context) || kindOf(context) === "Response")
+    return [context];
+  const found = code === "" && typeof details === "string" ? CAUSE_IN_DETAILS.exec(details) : null;
+  return found === null ? [] : [{ name: found[1], message: found[2], code: found[3] }];
+}
+function hidesItsReason(error) {
+  const { name, message, code } = error;
+  if (typeof message !== "string" || code)
+    return false;
+  if (FETCH_FAILED.test(message))
+    return true;
+  return (name === "PostgrestError" || isPlainObject(error)) && GATEWAY_BODY.test(message);
+}
+var CAUSE_IN_DETAILS, FETCH_FAILED, GATEWAY_BODY;
+var init_hidden_causes = __esm(() => {
+  init_values();
+  CAUSE_IN_DETAILS = /^Caused by: (\w+): (.*?)(?: \((\w+)\))?$/m;
+  FETCH_FAILED = /(?:^|: )fetch failed$/;
+  GATEWAY_BODY = /^\s*(?:<|$)/;
 });
 
 // src/tasks/errors/outcome-errors.ts
@@ -796,7 +1023,6 @@ __export(exports_outcome_errors, {
   OutcomeUnknown: () => OutcomeUnknown,
   Snooze: () => Snooze,
   classifyThrown: () => classifyThrown,
-  failedAtService: () => failedAtService,
   findServiceFailure: () => findServiceFailure,
   flagAsReturned: () => flagAsReturned,
   freeRepeat: () => freeRepeat,
@@ -842,9 +1068,6 @@ function flagAsReturned(error) {
 function waitsInDoubt(thrown) {
   return readOutcomeMarker(thrown) === "unknown" && ((SNOOZE in thrown) || (RETRY_AFTER in thrown));
 }
-function failedAtService(message) {
-  return Object.assign(new FailedForGood(message), { [SERVICE_AT_FAULT]: true });
-}
 function judgeThrown(thrown, mayHaveActed) {
   return {
     end: classifyThrown(thrown, mayHaveActed),
@@ -879,7 +1102,7 @@ function findServiceFailure(thrown) {
     return judged.serviceFailure;
   const ownMarker = readOutcomeMarker(thrown);
   if (ownMarker === "failed-for-good")
-    return SERVICE_AT_FAULT in thrown ? OUTAGE : null;
+    return null;
   const retryAfterMs = orNull(() => thrown[RETRY_AFTER]);
   if (ownMarker === "unknown" && retryAfterMs !== null)
     return { retryAfterMs };
@@ -919,8 +1142,12 @@ function isFailedForGood(thrown) {
   return (JUDGED.get(thrown)?.end ?? readOutcomeMarker(thrown)) === "failed-for-good";
 }
 function isOutcomeUnknown(error, chain) {
+  if (readOutcomeMarker(error) === "unknown")
+    return true;
   const inside = collectErrors(error);
-  return readOutcomeMarker(error) === "unknown" || mayHaveLostResponse(error, chain, findLongestRefusal(inside), holdsForAny(inside, isRejection));
+  if (inside.length === 1 && hidesItsReason(error))
+    return true;
+  return mayHaveLostResponse(error, chain, findLongestRefusal(inside), holdsForAny(inside, isRejection));
 }
 function findLongestRefusal(errors) {
   const refusals = errors.flatMap((error) => orNull(() => parseRefusal(error)) ?? []);
@@ -947,11 +1174,11 @@ function collectErrors(thrown) {
   try {
     for (let at = 0;at < left.length && found.length < ERRORS_MAX; at++) {
       const next = left[at];
-      const error = typeof next === "string" || typeof next === "number" ? { message: String(next) } : next;
+      const error = typeof next === "string" || typeof next === "number" ? new Error(String(next)) : next;
       if (typeof error !== "object" || error === null || found.includes(error))
         continue;
       found.push(error);
-      const inner = directCauses(error, ERRORS_MAX);
+      const inner = [...directCauses(error, ERRORS_MAX), ...hiddenCauses(error)];
       left.push(...inner.filter((each) => orNull(() => isBodyOfDefiniteResponse(error, each)) !== true));
     }
   } catch {}
@@ -961,10 +1188,11 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, BATCH_FAILED = "its batch has failed, and some of its tasks may have had their effect";
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, BATCH_FAILED = "its batch has failed, and some of its tasks may have had their effect";
 var init_outcome_errors = __esm(() => {
   init_errors();
   init_ambiguous_errors();
+  init_hidden_causes();
   init_retry_after();
   OUTCOME_MARKER = Symbol.for("vouch.outcome");
   SNOOZE = Symbol.for("vouch.snooze");
@@ -973,7 +1201,6 @@ var init_outcome_errors = __esm(() => {
   FREE_REPEAT = Symbol.for("vouch.free-repeat");
   RETURNED = Symbol.for("vouch.returned");
   RETRY_AFTER = Symbol.for("vouch.retry-after");
-  SERVICE_AT_FAULT = Symbol.for("vouch.of-service");
   NothingHappened = class NothingHappened extends Error {
     name = "NothingHappened";
     [OUTCOME_MARKER] = "failed";
@@ -1016,8 +1243,10 @@ function errorForReturnValue(returned, hasCheck) {
   if (isError(returned) && readOutcomeMarker(returned) !== null)
     return returned;
   const status = findFailedStatus(returned);
-  if (status !== null && !isError(returned))
-    return new ResponseNotOk(status, returned);
+  if (status !== null && !isError(returned)) {
+    const message = `the handler returned an HTTP response with status ${status}, which counts as an error`;
+    return new ResponseNotOk(message, status, returned);
+  }
   const failure = findReturnedFailure(returned);
   return failure === null ? null : toUnknownOutcome(failure, hasCheck);
 }
@@ -1029,9 +1258,8 @@ function countsAsThrown(returned) {
 function isSettledResult(value) {
   if (typeof value !== "object" || value === null || !("status" in value))
     return false;
-  if (Object.keys(value).length !== 2)
-    return false;
-  return value.status === "fulfilled" ? "value" in value : value.status === "rejected" && "reason" in value;
+  const fits = value.status === "fulfilled" ? "value" in value : value.status === "rejected" && "reason" in value;
+  return fits && Object.keys(value).length === 2;
 }
 function findFailedStatus(returned) {
   try {
@@ -1042,22 +1270,68 @@ function findFailedStatus(returned) {
   }
 }
 function findReturnedFailure(returned) {
-  if (isError(returned))
-    return { shape: "an error", cause: returned };
   try {
-    for (const result of Array.isArray(returned) ? returned : [returned]) {
-      if (!isSettledResult(result))
-        break;
-      if (result.status === "rejected")
-        return { shape: "a rejected result", cause: toCause(result.reason) };
-    }
-    const { error, ok } = returned;
-    if (error && typeof error !== "function")
-      return { shape: "{ error }", cause: toCause(error) };
-    return ok === false ? { shape: "{ ok: false }" } : null;
+    return findFailure(returned, DEPTH_MAX, false);
   } catch {
     return null;
   }
+}
+function findFailure(value, depth, mayBeRow) {
+  if (typeof value !== "object" || value === null)
+    return null;
+  const isPlain = isPlainObject(value);
+  if (!isPlain && isError(value))
+    return { shape: "an error", cause: value };
+  if (isSettledResult(value))
+    return value.status === "rejected" ? { shape: "a rejected result", cause: toCause(value.reason) } : findFailure(value.value, depth, mayBeRow);
+  const failure = findOwnFailure(value, mayBeRow);
+  if (failure !== null || depth === 0)
+    return failure;
+  if (Array.isArray(value))
+    return findInList(value, depth - 1);
+  if (!isPlain)
+    return findFailure(value.value, depth - 1, mayBeRow);
+  for (const key in value) {
+    const inner = findFailure(value[key], depth - 1, mayBeRow);
+    if (inner !== null)
+      return inner;
+  }
+  return null;
+}
+function findInList(items, depth) {
+  for (let index = 0;index < items.length; index++) {
+    const failure = findFailure(items[index], index < OPENED_ITEMS_MAX ? depth : 0, true);
+    if (failure !== null)
+      return failure;
+  }
+  return null;
+}
+function findOwnFailure(value, mayBeRow) {
+  const { error, ok, success, response } = value;
+  const refused = findFailedResponse(value);
+  if (refused !== null)
+    return refused;
+  const hasError = Boolean(error) && typeof error !== "function";
+  const saysFailed = hasError || ok === false || success === false;
+  if (!saysFailed || mayBeRow && !isError(error) && !hasOnlyResultFields(value))
+    return findFailedResponse(response);
+  if (hasError)
+    return { shape: "{ error }", cause: toCause(error) };
+  return { shape: ok === false ? "{ ok: false }" : "{ success: false }" };
+}
+function findFailedResponse(value) {
+  if (!isObject(value) || typeof value["headers"]?.get !== "function")
+    return null;
+  const status = findFailedStatus(value);
+  if (status === null)
+    return null;
+  return { shape: "a result with a failed response", cause: new ResponseNotOk(`HTTP ${status}`, status, value) };
+}
+function hasOnlyResultFields(value) {
+  for (const key in value)
+    if (!RESULT_FIELDS.has(key))
+      return false;
+  return "data" in value || "ok" in value || "success" in value;
 }
 function toCause(error) {
   if (isError(error))
@@ -1071,7 +1345,7 @@ function toUnknownOutcome({ shape, cause }, hasCheck) {
   const retryAfterMs = hasCheck ? findServiceFailure(cause)?.retryAfterMs ?? null : null;
   return flagAsReturned(retryAfterMs === null ? error : refusedInDoubt(error, retryAfterMs));
 }
-var ResponseNotOk;
+var ResponseNotOk, DEPTH_MAX = 2, OPENED_ITEMS_MAX = 1000, RESULT_FIELDS;
 var init_return_value = __esm(() => {
   init_errors();
   init_values();
@@ -1081,12 +1355,13 @@ var init_return_value = __esm(() => {
     name = "ResponseNotOk";
     status;
     response;
-    constructor(status, response) {
-      super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
+    constructor(message, status, response) {
+      super(message);
       this.status = status;
       this.response = response;
     }
   };
+  RESULT_FIELDS = new Set("data error errors ok success status statusText statusCode code error_code message description count headers".split(" "));
 });
 
 // src/tasks/batches/batch-runs.ts
@@ -1673,16 +1948,17 @@ class Batcher {
     }
   }
   #endWithoutCheck(runs, thrown, retryAfterMs) {
-    if (snoozeMsOf(thrown) !== null)
-      return runs.forEach((run) => run.reject(thrown));
     for (const { task } of runs)
       this.#suspects.set(task.id, true);
     const deniesEffect = classifyThrown(thrown, true) !== "threw";
     const message = deniesEffect ? `${RETURN_OUTCOMES}: ${describeError(thrown)}` : batchFailed(thrown);
+    const snoozeMs = snoozeMsOf(thrown);
     rejectAll(runs, () => {
       const error = new OutcomeUnknown(message, { cause: thrown });
       if (deniesEffect && runs[0].context.rerunsUnknown !== true)
         flagAsReturned(error);
+      else if (snoozeMs !== null)
+        return snoozedInDoubt(error, snoozeMs);
       if (retryAfterMs === null)
         return freeRepeat(error);
       return deniesEffect ? refusedInDoubt(error, retryAfterMs) : error;
@@ -1893,7 +2169,7 @@ function headerViolations(where, given) {
   if (kindOf(given) !== "Object")
     return [`${where}: expected a plain object such as { authorization: "Bearer …" }`];
   return Object.entries(given).flatMap(([name, value]) => {
-    if (!NAME.test(name))
+    if (!NAME2.test(name))
       return [`${where}: expected names of letters, digits and dashes, got another`];
     if (RESERVED.has(name.toLowerCase()))
       return [`${where}: ${name} cannot be set, because Vouch sets it`];
@@ -1927,9 +2203,7 @@ function formatRunHeader(task, context, nodeKeys) {
     group,
     reference,
     id,
-    ...nodeKeys,
-    keys: Object.keys(nodeKeys).join(" "),
-    retry: true
+    ...nodeKeys
   };
   const header = new URLSearchParams;
   for (const [name, value] of Object.entries(fields))
@@ -1948,12 +2222,12 @@ function recordHeader(task, name) {
     return "";
   }
 }
-var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NAME, VALUE, RESERVED;
+var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NAME2, VALUE, RESERVED;
 var init_headers = __esm(() => {
   import_node_crypto = require("node:crypto");
   init_values();
   init_trace_context();
-  NAME = /^[\w!#$%&'*+.^`|~-]+$/;
+  NAME2 = /^[\w!#$%&'*+.^`|~-]+$/;
   VALUE = /^[\t -~]*$/;
   RESERVED = new Set([
     "idempotency-key",
@@ -2018,6 +2292,7 @@ var init_service_keys = __esm(() => {
     dedupWindowMs: "refused",
     initialPartitions: "refused",
     allowCompaction: "refused",
+    allowExpiry: "refused",
     startAt: "refused",
     deadTopic: "refused",
     parkedTopic: "refused",
@@ -2079,15 +2354,13 @@ function classifyResponse(response, message) {
     return new NothingHappened(message, { retryAfterMs: refusal.retryAfterMs });
   if (TEMPORARY_STATUSES.has(status))
     return new NothingHappened(message, { retryAfterMs: parseRetryAfter(response.headers) ?? 0 });
-  if (ROUTE_STATUSES.has(status))
-    return failedAtService(message);
   const unknown = () => {
     const error = Object.assign(new OutcomeUnknown(message), { status });
     return outcome === RETURNED_ERROR ? flagAsReturned(error) : error;
   };
   if (status === 409)
     return outcome === "snooze" && seconds !== undefined ? snoozedInDoubt(unknown(), Number(seconds) * 1000) : refusedInDoubt(unknown(), parseRetryAfter(response.headers) ?? 0);
-  if (status >= 400 && status < 500 && status !== 408)
+  if (status >= 400 && status < 500 && !isFailingStatus(status))
     return new FailedForGood(message);
   return unknown();
 }
@@ -2143,7 +2416,7 @@ function quoteBody({ text, isWhole }, secrets) {
   const quote = escapeText(line.slice(0, QUOTE_LENGTH_MAX));
   return isWhole && line.length <= QUOTE_LENGTH_MAX ? quote : `${quote}…`;
 }
-var OUTCOME_HEADER = "vouch-outcome", SKIPPED = "skipped", RETURNED_ERROR = "returned-error", ATTEMPT_HEADER = "vouch-attempt", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, TEMPORARY_STATUSES, ROUTE_STATUSES, SKIPPED_RESPONSE;
+var OUTCOME_HEADER = "vouch-outcome", SKIPPED = "skipped", RETURNED_ERROR = "returned-error", ATTEMPT_HEADER = "vouch-attempt", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, TEMPORARY_STATUSES, SKIPPED_RESPONSE;
 var init_responses = __esm(() => {
   init_errors();
   init_escape();
@@ -2153,8 +2426,7 @@ var init_responses = __esm(() => {
   init_headers();
   CHECK_ANSWER = /^("?)(executed|not-executed|unknown)\1$/;
   UNTRUSTED = /^(?:CERT_[A-Z_]+|\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(?:GET_ISSUER_CERT\w*|VERIFY_LEAF_SIGNATURE)|ERR_TLS_CERT_ALTNAME_INVALID)$/;
-  TEMPORARY_STATUSES = new Set([401, 403, 421, 425]);
-  ROUTE_STATUSES = new Set([404, 405, 407, 410, 426]);
+  TEMPORARY_STATUSES = new Set([401, 403, 404, 405, 407, 410, 421, 425, 426]);
   SKIPPED_RESPONSE = { status: 200, text: "", headers: { [OUTCOME_HEADER]: SKIPPED } };
 });
 
@@ -3649,8 +3921,8 @@ function check(given, walk) {
     throw invalidValue(walk, "a JSON value", shown(value) + adviceFor(value));
   if (walk.parents.includes(value))
     throw invalidValue(walk, "a JSON value", "an object that contains itself");
-  if (walk.parents.push(value) > DEPTH_MAX)
-    throw invalidValue(walk, `at most ${DEPTH_MAX} levels`, "more");
+  if (walk.parents.push(value) > DEPTH_MAX2)
+    throw invalidValue(walk, `at most ${DEPTH_MAX2} levels`, "more");
   if (Array.isArray(value))
     for (let index = 0;index < value.length; index++)
       checkAt(index, value[index], walk);
@@ -3684,7 +3956,7 @@ function invalidValue({ path: [name, ...steps] }, expected, got) {
   const texts = steps.slice(0, PATH_SHOWN_MAX).map((step) => typeof step === "string" && /^[A-Za-z_$][\w$]{0,79}$/.test(step) ? `.${step}` : `[${shown(step)}]`);
   return badInput(`${name}${texts.join("")}${steps.length > PATH_SHOWN_MAX ? "…" : ""}`, expected, got);
 }
-var TASK_BYTES_MAX = 1e6, DEPTH_MAX = 500, PATH_SHOWN_MAX = 12, PRINTED_AS_INTEGER_MAX = 1e21;
+var TASK_BYTES_MAX = 1e6, DEPTH_MAX2 = 500, PATH_SHOWN_MAX = 12, PRINTED_AS_INTEGER_MAX = 1e21;
 var init_payload = __esm(() => {
   init_exact_numbers();
   init_values();
@@ -3720,17 +3992,17 @@ function parseWithDefaultZone(text, defaultZone) {
     return Number.NaN;
   return Date.parse(`${date}T${time.replace(",", ".")}${zone}`);
 }
-var TIME, ZONE, NAME2, WEEKDAY = "(?<weekday>[a-z]{3})", MONTH = "(?<month>[a-z]{3})", DAY, YEAR, FORMS, CANONICAL, MONTHS, WEEKDAYS;
+var TIME, ZONE, NAME3, WEEKDAY = "(?<weekday>[a-z]{3})", MONTH = "(?<month>[a-z]{3})", DAY, YEAR, FORMS, CANONICAL, MONTHS, WEEKDAYS;
 var init_iso_time = __esm(() => {
   TIME = String.raw`(?<time>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
   ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?:UTC|GMT)?(?<offset>[+-]\d\d:?\d\d)|(?<hours>[+-]\d\d))`;
-  NAME2 = String.raw`(?:\[[\w/+:-]+\]| \([^()]+\)|(?<=[+-]\d{4}) [\w+-]{3,5}(?: m=[+-][\d.]+)?)?`;
+  NAME3 = String.raw`(?:\[[\w/+:-]+\]| \([^()]+\)|(?<=[+-]\d{4}) [\w+-]{3,5}(?: m=[+-][\d.]+)?)?`;
   DAY = String.raw`(?<day>\d\d?)`;
   YEAR = String.raw`(?<year>\d{4})`;
   FORMS = [
-    String.raw`(?<year>\d{4}|[+-]\d{6})-(?<month>\d\d)-(?<day>\d\d)(?:[T ]${TIME}(?: ?${ZONE}${NAME2})?)?`,
+    String.raw`(?<year>\d{4}|[+-]\d{6})-(?<month>\d\d)-(?<day>\d\d)(?:[T ]${TIME}(?: ?${ZONE}${NAME3})?)?`,
     `${WEEKDAY} ${MONTH} +${DAY} ${TIME} ${ZONE} ${YEAR}`,
-    `${WEEKDAY} ${MONTH} ${DAY} ${YEAR} ${TIME} ${ZONE}${NAME2}`,
+    `${WEEKDAY} ${MONTH} ${DAY} ${YEAR} ${TIME} ${ZONE}${NAME3}`,
     `${WEEKDAY}, ${DAY} ${MONTH} ${YEAR} ${TIME} ${ZONE}`
   ].map((form) => new RegExp(`^${form}$`, "i"));
   CANONICAL = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
@@ -3955,7 +4227,7 @@ class RequestWriter {
   }
   int64(value) {
     if (typeof value === "number")
-      return this.int32(Math.floor(value / WORD)).int32(value | 0);
+      return this.int32(Math.floor(value / WORD2)).int32(value | 0);
     this.at = this.#reserve(8).writeBigInt64BE(value, this.at);
     return this;
   }
@@ -4031,9 +4303,9 @@ function readInt64(buffer, at) {
     throw new RangeError(`a 64-bit value at ${at} is out of range`);
   return high * 4294967296 + buffer.readUInt32BE(at + 4);
 }
-var WORD, VARINT_BYTES_MAX = 10, SMALL, MAX_HIGH_WORD = 2097151;
+var WORD2, VARINT_BYTES_MAX = 10, SMALL, MAX_HIGH_WORD = 2097151;
 var init_direct_request = __esm(() => {
-  WORD = 2 ** 32;
+  WORD2 = 2 ** 32;
   SMALL = 2 ** 30;
 });
 
@@ -4147,7 +4419,9 @@ var init_acls = __esm(() => {
     always("Read", ["failures"], "the calls of onFailed wait"),
     always("Write", ["destinations"], "no task can be sent to it"),
     advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
-    advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
+    advised("Delete", ["marked"], "its finished records stay, and it grows"),
+    advised("DescribeConfigs", ["tasks"], "its settings are not checked, and it grows if it is marked"),
+    advised("DescribeConfigs", OWN, "its settings are neither copied nor checked"),
     row("node", "if it is missing")("Create", OWN, "a node does not start"),
     row("node", "if it is missing")("Create", ["initial"], "a node does not start"),
     row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
@@ -4284,7 +4558,13 @@ var init_kafkajs_hooks = __esm(() => {
   init_broker_health();
   init_direct_request();
   init_kafka_errors();
-  API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
+  API_KEY = {
+    listOffsets: 2,
+    metadata: 3,
+    createTopics: 19,
+    deleteRecords: 21,
+    describeConfigs: 32
+  };
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
 });
 
@@ -5441,13 +5721,16 @@ var init_producer = __esm(() => {
 
 // src/sdk/client/destinations.ts
 function throughNodes(nodes) {
+  const writes = new Map;
   return {
     prepare: () => nodes.reconnect(),
-    send: (topic, tasks) => nodes.requestOnce({
-      path: "tasks",
-      body: tasksRequest(topic, tasks),
-      read: ({ ids }) => Array.isArray(ids) && ids.length === tasks.length ? ids : undefined
-    }),
+    send(topic, tasks) {
+      const controller = new AbortController;
+      writes.set(topic, controller);
+      const read = ({ ids }) => Array.isArray(ids) && ids.length === tasks.length ? ids : undefined;
+      return nodes.requestOnce({ path: "tasks", body: tasksRequest(topic, tasks), read }, controller).finally(() => writes.delete(topic));
+    },
+    giveUp: (topic) => writes.get(topic)?.abort(new Error("no answer within timeoutMs")),
     close: async () => nodes.abort()
   };
 }
@@ -5505,8 +5788,9 @@ class KeyIds {
   }
 }
 var REMEMBERED_MAX = 1e4, ID_LENGTH_MAX = 1000;
-// src/admin/api/last-release.ts
-var init_last_release = () => {};
+
+// src/admin/api/sent-at.ts
+var SENT_AT_HEADER = "vouch-sent-at";
 
 // src/admin/requests/node-request.ts
 function splitLogin(given) {
@@ -5518,8 +5802,10 @@ function splitLogin(given) {
 async function fetchFromNode(url, options) {
   const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
   const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
-  if (body !== undefined)
+  if (body !== undefined) {
     headers.set("content-type", "application/json");
+    headers.set(SENT_AT_HEADER, String(Date.now()));
+  }
   if (accept !== undefined)
     headers.set("accept", accept);
   const request = { headers, signal: signal ?? null };
@@ -5550,7 +5836,6 @@ var init_node_request = __esm(() => {
   init_direct_fetch();
   init_errors();
   init_address();
-  init_last_release();
   init_values();
 });
 
@@ -5924,19 +6209,19 @@ class SendQueue {
     this.#destination = destination;
     this.#bytesMax = bytesMax;
   }
-  send(topic, tasks, timeoutMs) {
-    return this.#send(topic, tasks, { timeoutMs, isBulk: false });
+  send(topic, tasks, timeoutMs, isAbandoned) {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: false, isAbandoned });
   }
   sendBulk(topic, tasks, timeoutMs) {
     return this.#send(topic, tasks, { timeoutMs, isBulk: true });
   }
-  async #send(topic, tasks, limit) {
+  async #send(topic, tasks, patience) {
     const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
     const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
       throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
-    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
+    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, patience)));
     if (ends.length === 1 && "ids" in ends[0])
       return ends[0].ids;
     const failed = ends.find((end) => "error" in end);
@@ -5971,13 +6256,14 @@ class SendQueue {
       return null;
     return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
   }
-  #add(topic, { tasks, bytes }, limit) {
+  #add(topic, { tasks, bytes }, patience) {
     return new Promise((resolve) => {
       const part = {
         tasks,
         bytes,
-        timeoutMs: limit.timeoutMs,
-        isBulk: limit.isBulk,
+        timeoutMs: patience.timeoutMs,
+        isBulk: patience.isBulk,
+        isAbandoned: patience.isAbandoned,
         queuedAtMs: performance.now(),
         resolve,
         mayBeStored: false,
@@ -6017,6 +6303,8 @@ class SendQueue {
     try {
       await this.#destination.prepare?.(topic);
       parts = nextParts(queue);
+      if (parts.some(({ isAbandoned }) => isAbandoned !== undefined))
+        parts = await this.#dropAbandoned(parts);
       if (parts.length === 0)
         return;
       for (const part of parts)
@@ -6031,6 +6319,13 @@ class SendQueue {
     } catch (thrown) {
       this.#onWriteFailed(queue, parts, thrown);
     }
+  }
+  async #dropAbandoned(parts) {
+    const answers = await Promise.all(parts.map(async ({ isAbandoned }) => isAbandoned?.()));
+    for (const [index, part] of parts.entries())
+      if (answers[index])
+        this.#fail(part, new VouchError("unavailable", "the caller has left"));
+    return parts.filter(({ hasEnded }) => !hasEnded);
   }
   #onWriteFailed(queue, parts, thrown) {
     const error = thrown instanceof VouchError ? thrown : new VouchError("task-log", describeError(thrown));
@@ -6052,7 +6347,7 @@ class SendQueue {
   }
   #endLateParts() {
     const now = performance.now();
-    for (const queue of this.#queues.values()) {
+    for (const [topic, queue] of this.#queues) {
       const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0)
         continue;
@@ -6062,6 +6357,8 @@ class SendQueue {
         this.#fail(part, new VouchError("unavailable", message));
       }
       queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
+      if (late.some(isInWrite) && !queue.parts.some(isInWrite))
+        this.#destination.giveUp?.(topic);
     }
   }
   #fail(part, error) {
@@ -6081,6 +6378,9 @@ class SendQueue {
 }
 function deadlineOf({ queuedAtMs, timeoutMs, isBulk }, { storedAtMs }) {
   return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
+}
+function isInWrite({ isBeingWritten }) {
+  return isBeingWritten;
 }
 function nextParts({ parts, sharedMax }) {
   const next = [];
@@ -6243,8 +6543,8 @@ class Nodes {
     if (this.#hasLostContact)
       await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
   }
-  requestOnce(asked) {
-    return this.#send(asked, this.#current, new AbortController);
+  requestOnce(asked, controller = new AbortController) {
+    return this.#send(asked, this.#current, controller);
   }
   async requestHedged(asked) {
     const index = this.#current;
@@ -7178,7 +7478,7 @@ class Copier {
     const placeholder = findPlaceholder(value);
     if (placeholder !== null)
       return this.#text(placeholder, end);
-    if (this.#path.length > DEPTH_MAX2)
+    if (this.#path.length > DEPTH_MAX3)
       return this.#text("[too deep]", end);
     this.#bytes += "[],".length;
     if (Array.isArray(value))
@@ -7251,14 +7551,14 @@ function firstNames(object) {
     namesOfHugeObjects.set(object, names);
   return names;
 }
-var import_types3, LOG_LINE_BYTES_MAX = 16000, SPARE_BYTES = 1000, DEPTH_MAX2 = 16, TEXT_BYTES_MIN = 80, FIELD_BYTES = 300, FIELDS_MAX = 3000, BIGINT_MAX, namesOfHugeObjects;
+var import_types3, LOG_LINE_BYTES_MAX = 16000, SPARE_BYTES = 1000, DEPTH_MAX3 = 16, TEXT_BYTES_MIN = 80, FIELD_BYTES = 300, FIELDS_MAX = 3000, BIGINT_MAX, namesOfHugeObjects;
 var init_log_line = __esm(() => {
   import_types3 = require("node:util/types");
   init_errors();
   init_escape();
   init_exact_numbers();
   init_log();
-  init_redact();
+  init_data();
   init_values();
   BIGINT_MAX = 10n ** 1000n;
   namesOfHugeObjects = new WeakMap;
@@ -7518,7 +7818,11 @@ var init_removed_options = __esm(() => {
       "retryBackoffMaxMs",
       replacedByRetry("its waits, of which the last repeats, as in retry: { attempts: 30, delaysMs: [1000, 10000] }")
     ],
-    ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")]
+    ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")],
+    [
+      "checkRetryMs",
+      "was removed; leave it out. A check that throws is asked for as long as the task definition's retry lasts, " + "and in an outage for up to a day"
+    ]
   ]);
   REMOVED_OPTIONS = new Map([
     ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`]),
@@ -7752,7 +8056,7 @@ function scheduleViolations(given) {
   if (all.length > SCHEDULES_MAX)
     return [`schedules: expected at most ${SCHEDULES_MAX}, got ${all.length}`];
   return all.flatMap(([name, schedule]) => {
-    if (!NAME3.test(name))
+    if (!NAME4.test(name))
       return `schedules: expected names of 1 to 64 letters, digits, ".", "_" or "-" that begin with a letter or digit, got ${shownField(name)}`;
     if (!isJsonObject(schedule))
       return `schedules.${name}: expected an object like { cron: "0 3 * * *" }, got ${shownField(schedule)}`;
@@ -7830,7 +8134,7 @@ function encodePayload(payload = null) {
     throw new Error(`${name === "" ? "it" : JSON.stringify(name)} is ${kind}`);
   }));
 }
-var import_types4, KEYS, NAME3, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_LENGTH_MAX2 = 1000, PAYLOAD_BYTES_MAX = 900000, CRON = 'five fields (minute, hour, day, month, weekday) such as "0 3 * * *", or six with the second in front';
+var import_types4, KEYS, NAME4, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_LENGTH_MAX2 = 1000, PAYLOAD_BYTES_MAX = 900000, CRON = 'five fields (minute, hour, day, month, weekday) such as "0 3 * * *", or six with the second in front';
 var init_schedules = __esm(() => {
   import_types4 = require("node:util/types");
   init_errors();
@@ -7839,7 +8143,7 @@ var init_schedules = __esm(() => {
   init_cron();
   init_dialects();
   KEYS = ["cron", "timeZone", "payload", "key", "overlap"];
-  NAME3 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
+  NAME4 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 });
 
 // src/tasks/definition/own-record.ts
@@ -9012,9 +9316,10 @@ function definitionViolations(definition) {
   }
   for (const [key, words] of Object.entries(CHOICES))
     found.push(...choiceViolations(key, definition[key], words));
-  const { schema, allowCompaction } = definition;
-  if (allowCompaction !== undefined && typeof allowCompaction !== "boolean")
-    found.push(`allowCompaction: expected true or false, got ${shownField(allowCompaction)}`);
+  for (const key of SWITCHES)
+    if (definition[key] !== undefined && typeof definition[key] !== "boolean")
+      found.push(`${key}: expected true or false, got ${shownField(definition[key])}`);
+  const { schema } = definition;
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
   return [
@@ -9074,6 +9379,7 @@ function buildTaskType(definition, defaults, rank) {
     group: defaults.kafkaGroupId,
     initialPartitions: definition.initialPartitions,
     allowCompaction: definition.allowCompaction,
+    allowExpiry: definition.allowExpiry,
     deadTopic: definition.deadTopic ?? `${definition.topic}.dead`,
     parkedTopic: definition.parkedTopic ?? `${definition.topic}.parked`,
     laterTopic: definition.laterTopic ?? `${definition.topic}.later`,
@@ -9106,7 +9412,7 @@ function buildTaskType(definition, defaults, rank) {
     ...resolveRetry(definition)
   };
 }
-var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, EFFECT_SETTLE_MS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, EFFECT_SETTLE_MS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, SWITCHES, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
   init_removed_options();
@@ -9151,6 +9457,7 @@ var init_resolve = __esm(() => {
     dedupWindowMs: [0, DEDUP_WINDOW_MAX_MS],
     initialPartitions: [1, PARTITIONS_PER_TOPIC_MAX]
   };
+  SWITCHES = ["allowCompaction", "allowExpiry"];
   KEYS2 = new Set([
     "topic",
     "taskId",
@@ -9161,7 +9468,7 @@ var init_resolve = __esm(() => {
     "coalesce",
     "retry",
     "schedules",
-    "allowCompaction",
+    ...SWITCHES,
     ...SIDE_TOPIC_KEYS,
     ...FUNCTIONS,
     "schema",
@@ -9207,10 +9514,9 @@ function withoutAdapterDefaults(definition) {
   };
 }
 function findDifferingKeys({ expected }, run) {
-  if (run.has("onUnknown"))
-    return Object.keys(expected).filter((key) => run.get(key) !== expected[key]);
-  const names = run.get("keys")?.split(" ").concat("check", "onUnknown");
-  return Object.keys(expected).filter((key) => names?.includes(key) === false);
+  if (run.size === 0)
+    return [];
+  return Object.keys(expected).filter((key) => run.get(key) !== expected[key]);
 }
 function retriesErrors({ definition }, run) {
   const stated = [definition.onError, run.get("onError")];
@@ -11792,16 +12098,7 @@ var init_test_cell = __esm(() => {
   init_resolve();
   init_cell_process();
   init_handlers();
-  OPTIONS3 = [
-    "timeoutMs",
-    "skipWaits",
-    "shiftRunAt",
-    "logger",
-    "checkAttemptsMax",
-    "checkBackoffMs",
-    "checkRetryMs",
-    "unknownMax"
-  ];
+  OPTIONS3 = ["timeoutMs", "skipWaits", "shiftRunAt", "logger", "checkAttemptsMax", "checkBackoffMs", "unknownMax"];
   TASK_OPTIONS = [...SEND_OPTIONS, "lose"];
   SILENT = { info: () => {
     return;

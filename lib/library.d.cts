@@ -26,7 +26,7 @@ export declare interface AlarmDescription extends AlarmSummary {
 export declare type AlarmName = keyof typeof ALARMS;
 
 /** The most serious alarm is first. */
-export declare const ALARMS: Readonly<Record<"calls-lost" | "clock" | "coalesce" | "commit-fatal" | "copies-gone" | "dedup-window" | "event-loop" | "file" | "foreign-commit" | "handler-hangs" | "ids-deleted" | "journal" | "kafka-login" | "later" | "no-handler" | "offsets-lost" | "order" | "out-of-range" | "outbox" | "partition-unavailable" | "position-below-from" | "quota" | "retention" | "rights" | "schedule" | "set-aside-refused" | "stalled" | "start-at" | "takeover-refused" | "ticks-skipped" | "too-few-nodes" | "topic-fails" | "topic-settings" | "truncated" | "twins-apart" | "unreadable" | "verdicts", AlarmDescription>>;
+export declare const ALARMS: Readonly<Record<"calls-lost" | "check-follow-ups" | "check-misses" | "check-outage" | "clock" | "coalesce" | "commit-fatal" | "copies-gone" | "dedup-window" | "event-loop" | "file" | "foreign-commit" | "handler-hangs" | "ids-deleted" | "journal" | "kafka-login" | "later" | "no-handler" | "offsets-lost" | "order" | "out-of-range" | "outbox" | "partition-unavailable" | "position-below-from" | "quota" | "retention" | "rights" | "schedule" | "set-aside-refused" | "stalled" | "start-at" | "stray-errors" | "takeover-refused" | "ticks-skipped" | "too-few-nodes" | "topic-fails" | "topic-settings" | "trimming" | "truncated" | "twins-apart" | "unreadable" | "verdicts", AlarmDescription>>;
 
 export declare interface AlarmSummary {
     readonly level: Problem["level"];
@@ -68,8 +68,7 @@ export declare interface BatchContext<App = unknown> {
 /**
  * Returns an `execute` that gives `handler` the tasks of a topic in batches. `handler` returns nothing if all are done,
  * or one outcome for each task, or the result of `Promise.allSettled`. If it throws, half the work may be done, so the
- * outcome of each task is unknown. That holds for `NothingHappened` and `FailedForGood` too. `Snooze` is trusted for a
- * whole batch if the definition has no check.
+ * outcome of each task is unknown. That holds for `NothingHappened`, `Snooze` and `FailedForGood` too.
  *
  * @throws VouchError "task-module" if an argument is not usable
  * @example
@@ -157,7 +156,6 @@ export declare const ClaimVerdict: {
     readonly counts: 17;
     readonly stale: 18;
     readonly tooLate: 19;
-    readonly keepDoubt: 20;
 };
 
 export declare type ClaimVerdict = (typeof ClaimVerdict)[keyof typeof ClaimVerdict];
@@ -229,7 +227,7 @@ export declare interface CoreStatus {
     readonly oldestUnfinishedMs: number;
     /** what keeps this node from starting tasks; "" if nothing does */
     readonly waitingFor: string;
-    readonly waitCode?: NodeWait["code"];
+    readonly waitCode: NodeWait["code"];
     /** How long the leader's verdicts took: one count per bucket of VERDICT_BOUNDS_MS, and one for longer times. */
     readonly verdicts: HistogramCounts;
     /** the age of the oldest claim that has no verdict yet */
@@ -329,19 +327,19 @@ export declare function defineTasks<Schema extends StandardSchema, Topic extends
  * ```ts
  * import { defineTasks } from "vouch";
  *
- * const urlOf = (reference: string) => `https://bank.example/payments/${encodeURIComponent(reference)}`;
+ * const url = "https://bank.example/payments";
  *
  * export default defineTasks<{ cents: number }>({
  *   topic: "payments",
  *   async execute({ reference, payload }, { signal }) {
- *     const response = await fetch(urlOf(reference), { method: "POST", body: JSON.stringify(payload), signal });
+ *     const response = await fetch(url, { method: "POST", body: JSON.stringify({ ...payload, reference }), signal });
  *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
  *   },
  *   async check({ reference }, { signal }) {
- *     const response = await fetch(urlOf(reference), { signal });
- *     if (response.status === 404) return "not-executed";
+ *     const response = await fetch(`${url}?reference=${encodeURIComponent(reference)}`, { signal });
  *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
- *     return "executed";
+ *     const payments = (await response.json()) as { reference: string }[];
+ *     return payments.some((payment) => payment.reference === reference) ? "executed" : "not-executed";
  *   },
  *   onUnknown: "park",
  * });
@@ -595,8 +593,6 @@ export declare interface HistoryPage {
     /** Missing if there are none, or if the request filters by outcome. */
     readonly pauses?: readonly PauseEntry[];
     readonly next: HistoryCursor | null;
-    /** Set if the request had `newest`. A command of 0.10.0 looks for it. */
-    readonly backwards?: true;
 }
 
 export declare interface HistoryQuery {
@@ -668,9 +664,6 @@ export declare type InputOf<Definition> = Definition extends {
 } ? [Task] extends [never] ? unknown : Task extends {
     readonly payload: infer Payload;
 } ? Payload : unknown : never;
-
-/** A promise of the whole response. It also has the response's fields itself, as far as they need no journal. */
-export declare type InstantAnswer = NodeTaskAnswer & Promise<NodeTaskAnswer>;
 
 /** The rows that the journal has about the task. */
 export declare interface JournalAnswer {
@@ -1131,8 +1124,6 @@ export declare interface NodeOptions {
     readonly checkAttemptsMax?: NodeConfig["checkAttemptsMax"];
     /** First wait before a check is asked again; it doubles. Default: 1000 ms. */
     readonly checkBackoffMs?: NodeConfig["checkBackoffMs"];
-    /** How long a check that throws or is too slow is asked again before onUnknown decides. Default: 3600000 ms. */
-    readonly checkRetryMs?: NodeConfig["checkRetryMs"];
     /** Runs of one task that ended unknown before it is parked as poison. Default: 3. */
     readonly unknownMax?: NodeConfig["unknownMax"];
     /** Nodes that must have acknowledged a grant; with 1, a cell of two survives the loss of one. Default: 2, or 1 with singleNode. */
@@ -1406,7 +1397,6 @@ export declare const nodeOptions: {
     checkTimeoutMs: Option<number>;
     checkAttemptsMax: Option<number>;
     checkBackoffMs: Option<number>;
-    checkRetryMs: Option<number>;
     unknownMax: Option<number>;
     minInSync: Option<number>;
     singleNode: Option<boolean>;
@@ -1450,7 +1440,7 @@ export declare interface NodeRecord extends Omit<RecordView, "partitionId"> {
     readonly partition: number;
 }
 
-export declare type NodeSettings = Partial<Pick<NodeConfig, "checkAttemptsMax" | "checkBackoffMs" | "checkRetryMs" | "unknownMax">>;
+export declare type NodeSettings = Partial<Pick<NodeConfig, "checkAttemptsMax" | "checkBackoffMs" | "unknownMax">>;
 
 export declare interface NodeStatus {
     readonly nodeId: string;
@@ -1474,17 +1464,17 @@ export declare interface NodeStatus {
      */
     readonly setAsideTrouble: string;
     readonly hanging: readonly string[];
-    /** How many tasks wait in each `<topic>.later`. Only the owner of that topic's partition 0 reports the number. */
+    /** `delayedTasks` by the name of `<topic>.later`. `vouch status` of 0.11.0 fails without this field. */
     readonly waitingTasks: Readonly<Record<string, number>>;
     /**
-     * By topic: how many dead and parked tasks are unresolved. Only that same owner reports it. The key is public JSON,
-     * so it keeps its name.
+     * By topic: how many dead and parked tasks are unresolved. Only the owner of partition 0 of `<topic>.later` reports
+     * it. The key is public JSON, so it keeps its name.
      */
     readonly openLetters: Readonly<Record<string, {
         readonly dead: number;
         readonly parked: number;
     }>>;
-    /** The numbers of `waitingTasks`, but by the name of the task topic. */
+    /** By topic: how many tasks wait in `<topic>.later`. Only that same owner reports it. */
     readonly delayedTasks: Readonly<Record<string, number>>;
     /** The part of `delayedTasks` that is due, and waits only for the limit of its key. */
     readonly keyBacklogs: Readonly<Record<string, number>>;
@@ -2081,8 +2071,6 @@ export declare class RunningNode implements AsyncDisposable {
     status(): NodeStatus | null;
     /** What this node and the journal know of a task; null while the node is starting. */
     task(question: TaskQuestion): Promise<NodeTaskAnswer | null>;
-    /** Returns at once, from this node's memory. `await` the result to get the journal's rows too. */
-    task(id: string): InstantAnswer | null;
     /** Returns finished tasks from the journal, or null while the node is starting. */
     history(question: HistoryQuery): Promise<HistoryPage | null>;
     /**
@@ -2336,6 +2324,9 @@ export declare interface StartNodeOptions extends NodeOptions {
  */
 export declare function startTestCell<const Tasks extends AnyTasks>(tasks: Tasks, options?: TestCellOptions): Promise<TestCell<Tasks>>;
 
+/** An error that a handler or a check has left uncaught, such as the rejection of a promise that it did not await. */
+export declare type StrayError = Pick<TaskRun, "topic" | "attempt" | "node" | "at" | "error">;
+
 /** This node has suspected another node of having failed. `action` says what it did about that. */
 export declare interface SuspicionStatus {
     readonly nodeId: string;
@@ -2456,10 +2447,11 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      */
     execute(task: Task<T>, context: TaskContext<App>): unknown;
     /**
-     * Was this task done? Vouch asks before it runs a task that may have run before.
+     * Was this task done? Vouch asks before it runs a task that may have run before. It also tests the check on the
+     * first tasks that succeed, so answer "executed" if a task had nothing to do, and send the handler's follow-ups.
      *
-     * A check that throws or is too slow is asked again, for up to `checkRetryMs`. After `checkAttemptsMax` answers
-     * "unknown", `onUnknown` decides.
+     * A check that throws or is too slow is asked again for as long as `retry` lasts, and in an outage for up to a day.
+     * After that, or after `checkAttemptsMax` answers "unknown", `onUnknown` decides.
      */
     check?(task: Task<T>, context: TaskContext<App>): CheckAnswer | PromiseLike<CheckAnswer>;
     /**
@@ -2509,6 +2501,11 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * Default: false. A compacted topic then waits if it is new to the cell, and raises an alarm otherwise.
      */
     readonly allowCompaction?: boolean;
+    /**
+     * Accepts a retention of the topic or of `laterTopic`, with which Kafka deletes tasks that have not run. Default:
+     * false. Such a topic then waits if it is new to the cell, and raises an alarm otherwise.
+     */
+    readonly allowExpiry?: boolean;
     /** Where the records of dead tasks go. Default: `<topic>.dead`. Several topics can share one. */
     readonly deadTopic?: string;
     /** Where the records of parked tasks go. Default: `<topic>.parked`. Several topics can share one. */
@@ -2587,6 +2584,8 @@ export declare interface TaskDetails {
     readonly triggers?: readonly (Trigger & {
         readonly topic: string;
     })[];
+    /** At most one for each run. Missing if there are none. */
+    readonly strayErrors?: readonly StrayError[];
 }
 
 export declare interface TaskEnd {
@@ -2990,7 +2989,7 @@ export declare interface TopicWait {
     readonly waiting: number;
     /** Why the next of them does not start; "" if none waits. */
     readonly waitsFor: string;
-    readonly waitCode?: WaitCode;
+    readonly waitCode: WaitCode;
 }
 
 /** An operator has triggered a schedule. */
