@@ -3,7 +3,7 @@
  * snapshot of its waiting tasks, and one was recovered.
  */
 import { appendFileSync, readFileSync } from "node:fs";
-import { defineTasks, FailedForGood, NothingHappened, type Task } from "vouch";
+import { defineTasks, FailedForGood, NothingHappened, type Task, type TaskContext } from "vouch";
 import payments, { type Payment } from "./payments.ts";
 
 const { LEDGER: ledger = "", STAGE: stage, TOPIC: topic = "", BAD_DEPLOY: badDeploy } = process.env;
@@ -14,6 +14,10 @@ function byReference({ reference, payload }: Task<Payment>): Task<Payment> {
   return { id: reference, payload } as Task<Payment>;
 }
 
+async function sendReceipt({ name }: Payment, context: TaskContext): Promise<void> {
+  if (!name.startsWith("receipt")) await context.send(`${topic}-replayed`, { name: `receipt of ${name}` });
+}
+
 const replayed = ["-replayed", "-replayed-later"].map((suffix) =>
   defineTasks<Payment>({
     topic: topic + suffix,
@@ -21,12 +25,14 @@ const replayed = ["-replayed", "-replayed-later"].map((suffix) =>
     async execute(task, context) {
       const { name } = task.payload;
       if (name === "paid-by-hand" && stage === "release") throw new FailedForGood("no such account");
-      if (!name.startsWith("receipt")) await context.send(`${topic}-replayed`, { name: `receipt of ${name}` });
+      await sendReceipt(task.payload, context);
       if (badDeploy === undefined || !name.startsWith("skipped")) await payments.execute(byReference(task), context);
     },
-    check({ reference, payload: { fault } }) {
-      if (stage === "release" && fault === "unclear") return "unknown";
-      return readFileSync(ledger, "utf8").includes(`"id":${JSON.stringify(reference)}}`) ? "executed" : "not-executed";
+    async check({ reference, payload }, context) {
+      if (stage === "release" && payload.fault === "unclear") return "unknown";
+      if (!readFileSync(ledger, "utf8").includes(`"id":${JSON.stringify(reference)}}`)) return "not-executed";
+      await sendReceipt(payload, context);
+      return "executed";
     },
   }),
 );

@@ -64,7 +64,7 @@ test("status, wait, stories, cancels and reschedules agree in a cell of both rel
   for (const root of [old, TODAY]) {
     const told = await cell.command(["task", "dead-0", "--json"], root).json();
     expect(told).toMatchObject({ state: "dead", complete: true });
-    expect(await cell.command(["status", "--partitions"], root).nothrow().text()).toMatch(/^n1 .*\nn2 /m);
+    expect(await cell.command(["status", "--partitions"], root).nothrow().text()).toMatch(/^n2 +(leader|member) /m);
   }
   await cell.stop("SIGKILL");
 }, 300_000);
