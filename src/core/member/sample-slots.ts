@@ -42,13 +42,15 @@ export class SampleSlots {
     const { ctx, slots, scheduler } = this.#state;
     for (const [topic, sample] of this.#waiting) {
       const { partitionId, gate } = sample;
-      topic.setAwaitsSample(!slots.paused.has(partitionId) && !topic.backsOff);
+      // In a service's pause it is the next probe, because the only other one may be behind its gate.
+      topic.setAwaitsSample(!slots.paused.has(partitionId) && topic.backoff.allows(ctx.now) > 0);
       if (!topic.awaitsSample || !this.#hasRoom(topic)) continue;
       if (gate !== null && !scheduler.keyGates(partitionId).startSample(gate)) continue;
       this.#waiting.delete(topic);
       this.#running.set(topic, sample);
       topic.setAwaitsSample(false);
       topic.share?.started(1);
+      topic.backoff.started();
       slots.countChecks(partitionId, 1);
       ctx.emit({ type: "sample", partitionId });
     }

@@ -24,7 +24,7 @@ import type { CheckResult, CoreEvent, Distrust } from "../../core/protocol/event
 import type { Incarnation, PartitionId } from "../../core/protocol/identity.ts";
 import type { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
-import { boundedTaskId } from "../../tasks/records/task-id.ts";
+import { boundedTaskId, isDigest } from "../../tasks/records/task-id.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { addHit, addMiss, excuse, type FindingsStore, MISSES_MAX, setWithoutFollowUp, withdraw } from "./findings.ts";
 import { type Sample, SAMPLE_INTERVAL_MS, SampleBudget, SampleQueue } from "./sample-queue.ts";
@@ -80,6 +80,8 @@ export class CheckTester {
   /** The sample that waits for its slot, or runs. */
   #current: Sample | null = null;
   #runsWithoutFollowUp = 0;
+  /** False once the check has missed a run with a follow-up. Such runs may have no other effect, and never end the test. */
+  #mayFindFollowUp = true;
 
   constructor(type: TaskType, options: TesterOptions) {
     this.type = type;
@@ -111,6 +113,7 @@ export class CheckTester {
     const record = this.#options.record(partitionId, offset);
     if (record === null) return;
     const { task, taskId = task } = run.logFields();
+    const id = isDigest(taskId) ? taskId : boundedTaskId(taskId);
     const endedAt = this.#options.now();
     this.#queue.add({
       partitionId,
@@ -118,7 +121,7 @@ export class CheckTester {
       epoch: token.epoch,
       grantNumber: token.sequence,
       record,
-      name: { task: boundedTaskId(taskId), node: this.#options.incarnation, sinceMs: this.#sinceMs },
+      name: { task: id, node: this.#options.incarnation, sinceMs: this.#sinceMs },
       hasSentFollowUp: hasSent,
       run,
       endedAt,
@@ -174,6 +177,7 @@ export class CheckTester {
     this.#current = null;
     const isSettled = sample.askedAt >= sample.settlesAt;
     if (answer !== "not-executed" || isSettled) this.#queue.keep((each) => each !== sample);
+    if (answer === "not-executed" && isSettled && sample.hasSentFollowUp) this.#mayFindFollowUp = false;
     if (answer === "executed") {
       if (sample.hasSentFollowUp) this.#endFollowUpTest(hasSent ? null : sample.name);
       this.#hitNow();
@@ -247,7 +251,8 @@ export class CheckTester {
       if (withoutFollowUp?.node !== this.#options.incarnation) this.#change(setWithoutFollowUp(null));
       return undefined;
     }
-    if (withoutFollowUp === undefined && !this.#queue.hasFollowUp) return undefined;
+    const awaitsSample = this.#queue.hasFollowUp && this.#mayFindFollowUp;
+    if (withoutFollowUp === undefined && !awaitsSample) return undefined;
     if (await this.#options.hasFollowUp(check.partitionId, record)) return undefined;
     return withoutFollowUp === undefined ? "untested" : "wrong";
   }

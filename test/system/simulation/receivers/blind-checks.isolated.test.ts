@@ -1,6 +1,7 @@
 /** R33: checks that cannot be trusted, on whole nodes with the default options. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { batched } from "../../../../src/tasks/batches/batched.ts";
 import { SENDS_BEFORE_EFFECT } from "../../../../src/tasks/loading/resolve.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
@@ -9,7 +10,15 @@ import { DEFAULT_RETRY, inDefaultCell, readLetters } from "./default-cell.ts";
 beforeAll(loadKeyHash);
 
 /** What a task's handler meets. */
-const Meets = { success: 0, gatewayTimeout: 1, constantTimeout: 2, hang: 3, lostRequest: 4, nothingToDo: 5 } as const;
+const Meets = {
+  success: 0,
+  gatewayTimeout: 1,
+  constantTimeout: 2,
+  hang: 3,
+  lostRequest: 4,
+  nothingToDo: 5,
+  handOver: 6,
+} as const;
 const MINUTE_MS = 60_000;
 
 function play({ definition = {}, shop: own = {}, ...plan }, use) {
@@ -32,6 +41,7 @@ function play({ definition = {}, shop: own = {}, ...plan }, use) {
     const meets = isFirst || task.payload === Meets.constantTimeout ? task.payload : Meets.success;
     runs.push(note(task, context));
     if (meets === Meets.nothingToDo) return;
+    if (meets === Meets.handOver) return sendReceipt(task, context);
     if (shop.sends === "before") await sendReceipt(task, context);
     if (meets !== Meets.lostRequest) payments.push(note(task, context));
     await Bun.sleep(meets === Meets.hang ? 20_000 : 10);
@@ -195,6 +205,13 @@ describe('a check that always says "not-executed"', () => {
       expect(alarms("check-misses")).toEqual(["", ""]);
     }));
 
+  test("is reported with the ids that its tasks have, also if those are digests", () =>
+    play({ ...BLIND, nodes: 1 }, ({ cell, runs, alarms }) => {
+      for (const letter of "abc") cell.produce(0, letter.repeat(300), Meets.success);
+      cell.advance(40_000);
+      expect(alarms("check-misses")[0].match(/sha256:\w+/g)).toEqual(runs.map(({ id }) => id));
+    }));
+
   test('parks nothing under "execute", but raises the alarm', () =>
     play({ ...BLIND, definition: { onUnknown: "execute" } }, ({ cell, send, paidTwice, parked, alarms }) => {
       send(Meets.success, 20);
@@ -263,6 +280,27 @@ describe("a right check", () => {
       expect(seen.runs).toHaveLength(5);
     }));
 
+  test("is sampled as a probe in a service's pause, so that its key does not wait for the end", () => {
+    const done = [];
+    const execute = batched(async (tasks) => {
+      if (tasks[0].id.startsWith("refused"))
+        throw Object.assign(new Error("HTTP 429"), { status: 429, headers: new Headers({ "retry-after": "600" }) });
+      await Bun.sleep(1_000);
+      done.push(...tasks.map(({ id }) => id));
+    });
+    const check = ({ id }) => (done.includes(id) ? "executed" : "not-executed");
+    const definition = { topic: FIRST_TOPIC, onUnknown: "park", order: "key", retry: DEFAULT_RETRY, execute, check };
+    inDefaultCell({ definitions: [definition] }, (cell) => {
+      cell.produce(0, "first", Meets.success, { key: "account" });
+      cell.advance(300);
+      for (const key of ["refused-1", "refused-2"]) cell.produce(0, key, Meets.success, { key });
+      cell.advance(2_000);
+      cell.produce(0, "second", Meets.success, { key: "account" });
+      cell.advance(20_000);
+      expect(done).toEqual(["first", "second"]);
+    });
+  });
+
   test.each([
     ["the cell's rate", { perSecond: 0.2 }, 4_900],
     ["its key's rate", { perKey: { perSecond: 0.2 } }, 4_800],
@@ -329,6 +367,20 @@ describe("a check that does not send the handler's follow-up", () => {
       expect([receipts.length, payments.length, parked()]).toEqual([16, 16, []]);
     }),
   );
+
+  test("is believed after one effectSettleMs, if the tasks that send a follow-up have no effect to find", () =>
+    play({ nodes: 1 }, ({ cell, send, checks, parked }) => {
+      send(Meets.handOver);
+      cell.advance(1_000);
+      const [id] = send(Meets.gatewayTimeout);
+      const sentAt = cell.now;
+      for (let second = 0; second < 70; second++) {
+        send(Meets.handOver);
+        cell.advance(1_000);
+      }
+      expect(checks.findLast((each) => each.id === id).at - sentAt).toBeLessThan(45_000);
+      expect(parked()).toEqual([]);
+    }));
 
   test("is trusted again when a new release's handler sends no follow-ups", () =>
     play({ ...FORGETS, nodes: 1 }, ({ cell, shop, send, restart, alarms }) => {
