@@ -1,5 +1,6 @@
 /** The task module of Vouch's nodes. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { findsOnlySuccesses } from "../../test/support/checks.ts";
 import { Pool } from "pg";
 import { batched, defineTasks, FailedForGood, httpTasks, NothingHappened } from "vouch";
 import { outboxRelay, postgresTasks } from "vouch/postgres";
@@ -27,7 +28,7 @@ function definitionOf(feature: string): unknown {
     // A replay waits this long after the task's first run.
     effectSettleMs: 100,
     onUnknown: "park",
-    check: () => "not-executed",
+    check: findsOnlySuccesses,
     execute: ({ payload }, context) =>
       handle(payload, {
         isFirst: context.attempt === 1,

@@ -4,7 +4,7 @@ import { BENCH_TOPIC } from "./topic.ts";
 
 export default defineTasks({
   topic: BENCH_TOPIC,
-  check: () => "not-executed", // no node fails here, so no run is in doubt
+  check: () => "executed", // no node fails here, so it is asked only about a success
   onUnknown: "park",
   execute: () => undefined,
 });

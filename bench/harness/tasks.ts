@@ -1,5 +1,6 @@
 /** The task module of a measured cell. A node gives it its own library as "vouch", so it serves any commit. */
 import { defineTasks } from "vouch";
+import { findsOnlySuccesses } from "../../test/support/checks.ts";
 import { ownJob, type Payload } from "./job.ts";
 
 const { job, meter, handler } = ownJob();
@@ -8,7 +9,7 @@ await meter.untilReleased();
 export default defineTasks<Payload>({
   topic: job.topic,
   // No node fails here, and no failed attempt has an effect. Versions without the journal still ask about a few new task ids.
-  ...(job.hasCheck === true && { check: () => "not-executed" as const }),
+  ...(job.hasCheck === true && { check: findsOnlySuccesses }),
   onUnknown: "park",
   onError: "retry",
   retry: { attempts: 5, delaysMs: [200] },

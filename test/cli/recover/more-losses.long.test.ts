@@ -8,6 +8,7 @@ import { deleteRecordsBelow } from "../../support/foreign-client.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
 import { KINDS, newCell, numbered, type RealCell, refused } from "./real-cell.ts";
 import { lostRecords, recoverAtOnce, recreatedTopic } from "./stories.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 test.concurrent("with ZooKeeper, a topic is created again", () => recreatedTopic("zookeeper"));
 
@@ -223,7 +224,7 @@ test.concurrent(
 
 test.concurrent("if the topic was created again too, the rows of the old one skip none of its tasks", async () => {
   await using stack = new AsyncDisposableStack();
-  const cell = await newCell(stack, "zookeeper", { definition: { check: () => "not-executed" } });
+  const cell = await newCell(stack, "zookeeper", { definition: { check: findsOnlySuccesses } });
   await runAndStop(cell, numbered("plain-old", 3));
   await cell.loseRecords();
   await cell.loseOffsets();

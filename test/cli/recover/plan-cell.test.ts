@@ -10,6 +10,7 @@ import {
   decodeWatermarks,
 } from "../../../src/backends/coordinator/records.ts";
 import { answerTo, committed, definitions, lostCell, NOW_MS, progress, topic, UUID } from "./facts.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const SECONDS_OF_2026 = 365 * 86_400;
 const NO_OFFSETS = {
@@ -85,7 +86,7 @@ test("records that have ended above an unfinished one are final in a commit, whi
 
 test("the plan warns if a check could run tasks whose rows the journal has deleted", () => {
   const more = { progress: new Map([["orders#0", progress(100, 130, { beforeJournal: 7 })]]) };
-  const tasks = definitions({ check: () => "not-executed" });
+  const tasks = definitions({ check: findsOnlySuccesses });
   expect(answerTo(lostCell(NO_OFFSETS, { ...more, tasks }))).toMatch(/not reach back to 7 records.*would RUN/);
   expect(answerTo(lostCell(NO_OFFSETS, more))).not.toContain("would RUN");
 });

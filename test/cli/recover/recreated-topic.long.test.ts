@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { newCell, numbered, type RealCell } from "./real-cell.ts";
 import { recoverAtOnce } from "./stories.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -52,9 +53,9 @@ test.each(["stopped --force", "--waiting --delayed --key K"])(
           if (isDown) throw new Error("timed out");
           cell.ran.push(payload as string);
         },
-        check() {
+        check(task, context) {
           if (isDown) throw new Error("the check is down");
-          return "not-executed";
+          return findsOnlySuccesses(task, context);
         },
       },
     });
@@ -79,7 +80,7 @@ test.each(["stopped --force", "--waiting --delayed --key K"])(
 
 test.each(["missing", "created by a node"])("the plan says what is gone if the side topics are %s", async (state) => {
   await using stack = new AsyncDisposableStack();
-  const cell = await newCell(stack, "kafka", { definition: { check: () => "not-executed" } });
+  const cell = await newCell(stack, "kafka", { definition: { check: findsOnlySuccesses } });
   const [later, dead] = [`${cell.orders}.later`, `${cell.orders}.dead`];
   const node = await cell.start();
   await cell.send(cell.orders, ["old"]);

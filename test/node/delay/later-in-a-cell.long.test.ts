@@ -4,6 +4,7 @@ import { runtimeOptions } from "../../../src/node/lifecycle/node.ts";
 import { type RunningNode, startRuntime } from "../../../src/node/lifecycle/running-node.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -27,7 +28,7 @@ test.each(["hangs, hangs, hangs", "throws, throws, hangs, throws"])(
     const retries = { retry: { attempts: 10, delaysMs: [20] }, effectSettleMs: 0 };
     const tasks = tasksOf({
       execute,
-      check: () => "not-executed",
+      check: findsOnlySuccesses,
       handlerTimeoutMs: 100,
       abortGraceMs: 2_000,
       ...retries,

@@ -1,6 +1,7 @@
 /** Every order fails for good, and `onFailed` sends its refund. Each refund is a line in the ledger. */
 import { appendFileSync, existsSync } from "node:fs";
 import { defineTasks, FailedForGood, NothingHappened } from "vouch";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const { LEDGER: ledger = "", TOPIC: topic = "" } = process.env;
 
@@ -11,7 +12,7 @@ export default [
     startAt: "earliest",
     effectSettleMs: 2_000,
     execute: () => Promise.reject(new FailedForGood("sold out")),
-    check: () => "not-executed",
+    check: findsOnlySuccesses,
     async onFailed({ id }, { send, attempt }) {
       if (id.startsWith("call-waits") && attempt === 1) throw new NothingHappened("closed", { retryAfterMs: 5_500 });
       if (id.startsWith("call-fails") && !existsSync(`${ledger}.repaired`)) throw new FailedForGood("no such table");

@@ -10,6 +10,7 @@ import { type FoundRecord, readTopicOf } from "../../support/read-topic.ts";
 import { buildRequeuedRecord } from "../unresolved/support.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { until } from "../../support/until.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const CURED = { dedupEpoch: 1, retryInPlaceMs: 1, doubtIntervalMs: 50, checkAttemptsMax: 1 };
 const QUICK = { retry: { attempts: 5, delaysMs: [100] }, effectSettleMs: 0 };
@@ -70,7 +71,7 @@ test.concurrent("old dead letters that lie at each other's original positions do
   );
   await cell.produce("orders", letters, origins.length);
   const ran: string[] = [];
-  await cell.start(tasksOf({ ...QUICK, check: () => "not-executed", execute: ({ id }) => ran.push(id) }), CURED);
+  await cell.start(tasksOf({ ...QUICK, check: findsOnlySuccesses, execute: ({ id }) => ran.push(id) }), CURED);
   await until(async () => (await cell.offsets("orders")).every(({ committed, logEnd }) => committed === logEnd));
   const parked = ran.length < letters.length ? await readDeadLetters(cell, "orders.parked") : [];
   const ended: string[] = [...ran, ...parked.map(({ headers }) => String(headers["vouch-task-id"]))];

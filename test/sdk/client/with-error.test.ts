@@ -5,6 +5,7 @@ import { createClient } from "../../../src/sdk/client/index.ts";
 import { FailedForGood, OutcomeUnknown, type Task } from "../../../src/definitions.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const WITH_ERROR = { withError: true };
 const [adminToken, clientToken] = ["the-admin-token-of-this-test", "the-client-token-of-this-test"];
@@ -27,7 +28,7 @@ async function start(journalIds: "readable" | "hashed") {
   await Bun.write(files.clientTokenFile, clientToken);
   const tasks = tasksOf(
     { execute, effectSettleMs: 0 },
-    { topic: "checked", execute, effectSettleMs: 0, retry: { attempts: 1, delaysMs: [] }, check: () => "not-executed" },
+    { topic: "checked", execute, effectSettleMs: 0, retry: { attempts: 1, delaysMs: [] }, check: findsOnlySuccesses },
   );
   for (const { topic } of tasks) await cell.produce(topic, []);
   const node = `http://${(await cell.start(tasks, { httpListen: LOCAL, journalIds, ...files })).httpAddress}`;

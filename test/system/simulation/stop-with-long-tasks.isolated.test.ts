@@ -7,6 +7,7 @@ import { rejectOnAbort } from "../../../src/util/waiting.ts";
 import { act } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { type CellPlan, inDefaultCell, ORDERED, PARTITIONS, readLetters } from "./receivers/default-cell.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -73,7 +74,7 @@ test.each<readonly [string, Plan]>([
   ['"execute"', {}],
   ['"drop"', { options: { onUnknown: "drop" } }],
   ['"park" [long]', { options: { onUnknown: "park" } }],
-  ["a check", { options: { check: () => "not-executed" } }],
+  ["a check", { options: { check: findsOnlySuccesses } }],
   ["order [long]", { options: ORDERED }],
   ["no ids [long]", { hasIds: false }],
   ["one node", { nodes: 1 }],
@@ -92,7 +93,7 @@ test.each<readonly [string, Plan]>([
 
 test.each([1, 3])("tasks that send their own ids in a stop are parked (%d nodes)", (nodes) => {
   const work: Plan["work"] = ({ id }, context) => Bun.sleep(5_000).then(() => context.send(FIRST_TOPIC, 0, { id }));
-  expect(stopAndStart({ nodes, work, aborts: null })).toEqual(ALL_PARKED);
+  expect(stopAndStart({ nodes, work, aborts: null })).toEqual({ ...ALL_PARKED, parked: Array(TASKS).fill("unknown") });
 });
 
 test("tasks that succeed in a stop do not run again [long]", () => {

@@ -6,6 +6,7 @@ import { vouch } from "./advice/terminal.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { type CellPlan, inDefaultCell, ORDERED, readLetters } from "./receivers/default-cell.ts";
 import type { RecordExtras, Simulation } from "./simulation.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -17,7 +18,7 @@ const KEY_RATE = { limits: { perKey: { perSecond: 10 } } };
 function inCell(keys: object, plan: Partial<CellPlan>, use: (cell: Simulation, started: string[]) => void): void {
   const started: string[] = [];
   const execute = ({ id }: Task<number>): void => void started.push(id);
-  const definition = { topic: FIRST_TOPIC, onUnknown: "park", check: () => "not-executed", execute, ...keys };
+  const definition = { topic: FIRST_TOPIC, onUnknown: "park", check: findsOnlySuccesses, execute, ...keys };
   inDefaultCell({ definitions: [definition], partitions: 2, ...plan }, (cell) => use(cell, started));
 }
 

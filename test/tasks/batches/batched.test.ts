@@ -14,6 +14,7 @@ import {
 } from "../../../src/definitions.ts";
 import { createTestContext, startTestCell } from "../../../src/sdk/testing/index.ts";
 import { Bench } from "../../node/handlers/support.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -328,7 +329,7 @@ test.each([
 
 test("if the tasks of a failed batch fail alone too, it is an outage, and the default retry outlasts it", async () => {
   const fails = (call: number) => (call < 40 ? new Error("the disk is full") : null);
-  expect(await afterFailures(fails, { check: () => "not-executed", retry: undefined })).toEqual({
+  expect(await afterFailures(fails, { check: findsOnlySuccesses, retry: undefined })).toEqual({
     results: ["executed"],
     hasAlarm: true,
   });

@@ -16,6 +16,7 @@ import { record } from "../../node/handlers/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { until } from "../../support/until.ts";
 import { committed, errorsIn, readDeadLetters } from "../loading/support.ts";
+import { findsOnlySuccesses } from "../../support/checks.ts";
 
 const OPTIONS = { doubtIntervalMs: 50, checkBackoffMs: 10 };
 const SINCE = "InvalidRecord: it became a task earlier, and filter now returns false for it";
@@ -198,7 +199,7 @@ test.concurrent(
       cell.start(tasksOf({ topic: "other" }), { ...options, nodeId: "c" }),
     ]);
     await until(() => runs === 1);
-    const next = await cell.start(tasksOf({ ...common, filter: isPaid, check: () => "not-executed" }), {
+    const next = await cell.start(tasksOf({ ...common, filter: isPaid, check: findsOnlySuccesses }), {
       ...options,
       nodeId: "b",
     });

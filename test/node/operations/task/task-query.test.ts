@@ -6,6 +6,7 @@ import { nameText } from "../../../../src/admin/text/task-end-text.ts";
 import { mergeTask } from "../../../../src/admin/task-state/task-merge.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/running-node.ts";
 import { EmbeddedCell, tasksOf } from "../../../support/embedded-cell.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 async function ask(node: RunningNode, id: string) {
   const question = { id, topic: "" };
@@ -24,7 +25,7 @@ test("E3: after a restart of the whole cell, the node still reports how, where a
   const execute = (task: { readonly payload: unknown }): void => {
     if (task.payload === 3) throw new Error("no such customer");
   };
-  const tasks = tasksOf({ execute, retry: { attempts: 1, delaysMs: [] }, check: () => "not-executed" });
+  const tasks = tasksOf({ execute, retry: { attempts: 1, delaysMs: [] }, check: findsOnlySuccesses });
   const first = await cell.start(tasks);
   const ended = () => cell.offsets("orders");
   while ((await ended())[0]?.committed !== 4) await Bun.sleep(20);

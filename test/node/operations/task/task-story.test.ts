@@ -3,6 +3,7 @@ import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
 import { NothingHappened, type TaskContext, Snooze } from "../../../../src/index.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 test("the story of a dead, a running and a delayed task comes whole from any node", async () => {
   await using cell = await EmbeddedCell.open({ isDev: true });
@@ -75,7 +76,7 @@ const signups = () =>
       topic: "mails",
       retry: { attempts: 5, delaysMs: [5] },
       effectSettleMs: 0,
-      check: () => "not-executed",
+      check: findsOnlySuccesses,
       execute({ payload, headers }, { attempt }) {
         expect(Object.keys(headers)).toEqual(["task-id"]);
         if (payload === "welcome" && attempt === 1) throw new NothingHappened("ines is greylisted\u001b[2J");

@@ -10,6 +10,7 @@ import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { countRuns, DAY_MS, ID, inIncident, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -140,7 +141,7 @@ test("a client's cancel right after a 429 waits until the attempt has settled, a
     onUnknown: "park",
     effectSettleMs: 2_000,
     execute: throttleForADay,
-    check: () => "not-executed",
+    check: findsOnlySuccesses,
   };
   inDefaultCell({ definitions: [definition], hasHttp: true }, (cell) => {
     cell.produce(0, ID, 1);

@@ -1,4 +1,5 @@
 /** A cell with the default options, in which the task `ID` gets into trouble. The test can repair its service. */
+import type { Attempt } from "../../../../src/node/handlers/attempt.ts";
 import { batched } from "../../../../src/tasks/batches/batched.ts";
 import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
 import type { CheckAnswer } from "../../../../src/core/protocol/events.ts";
@@ -35,8 +36,8 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
     if (!service.isRepaired) await trouble.work?.(context, task, handlerCalls++);
     done.add(task.id);
   };
-  const check = (task: Task<unknown>): CheckAnswer | Promise<CheckAnswer> => {
-    if (task.id === ID) service.calls.push({ kind: "check", task });
+  const check = (task: Task<unknown>, context: TaskContext): CheckAnswer | Promise<CheckAnswer> => {
+    if (task.id === ID && !(context as Attempt).isSample) service.calls.push({ kind: "check", task });
     if (!service.isRepaired && trouble.check) return trouble.check();
     return done.has(task.id) ? "executed" : "not-executed";
   };

@@ -6,6 +6,7 @@ import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { hitBug, throttleForADay } from "./incident.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -15,7 +16,7 @@ const FAILING = {
   onUnknown: "park",
   effectSettleMs: 2_000,
   execute: hitBug,
-  check: () => "not-executed",
+  check: findsOnlySuccesses,
   retry: { delaysMs: [HOUR_MS, 3 * HOUR_MS, 7 * HOUR_MS] },
 };
 

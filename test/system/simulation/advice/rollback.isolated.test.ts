@@ -5,10 +5,11 @@ import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
 import { inDefaultCell, PARTITIONS, readLetters } from "../receivers/default-cell.ts";
 import { vouch } from "./terminal.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
-const CHECKED = { check: () => "not-executed", effectSettleMs: 2_000, retry: { delaysMs: [] } };
+const CHECKED = { check: findsOnlySuccesses, effectSettleMs: 2_000, retry: { delaysMs: [] } };
 
 test.each([
   ["one by one, with a check [long]", [["a"], ["b"], ["c"]], CHECKED, 50],

@@ -5,6 +5,7 @@ import { NothingHappened, Snooze } from "../../../../src/definitions.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { readLetters } from "../receivers/default-cell.ts";
 import { withDocuments } from "./documents.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -97,7 +98,7 @@ test.each<[string, unknown, object]>([
 
 test.each<[string, object, number]>([
   ["without a check", {}, 1_900],
-  ["with a check", { check: () => "not-executed" }, 29_000],
+  ["with a check", { check: findsOnlySuccesses }, 29_000],
 ])("205 sends of five keys during 503s need five runs, which follow all late effects: %s", (_, more, lateMs) => {
   withDocuments({ definition: () => ({ onError: "unknown", ...more }) }, async (documents) => {
     const { versions, indexed } = documents;
@@ -119,7 +120,7 @@ test.each<[string, object, number]>([
 });
 
 test("a key's delay holds while the checks of 50 failing keys wait for their turns", () => {
-  const definition = () => ({ onError: "unknown", check: () => "not-executed" });
+  const definition = () => ({ onError: "unknown", check: findsOnlySuccesses });
   withDocuments({ definition }, async (documents) => {
     const repairedAtMs = Date.now() + 50_000;
     documents.handler = (task) =>
@@ -167,7 +168,7 @@ test("a snoozing key whose tasks move to its backlog keeps its delay, and holds 
 });
 
 test("a run that began before a doubtful one had settled does not cover it", () => {
-  const definition = () => ({ onError: "unknown", check: () => "not-executed", effectSettleMs: 100_000 });
+  const definition = () => ({ onError: "unknown", check: findsOnlySuccesses, effectSettleMs: 100_000 });
   withDocuments({ definition }, async (documents) => {
     documents.handler = () => (documents.runs.length === 1 ? Promise.reject(new Error("504")) : undefined);
     const ids = await documents.sendAtOnce(equal(2));

@@ -6,6 +6,7 @@ import { generateId } from "../../../../src/tasks/records/generated-id.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { type Documents, withDocuments } from "./documents.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -42,7 +43,7 @@ test.each<[string, object, () => Error]>([
   ["a failure", {}, () => new NothingHappened("no")],
   ["a failure with `retry`", { retry: { attempts: 5, delaysMs: [2_000] } }, () => new NothingHappened("no")],
   ["a failure that uses no attempt", {}, () => REFUSED],
-  ["a run in doubt", { onError: "unknown", check: () => "not-executed" }, () => new Error("no answer")],
+  ["a run in doubt", { onError: "unknown", check: findsOnlySuccesses }, () => new Error("no answer")],
 ])("the retry after %s covers no later edit", (_, more, error) => {
   withDocuments({ definition: () => ({ ...RETRY_FIRST, ...more }) }, async (documents) => {
     documents.handler = severalSteps(documents, error);

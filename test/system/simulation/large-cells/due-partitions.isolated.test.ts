@@ -5,6 +5,7 @@ import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, readLetters } from "../receivers/default-cell.ts";
 import { PartitionLog } from "../task-log/topic-store.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -33,7 +34,7 @@ test("a node that cannot reach the service does not use up three attempts", () =
   let done = 0;
   const define = (node) => ({
     retry: { attempts: 3, delaysMs: [6_000] },
-    check: () => "not-executed",
+    check: findsOnlySuccesses,
     effectSettleMs: 2_000,
     execute() {
       if (node() === "a") throw new Error("no route");

@@ -10,6 +10,7 @@ import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, ORDERED, readLetters } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -303,7 +304,7 @@ test("a parked id stays parked when a delayed record with another payload has be
 });
 
 test.each([[[ID, "other", ID]], [["other", ID, ID]]])("an ordered id that was sent twice is cancelled: %j", (ids) => {
-  inShop({ runs: [throttleForADay], ...ORDERED, check: () => "not-executed" }, async (shop) => {
+  inShop({ runs: [throttleForADay], ...ORDERED, check: findsOnlySuccesses }, async (shop) => {
     for (const id of ids) await shop.send({ id });
     expect((await shop.client.cancel(TOPIC, ID)).outcome).toBe("cancelled");
     expect(await shop.answers()).toEqual(all("cancelled"));

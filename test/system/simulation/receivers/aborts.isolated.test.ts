@@ -10,6 +10,7 @@ import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
 import { inDefaultCell, ORDERED, readLetters } from "./default-cell.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -69,7 +70,7 @@ const throwsOnAbort = (error: Error): Plan => ({
 test.each<readonly [string, Plan]>([
   ['"execute"', {}],
   ['"drop"', { options: { onUnknown: "drop" } }],
-  ["a check", { options: { check: () => "not-executed" } }],
+  ["a check", { options: { check: findsOnlySuccesses } }],
   ["a handler that then snoozes", throwsOnAbort(new Snooze(10))],
   ["a handler that then fails for good", throwsOnAbort(new FailedForGood("no"))],
 ])("an aborted task is parked after effectSettleMs, with %s", (_, plan) =>
@@ -114,7 +115,7 @@ test.each(["t", null])("a retry from .later is aborted, and so is its rerun (id 
   let calls = 0;
   const work: Plan["work"] = ({ signal }) =>
     calls++ === 0 ? Promise.reject(new NothingHappened("busy", { retryAfterMs: 6_000 })) : rejectOnAbort(signal);
-  play({ work, options: { check: () => "not-executed" } }, ({ cell, runs, start, abort }) => {
+  play({ work, options: { check: findsOnlySuccesses } }, ({ cell, runs, start, abort }) => {
     start(id);
     const taskId = runs[0]!.id;
     expect(abort(taskId)().text).toContain("`vouch cancel` ends one that waits");
@@ -165,7 +166,7 @@ test.each([
 );
 
 test.each(["t", null])('a handler hangs and ends within the wait: "aborted", also for its rerun (id %p)', (id) => {
-  const options = { ...HANGS_AFTER_4_S, check: () => "not-executed" };
+  const options = { ...HANGS_AFTER_4_S, check: findsOnlySuccesses };
   play({ work: () => Bun.sleep(8_000), options }, ({ cell, runs, start, abort }) => {
     start(id);
     const { id: taskId, node } = runs[0]!;

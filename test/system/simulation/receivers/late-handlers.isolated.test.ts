@@ -4,13 +4,14 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Task } from "../../../../src/tasks/definition/define.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, type Letter, ORDERED, QUICK_RETRY, readLetters } from "./default-cell.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
 const HANGS = 65_000;
 const WITHIN_GRACE = 60_500;
 const ERROR = expect.stringContaining("the handler ran longer than 60000 ms (handlerTimeoutMs)");
-const CHECKED = { onUnknown: "park", check: () => "not-executed" };
+const CHECKED = { onUnknown: "park", check: findsOnlySuccesses };
 
 interface Late {
   /** How long each run takes. The list repeats. */

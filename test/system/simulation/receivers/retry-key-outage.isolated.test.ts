@@ -7,6 +7,7 @@ import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
 import { DEFAULT_RETRY, inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { ERRORS } from "./outage.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -26,7 +27,7 @@ class Receiver {
 }
 
 function inCell(own: object, nodes: number, use: (cell: Simulation) => void): void {
-  const definitions = [{ topic: TOPIC, onUnknown: "park", check: () => "not-executed", effectSettleMs: 2_000, ...own }];
+  const definitions = [{ topic: TOPIC, onUnknown: "park", check: findsOnlySuccesses, effectSettleMs: 2_000, ...own }];
   const prepare = (cell: Simulation) => cell.names.forEach((name) => cell.configure(name, { concurrency: SLOTS }));
   inDefaultCell({ definitions, nodes, prepare, hasHttp: true }, use);
 }

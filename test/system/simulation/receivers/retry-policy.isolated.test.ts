@@ -11,6 +11,7 @@ import type { Simulation } from "../simulation.ts";
 import { inDefaultCell, PARTITIONS, readLetters } from "./default-cell.ts";
 import { ERRORS } from "./outage.ts";
 import { Tally } from "./tally.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -18,7 +19,7 @@ const MINUTE = 60_000;
 const DAY = 1_440 * MINUTE;
 const EARLIER = -1;
 const TOPIC = { topic: FIRST_TOPIC, onUnknown: "park", effectSettleMs: 2_000 };
-const check = (): string => "not-executed";
+const check = findsOnlySuccesses;
 
 function send(cell: Simulation, count: number): void {
   for (let i = 0; i < count; i++) cell.produce(i % PARTITIONS, `task-${i}`, i, { key: `customer-${i}` });

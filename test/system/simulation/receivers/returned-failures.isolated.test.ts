@@ -5,6 +5,7 @@ import type { Task, TaskContext } from "../../../../src/tasks/definition/define.
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
 import { inDefaultCell, type Letter, readLetters } from "./default-cell.ts";
+import { findsOnlySuccesses } from "../../../support/checks.ts";
 
 beforeAll(loadKeyHash);
 
@@ -96,7 +97,7 @@ for (const [onUnknown, size] of [
     [
       "it has sent its own id, has a check, and its node stops",
       { execute: sendsItself, disturb: restart },
-      { check: () => "not-executed", onError: undefined },
+      { check: findsOnlySuccesses, onError: undefined },
       "unknown",
     ],
   ])(`under "${onUnknown}", a task is parked although %s${size}`, (_, scene, more, reason) => {

@@ -8,6 +8,7 @@ import { listen, SILENT } from "../../../../sdk/postgres/support.ts";
 import { runHere } from "../../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../../support/embedded-cell.ts";
 import { until } from "../../../../support/until.ts";
+import { findsOnlySuccesses } from "../../../../support/checks.ts";
 
 const HOUR_MS = 3_600_000;
 const at = (ms: number): string => new Date(Date.now() + ms).toISOString();
@@ -33,7 +34,7 @@ test("bad input is refused with what was expected, and nothing runs", async () =
     execute: () => {
       runs++;
     },
-    check: () => "not-executed",
+    check: findsOnlySuccesses,
   });
   const refusals: [string[], RegExp][] = [
     [[], /^2: .*expected task ids or a period \(since and until\), got neither/],
