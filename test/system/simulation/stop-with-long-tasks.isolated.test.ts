@@ -93,7 +93,9 @@ test.each<readonly [string, Plan]>([
 
 test.each([1, 3])("tasks that send their own ids in a stop are parked (%d nodes)", (nodes) => {
   const work: Plan["work"] = ({ id }, context) => Bun.sleep(5_000).then(() => context.send(FIRST_TOPIC, 0, { id }));
-  expect(stopAndStart({ nodes, work, aborts: null })).toEqual({ ...ALL_PARKED, parked: Array(TASKS).fill("unknown") });
+  // The drain parks a task itself. If the partition has moved before the run ends, the next owner parks it as poison.
+  const reason = nodes === 1 ? "unknown" : expect.stringMatching(/^(unknown|poison)$/);
+  expect(stopAndStart({ nodes, work, aborts: null })).toEqual({ ...ALL_PARKED, parked: Array(TASKS).fill(reason) });
 });
 
 test("tasks that succeed in a stop do not run again [long]", () => {

@@ -223,7 +223,7 @@ for (const failures of [1, 2])
       throw new Error("declined");
     };
     const retry = { delaysMs: failures === 1 ? [DAY] : [6_000, DAY] };
-    const definition = { ...TOPIC, retry, execute, check: () => Bun.sleep(1_000).then(check) };
+    const definition = { ...TOPIC, retry, execute, check: (...call) => Bun.sleep(1_000).then(() => check(...call)) };
     inDefaultCell({ definitions: [definition], hasHttp: true }, (cell) => {
       send(cell, 1);
       cell.until(() => runs === failures, MINUTE);
