@@ -14,7 +14,7 @@ export interface CellFindings {
   readonly findings: readonly Finding[];
   /** "" for a cell that has never run. null: not known. */
   readonly clusterUuid: string | null;
-  /** By topic: the text of the cell's record, at least for those with `initialPartitions`. Absent if not known. */
+  /** By task topic: the text of the cell's record, if it has one. Absent if not known. */
   readonly topicRecords?: ReadonlyMap<string, string> | undefined;
 }
 

@@ -31,6 +31,7 @@ import { type CellFindings, checkCellInKafka } from "./cell-checks.ts";
 import { runCheck, type Finding, finding } from "./finding.ts";
 import { checkOffsets } from "./offset-checks.ts";
 import { checkSession } from "./session-checks.ts";
+import { checkStarts } from "./start-checks.ts";
 import { inspectKafka, listResourceNames, type DoctorTarget } from "./plan.ts";
 import { checkTopics } from "./topic-checks.ts";
 
@@ -78,6 +79,9 @@ export async function checkKafka(
     runCheck("kafka", "asking for topic ids failed", () => checkBrokerVersion(kafka, journal, acls)),
     runCheck("rights", "asking for the ACLs failed", async () => aclFindings(await verdicts, target)),
     runCheck("topics", "asking for the topics failed", () => checkTopics(target, kafka, report, cell)),
+    runCheck("topics", "asking for older records failed", async () =>
+      taskLog === null ? [] : checkStarts(target, taskLog.admin(), await cell),
+    ),
     runCheck("topics", `reading ${journal} failed`, async () => {
       const isReadable = (await kafka.topics([journal])).get(journal)!.state === "exists";
       return isReadable && (await mayRead("topic", journal)) ? checkJournal(target, taskLog) : [];

@@ -20,12 +20,12 @@ export async function checkZooKeeper(
   options: ZooKeeperCoordinatorOptions,
   target: DoctorTarget,
 ): Promise<CellFindings> {
-  const { initial } = listResourceNames(target);
+  const { tasks } = listResourceNames(target);
   const { servers, chroot } = parseConnectString(options.connectString);
   const addresses = servers.map(formatAddress);
   const reports = await Promise.all(
     addresses.map((address) =>
-      inspectZooKeeper({ ...options, connectString: address + chroot, sessionMs: target.timeoutMs }, initial),
+      inspectZooKeeper({ ...options, connectString: address + chroot, sessionMs: target.timeoutMs }, tasks),
     ),
   );
   const records = reports.find((report) => report.isReachable);

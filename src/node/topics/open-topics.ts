@@ -142,7 +142,9 @@ async function beginOrWait(
   if (record.startAt !== "wait") return { ...opened, waiting: "" };
   const loss = describeTaskLoss(task, settings, kafkaBrokers);
   const wasRead =
-    loss !== "" && partitions > 0 && hasOwnCommits(await admin.groupOffsets(groupId, task.topic), options);
+    loss !== "" &&
+    partitions > 0 &&
+    hasOwnCommits(await admin.groupOffsets(groupId, task.topic), coordinator.clusterUuid());
   const waiting = waitText(task.topic, question, wasRead ? "" : loss);
   if (waiting !== "") log("error", waiting, { alarm: "start-at" });
   // Nobody knows yet which settings a missing topic will get. The embedded log deletes no task.

@@ -87,9 +87,8 @@ export async function planStart(
     return { record, question: "" };
   const looksAtLog = partitions > 0 && (asked === "wait" || asked === "latest");
   const offsets = looksAtLog ? await admin.groupOffsets(groupId, topic) : [];
-  const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
-  if (asked === "wait" && records > 0 && !hasOwnCommits(offsets, options))
-    return { record, question: olderRecordsText(records, groupId) };
+  const question = asked === "wait" ? describeOlderRecords(offsets, groupId, coordinator.clusterUuid()) : "";
+  if (question !== "") return { record, question };
   const { startOffsets: _, ...kept } = record;
   const planned: TopicRecord = {
     ...kept,
@@ -101,14 +100,16 @@ export async function planStart(
 }
 
 /** If the coordinator's data was lost, only the commits still say that this cell has begun with the topic. */
-export function hasOwnCommits(offsets: readonly GroupOffset[], { coordinator }: StartOptions): boolean {
+export function hasOwnCommits(offsets: readonly GroupOffset[], clusterUuid: string): boolean {
   return offsets.some(
-    ({ committed, metadata }) =>
-      committed !== null && parseMetadata(metadata, committed)?.clusterUuid === coordinator.clusterUuid(),
+    ({ committed, metadata }) => committed !== null && parseMetadata(metadata, committed)?.clusterUuid === clusterUuid,
   );
 }
 
-function olderRecordsText(records: number, groupId: string): string {
+/** Completes the sentence "The topic …" if only a `startAt` can say where to begin; otherwise "". */
+export function describeOlderRecords(offsets: readonly GroupOffset[], groupId: string, clusterUuid: string): string {
+  const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
+  if (records === 0 || hasOwnCommits(offsets, clusterUuid)) return "";
   return (
     `has ${counted(records, "record")} from before this cell, and perhaps another program has done these tasks; ` +
     `set startAt in its definition (--post: --start-at): "earliest" runs them all, "latest" none of them, ` +

@@ -89,7 +89,7 @@ test.concurrent("a new compacted topic fails doctor, and waits until its definit
   await cell.configure("cleanup.policy", "compact");
   await cell.send("first");
   expect(await cell.doctor()).toMatchObject({ code: 1, out: expect.stringMatching(/^PROBLEM .* is compacted/m) });
-  expect(await cell.doctor("allowCompaction: true")).toMatchObject({ code: 0 });
+  expect(await cell.doctor('allowCompaction: true, startAt: "earliest"')).toMatchObject({ code: 0 });
 
   const waiting = await cell.start();
   expect(await alarmOf(waiting, "start-at")).toContain(`topic ${cell.name} waits: it is compacted`);
@@ -186,6 +186,18 @@ test.concurrent(
     expect(await cell.settings()).toMatchObject({ cleanupPolicy: "compact,delete", retentionBytes: -1 });
   },
 );
+
+test.concurrent("doctor asks for a startAt if a new topic has records, until the cell has begun with it", async () => {
+  await using cell = await openCell("older");
+  expect(await cell.doctor()).toMatchObject({ code: 0 });
+  await cell.send("older");
+  const { code, out } = await cell.doctor();
+  expect(out).toMatch(/^PROBLEM .* would wait: it has 1 record from before this cell.*set startAt/m);
+  expect(code).toBe(1);
+  expect(await cell.doctor('startAt: "latest"')).toMatchObject({ code: 0 });
+  await (await cell.start()).stop();
+  expect(await cell.doctor()).toMatchObject({ code: 0 });
+});
 
 test.concurrent("a topic that appears with a retention while the node runs waits too", async () => {
   await using cell = await openCell("appears", true);
