@@ -53,8 +53,11 @@ function cutMiddle(text: string, width: number): string {
 
 /** A suggested command that a line break would change: one with a quoted word, or a replay, which would lose ids. */
 const WHOLE_COMMAND = /`vouch (?:replay [^`' ]+ |[^`']*'[^']*')(?:\\.|'[^']*'|[^`'\\])*`/g;
+/** The command of `alterCommand`. A shell continues a line that ends in `&&`. */
+const ALTER_COMMAND = /kafka-configs\.sh --bootstrap-server .+? --add-config \S+(?: &&)?/g;
 /** Stands for the spaces of such a command. An escaped text has no control character. */
 const KEPT_SPACE = "\0";
+const keepSpaces = (command: string): string => command.replaceAll(" ", KEPT_SPACE);
 
 /** Breaks a text into lines, and escapes control characters. Repeated spaces stay, because a task id can have them. */
 export function wrap(text: string, indent = "  ", width: number = TERMINAL_COLUMNS): string {
@@ -69,7 +72,8 @@ export function wrap(text: string, indent = "  ", width: number = TERMINAL_COLUM
   };
   for (let word of escapeText(text)
     .trim()
-    .replace(WHOLE_COMMAND, (command) => command.replaceAll(" ", KEPT_SPACE))
+    .replace(WHOLE_COMMAND, keepSpaces)
+    .replace(ALTER_COMMAND, keepSpaces)
     .split(/(?<! ) /)) {
     if (!empty && line.length + 1 + word.length > width) next();
     while (line.length + word.length > width && empty && !word.includes(KEPT_SPACE)) {

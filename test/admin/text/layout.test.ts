@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { countText, rangesText, wrap } from "../../../src/admin/text/layout.ts";
 import { ageText } from "../../../src/admin/text/words.ts";
+import { alterCommand } from "../../../src/node/topics/side-topics.ts";
 
 test("lines are wrapped at spaces, and inside a word only if it is longer than a line", () => {
   expect(wrap("one two three four", "  ", 9)).toBe("one two\n  three\n  four");
@@ -15,6 +16,13 @@ test("lines are wrapped at spaces, and inside a word only if it is longer than a
 test("a command with a quoted word stays on one line", () => {
   const command = "`vouch task 'Smith & `Sons`'\\''s shop'`";
   expect(wrap(`see ${command}, and it's done`, "  ", 16)).toBe(`see\n  ${command},\n  and it's done`);
+});
+
+test("the commands that mend a topic can be pasted", () => {
+  const [first, second] = ["orders", "orders.later"].map((topic) =>
+    alterCommand(topic, "retention.ms=-1", ["k1:9092"]),
+  );
+  expect(wrap(`otherwise run ${first} && ${second}`)).toBe(`otherwise run\n  ${first} &&\n  ${second}`);
 });
 
 test("ages have a readable unit, and long counts are rounded", () => {
