@@ -259,7 +259,7 @@ export const ALARMS = byName({
   "check-misses": {
     level: "error",
     headline: "The check of {subjects} does not find tasks that have succeeded",
-    advice: "Repair the check, or a handler that has no effect. Then rerun the parked tasks.",
+    advice: "Repair the check or handler. Once a new task has ended this alarm, rerun parked tasks.",
     cause: "The check has failed [its test](../concepts/checks.md#how-a-check-is-tested), so it could repeat effects.",
   },
   "check-follow-ups": {

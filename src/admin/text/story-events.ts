@@ -82,7 +82,11 @@ function strayEvent({ at, topic, attempt, node, error }: StrayError): StoryEvent
 function runEvent({ at, topic, kind, attempt, node, tookMs, result, error }: TaskRun): StoryEvent {
   const where = `on ${node}${tookMs === 0 ? "" : ` after ${tookMs < 1_000 ? `${tookMs} ms` : durationText(tookMs)}`}`;
   const event = { at, topic, error, likeness: `${kind} ${result} ${withoutIds(error)}` };
-  if (kind === "check" && error !== "") return { ...event, kind: "failed", text: `check: gave no answer ${where}` };
+  if (kind === "check" && error !== "") {
+    const hasAnswered = result === "executed" || result === "not-executed";
+    const text = hasAnswered ? `answered "${result}" ${where}, which was not enough` : `gave no answer ${where}`;
+    return { ...event, kind: "failed", text: `check: ${text}` };
+  }
   if (kind === "check") return { ...event, kind: "skipped", text: `check: answered "${result}" ${where}` };
   if (result === "snoozed") return { ...event, kind: "waiting", text: `attempt ${attempt}: snoozed ${where}` };
   const doubt = result === "unknown" ? ", and may have had its effect" : "";

@@ -45,7 +45,7 @@ interface RunningCheck {
 /** The error of a task whose check's answer is not believed. */
 const WRONG_ANSWERS: Readonly<Partial<Record<CheckResult, string>>> = {
   "not-executed":
-    'the check answered "not-executed", but it says that of tasks that have succeeded too (alarm check-misses)',
+    "the check has found no effect, but it says that of tasks that have succeeded too (alarm check-misses)",
   executed: "the check has found the effect, but sent no follow-up, which may be lost (alarm check-follow-ups)",
 };
 

@@ -21,6 +21,18 @@ test("a time line that begins with a check says why it was asked, once", () => {
   ]);
 });
 
+test("a check that has failed its test is shown with its answer", () => {
+  const checks = ["none", "not-executed", "executed"].map((result, at) => ({
+    ...call(at + 2, "check", result),
+    error: "why",
+  }));
+  expect(textsOf(call(1, "run", "unknown"), ...checks).slice(1)).toEqual([
+    "check: gave no answer on n2",
+    'check: answered "not-executed" on n2, which was not enough',
+    'check: answered "executed" on n2, which was not enough',
+  ]);
+});
+
 test("a failed attempt is the reason for its check, but not for one in another topic", () => {
   const runs = [call(1, "run", "unknown"), call(2, "check", "executed"), call(3, "check", "executed", "mails")];
   expect(textsOf(...runs).map((text) => text.split(":")[0])).toEqual(["attempt 1", "check", "in doubt", "check"]);
