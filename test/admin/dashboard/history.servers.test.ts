@@ -46,6 +46,7 @@ beforeAll(async () => {
   await pay("unpaid", 12);
   rmSync(gateFile(cell.folder, "bad-release"));
   await deploy();
+  await pay("after", 1); // the check has missed the unpaid tasks, and is believed again when it finds this one
   const { url } = cell.nodes[0]!;
   const day = async (): Promise<Throughput> => (await fetch(`${url}/throughput`)).json() as Promise<Throughput>;
   await cell.waitFor("three starts", async () => (await day()).starts.length === 3);
@@ -62,7 +63,7 @@ afterEach(() => expect([...tab.faults.splice(0), ...tab.failedLoads.splice(0)]).
 afterAll(() => opened.disposeAsync());
 
 test("after the rollback, the chart has the tasks before it, the starts, and the browser's clock times", async () => {
-  await tab.shows("32 tasks ended", tab.page.locator(".legend"));
+  await tab.shows("33 tasks ended", tab.page.locator(".legend"));
   await tab.shows(/3 node starts \d\d:\d\d/, plot());
   expect(await plot().locator(".start").count()).toBe(3);
   expect(await plot().locator(".unknown").count()).toBe(1); // before the cell's first start
@@ -89,12 +90,14 @@ test("the keyboard selects the time between two starts, and the copied command p
   expect(copied).toEndWith(" --dry-run");
   expect(await run(copied)).toMatchObject({ code: 0, out: expect.stringMatching(/\b12 would/) });
   expect((await run(copied)).out).toMatch(/only\s+if\s+the\s+topic's\s+check\s+finds\s+no\s+effect/);
-  expect(cell.effects().length).toBe(20);
+  expect(cell.effects().length).toBe(21);
 
   expect(await run(copied.replace(" --dry-run", ""))).toMatchObject({ code: 0 });
-  await cell.waitFor("the payments", () => cell.effects().length >= 32);
+  await cell.waitFor("the payments", () => cell.effects().length >= 33);
   const paid = cell.effects().map(({ taskId }) => taskId);
-  expect(paid.sort()).toEqual([...tasks("before", 20), ...tasks("unpaid", 12)].map(({ id }) => id).sort());
+  expect(paid.sort()).toEqual(
+    [...tasks("before", 20), ...tasks("unpaid", 12), ...tasks("after", 1)].map(({ id }) => id).sort(),
+  );
   await plot().press("Escape");
   await command().waitFor({ state: "detached" });
 });
