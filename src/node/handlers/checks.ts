@@ -201,7 +201,8 @@ export class Checks {
     const { type, attempt, effect } = running;
     const { now, notes, failures, batcher } = this.#options;
     const distrust = answer === "none" ? undefined : running.distrust;
-    const wrong = distrust === "wrong" ? new Error(WRONG_ANSWERS[answer]) : undefined;
+    // Its stack would show only this file.
+    const wrong = distrust === "wrong" ? Object.assign(new Error(WRONG_ANSWERS[answer]), { stack: "" }) : undefined;
     if (wrong !== undefined) failures.rememberForTask(effect, wrong);
     if (type.check !== null) {
       const tookMs = now() - attempt.deadlineMs + type.checkTimeoutMs;

@@ -98,7 +98,8 @@ test("each example is short enough to be copied, its task module even more, and 
 
 test("every metric and header that the documents name exists", async () => {
   const sources = await sourceText();
-  const all = [...documents.values()].join("\n");
+  // The changelog names what a release has removed.
+  const all = [...documents].flatMap(([file, text]) => (file === "CHANGELOG.md" ? [] : text)).join("\n");
   const metrics = new Set([...all.matchAll(/\bvouch_[a-z_]+\b/g)].map(([name]) => name));
   expect(metrics.size).toBeGreaterThan(8);
   expect([...metrics].filter((name) => !new RegExp(`"${name}"|\\b${name}: `).test(sources))).toEqual([]);
