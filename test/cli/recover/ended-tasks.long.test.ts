@@ -61,7 +61,7 @@ test("15,000 ended tasks behind an unfinished one stay ended, also after a repea
         if (isBroken && payload === "open") throw new NothingHappened("try later");
         cell.ran.push(payload as string);
       },
-      check: () => (checks++, "not-executed"),
+      check: (_, { isSample }) => (isSample ? "executed" : (checks++, "not-executed")),
     },
   });
   const names = numbered("plain", 15_000).map((name, i) => (i % 100 === 1 ? `${name}-dead` : name));

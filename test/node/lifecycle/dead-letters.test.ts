@@ -84,11 +84,11 @@ test.concurrent(
     const others: Headers[] = [];
     await service.start(cell, "vouch", {
       decode: (record) => (others.push(textsOf(record.headers)), Number(record.value)),
-      check: (task) => (others.push(textsOf(task.headers)), "not-executed"),
+      check: (task) => (others.push(textsOf(task.headers)), service.effects.length > 0 ? "executed" : "not-executed"),
     });
-    await until(() => service.effects.length === 1);
+    await until(() => service.effects.length === 1 && others.length >= 9);
     expect(service.runs.map((run) => run.headers)).toEqual([headers, headers, headers]);
-    expect(others).toEqual(Array(7).fill(headers)); // 2 checks, and `decode` before each run and each check
+    expect(others).toEqual(Array(9).fill(headers)); // 2 checks and a sample, and `decode` before each of these and each run
     await cell.produce("orders", [{ value: "0", headers: { ...service.runs[2]!.headers, "task-id": "step-2" } }]);
     await committed(cell);
     expect(service.effects).toEqual(["step-1", "step-2"]);

@@ -27,7 +27,7 @@ export default [
       await payments.execute(task, context);
     },
     check(task, context) {
-      console.log(`in doubt: ${task.payload.name}`);
+      if (!Reflect.get(context, "isSample")) console.log(`in doubt: ${task.payload.name}`);
       return payments.check!(task, context);
     },
   }),

@@ -30,7 +30,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 const note = (line) => appendFileSync("${ledger}", line + "\\n");
 export default {
   topic: "${topic}", startAt: "earliest", onUnknown: "park", effectSettleMs: 100,
-  check: () => (note("check"), "not-executed"),
+  check: (task, { isSample }) => (isSample ? "executed" : (note("check"), "not-executed")),
   async execute() {
     const isFirst = readFileSync("${ledger}", "utf8") === "";
     note(isFirst ? "start" : "effect");
