@@ -11,7 +11,7 @@ import { escapeText } from "../util/escape.ts";
 import type { CliContext, Command } from "./command.ts";
 import { COMMAND_NAMES, loadCommand, loadCommandGroups } from "./commands.ts";
 import { withDevFolder } from "./dev-folder.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 import { fullHelp, shortHelp } from "./help.ts";
 import { warnAtStart } from "./own-process.ts";
 

@@ -1,7 +1,7 @@
 /** The interface that every subcommand implements, and the context that `cli.ts` passes to it. */
 import type { Loaded, Sources } from "../config/load.ts";
 import type { OptionTable } from "../config/option.ts";
-import type { ExitCode } from "./exit-code.ts";
+import type { ExitCode } from "../util/exit-code.ts";
 
 /**
  * A command's arguments, environment and output. Commands use it instead of `process`, so tests can run them directly.

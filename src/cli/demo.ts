@@ -15,7 +15,7 @@ import { DEMO_TIMING, DEMO_TOPIC, type DemoPlan, type DemoTask, planDemo, taskLi
 import { Progress } from "./demo/progress.ts";
 import { proofText, type DemoResult } from "./demo/report.ts";
 import { Script } from "./demo/script.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 import { onFirstSignal } from "./on-signal.ts";
 
 const GROUP = "Demo";

@@ -4,7 +4,7 @@ import { restartWithoutInspector, restartWithVariables } from "../config/bun-var
 import { standardLogger } from "../util/log.ts";
 import { describeError } from "../util/errors.ts";
 import { escapeText } from "../util/escape.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 
 /** The commands that import the user's task modules. Only they warn about `.env` files. */
 export const LOAD_MODULES: readonly string[] = ["run", "dev", "rehearse", "doctor"];

@@ -13,7 +13,7 @@ import { preflight } from "../node/lifecycle/preflight.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
 import { demoTasks } from "./demo/tasks.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { loadRunConfig, loadTasks, runOptions, TASK_POSITIONALS, type TaskSource } from "./task-source.ts";
 import { UnexpectedExit } from "./unexpected-exit.ts";

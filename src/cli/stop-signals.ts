@@ -11,7 +11,7 @@ import { EventEmitter } from "node:events";
 import { describeError, formatStack } from "../util/errors.ts";
 import type { Logger } from "../util/log.ts";
 import { endsWithin } from "../util/waiting.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 
 /** A supervisor and npm may both forward the same signal. So a second signal within this time is ignored. */
 const SAME_SIGNAL_MS = 2_000;

@@ -7,7 +7,7 @@ import { currentAttempt } from "../node/handlers/handler-context.ts";
 import { keepContextOfRejections, reportRejection, withdrawRejection } from "../node/lifecycle/rejections.ts";
 import { rejectionText } from "../node/handlers/stray-errors.ts";
 import { RunningNode } from "../node/lifecycle/running-node.ts";
-import { ExitCode } from "./exit-code.ts";
+import { ExitCode } from "../util/exit-code.ts";
 
 /** A listener first flushes its own log, and then exits. winston takes 3 s. */
 const LISTENER_EXIT_MS = 30_000;

@@ -4,7 +4,7 @@
  */
 import { loadCommands } from "../../../src/cli/commands.ts";
 import type { Command } from "../../../src/cli/command.ts";
-import { ExitCode } from "../../../src/cli/exit-code.ts";
+import { ExitCode } from "../../../src/util/exit-code.ts";
 import { flagName, type OptionTable } from "../../../src/config/option.ts";
 import { askOptions } from "../../../src/cli/operate/cell-client.ts";
 import { runOptions } from "../../../src/cli/task-source.ts";

@@ -20,7 +20,7 @@ import { type RunningNode, runtimeOptions, startWithApps } from "../../node/life
 import { hasDrained } from "../../node/lifecycle/running-node.ts";
 import type { AdminServices } from "../../node/operations/admin-services.ts";
 import { describeError, TaskModuleError } from "../../util/errors.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { localUrl } from "../../util/address.ts";
 import { nextCommands } from "../operate/next-command.ts";
 import { runStoppable } from "../run.ts";

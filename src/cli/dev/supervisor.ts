@@ -5,7 +5,7 @@
 import { relative } from "node:path";
 import { endsWithin, WakeUp } from "../../util/waiting.ts";
 import { bunVariables } from "../../config/bun-variables.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import type { DevLog } from "./dev-log.ts";
 import { type DevPlan, type FromNode, NODE_ARGUMENT, type ToNode } from "./dev-node.ts";
 import { hasDevFolder, recordDeadNode, lockFolder } from "../dev-folder.ts";

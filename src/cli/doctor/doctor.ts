@@ -15,7 +15,7 @@ import { draftStartConfig } from "../../config/start-config.ts";
 import { askForName, preflight } from "../../node/lifecycle/preflight.ts";
 import { NO_NAME } from "../../node/lifecycle/cell-name.ts";
 import type { CliContext, Command, CommandContext } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { loadablePart, loadTasks, NO_TASKS, runOptions, TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";
 import { buildSetupScript } from "./script.ts";
 

@@ -7,7 +7,7 @@ import { openTaskLog, zooKeeperOptions } from "../../node/lifecycle/backends.ts"
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { moveCell } from "./move-cell.ts";
 import { hasLimit } from "../../node/pauses/limit-changes.ts";
 import { closing } from "../../util/closing.ts";

@@ -8,7 +8,7 @@ import type { FailedPage, FailedReport } from "../../admin/api/failures.ts";
 import { counted } from "../../admin/text/words.ts";
 import { escapedJson } from "../../util/escape.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import { failedTaskLine, failedText, taskCount } from "./failure-text.ts";
 import { nextCommands } from "./next-command.ts";

@@ -6,7 +6,7 @@ import { localUrl } from "../../util/address.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { commandTrust, trustOptions } from "./command-trust.ts";
 
 const GROUP = "Health";

@@ -14,7 +14,7 @@ import { storedHistory } from "../stored/stored-cell.ts";
 import { escapedJson, escapeText } from "../../util/escape.ts";
 import { CellClient, askOptions, withoutConnection } from "./cell-client.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { fromNodes, HistoryReader } from "./history-reader.ts";
 
 const GROUP = "Which tasks";

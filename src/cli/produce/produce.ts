@@ -20,7 +20,7 @@ import {
 import { RUN_AT } from "../../tasks/records/headers.ts";
 import { withUrgency } from "../../tasks/sending/task-fields.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/lifecycle/backends.ts";
 import { inputName, readTasks } from "./input.ts";
 import { send } from "./send.ts";

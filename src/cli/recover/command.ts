@@ -8,7 +8,7 @@ import { openTaskLog } from "../../node/lifecycle/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { localOperatorName } from "../operate/act/options.ts";
 import { ProgressLine } from "../operate/progress-line.ts";
 import { loadTasks, NO_TASKS, parseTaskSource, runOptions, TASK_POSITIONALS } from "../task-source.ts";

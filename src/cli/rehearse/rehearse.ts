@@ -14,7 +14,7 @@ import { TASK_DEFAULTS } from "../../tasks/loading/resolve.ts";
 import { Rehearsal, runsMax, type SampleResult, type Trial } from "../../sdk/testing/rehearsal/rehearsal.ts";
 import { type Sample, Stage } from "../../sdk/testing/rehearsal/stage.ts";
 import type { CommandContext, Command } from "../command.ts";
-import { ExitCode } from "../exit-code.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 import { loadTasks, TASK_POSITIONALS, type TaskSource, parseTaskSource } from "../task-source.ts";
 import { ownCommand } from "../own-process.ts";
 import { paragraph, type RehearsalReport, buildReport, sampleText, trialLine } from "./report.ts";

@@ -19,7 +19,7 @@ export async function librarySurface(root: string): Promise<string[]> {
   };
   const exported = matches(source("index.ts") + source("definitions.ts"), /^export (?:type )?{([^}]+)}/gm);
   const define = "tasks/definition/define.ts";
-  const { ExitCode } = await load("cli/exit-code.ts");
+  const { ExitCode } = await load("util/exit-code.ts");
   const node = Object.getOwnPropertyNames((await load("node/lifecycle/running-node.ts")).RunningNode.prototype);
   return [
     ...named("export", Object.keys(await load("index.ts"))),

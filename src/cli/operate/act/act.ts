@@ -9,7 +9,7 @@ import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
 import type { CommandContext, Command } from "../../command.ts";
-import { ExitCode } from "../../exit-code.ts";
+import { ExitCode } from "../../../util/exit-code.ts";
 import { onFirstSignal } from "../../on-signal.ts";
 import { CellClient, NoNodeRespondsError, withoutConnection } from "../cell-client.ts";
 import { withMeantIds } from "../listed-ids.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ExitCode } from "../../../../src/cli/exit-code.ts";
+import { ExitCode } from "../../../../src/util/exit-code.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 import { Billing, countIn, recordsOf, vouch } from "./billing.ts";

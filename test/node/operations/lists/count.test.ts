@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { Database } from "bun:sqlite";
 import { join } from "node:path";
-import { ExitCode } from "../../../../src/cli/exit-code.ts";
+import { ExitCode } from "../../../../src/util/exit-code.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { runCli } from "../../../../src/cli/cli.ts";
-import { ExitCode } from "../../../../src/cli/exit-code.ts";
+import { ExitCode } from "../../../../src/util/exit-code.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../../src/index.ts";
 import {
   type ListedTask,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { ExitCode } from "../../../../src/cli/exit-code.ts";
+import { ExitCode } from "../../../../src/util/exit-code.ts";
 import type { FailedPage } from "../../../../src/admin/api/failures.ts";
 import type { ListPage } from "../../../../src/admin/api/task-list.ts";
 import type { FoundTask, SearchPage } from "../../../../src/admin/api/task-search.ts";
