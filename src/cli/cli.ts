@@ -6,7 +6,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { beforeDashes, suggestClosest, withoutFlagsOf } from "../config/flags.ts";
 import { loadOptions, variableWarnings } from "../config/load.ts";
 import { nodeOptions } from "../config/option-table.ts";
-import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../util/errors.ts";
+import { exitCodeOf, failureText } from "../node/process/ending.ts";
 import { escapeText } from "../util/escape.ts";
 import type { CliContext, Command } from "./command.ts";
 import { COMMAND_NAMES, loadCommand, loadCommandGroups } from "./commands.ts";
@@ -90,21 +90,11 @@ function withoutNodeFlags(command: Command, context: CliContext): CliContext {
   return { ...context, argv };
 }
 
-/** The codes of a `VouchError` that mean that the user's input is wrong. They end the process with `ExitCode.usage`. */
-const USAGE_CODES: ReadonlySet<string> = new Set(["configuration", "data-dir", "task-module", "usage"]);
-
 function reportFailure(context: CliContext, command: Command, error: unknown): ExitCode {
-  context.err(`${errorText(error)}\n`);
-  if (!(error instanceof VouchError) || !USAGE_CODES.has(error.code)) return ExitCode.gaveUp;
-  context.err(`("vouch ${command.name} --help" lists the options.)\n`);
-  return ExitCode.usage;
-}
-
-function errorText(error: unknown): string {
-  if (error instanceof ConfigurationError) return listed("configuration", error.violations.map(escapeText));
-  // The errors of a task module can quote lines of its code.
-  if (error instanceof TaskModuleError) return describeError(error).split("\n").map(escapeText).join("\n");
-  return escapeText(describeError(error));
+  context.err(`${failureText(error)}\n`);
+  const code = exitCodeOf(error);
+  if (code === ExitCode.usage) context.err(`("vouch ${command.name} --help" lists the options.)\n`);
+  return code;
 }
 
 function versionText(): string {

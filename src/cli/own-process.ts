@@ -1,5 +1,5 @@
 /** Sets up this process's environment variables at its start, and gives the command that runs this program again. */
-import { readEnvFiles, WITHOUT_ENV_FILES } from "../config/env-files.ts";
+import { loadEnvFiles, WITHOUT_ENV_FILES } from "../config/env-files.ts";
 import { restartWithoutInspector, restartWithVariables } from "../config/bun-variables.ts";
 import { standardLogger } from "../util/log.ts";
 import { describeError } from "../util/errors.ts";
@@ -24,10 +24,9 @@ export function ownCommand(bunFlags: readonly string[] = []): readonly string[] 
  */
 export function prepareProcess([command = "", ...argv]: readonly string[], mayRestart: boolean): void {
   try {
-    const { variables, warnings } = readEnvFiles(argv);
-    for (const [name, value] of variables) process.env[name] = value;
+    const { changed, warnings } = loadEnvFiles(argv);
     if (LOAD_MODULES.includes(command)) warnAtStart(command, warnings, (text) => process.stderr.write(text));
-    if (mayRestart && command === "run") restartWithVariables(variables.size > 0);
+    if (mayRestart && command === "run") restartWithVariables(changed.length > 0);
     if (mayRestart && command === "dev") restartWithoutInspector();
   } catch (error) {
     process.stderr.write(`${describeError(error).split("\n").map(escapeText).join("\n")}\n`);

@@ -1,8 +1,9 @@
 /**
- * Reads the `.env` files and those of `--env-file`. `src/cli/own-process.ts` puts the result into `process.env`.
+ * Loads the `.env` files and those of `--env-file` into `process.env`, for the command and for a worker.
  *
  * Bun's own loader replaces `$name` even in single quotes, which damages passwords. So `bin/vouch` and the images start
- * Bun with `--no-env-file`, and this module loads the files in its place.
+ * Bun with `--no-env-file`, and this module loads the files in its place. `node --env-file` expands nothing, and takes
+ * a byte order mark for a part of the first name. So this module reads those files again.
  */
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { parseEnv } from "node:util";
@@ -24,36 +25,56 @@ interface Entry {
 }
 
 export interface EnvFiles {
-  /** Only those that the process does not have yet. */
-  readonly variables: ReadonlyMap<string, string>;
+  /** The names of the variables that are new or have changed. */
+  readonly changed: readonly string[];
   /** No warning shows a variable's value. */
   readonly warnings: readonly string[];
 }
 
+const IS_BUN = process.versions["bun"] !== undefined;
+const OPTIONAL_ENV_FILE = "--env-file-if-exists";
 const REFERENCE = /\\\$|\$(\w+)|\$\{(\w*)(?::-((?:\$\{[^}]*\}|[^}])*))?\}/g;
 /** The name and the opening quote of a value. If that quote is closed, also the rest of the line on which it is. */
 const QUOTED = /^[ \t]*(?:export\s+)?([\w.-]+)\s*[=:]\s*(['"`])(?:(?:\\[^]|(?!\2)[^\\])*\2(.*))?/gm;
 const QUOTING_ADVICE = "put a value in a kind of quotes that it does not contain, or in none if it ends in a backslash";
 
 /** @throws ConfigurationError if a file cannot be read, or Bun has loaded it wrongly */
-export function readEnvFiles(argv: readonly string[]): EnvFiles {
-  const flags = splitArguments(argv, (flag) => flag === ENV_FILE);
-  const given = flags.flatMap(({ flag, value }) => (flag === ENV_FILE ? (value ?? []) : []));
-  const isLoadedByBun = !process.execArgv.includes("--no-env-file");
+export function loadEnvFiles(argv: readonly string[]): EnvFiles {
+  // The runtime has refused a missing file already, unless it is optional. A pipe cannot be read again.
+  const ofRuntime = namedPaths(process.execArgv).filter(isReadableFile);
+  const [ofBun, ofNodejs] = IS_BUN ? [ofRuntime, []] : [[], ofRuntime];
+  const given = [...ofNodejs, ...namedPaths(argv)];
+  const isLoadedByBun = IS_BUN && !process.execArgv.includes("--no-env-file");
   const usual = usualPaths(isLoadedByBun);
-  if (usual.length > 0 && isLoadedByBun) return { variables: new Map(), warnings: checkBunsVariables(usual, given) };
+  if (usual.length > 0 && isLoadedByBun) return { changed: [], warnings: checkBunsVariables(usual, given) };
+  if (ofBun.length > 0 && given.length === 0) return { changed: [], warnings: checkBunsVariables(ofBun, given) };
+  const before = { ...process.env };
   const entries = (given.length > 0 ? given : usual).flatMap(readEntries);
+  for (const path of ofNodejs) unloadFromNodejs(path);
   const lastByName = new Map(entries.map((entry) => [entry.name, entry]));
   const effective = entries.filter(
     (entry) => lastByName.get(entry.name) === entry && variableOf(entry.name) === undefined,
   );
   // After its restart, the process has all variables, and has given the warnings.
-  if (effective.length === 0) return { variables: new Map(), warnings: [] };
+  if (effective.length === 0) return { changed: [], warnings: [] };
   const warnings = [...quoteWarnings(entries), ...(given.length > 0 ? [] : overrideWarnings(entries, effective))];
   const variables = expandValues(effective, ({ path, name }) =>
     warnings.push(`${path}: ${name} loses a part, because a $ in it names no variable; single quotes keep the text`),
   );
-  return { variables, warnings: [...new Set(warnings)] };
+  for (const [name, value] of variables) process.env[name] = value;
+  const changed = [...variables].flatMap(([name, value]) => (before[name] === value ? [] : name));
+  return { changed, warnings: [...new Set(warnings)] };
+}
+
+function namedPaths(argv: readonly string[]): string[] {
+  const namesFile = (flag = ""): boolean => flag === ENV_FILE || flag === OPTIONAL_ENV_FILE;
+  return splitArguments(argv, namesFile).flatMap(({ flag, value }) => (namesFile(flag) ? (value ?? []) : []));
+}
+
+/** Removes the variables that `node --env-file` has taken from this file. One with another value is the process's own. */
+function unloadFromNodejs(path: string): void {
+  for (const [name, text] of Object.entries(parseEnv(readFileSync(path, "utf8"))))
+    if (process.env[name] === text) delete process.env[name];
 }
 
 /** In Bun, `TZ` and a few other names are in `process.env` even while they are not set. */
@@ -61,10 +82,10 @@ function variableOf(name: string): string | undefined {
   return Object.hasOwn(process.env, name) ? process.env[name] : undefined;
 }
 
-/** Returns Bun's settings for the working directory. */
+/** Returns Bun's settings for the working directory, and none in Node.js. */
 export function readBunfig(): { readonly preload?: unknown; readonly env?: boolean | { readonly file?: boolean } } {
   try {
-    return Bun.TOML.parse(readFileSync("bunfig.toml", "utf8"));
+    return IS_BUN ? Bun.TOML.parse(readFileSync("bunfig.toml", "utf8")) : {};
   } catch {
     return {};
   }
@@ -72,7 +93,7 @@ export function readBunfig(): { readonly preload?: unknown; readonly env?: boole
 
 /** Returns the files that count without `--env-file`. A later one wins. */
 function usualPaths(isLoadedByBun: boolean): string[] {
-  if (Bun.isStandaloneExecutable || process.execArgv.some((flag) => flag.startsWith(ENV_FILE))) return [];
+  if ((IS_BUN && Bun.isStandaloneExecutable) || process.execArgv.some((flag) => flag.startsWith(ENV_FILE))) return [];
   const { env } = readBunfig();
   if ((typeof env === "object" ? env.file : env) === false) return [];
   const { BUN_ENV, NODE_ENV } = process.env;

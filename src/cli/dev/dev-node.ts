@@ -23,13 +23,13 @@ import { describeError, TaskModuleError } from "../../util/errors.ts";
 import { ExitCode } from "../../util/exit-code.ts";
 import { localUrl } from "../../util/address.ts";
 import { nextCommands } from "../operate/next-command.ts";
-import { runStoppable } from "../run.ts";
+import { runStoppable } from "../../node/process/run-node.ts";
 import { loadTasks, type TaskSource } from "../task-source.ts";
 import type { DevLog } from "./dev-log.ts";
 import { DEV_FOLDER, readDeadNodes } from "../dev-folder.ts";
 import { makeRetriesDue } from "./due-retries.ts";
 import { hideInspectorFromChildren, type Inspector } from "./inspector.ts";
-import { withPausingClock } from "./pausing-clock.ts";
+import { withPausingClock } from "../../node/process/pausing-clock.ts";
 import { findSourceFiles, type Versions } from "./source-files.ts";
 import { TaskLines } from "./task-lines.ts";
 

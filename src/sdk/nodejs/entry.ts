@@ -1,10 +1,10 @@
 /** The entry point of the bundle that `start-node.ts` evaluates. */
-import { startNode } from "../../index.ts";
+import * as programNode from "../../node/process/program-node.ts";
 import { assertFfiLoads } from "./stand-ins/ffi.ts";
 import { loadHashes } from "./stand-ins/hashes.ts";
 
-export async function loadStartNode(): Promise<typeof startNode> {
+export async function loadProgramNode(): Promise<typeof programNode> {
   assertFfiLoads();
   await loadHashes();
-  return startNode;
+  return programNode;
 }

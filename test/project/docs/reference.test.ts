@@ -41,7 +41,7 @@ test.each([
   ["TaskContext", offered("context")],
   ["RunningNode", offered("node")],
   ["Task", matches(/interface Task<[^]*?\n}/.exec(read("src/tasks/definition/define.ts"))![0], /readonly (\w+)/g)],
-  ["StartNodeOptions", matches(read("src/index.ts"), /^ {2}readonly (\w+)/gm)],
+  ["StartNodeOptions", matches(read("src/node/process/program-node.ts"), /^ {2}readonly (\w+)/gm)],
 ])("docs/reference/api.md has every member of %s", (type, members) => {
   expectNamed(section("docs/reference/api.md", `\`${type}\``), members);
 });

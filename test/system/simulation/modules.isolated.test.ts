@@ -25,6 +25,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/start-config.ts": "refuses options before a node starts",
   "src/node/lifecycle/preflight.ts": "refuses options and definitions before a node starts",
   "src/node/lifecycle/name-collisions.ts": "refuses topic names before a node starts",
+  "src/node/process": "the signals, errors and variables of a real process",
   "src/node/lifecycle/rejections.ts": "listens to the process",
   "src/config/flags.ts": "reads arguments",
   "src/config/env-files.ts": "reads files into the environment",

@@ -11,7 +11,7 @@
  */
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { openEmbeddedCoordinator } from "../../backends/coordinator/embedded/embedded-coordinator.ts";
-import type { RuntimeOptions } from "../../node/lifecycle/options.ts";
+import type { RuntimeOptions } from "../lifecycle/options.ts";
 
 const TICK_MS = 20;
 const PAUSE_MS_MIN = 200;

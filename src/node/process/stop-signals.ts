@@ -5,13 +5,13 @@
  * A task module, or a framework such as NestJS, may register a handler that closes its database pool or exits. If that
  * ran at once, the running tasks would fail or be left in doubt. So this class moves every other listener of these
  * signals from `process` to a private emitter, also those that are added later, and patches `process.off` so that their
- * owners can still remove them. `runStoppable` in `run.ts` calls `runDeferredListeners` when the node has stopped.
+ * owners can still remove them. `runStoppable` in `run-node.ts` calls `runDeferredListeners` when the node has stopped.
  */
 import { EventEmitter } from "node:events";
-import { describeError, formatStack } from "../util/errors.ts";
-import type { Logger } from "../util/log.ts";
-import { endsWithin } from "../util/waiting.ts";
-import { ExitCode } from "../util/exit-code.ts";
+import { describeError, formatStack } from "../../util/errors.ts";
+import type { Logger } from "../../util/log.ts";
+import { endsWithin } from "../../util/waiting.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 
 /** A supervisor and npm may both forward the same signal. So a second signal within this time is ignored. */
 const SAME_SIGNAL_MS = 2_000;
@@ -21,6 +21,18 @@ const DEFERRED_LISTENERS_MS = 5_000;
 
 type StopSignal = (typeof SIGNALS)[number];
 type Listener = (signal: StopSignal) => unknown;
+
+/** Marks the listener of `exitOnStopSignal`. In Node.js, `StopSignals` is in another copy of this module. */
+const EARLY = Symbol.for("vouch.earlySignalListener");
+
+/**
+ * Ends the process on these signals, until a `StopSignals` takes over. Without this, a signal is lost while the task
+ * modules load: process 1 of a container ignores it, and a listener of a module takes it for itself.
+ */
+export function exitOnStopSignal(): void {
+  const exit = Object.assign((): void => process.exit(), { [EARLY]: true });
+  for (const signal of SIGNALS) process.prependListener(signal, exit);
+}
 
 export interface StopSignalsOptions {
   readonly logger: Logger;
@@ -60,7 +72,7 @@ export class StopSignals implements Disposable {
       for (const listener of process.listeners(signal) as Listener[]) {
         if (listener === this.#onSignal) continue;
         this.#off(signal, listener);
-        this.#deferredListeners.on(signal, listener);
+        if (!(EARLY in listener)) this.#deferredListeners.on(signal, listener);
       }
     }
   }

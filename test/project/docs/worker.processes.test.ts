@@ -1,4 +1,4 @@
-/** The manual's program with `startNode`, as it is printed. */
+/** The manual's program with `runWorker`, as it is printed. */
 import { expect } from "bun:test";
 import { join } from "node:path";
 import { Project, WAIT_MS } from "../../cli/dev/project.ts";
@@ -17,18 +17,17 @@ const OUTPUTS = [
 ] as const;
 
 const [worker] = blocks(await Bun.file(join(ROOT, "docs/tasks/application.md")).text(), "js");
-const api = await Bun.file(join(ROOT, "docs/reference/api.md")).text();
 const RUNTIMES = [
-  ["Bun", process.execPath, "src/index.ts", blocks(api, "js").find((text) => text.includes("new Console("))!],
-  ["Node.js [long]", "node", "lib/index.cjs", ""],
+  ["Bun", process.execPath, "src/index.ts"],
+  ["Node.js [long]", "node", "lib/index.cjs"],
 ] as const;
 const CASES = RUNTIMES.flatMap((runtime) => OUTPUTS.map((output) => [runtime, output] as const));
 
-for (const [[name, runtime, entry, head], [trouble, print, options, redirection]] of CASES) {
+for (const [[name, runtime, entry], [trouble, print, options, redirection]] of CASES) {
   needs(LINUX).test(`the manual's worker parks no task when ${trouble}, on ${name}`, async () => {
     await using project = new Project();
-    const program = `${head}\n${worker}`.replace('"vouch"', JSON.stringify(join(ROOT, entry)));
-    project.write("main.mjs", program.replace("startNode({", `$& ${options}`));
+    const program = worker!.replace('"vouch"', JSON.stringify(join(ROOT, entry)));
+    project.write("main.mjs", program.replace("));", `), { ${options} });`));
     project.write(
       "payments.ts",
       `import { appendFileSync } from "node:fs";

@@ -1,13 +1,13 @@
 /** Handles the uncaught errors of a node's process, and says why the process ends if nobody has stopped the node. */
 import { writeSync } from "node:fs";
-import { classOf, codeOf, describeError, formatStack, summarizeError } from "../util/errors.ts";
-import { escapeText } from "../util/escape.ts";
-import type { Logger } from "../util/log.ts";
-import { currentAttempt } from "../node/handlers/handler-context.ts";
-import { keepContextOfRejections, reportRejection, withdrawRejection } from "../node/lifecycle/rejections.ts";
-import { rejectionText } from "../node/handlers/stray-errors.ts";
-import { RunningNode } from "../node/lifecycle/running-node.ts";
-import { ExitCode } from "../util/exit-code.ts";
+import { classOf, codeOf, describeError, formatStack, summarizeError } from "../../util/errors.ts";
+import { escapeText } from "../../util/escape.ts";
+import type { Logger } from "../../util/log.ts";
+import { currentAttempt } from "../handlers/handler-context.ts";
+import { keepContextOfRejections, reportRejection, withdrawRejection } from "../lifecycle/rejections.ts";
+import { rejectionText } from "../handlers/stray-errors.ts";
+import { RunningNode } from "../lifecycle/running-node.ts";
+import { ExitCode } from "../../util/exit-code.ts";
 
 /** A listener first flushes its own log, and then exits. winston takes 3 s. */
 const LISTENER_EXIT_MS = 30_000;
@@ -36,8 +36,8 @@ export class UnexpectedExit implements Disposable {
   readonly #beforeException = (thrown: unknown): void => this.#noteIfShared("uncaughtException", thrown);
   readonly #beforeRejection = (thrown: unknown): void => this.#noteIfShared("unhandledRejection", thrown);
   /**
-   * While `node.ts` in the repository's root awaits this command, Bun by itself would print an uncaught error and go
-   * on. But the core's state may be half changed, so the process must end.
+   * While a program awaits the node at its top level, Bun by itself would print an uncaught error and go on.
+   * But the core's state may be half changed, so the process must end.
    */
   readonly #onException = (thrown: unknown): void => {
     // The error came from a handler or a check, and the node has dealt with it.

@@ -10,7 +10,7 @@
  */
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
-import { codeOf } from "../util/errors.ts";
+import { codeOf } from "../../util/errors.ts";
 
 const SHELLS = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
 /** SIGTERM is signal 15, and the masks in /proc begin with signal 1. */
