@@ -5,7 +5,7 @@
 import { Flag, LocalTaskState } from "../../../../src/core/member/partition/task-life.ts";
 import type { CoreEffect } from "../../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
-import { LATER_FROM, type PartitionId } from "../../../../src/core/protocol/identity.ts";
+import { type PartitionId } from "../../../../src/core/protocol/identity.ts";
 import { DIRTY_FLAG, GrantPhase } from "../../../../src/core/protocol/messages.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { offsetsOf } from "../../../core/support.ts";
@@ -13,8 +13,6 @@ import {
   type Bench,
   type BenchNode,
   CHECK,
-  commitOf,
-  COMMITTED,
   deltaTo,
   electionOf,
   entryOf,
@@ -23,9 +21,7 @@ import {
   TOPIC_FAILS,
 } from "./bench.ts";
 import { givenAfterRow, reportOf } from "./rule-scenes.ts";
-import { duplicateWaits, names, owner, watch } from "./scheduler-scenes.ts";
-
-const DUE = LATER_FROM + 1;
+import { duplicateWaits, names } from "./scheduler-scenes.ts";
 
 function begins(bench: Bench, node: BenchNode, offset: number): void {
   bench.tick(node, executeOf(offset, 7));
@@ -97,21 +93,6 @@ function snoozeEndsEarly(bench: Bench, { ms, moves, returns = false }: Snooze): 
   if (moves !== "while it runs") bench.step(a, { type: "revoked" });
   bench.pass(100);
   bench.run(returns ? a : b, 0);
-}
-
-/** The task "x" has moved and is due. Node "c" dies after it has got what `meanwhile` gives it. */
-function movedTaskWaits(bench: Bench, spanMax: number, meanwhile: (lost: BenchNode) => void): void {
-  const a = owner(bench);
-  bench.configure({ spanMax, perKey: null, effectSettleMs: 60_000 });
-  bench.taskIdOf = (_partition, offset) => (offset === 0 ? "x" : "y");
-  bench.produce("x");
-  bench.moveToSideTopic(0, "later", "later");
-  bench.commit(a, 1);
-  const c = bench.node("c");
-  meanwhile(c);
-  bench.process(c, "killed");
-  bench.nodes.delete("c");
-  watch(bench);
 }
 
 function fails(bench: Bench, node: BenchNode, count: number): void {
@@ -200,14 +181,6 @@ export const allowanceScenes: Readonly<Record<string, Scene>> = {
     bench,
     isBad,
   ) => duplicateWaits(bench, { hasFailed: !isBad }),
-  "V10: a moved task waits in the quarantine of a node that never had it": (bench, isBad) =>
-    movedTaskWaits(bench, 1_000, (lost) => delivers(bench, lost, DUE, isBad ? 1 : 0)),
-  "V10: a moved task waits in the quarantine of a node that holds up no commit of <topic>.later": (bench, isBad) =>
-    movedTaskWaits(bench, 1, (lost) => {
-      delivers(bench, lost, DUE, 1);
-      bench.tick(lost, commitOf(DUE, isBad ? 2 : 1, ""));
-      bench.step(lost, COMMITTED);
-    }),
   "I16: a node says that it has no lease, and the leader's answer has given it one": (bench, isBad) => {
     deniesLease(bench, runsWithoutGrant(bench), isBad ? 1_000 : 10);
     bench.lookAfter(100);

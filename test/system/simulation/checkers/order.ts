@@ -9,7 +9,7 @@ import { zombiesOf } from "./zombies.ts";
 const FORGETTING: readonly FaultKind[] = [...LOSING_COMMITS, "coordinator-wipe"];
 
 /** Whether the stored commit has the task as finished. If not, it would be a suspect if all nodes died now (R15d). */
-export function isCommitted(world: World, { partition, offset }: Run): boolean {
+function isCommitted(world: World, { partition, offset }: Run): boolean {
   const position = world.committed[partition] ?? 0;
   const finals = parseMetadata(world.metadata[partition] ?? "", position)?.finals;
   return offset < position || (finals !== undefined && bitAt(finals, offset - position));

@@ -21,7 +21,7 @@ function fails(bench: Bench, node: BenchNode, trouble: Trouble["kind"], offset =
 }
 
 /** Returns the owner of partition 0, when the cell has had the time to start. */
-export function owner(bench: Bench): BenchNode {
+function owner(bench: Bench): BenchNode {
   bench.configure({ concurrency: 100, topicConcurrency: 3 });
   const [a] = bench.cell();
   bench.owner[0] = a.name;
@@ -29,7 +29,7 @@ export function owner(bench: Bench): BenchNode {
   return a;
 }
 
-export function watch(bench: Bench): void {
+function watch(bench: Bench): void {
   bench.leader = { incarnation: bench.inSync[0]!, epoch: 1 };
   for (let second = 0; second < 30; second++) bench.lookAfter(1_000);
 }
@@ -91,14 +91,6 @@ function runForty(bench: Bench, node: BenchNode, successful: number | null): voi
   const outcomes = new Uint8Array(40).fill(AttemptResult.failure);
   if (successful !== null) outcomes[successful] = AttemptResult.success;
   bench.step(node, { type: "results", partitionId: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
-}
-
-/** A poll finds the in-sync set empty. Then its members are back. */
-function losesInSyncSet(bench: Bench): void {
-  const { inSync } = bench;
-  bench.set();
-  bench.afterEvent();
-  bench.inSync = inSync;
 }
 
 /** After this fault, the owner reports that a partition of `<topic>.later` has stopped. */
@@ -290,129 +282,12 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     for (let offset = 1; offset <= (isBad ? 1 : 3); offset++) bench.run(a, offset);
     watch(bench);
   },
-  "V10: a task waits after another client's commit, although its partition's handlers have ended": (bench, isBad) => {
-    const a = owner(bench);
-    bench.produce("x", "y");
-    const run = bench.run(a, 0);
-    if (isBad) bench.finish(run, "success");
-    bench.commit(null, 1);
-    watch(bench);
-  },
-  "V10: a task waits after another client's commit, although the quarantine of a dead handler is over": (
-    bench,
-    isBad,
-  ) => {
-    const a = owner(bench);
-    bench.configure({ effectSettleMs: 30_000 });
+  "V10: a task waits after a deploy, and not after a crash": (bench, isBad) => {
+    owner(bench);
+    const c = bench.node("c");
+    bench.process(c, "exited", isBad ? "drained" : "failed");
+    bench.nodes.delete("c");
     bench.produce("x");
-    bench.finish(bench.run(a, 0), "died");
-    if (isBad) bench.pass(120_000);
-    bench.produce("y");
-    bench.commit(null, 1);
-    watch(bench);
-  },
-  "V10: after another client's commit, a task waits within the read-ahead of the cell's own": (bench, isBad) => {
-    bench.configure({ spanMax: isBad ? 17 : 16, recordBytes: 0 });
-    bench.commit(owner(bench), 0);
-    for (let offset = 0; offset < 16; offset++) bench.produceOne({ runAt: 100_000 });
-    bench.produce("x");
-    bench.commit(null, 1);
-    watch(bench);
-  },
-  "V10: another client moves the offset past a task and back, and the cell had not followed it": (bench, isBad) => {
-    const a = owner(bench);
-    bench.produce("x");
-    bench.commit(null, 1);
-    if (!isBad) bench.commit(a, 1);
-    bench.commit(null, 0);
-    watch(bench);
-  },
-  "V10: after a stop of all nodes, a task waits behind a dropped duplicate whose commit is not lost": (
-    bench,
-    isBad,
-  ) => {
-    bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
-    const a = owner(bench);
-    bench.produceOne({ taskId: "x", key: "shop" });
-    bench.drop(0, "duplicate");
-    bench.afterEvent();
-    bench.fault("offsets-lost");
-    if (isBad) bench.commit(a, 0);
-    bench.pass(bench.settings.timing.sessionMs);
-    losesInSyncSet(bench);
-    bench.commit(a, 0);
-    bench.pass(1);
-    bench.produceOne({ taskId: "y", key: "shop" });
-    watch(bench);
-  },
-  "V10: after a stop of all nodes, a task waits that was sent when its partition had a commit again": (
-    bench,
-    isBad,
-  ) => {
-    bench.configure({ effectSettleMs: 60_000 });
-    const a = owner(bench);
-    bench.afterEvent();
-    bench.fault("offsets-lost");
-    bench.committed[0] = null;
-    bench.pass(100);
-    if (isBad) bench.commit(a, 0);
-    bench.pass(100);
-    bench.produceOne({ taskId: "x" });
-    bench.pass(100);
-    if (!isBad) bench.commit(a, 0);
-    bench.pass(60_000);
-    for (const node of bench.nodes.values()) {
-      const who = { node: node.name, pid: node.process.pid };
-      bench.emit({ type: "process", what: "started", ...who, detail: node.incarnation });
-      bench.process(node, "exited", "drained");
-    }
-    losesInSyncSet(bench);
-    watch(bench);
-  },
-  "V10: after a stop of all nodes, a delayed task waits, although the read-ahead has room behind a cancel": (
-    bench,
-    isBad,
-  ) => {
-    bench.configure({ effectSettleMs: 60_000, spanMax: 16 });
-    const a = owner(bench);
-    bench.produce("x");
-    bench.finish(bench.run(a, 0), "unknown");
-    const cancel = { taskId: "x", partition: LATER_FROM + 1, offset: 0 };
-    bench.emit({ type: "decision", action: "cancel", by: "ann", ...cancel });
-    bench.emit({ type: "row", end: "cancelling", ...cancel });
-    bench.emit({ type: "decision", action: "cancel", by: "ann", ...cancel, offset: isBad ? 15 : 16 });
-    bench.afterEvent();
-    losesInSyncSet(bench);
-    bench.pass(1);
-    bench.produceOne({ taskId: "y", runAt: bench.now + 1_000 });
-    bench.moveToSideTopic(1, "later", "later", bench.now + 1_000);
-    watch(bench);
-  },
-  "V10: after a loss of all nodes, a task waits behind one that was committed before the kill": (bench, isBad) => {
-    bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
-    const a = owner(bench);
-    bench.produceOne({ taskId: "x", key: "shop" });
-    bench.finish(bench.run(a, 0, "shop"), "success");
-    bench.metadata[0] = metadataOf({ position: 0, mayRun: [0, 1], finals: Uint8Array.of(isBad ? 1 : 0) });
-    bench.process(a, "killed");
-    bench.afterEvent();
-    losesInSyncSet(bench);
-    bench.pass(1);
-    bench.produceOne({ taskId: "y", key: "shop" });
-    watch(bench);
-  },
-  "V10: a task waits after a second election, although its suspect has run again": (bench, isBad) => {
-    bench.configure({ effectSettleMs: 0 });
-    const a = owner(bench);
-    bench.produce("x", "x");
-    bench.finish(bench.run(a, 0), "unknown");
-    bench.afterEvent();
-    losesInSyncSet(bench);
-    bench.pass(1);
-    bench.finish(bench.run(a, isBad ? 0 : 1), "unknown");
-    bench.pass(1);
-    bench.emit({ type: "leads", epoch: 3, node: a.name, pid: a.process.pid });
-    bench.configure({ timing: { ...bench.settings.timing, quarantineMarginMs: 60_000 } });
     watch(bench);
   },
   "V10: a task in doubt waits, and no new leader has begun its `effectSettleMs` anew": (bench, isBad) => {

@@ -4,9 +4,9 @@
  */
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Run } from "../observer.ts";
-import { laterTopicPartitionOf, topicOf, TOPICS } from "../partition-numbers.ts";
+import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
-import { keyOf, recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
+import { recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
 import { delayAfter, freeBackoffMs, hasBreaker, mayBeFreeRepeat } from "./scheduler-rules.ts";
 
@@ -25,17 +25,12 @@ export interface UnfinishedTask {
   readonly topic: number;
   /** All records with this task id. They wait for each other (J5). */
   readonly positions: KeyedPosition[];
-  readonly producedAt: number;
-  /** The nodes that may have been given the task. */
-  readonly holders: Set<string | null | undefined>;
   /** The latest time at which the task can be due. Infinity while it runs or is checked. */
   dueAt: number;
   /** What `dueAt` was after its last run. An early check does not move that time. */
   notBefore: number;
   /** When its last run in doubt has ended. */
   doubtedAt: number;
-  /** When its last handler or check started, or else `producedAt`. */
-  touchedAt: number;
   hasMoved: boolean;
   /**
    * The task has started since it last moved to `<topic>.later`, so its requeued record is unfinished in a due
@@ -57,8 +52,6 @@ export interface SlotUse extends KeyedPosition {
   readonly topic: number;
   readonly at: number;
   readonly isCheck: boolean;
-  /** Of the consumer group, at the start. */
-  readonly generation: number;
   until: number;
 }
 
@@ -67,8 +60,6 @@ export class UnfinishedTasks extends Tracker {
   moves = 0;
   /** A further record with one of these ids need not run. */
   readonly #known = new Set<string>();
-  /** By task id: all its records, also the finished ones. */
-  readonly #records = new Map<string, KeyedPosition[]>();
   /** By the number of the run, or the negative number of the check. */
   readonly #uses = new Map<number, SlotUse>();
   /** By process and topic: the failures since the last success. */
@@ -81,30 +72,7 @@ export class UnfinishedTasks extends Tracker {
   /** The tasks whose run from `<topic>.later` is in doubt, and has no end. `byId` lacks those that an operator has touched. */
   readonly inDoubtInLater = new Set<string>();
 
-  /** By `keyOf`: the announcements of the cancels of tasks in doubt, until their results. */
-  readonly #openCancels = new Map<string, HistoryEventOf<"row">>();
-  /** By partition of `<topic>.later`: the offset of its newest decision. */
-  readonly #lastDecisions = new Map<number, number>();
-
-  /** Whether such a cancel from before that time has more decisions behind it than the read-ahead allows (R21). */
-  hasBlockingCancel(topic: number, beforeMs: number): boolean {
-    const { newPartitions, spanMax } = this.world.settings;
-    return this.#openCancels
-      .values()
-      .filter(({ partition }) => laterTopicPartitionOf(partition, newPartitions > 0).topic === TOPICS[topic])
-      .some(({ partition, offset, at }) => at <= beforeMs && this.#lastDecisions.get(partition)! >= offset + spanMax);
-  }
-
-  #noteRow(row: HistoryEventOf<"row">): void {
-    const outcome = this.world.runsByTask.get(row.taskId)?.at(-1)?.outcome;
-    const key = keyOf(row.partition, row.offset);
-    if (row.end === "cancelling" && (outcome === "unknown" || outcome === "died")) this.#openCancels.set(key, row);
-    else this.#openCancels.delete(key);
-  }
-
   note(event: HistoryEvent): void {
-    if (event.type === "row") this.#noteRow(event);
-    else if (event.type === "decision") this.#lastDecisions.set(event.partition, event.offset);
     // The announcement of a cancel ends nothing: the record stays until the cancel's last check (R31).
     const isAnnouncement = event.type === "row" && event.end === "cancelling";
     if (["handler-start", "set-aside", "dropped", "row"].includes(event.type) && "taskId" in event && !isAnnouncement)
@@ -114,7 +82,6 @@ export class UnfinishedTasks extends Tracker {
     else if (event.type === "handler-end") this.#ended(this.world.runs[event.run - 1]!);
     else if (event.type === "check-end") this.#checked(event);
     else if (event.type === "set-aside") this.#onSideTopicWrite(event);
-    else if (event.type === "fault" && event.kind === "replay") this.#rewound();
     else if (
       event.type === "dropped" ||
       event.type === "decision" ||
@@ -173,32 +140,19 @@ export class UnfinishedTasks extends Tracker {
     const { taskId: id, partition, at, runAt } = event;
     if (!this.#known.has(id)) {
       const topic = topicOf(partition, this.world.settings);
-      const times = { producedAt: at, touchedAt: at, dueAt: Math.max(at, runAt), notBefore: 0, doubtedAt: -Infinity };
+      const times = { dueAt: Math.max(at, runAt), notBefore: 0, doubtedAt: -Infinity };
       const flags = { hasMoved: false, isBack: false, isInDoubt: false };
-      this.byId.set(id, { id, topic, positions: [], holders: new Set(), ...times, ...flags });
+      this.byId.set(id, { id, topic, positions: [], ...times, ...flags });
       this.#known.add(id);
     }
-    this.#records.getOrInsert(id, []).push(this.#withKey(event));
     this.byId.get(id)?.positions.push(this.#withKey(event));
-    this.byId.get(id)?.holders.add(this.world.owner[partition]);
-  }
-
-  /** An operator has set the offsets back. So a task's dead records are read again, and it may run from one of them. */
-  #rewound(): void {
-    for (const { id, positions } of this.byId.values()) {
-      const isNew = (old: KeyedPosition): boolean =>
-        !positions.some(({ partition, offset }) => partition === old.partition && offset === old.offset);
-      positions.push(...(this.#records.get(id) ?? []).filter(isNew));
-    }
   }
 
   #began(event: HistoryEventOf<"handler-start" | "check-start">): void {
     const task = this.byId.get(event.taskId);
     if (task !== undefined) {
       task.dueAt = Infinity;
-      task.touchedAt = event.at;
       task.isBack = task.hasMoved;
-      task.holders.add(event.node);
     }
     const isCheck = event.type === "check-start";
     const topic = topicOf(event.partition, this.world.settings);
@@ -207,7 +161,6 @@ export class UnfinishedTasks extends Tracker {
       ...this.#withKey(event),
       topic,
       isCheck,
-      generation: this.world.groupGeneration,
       until: Infinity,
     });
   }
@@ -232,9 +185,7 @@ export class UnfinishedTasks extends Tracker {
     if (this.#failures.get(where)! >= OUTAGE_FAILURES) this.#hadOutage.add(use.topic);
     this.#free(use);
     if (task === undefined) return;
-    // R22: if all nodes drain, a task that fails in their rebalance can be in doubt.
-    const isLeftBehind = use.generation !== this.world.groupGeneration && this.#doAllDrain;
-    const isClear = run.outcome === "failure" && run.needsCheck !== true && !isLeftBehind;
+    const isClear = run.outcome === "failure" && run.needsCheck !== true;
     task.isInDoubt = !isClear || (task.isInDoubt && this.world.owner[run.partition] !== run.node);
     // In a batch, the time limit counts from when the run joined it.
     const calledAt = Math.min(run.startedAt, this.world.past.joinedAt.get(run.taskId) ?? Infinity);
@@ -247,12 +198,6 @@ export class UnfinishedTasks extends Tracker {
     const holdMs = run.outcome === "failure" ? 0 : Math.min(EARLY_CHECK_MS, settings.effectSettleMs);
     task.dueAt = task.notBefore = now + pauseMs + holdMs;
     if (!isClear) task.doubtedAt = now;
-  }
-
-  get #doAllDrain(): boolean {
-    return this.world.nodes
-      .values()
-      .every(({ process }) => process.state === "dead" || this.world.past.draining.has(process.pid));
   }
 
   #checked({ check, answer, at }: HistoryEventOf<"check-end">): void {

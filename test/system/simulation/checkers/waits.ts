@@ -11,8 +11,9 @@ import { operatorLimitsOf } from "./operator-limits.ts";
 import { busyKeysOf } from "./per-key.ts";
 import { hasBreaker, schedulerRulesOf, startOverheadMs } from "./scheduler-rules.ts";
 import { stoppedPartitions } from "./stopped.ts";
-import { REQUEST_MS } from "./working.ts";
 
+/** A request to Kafka that a fault has hit ends after this time. */
+const REQUEST_MS = 15_000;
 /** The time allowed for delivery, claim and commit, and for slow start. */
 const START_MS = 2_500;
 /** The time allowed for the trip through `<topic>.later`. */
