@@ -6,7 +6,8 @@
  * Each contestant has three workers with 100 slots each, and its client in this process. They run alone, and serve
  * several rows. The broker warms up first, and most rows do before their first round. A figure is the median of the
  * rounds; for single calls, it is that of their medians, with that of their 90th percentiles in brackets. A row
- * fails if an answer is wrong, if a task does not run, if two of one key overlap, or if Vouch runs one twice.
+ * fails if an answer is wrong, if a task does not run, if two of one key overlap, or if Vouch runs one twice. The
+ * last lines have the geometric mean of the ratios to the best peer, over the rows that each column of Vouch has.
  *
  * Vouch has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
  * for the disk; PostgreSQL waits. graphile-worker fetches and completes jobs in batches, unless they have keys. For
@@ -41,7 +42,7 @@ import { warmBroker } from "../harness/warm-broker.ts";
 import type { Contestant } from "./driver.ts";
 import { BULLMQ_ON_NODEJS, PEERS } from "./peers.ts";
 import type { Row } from "./row.ts";
-import { figuresText, type Result, resultsText, ROWS, rowsNamed } from "./table.ts";
+import { figuresText, meansText, type Result, resultsText, ROWS, rowsNamed } from "./table.ts";
 import { type Figure, Trial } from "./trial.ts";
 import { vouch, VOUCH_ON_NODEJS } from "./vouch.ts";
 import type { FeatureJob, Payload } from "./work.ts";
@@ -103,7 +104,7 @@ for (const group of groups.values())
   }
 await writeReport(values.json, results);
 console.log(`${machineText}; rounds: ${rounds}; ${numberText((now() - beganAt) / 1_000, 0)} s\n`);
-console.log(resultsText(rows, contestants, results));
+console.log(`${resultsText(rows, contestants, results)}\n\n${meansText(rows, contestants, results)}`);
 if (results.some(({ figures }) => figures.length === 0)) process.exitCode = 1;
 
 /** After a failure, the remaining rows get new workers. */
@@ -126,6 +127,7 @@ async function measureRows(contestant: Contestant, some: readonly Row[]): Promis
 
 async function measureRow(contestant: Contestant, row: Row, trial: Trial): Promise<Figure[]> {
   const figures: Figure[] = [];
+  await Bun.sleep(row.restMs ?? 0);
   for (let round = 1; round <= rounds; round++) {
     trial.isFirstRound = round === 1;
     const measure = async (): Promise<number> =>

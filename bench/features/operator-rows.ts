@@ -7,7 +7,7 @@ import { ALL_PEERS, type Row, row } from "./row.ts";
 import { type Figure, msOf, type Trial } from "./trial.ts";
 import type { VouchDriver } from "./vouch.ts";
 
-const IDLE = { restMs: { vouch: 8_000, peers: 2_000 }, ms: 2_000 };
+const IDLE = { restMs: { vouch: 8_000, peers: 2_000 }, ms: 2_000, lateMs: 180_000 };
 const DASHBOARDS = 10;
 const LEDGER_TASKS = join(import.meta.dir, "ledger-tasks.ts");
 
@@ -71,6 +71,12 @@ export const OPERATOR_ROWS: readonly Row[] = [
   { ...row("start.3", "the same with three", ALL_PEERS, restart), setting: { apart: "start" } },
   { ...row("idle", "CPU of three idle workers, in ms a second", ALL_PEERS, idleCpu), setting: { apart: "idle" } },
   { ...row("idle.dashboards", "the same, with ten open dashboards", [], dashboardsCpu), setting: { apart: "idle" } },
+  {
+    ...row("idle.late", "`idle` after three minutes", ALL_PEERS, idleCpu),
+    setting: { apart: "idle late" },
+    restMs: IDLE.lateMs,
+    isOutsideMean: true,
+  },
 ];
 
 /** Only the proxy of a distant broker counts requests. */

@@ -20,8 +20,12 @@ export interface Row {
     /** Keeps its workers apart from those of rows without this name. */
     readonly apart?: string;
   };
+  /** How long the workers are left alone before the first round. */
+  readonly restMs?: number;
   /** Tasks still run when it is over, so their runs cannot be counted. */
   readonly leavesBacklog?: boolean;
+  /** The geometric mean keeps its rows, so that it compares between releases. Later rows stand outside it. */
+  readonly isOutsideMean?: boolean;
   /** Measures one round. */
   readonly measure: (trial: Trial) => Promise<Figure>;
 }

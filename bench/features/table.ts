@@ -1,6 +1,6 @@
 /** The rows of the table, how some are chosen, and the table's text. */
 import { UsageError } from "../harness/options.ts";
-import { median, numberText, tableText } from "../harness/report.ts";
+import { median, numberText, sum, tableText } from "../harness/report.ts";
 import { CALL_ROWS } from "./call-rows.ts";
 import type { Contestant } from "./driver.ts";
 import { IDLE_REQUESTS, OPERATOR_ROWS } from "./operator-rows.ts";
@@ -50,15 +50,44 @@ export interface Result {
 type Column = Pick<Contestant, "name" | "title" | "kind">;
 
 export function resultsText(rows: readonly Row[], columns: readonly Column[], results: readonly Result[]): string {
-  const lines = rows.map(({ name, text }) => {
-    const cells = columns.map((column) => results.find((each) => each.row === name && each.contestant === column.name));
-    const values = cells.map((cell) => median(cell?.figures.map(({ value }) => value) ?? []));
-    const ofPeers = values.filter((value, index) => columns[index]!.kind !== "vouch" && !Number.isNaN(value));
-    const hasRatio = columns[0]?.kind === "vouch" && !Number.isNaN(values[0]) && ofPeers.length > 0;
-    const ratio = hasRatio ? numberText(values[0]! / Math.min(...ofPeers)) : "";
-    return [`\`${name}\``, text, ...cells.map((cell) => (cell === undefined ? "" : figuresText(cell.figures))), ratio];
+  const lines = rows.map((row) => {
+    const cells = columns.map((column) => figuresOf(row, column, results));
+    const [ratio = NaN] = ratiosOf(row, columns, results);
+    const texts = cells.map((figures) => (figures === undefined ? "" : figuresText(figures)));
+    return [`\`${row.name}\``, row.text, ...texts, Number.isNaN(ratio) ? "" : numberText(ratio)];
   });
   return tableText([["row", "what, in ms", ...columns.map(({ title }) => title), "Vouch ÷ best peer"], ...lines]);
+}
+
+/** One line for each column of Vouch. All are over the same rows, so a row that one of them has failed counts for none. */
+export function meansText(rows: readonly Row[], columns: readonly Column[], results: readonly Result[]): string {
+  const ratios = rows
+    .filter(({ isOutsideMean }) => isOutsideMean !== true)
+    .map((row) => ratiosOf(row, columns, results))
+    .filter((ofRow) => ofRow.every((ratio) => ratio > 0 && ratio < Infinity));
+  if (ratios.length === 0) return "";
+  const lines = columns
+    .filter(({ kind }) => kind === "vouch")
+    .map(({ title }, index) => {
+      const mean = Math.exp(sum(ratios.map((ofRow) => Math.log(ofRow[index]!))) / ratios.length);
+      return `${title} ÷ best peer, geometric mean of ${ratios.length} rows: ${numberText(mean, 2)}`;
+    });
+  return lines.join("\n");
+}
+
+function figuresOf(row: Row, column: Column, results: readonly Result[]): readonly Figure[] | undefined {
+  return results.find((each) => each.row === row.name && each.contestant === column.name)?.figures;
+}
+
+/** For each column of Vouch, its median divided by the best peer's. NaN if either is missing. */
+function ratiosOf(row: Row, columns: readonly Column[], results: readonly Result[]): number[] {
+  const medianOf = (column: Column): number => median(figuresOf(row, column, results)?.map(({ value }) => value) ?? []);
+  const { own = [], peers = [] } = Object.groupBy(columns, ({ kind }) => (kind === "vouch" ? "own" : "peers"));
+  const [best = NaN] = peers
+    .map(medianOf)
+    .filter((value) => !Number.isNaN(value))
+    .sort((left, right) => left - right);
+  return own.map((column) => medianOf(column) / best);
 }
 
 export function figuresText(figures: readonly Figure[]): string {

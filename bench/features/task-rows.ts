@@ -17,7 +17,20 @@ const withKeys = (index: number) => ({ key: `key-${index % KEYS}`, ms: 5 });
 
 export const TASK_ROWS: readonly Row[] = [
   row("run.1", "from a send to the start", ALL_PEERS, one("plain")),
-  row("run.10000", "the same for the last of 10,000", ALL_PEERS, (trial) => trial.backlog("plain", 10_000)),
+  {
+    ...row("run.undelayed", "the same in a topic that has had no delayed task", ALL_PEERS, one("plain")),
+    setting: { apart: "undelayed" },
+    isOutsideMean: true,
+  },
+  {
+    ...row("run.unchecked", "the same without a check", ALL_PEERS, one("unchecked")),
+    feature: "unchecked",
+    setting: { apart: "undelayed" },
+    isOutsideMean: true,
+  },
+  row("run.10000", "from the first send to the start of the last of 10,000", ALL_PEERS, (trial) =>
+    trial.backlog("plain", 10_000),
+  ),
   {
     ...row("cpu.workers", "CPU of the workers for one of 50,000 tasks, in µs", ALL_PEERS, (trial) => cpu(trial, [])),
     setting: { apart: "cpu" },

@@ -38,6 +38,8 @@ function definitionOf(feature: string): unknown {
       }),
   });
   switch (feature) {
+    case "unchecked":
+      return { ...plain, check: undefined, onError: "retry" };
     case "order":
       return { ...plain, order: "key" };
     case "per-key":

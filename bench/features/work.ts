@@ -7,6 +7,7 @@ import { now } from "../harness/meter.ts";
 /** Each topic has one feature switched on. */
 export type Feature =
   | "plain"
+  | "unchecked"
   | "delayed"
   | "retry"
   | "order"

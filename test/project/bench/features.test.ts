@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { resultsText, ROWS, rowsNamed } from "../../../bench/features/table.ts";
+import { meansText, resultsText, ROWS, rowsNamed } from "../../../bench/features/table.ts";
 import { type Parts, Trial } from "../../../bench/features/trial.ts";
 import { Meter, now } from "../../../bench/harness/meter.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
@@ -27,6 +27,26 @@ test("the table has medians, and compares Vouch with the best peer that has not 
   const [, measured, unmeasured] = tables(resultsText(rowsNamed(["run"], ROWS), columns, results))[0]!;
   expect(measured!.slice(2)).toEqual(["6.0 (12.0)", "4.0 (8.0)", "failed", "2.0 (4.0)", "3.0"]);
   expect(unmeasured!.slice(2)).toEqual(["", "", "", "", ""]);
+});
+
+test("the geometric means of two commits are over the same rows, and leave the later rows out", () => {
+  const columns = [
+    { name: "new", title: "New", kind: "vouch" },
+    { name: "old", title: "Old", kind: "vouch" },
+    { name: "bullmq", title: "BullMQ", kind: "bullmq" },
+  ] as const;
+  const results = Object.entries({
+    "run.1": [[2], [4], [1]],
+    "run.10000": [[80], [90], [10]],
+    "run.unchecked": [[500], [500], [1]],
+    "send.1": [[500], [], [1]],
+  }).flatMap(([row, cells]) =>
+    cells.map((values, at) => ({ row, contestant: columns[at]!.name, figures: values.map((value) => ({ value })) })),
+  );
+  expect(meansText(ROWS, columns, results).split("\n")).toEqual([
+    "New ÷ best peer, geometric mean of 2 rows: 4.00",
+    "Old ÷ best peer, geometric mean of 2 rows: 6.00",
+  ]);
 });
 
 test.each([
