@@ -32,9 +32,9 @@ export interface CellSettings {
   readonly node: NodeSettings;
   readonly skipWaits: boolean;
   readonly shiftRunAt: boolean;
-  /** It starts anew whenever a task has used an attempt, but a call never waits longer than `timeoutMsMax`. */
+  /** See `node/time-limit.ts`. */
   readonly timeoutMs: number;
-  readonly timeoutMsMax: number;
+  readonly isTimeoutGiven: boolean;
   /** A debugger can pause the test's process. */
   readonly isDebugged: boolean;
 }
@@ -108,6 +108,8 @@ export interface NodeCalls extends Answers {
   /** Calls `context.send`, and returns the id. */
   followUp(call: number, topic: string, valueBase64: string, options: FollowUpData): Promise<string>;
   roundTrip(): Promise<void>;
+  /** A handler has called `context.progress`. */
+  noteProgress(): Promise<void>;
   joinBatch(call: number, batch: number): Promise<void>;
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
   /** Waits for the end of the tick. Without `at`, it is an extra tick. */

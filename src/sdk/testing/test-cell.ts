@@ -24,8 +24,8 @@ import type { TaskOutcome } from "./outcome.ts";
 
 export interface TestCellOptions extends NodeSettings {
   /**
-   * How long a call of the cell waits, in real time, before it fails. Default: 4000, which starts anew whenever a task has
-   * used an attempt, for a minute at most.
+   * How long a call of the cell waits, in real time, before it fails. Default: 4000, which starts anew whenever a task
+   * begins an attempt, reports progress or ends, as long as the tasks get fewer each minute.
    */
   readonly timeoutMs?: number;
   /** false: `run` and `settle` wait for delays, back-offs and `effectSettleMs` in real time. Default: true. */
@@ -103,8 +103,6 @@ const OPTIONS = ["timeoutMs", "skipWaits", "shiftRunAt", "logger", "checkAttempt
 const TASK_OPTIONS = [...SEND_OPTIONS, "lose"];
 /** Just below the 5 s after which test runners give up, so that the error can say what the task waited for. */
 const TIMEOUT_MS = 4_000;
-/** The default grows up to this while tasks use attempts. An endless chain of failing follow-ups must still end. */
-const TIMEOUT_MS_MAX = 60_000;
 const SILENT: TaskLogger = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 function refuseRemovedOptions(options: unknown): void {
@@ -158,8 +156,8 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   try {
     closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
     const { typeData, isDebugged } = handlers;
-    const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
-    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs, timeoutMsMax });
+    const isTimeoutGiven = options.timeoutMs !== undefined;
+    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs, isTimeoutGiven });
   } catch (error) {
     await close().catch(() => undefined); // the first error says more
     throw error;

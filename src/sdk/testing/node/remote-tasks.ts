@@ -23,8 +23,8 @@ import type { TrackedTask } from "./task-tracker.ts";
 export class RemoteTasks {
   /** The calls that run in the test's process now, by number, each with a description for a time-out's error. */
   readonly running = new Map<number, string>();
-  /** The retries that have begun after a failure that used an attempt. */
-  countedRetries = 0;
+  /** The first attempts, and the retries after a failure that used an attempt. A snooze uses none. */
+  countedAttempts = 0;
   readonly #test: Channel<TestCalls>;
   readonly #callBlocking: typeof callBlocking;
   readonly #entryOf: (task: Task<unknown>) => TrackedTask;
@@ -66,7 +66,7 @@ export class RemoteTasks {
     const { topic, id } = task;
     const entry = this.#entryOf(task);
     entry.id = id;
-    if (attempt > entry.attempt) this.countedRetries++;
+    if (attempt > entry.attempt) this.countedAttempts++;
     entry.attempt = Math.max(entry.attempt, attempt);
     const lose = attempt > 0 ? entry.lose : undefined;
     if (lose === "request") {

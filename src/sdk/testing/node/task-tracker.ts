@@ -158,7 +158,7 @@ export class TaskTracker implements TaskProducer {
       sentAtMs: Date.now(),
       dueAtMs: 0,
       rescheduledAt: "",
-      attempt: 1,
+      attempt: 0,
       lastError: undefined,
       end: null,
     };

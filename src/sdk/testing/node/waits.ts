@@ -15,7 +15,8 @@ import type { TrackedTask, TaskTracker } from "./task-tracker.ts";
 
 export interface TaskWait {
   readonly entry: TrackedTask;
-  readonly waitsFor: string;
+  /** The text is dear, and only an error needs it. */
+  readonly waitsFor: () => string;
   /** How much time can be skipped. 0 if the task is making progress, and Infinity if it waits for another task. */
   readonly ms: number;
 }
@@ -55,13 +56,14 @@ export function* listTaskWaits(core: NodeCore, tracker: TaskTracker): Generator<
       const entry = tracker.at(topic, partitionOf(partition.partitionId), offset);
       if (state === LocalTaskState.absent || state >= LocalTaskState.executed || entry === undefined) continue;
       seen.add(entry);
-      yield { entry, ...waitInNode(core, partition, offset, finder) };
+      const waitsFor = (): string => describeWait(finder, partition, offset).waitsFor;
+      yield { entry, waitsFor, ms: skippableMs(core, partition, offset, finder) };
     }
   }
   for (const entry of tracker.unfinished) {
     if (seen.has(entry)) continue;
     const ms = Math.max(0, entry.dueAtMs - Date.now());
-    yield { entry, ms, waitsFor: ms > 0 ? `its time, in ${ageText(ms)}` : "the node to read its record" };
+    yield { entry, ms, waitsFor: () => (ms > 0 ? `its time, in ${ageText(ms)}` : "the node to read its record") };
   }
 }
 
@@ -73,37 +75,37 @@ function waitsForAnother({ scheduler }: MemberState, partition: PartitionState, 
   return why === "predecessor" || why === "rival";
 }
 
-function waitInNode(
-  core: NodeCore,
-  partition: PartitionState,
-  offset: number,
-  finder: WaitFinder,
-): Omit<TaskWait, "entry"> {
+function skippableMs(core: NodeCore, partition: PartitionState, offset: number, finder: WaitFinder): number {
   const { state, now } = finder;
   const { partitionId } = partition;
-  const { waitsFor, withinMs } = describeWait(finder, partition, offset);
-  if (whyNodeWaits(state, now) !== null) return { waitsFor, ms: 0 };
-  if (waitsForAnother(state, partition, offset)) return { waitsFor, ms: Infinity };
+  const { reason: own, until = Infinity } = finder.ofTask(partition, offset) ?? {};
+  const withinMs = Math.max(0, until - now);
+  if (whyNodeWaits(state, now) !== null) return 0;
+  if (waitsForAnother(state, partition, offset)) return Infinity;
   const { backoff } = state.slots.of(partitionId);
-  if (backoff.isActive && partition.lanes.has(offset)) return { waitsFor, ms: Math.max(0, backoff.opensAt - now) };
-  if (withinMs === null) {
-    const own = finder.ofTask(partition, offset)?.reason;
+  if (backoff.isActive && partition.lanes.has(offset)) return Math.max(0, backoff.opensAt - now);
+  if (withinMs === Infinity) {
     const reason = own === "key" ? finder.atKey(partition, findOldestQueued(partition)).reason : own;
     const perKey = core.ctx.topic(partitionId).limits?.perKey?.perSecond;
-    if (perKey !== undefined && reason === "key-rate") return { waitsFor, ms: Math.ceil(1_000 / Math.max(1, perKey)) };
+    if (perKey !== undefined && reason === "key-rate") return rateStepMs(Math.max(1, perKey));
     if (state.scheduler.keyGates(partitionId).findGate(partition, offset)?.isHeldBack === true)
-      return { waitsFor, ms: 10 * PACE_STEP_MS };
+      return 10 * PACE_STEP_MS;
     const { health, share } = state.slots.of(partitionId);
-    if (share?.lacksTokens === true && LIMITED.has(reason)) return { waitsFor, ms: Math.ceil(1_000 / share.perSecond) };
+    if (share?.lacksTokens === true && LIMITED.has(reason)) return rateStepMs(share.perSecond);
     const isPaced = health.isSlowed && PACED.has(reason);
-    return { waitsFor, ms: isPaced ? PACE_STEP_MS : 0 };
+    return isPaced ? PACE_STEP_MS : 0;
   }
   const doubt = partition.doubts.get(offset);
   if (doubt !== undefined && doubt.checksUnanswered > 0 && withinMs > 0)
-    return { waitsFor, ms: Math.max(withinMs, UNANSWERED_JUMP_SHARE * (now - doubt.unansweredSince)) };
-  if (partition.stateOf(offset) !== LocalTaskState.doubtful || withinMs === 0) return { waitsFor, ms: withinMs };
+    return Math.max(withinMs, UNANSWERED_JUMP_SHARE * (now - doubt.unansweredSince));
+  if (partition.stateOf(offset) !== LocalTaskState.doubtful || withinMs === 0) return withinMs;
   // The node would ask the leader again and again until `effectSettleMs` is over.
-  return { waitsFor, ms: Math.max(withinMs, settlesInMs(core, partitionId, offset)) };
+  return Math.max(withinMs, settlesInMs(core, partitionId, offset));
+}
+
+/** A jump for each task would take as long as the wait itself. A rate saves up its tokens of `PACE_STEP_MS`. */
+function rateStepMs(perSecond: number): number {
+  return Math.max(PACE_STEP_MS, Math.ceil(1_000 / perSecond));
 }
 
 /**
