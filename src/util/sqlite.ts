@@ -27,6 +27,8 @@ export interface WriteOptions {
 }
 
 export class SharedDatabase {
+  /** true: nothing is synced to the disk. Only for the process of test cells, whose files are deleted after a test. */
+  static isDisposable = false;
   readonly #path: string;
   readonly #reader: Database;
   readonly #writer: Database;
@@ -45,8 +47,10 @@ export class SharedDatabase {
     try {
       const opened = new Database(path, { create: true, readwrite: true });
       writer = opened;
+      const { isDisposable } = SharedDatabase;
+      if (isDisposable) await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = OFF"));
       await retryWhileBusy(giveUpAfterMs, () => prepareFile(opened, layout));
-      await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = NORMAL"));
+      if (!isDisposable) await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = NORMAL"));
       const reader = new Database(path, { create: false, readwrite: true });
       await retryWhileBusy(giveUpAfterMs, () => reader.run("PRAGMA query_only = ON"));
       return new SharedDatabase(path, reader, writer);
@@ -77,7 +81,7 @@ export class SharedDatabase {
     { giveUpAfterMs = GIVE_UP_AFTER_MS, durable = false }: WriteOptions = {},
   ): Promise<T> {
     const written = await this.#attempt(giveUpAfterMs, () => inTransaction(this.#writer, action));
-    if (durable) await this.#sync();
+    if (durable && !SharedDatabase.isDisposable) await this.#sync();
     return written;
   }
 

@@ -253,6 +253,12 @@ export class RunningNode implements AsyncDisposable {
     return currentAttempt() === undefined ? this.ended : { clean: false, reason: "still draining", error: null };
   }
 
+  /** @internal Ends the node without a drain. For a test cell, whose files are deleted next. */
+  abandon(): Promise<NodeEnd> {
+    void this.#end(false, "abandoned");
+    return this.ended;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
   }

@@ -8,6 +8,7 @@ import type { OwnRecord } from "../../tasks/definition/own-record.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 import type { Answers } from "../client/questions.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
+import type { Message } from "./channel.ts";
 import type { TaskOutcome } from "./outcome.ts";
 
 /** What a test can make the cell lose, to put a task in doubt. See `TestSendOptions.lose`. */
@@ -99,6 +100,11 @@ export interface TickRequest {
   /** ISO 8601 with a zone. */
   readonly at?: string;
 }
+
+/** A message of the present cell, the folder of a new cell, or a request that the process confirms with "done". */
+export type ToProcess = Message | { readonly folder: string } | "end" | "ping";
+/** "unused": the process has had no cell for some seconds. */
+export type FromProcess = Message | "done" | "unused";
 
 /** What a test asks of its node. The `timeoutMs` of `wait` counts skipped time too. */
 export interface NodeCalls extends Answers {

@@ -17,7 +17,7 @@ import { isObject, shown } from "../../util/values.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { type CloseApps, hasApp, openApps } from "../../tasks/definition/apps.ts";
 import { resolveTasks } from "../../tasks/loading/resolve.ts";
-import { CellProcess } from "./cell-process.ts";
+import { type CellNode, openCellNode } from "./cell-process.ts";
 import { Handlers } from "./handlers.ts";
 import { type End, type NewTaskData, type NodeSettings, toRecordData } from "./messages.ts";
 import type { TaskOutcome } from "./outcome.ts";
@@ -142,7 +142,7 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   if (types.some(({ relays }) => relays !== undefined))
     logger.warn("startTestCell: outboxRelay does not run in a test cell, so enqueued tasks stay in their table");
   const handlers = new Handlers(types, logger, { call: (name, ...given) => cell.call(name, ...given) });
-  const cell: CellProcess = new CellProcess(handlers);
+  const cell: CellNode = await openCellNode(handlers);
   const closeErrors: Error[] = [];
   let closeApps: CloseApps | undefined;
   const close = async (): Promise<void> => {

@@ -34,6 +34,8 @@ export interface WatchdogOptions {
   readonly startMs?: number;
   /** false: the thread gets no time limits. Only for a node under a debugger, whose tasks no other node can get. */
   readonly kills?: boolean;
+  /** false: nothing watches. Only for a test cell, whose handlers run in another process, which no kill would end. */
+  readonly hasThread?: boolean;
   readonly onHealthy?: (healthyUntil: number) => void;
   /** The watchdog's thread died. This node starts no handler until its process is restarted. */
   readonly onFailure?: (error: VouchError) => void;
@@ -49,7 +51,7 @@ const START_MS = 10_000;
 
 export class Watchdog implements AsyncDisposable {
   readonly #memory = new Int32Array(new SharedArrayBuffer(FIELDS * Int32Array.BYTES_PER_ELEMENT));
-  readonly #worker: Worker;
+  readonly #worker: Worker | undefined;
   readonly #now: () => number;
   readonly #options: WatchdogOptions;
   readonly timer: Periodic;
@@ -66,16 +68,20 @@ export class Watchdog implements AsyncDisposable {
     this.work(0, Number.POSITIVE_INFINITY);
     this.#askedAtMs = this.#now();
     Atomics.add(this.#memory, Field.question, 1);
-    const { topics = [], pollMs = POLL_MS } = options;
-    const killSignal = prepareKillSignal();
-    const start: WatchdogStart = { memory: this.#memory, pollMs, topics, killSignal };
-    this.#worker = new Worker(THREAD_URL);
-    this.#worker.addEventListener("error", (event) => this.#fail(event.message));
-    this.#worker.addEventListener("close", () => this.#fail("the thread ended"));
-    this.#worker.unref();
-    this.#worker.postMessage(start);
+    if (options.hasThread !== false) this.#worker = this.#startThread();
     this.timer = new Periodic(options.askMs ?? ASK_MS, () => this.#ask());
     this.timer.unref();
+  }
+
+  #startThread(): Worker {
+    const { topics = [], pollMs = POLL_MS } = this.#options;
+    const start: WatchdogStart = { memory: this.#memory, pollMs, topics, killSignal: prepareKillSignal() };
+    const worker = new Worker(THREAD_URL);
+    worker.addEventListener("error", (event) => this.#fail(event.message));
+    worker.addEventListener("close", () => this.#fail("the thread ended"));
+    worker.unref();
+    worker.postMessage(start);
+    return worker;
   }
 
   /**
@@ -143,11 +149,12 @@ export class Watchdog implements AsyncDisposable {
     Atomics.store(this.#memory, Field.stop, 1);
     Atomics.notify(this.#memory, Field.stop);
     this.#healthyUntil = Number.NEGATIVE_INFINITY;
-    this.#worker.terminate();
+    this.#worker?.terminate();
   }
 
   /** Extends `healthyUntil` if the last question was answered. The time counts from the question, not the answer. */
   #readAnswer(): void {
+    if (this.#worker === undefined) this.#memory[Field.answer] = this.#memory[Field.question]!;
     if (this.#closed || Atomics.load(this.#memory, Field.answer) !== Atomics.load(this.#memory, Field.question)) return;
     const until = this.#askedAtMs + (this.#options.healthyMs ?? HEALTHY_MS);
     if (until <= this.#healthyUntil) return;

@@ -50,6 +50,12 @@ export class SkippingClock {
     Object.assign(Bun, { sleep: (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)) });
   }
 
+  /** Between two cells: ends all timers, and takes back all jumps. */
+  reset(): void {
+    for (const timer of this.#pending.keys()) clearTimeout(timer);
+    this.skippedMs = 0;
+  }
+
   /** The time without jumps and pauses. */
   realMs(): number {
     return this.#monotonicMs() - this.pausedMs;
