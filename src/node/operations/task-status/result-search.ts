@@ -9,6 +9,7 @@ import { storedRecordText } from "../../../admin/text/task-text.ts";
 import { garbage } from "../../../util/garbage.ts";
 import { candidateTaskIds, TASK_ID_BYTES_MAX } from "../../../tasks/records/task-id.ts";
 import { StatusRounds } from "../actions/lookup/rounds.ts";
+import { type MarkableTask, MarkedTasks } from "./marked-tasks.ts";
 import { certainlyWaits, type FoundState, type StateSources, type TaskStates } from "./task-states.ts";
 
 export interface FoundResult {
@@ -26,8 +27,7 @@ type Sources = StateSources & { readonly states: TaskStates };
  * Clients ask about their open waits again every few seconds. This spares each repeat the hashing and the search, whose
  * garbage would make a node with 10,000 waits 100 MB larger. The times are by the node's clock.
  */
-export interface AwaitedTask {
-  readonly id: string;
+export interface AwaitedTask extends MarkableTask {
   /** The two words of the hash of each form that the journal can have of the id. */
   readonly hashes: readonly (readonly [hi: number, lo: number])[];
   readonly since: number;
@@ -39,6 +39,7 @@ export interface AwaitedTask {
 }
 
 export const NO_ROW = Number.MIN_SAFE_INTEGER;
+/** For all topics together. */
 const KEPT_MAX = 50_000;
 /** A task that only one of its records keeps open is searched again after this time. That record can go without a row. */
 const RESEARCH_MS = 1_000;
@@ -54,8 +55,9 @@ const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
 
 export class ResultSearch {
   readonly #sources: Sources;
-  /** By topic and id. */
-  readonly #tasks = new Map<string, RecentMap<string, AwaitedTask>>();
+  /** By the topic's index and the id. */
+  readonly #tasks = new RecentMap<string, AwaitedTask>(KEPT_MAX);
+  readonly #marked: MarkedTasks;
   readonly #entries = new StatusRounds(
     (topic, ids) => this.#sources.states.findInMemory(topic, ids, ids.length),
     LOOK_PAUSE_MS,
@@ -63,20 +65,31 @@ export class ResultSearch {
 
   constructor(sources: Sources) {
     this.#sources = sources;
+    this.#marked = new MarkedTasks(sources, LOOK_PAUSE_MS);
   }
 
   tasksOf(topic: string, ids: readonly string[]): AwaitedTask[] {
     const { names, now, parts } = this.#sources.node;
     const [index, since] = [names.topics.indexOf(topic), now()];
-    const known = this.#tasks.getOrInsertComputed(topic, () => new RecentMap(KEPT_MAX));
     const add = (id: string): AwaitedTask => {
       const hashes = candidateTaskIds(id).map((form) => parts.hasher.taskIdPair(index, form));
-      const task = { id, hashes, since, lookAt: since + LOOK_AFTER_MS, hasFailed: false, open: null };
-      known.set(id, task, Math.ceil(id.length / TASK_ID_BYTES_MAX));
+      const lookAt = since + LOOK_AFTER_MS;
+      const task = {
+        id,
+        hashes,
+        since,
+        lookAt,
+        hasFailed: false,
+        open: null,
+        markersVersion: 0,
+        isSought: false,
+        isMarked: false,
+      };
+      this.#tasks.set(`${index} ${id}`, task, Math.ceil(id.length / TASK_ID_BYTES_MAX));
       garbage.scanned(1);
       return task;
     };
-    return ids.map((id) => known.get(id) ?? add(id));
+    return ids.map((id) => this.#tasks.get(`${index} ${id}`) ?? add(id));
   }
 
   /** The journal offset of the task's newest row in this node's index, or `NO_ROW`. */
@@ -92,11 +105,13 @@ export class ResultSearch {
     const { node, states } = this.#sources;
     const now = node.now();
     const rows = tasks.map((task) => this.newestRowOf(task));
-    const unseen = tasks.filter(({ lookAt }, at) => rows[at] === NO_ROW && now >= lookAt);
-    if (unseen.length > 0)
-      for (const some of split(unseen, bytesOf, STATUS_REQUEST_LIMITS)) void this.#lookForOldFailures(topic, some);
-    const kept = tasks.map(({ open, hasFailed }, at) => {
-      if (rows[at] === NO_ROW && !hasFailed) return NOT_ENDED;
+    const withoutRows = tasks.filter((_, at) => rows[at] === NO_ROW);
+    for (const some of inRequests(withoutRows.filter(({ lookAt }) => now >= lookAt)))
+      void this.#lookForOldFailures(topic, some);
+    for (const some of inRequests(this.#marked.due(topic, withoutRows)))
+      void this.#marked.look(topic, some, sumOfBytes(some));
+    const kept = tasks.map(({ open, hasFailed, isMarked }, at) => {
+      if (rows[at] === NO_ROW && !hasFailed && !isMarked) return NOT_ENDED;
       const holds = open !== null && open.newestRow === rows[at] && now <= open.until;
       return holds && (takesKnownEnds || open.answer.knownEnd === null) ? open.answer : null;
     });
@@ -125,9 +140,8 @@ export class ResultSearch {
    */
   async #lookForOldFailures(topic: string, tasks: readonly AwaitedTask[]): Promise<void> {
     for (const task of tasks) task.lookAt = Infinity;
-    const bytes = tasks.reduce((sum, task) => sum + bytesOf(task), 0);
     const ids = tasks.map(({ id }) => id);
-    const found = await this.#entries.ask(topic, ids, bytes).catch(() => null);
+    const found = await this.#entries.ask(topic, ids, sumOfBytes(tasks)).catch(() => null);
     garbage.scanned(GARBAGE_PER_ID * ids.length);
     const now = this.#sources.node.now();
     for (const task of tasks) {
@@ -136,6 +150,14 @@ export class ResultSearch {
       task.lookAt = now + Math.min(LOOK_AGAIN_MS_MAX, now - task.since);
     }
   }
+}
+
+function inRequests(tasks: readonly AwaitedTask[]): Iterable<readonly AwaitedTask[]> {
+  return tasks.length === 0 ? [] : split(tasks, bytesOf, STATUS_REQUEST_LIMITS);
+}
+
+function sumOfBytes(tasks: readonly AwaitedTask[]): number {
+  return tasks.reduce((sum, task) => sum + bytesOf(task), 0);
 }
 
 function bytesOf({ id }: AwaitedTask): number {
