@@ -5,9 +5,10 @@
 import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaderInfo, MemberInfo } from "../../backends/coordinator/coordinator.ts";
-import { directFetch } from "../../util/direct-fetch.ts";
+import { directFetch, withUsualHeaders } from "../../util/direct-fetch.ts";
 import { codeOf, describeError } from "../../util/errors.ts";
 import { isLoopback } from "../../util/address.ts";
+import { FAIL_OVER_HEADER } from "../api/fail-over.ts";
 import { SENT_AT_HEADER } from "../api/sent-at.ts";
 import type { NodeTrust } from "./node-trust.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
@@ -44,6 +45,8 @@ export interface RequestOptions {
   /** JSON, which makes the request a POST. */
   readonly body?: string;
   readonly accept?: string;
+  /** See `FAIL_OVER_HEADER`. */
+  readonly canFailOver?: boolean;
 }
 
 /** Returns the base URL of a node's HTTP port, or "" if the node has none. */
@@ -115,12 +118,13 @@ export async function fetchFromNode(
   options: RequestOptions & { readonly endsAt: number },
 ): Promise<Response> {
   const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
-  const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
+  const headers = withUsualHeaders(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined) {
     headers.set("content-type", "application/json");
     headers.set(SENT_AT_HEADER, String(Date.now()));
   }
   if (accept !== undefined) headers.set("accept", accept);
+  if (options.canFailOver === true) headers.set(FAIL_OVER_HEADER, "true");
   const request: BunFetchRequestInit = { headers, signal: signal ?? null };
   if (body !== undefined) Object.assign(request, { method: "POST", body, redirect: "manual" });
   if (login !== "") headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);
@@ -130,9 +134,8 @@ export async function fetchFromNode(
   }
   // The proxy in `HTTP_PROXY` would get the token, and could not reach this machine's loopback address.
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, ""))) request.proxy = false;
-  const send = isDirect ? directFetch : fetch;
   for (;;) {
-    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : send(url, request));
+    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : directFetch(url, request));
     const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1_000 : 0;
     if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt) return response;
     await response.body?.cancel();

@@ -28,6 +28,8 @@ export interface KafkaOptions {
   readonly proxied?: Readonly<Record<string, (port: number) => Promise<number>>>;
   /** More listeners, by name. `properties` has their settings. */
   readonly listeners?: Readonly<Record<string, Listener>>;
+  /** The name of 127.0.0.1 that the first listener advertises. */
+  readonly advertisedHost?: string;
 }
 
 export interface Listener {
@@ -134,11 +136,12 @@ interface Ports {
 async function listenerProperties(
   roles: Roles,
   { port, controllerPort, saslPort }: Ports,
-  { users, proxied = {}, listeners: more }: KafkaOptions,
+  { users, proxied = {}, listeners: more, advertisedHost = "127.0.0.1" }: KafkaOptions,
 ): Promise<Record<string, string>> {
   const controller = `CONTROLLER://127.0.0.1:${controllerPort}`;
   if (roles === "controller") return { listeners: controller };
-  const byName: Record<string, Listener> = { PLAINTEXT: { protocol: "PLAINTEXT", port }, ...more };
+  const first: Listener = { protocol: "PLAINTEXT", port, advertised: `${advertisedHost}:${port}` };
+  const byName: Record<string, Listener> = { PLAINTEXT: first, ...more };
   if (users !== undefined) byName["SASL"] = { protocol: "SASL_PLAINTEXT", port: saslPort };
   for (const [name, proxy] of Object.entries(proxied)) {
     const own = await freePort();

@@ -14,6 +14,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import zookeeper, { type Acl as LibraryAcl, type Client, type ErrorOnly } from "node-zookeeper-client";
 import { describeError } from "../../../util/errors.ts";
+import { HOST_LOOKUP } from "../../../util/host-lookup.ts";
 import { endsWithin } from "../../../util/waiting.ts";
 import {
   type Connection,
@@ -60,8 +61,9 @@ function unreadableReason(thrown: unknown): string {
 }
 
 function openSocket({ server: { host, port }, tls }: ConnectionOptions, onOpen: () => void): Socket {
-  if (tls === undefined) return connect({ host, port }, onOpen);
-  return connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls.options() }, onOpen);
+  const address = { host, port, ...HOST_LOOKUP };
+  if (tls === undefined) return connect(address, onOpen);
+  return connectTls({ ...address, ...(isIP(host) === 0 && { servername: host }), ...tls.options() }, onOpen);
 }
 
 function libraryAcl(acl: Acl): LibraryAcl[] {

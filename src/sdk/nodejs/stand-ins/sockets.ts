@@ -7,6 +7,7 @@ import http from "node:http";
 import https from "node:https";
 import net from "node:net";
 import { pipeline } from "node:stream/promises";
+import { HOST_LOOKUP } from "../../../util/host-lookup.ts";
 
 interface Endpoint {
   readonly hostname: string;
@@ -55,7 +56,7 @@ export async function connect({
   port,
   socket,
 }: Endpoint & { readonly socket: SocketHandlers }): Promise<void> {
-  const connection = net.connect(port, hostname);
+  const connection = net.connect({ host: hostname, port, ...HOST_LOOKUP });
   await once(connection, "connect");
   attach(connection, socket);
 }

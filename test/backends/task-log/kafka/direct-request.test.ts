@@ -105,7 +105,7 @@ test("any records are read as they were written, also compressed", async () => {
   const hex = (bytes: Uint8Array | string | null): unknown => (bytes === null ? null : Buffer.from(bytes).toHex());
   const isReadBack = fc.property(some, fc.boolean(), async (records, isCompressed) => {
     const batch = { partition: 0, firstSequence: 0, nowMs: 1, records };
-    const body = bodyOf(produceRequest(upTo(0, 7), "t", ID, [isCompressed ? await compressed(batch) : batch]));
+    const body = bodyOf(produceRequest(upTo(0, 7), "t", ID, [isCompressed ? compressed(batch) : batch]));
     const read = decodeRecordBatches(body.subarray(27), 0, [])[0]!.records;
     expect(
       read.map((each) => [each.timestampMs, [each.key, each.value, ...each.headerList!().flat()].map(hex)]),

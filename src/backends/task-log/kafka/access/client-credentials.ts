@@ -4,9 +4,11 @@
  */
 import { Agent as HttpAgent, type IncomingMessage, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { withUsualHeaders } from "../../../../util/direct-fetch.ts";
 import { describeError, VouchError } from "../../../../util/errors.ts";
 import { tlsCause } from "../../../../util/files/tls-cause.ts";
 import type { TlsFiles } from "../../../../util/files/tls-files.ts";
+import { HOST_LOOKUP } from "../../../../util/host-lookup.ts";
 import type { FetchToken } from "./token-cache.ts";
 import { type Token, parseToken, withoutSecrets } from "./token.ts";
 import { parseObjectOrEmpty } from "../../../../util/values.ts";
@@ -86,17 +88,18 @@ function post(
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const body = String(form);
-  const headers = {
+  const own = {
     ...more,
     accept: "application/json",
     "content-type": "application/x-www-form-urlencoded",
-    "content-length": body.length,
+    "content-length": String(body.length),
   };
+  const headers = Object.fromEntries(withUsualHeaders(own));
   // A new agent for each request keeps no connection open, and uses the current contents of the CA file.
   const [request, agent] =
     url.protocol === "https:" ? [httpsRequest, new HttpsAgent({ ...tls.options() })] : [httpRequest, new HttpAgent()];
   return new Promise((resolve, reject) => {
-    request(url, { method: "POST", headers, signal, agent }, resolve)
+    request(url, { method: "POST", headers, signal, agent, ...HOST_LOOKUP }, resolve)
       .on("error", (error: NodeJS.ErrnoException) => {
         reject(new Error(tlsCause(error, tls) ?? (describeError(error) || error.code)));
       })

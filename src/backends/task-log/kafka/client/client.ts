@@ -6,6 +6,7 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { type ISocketFactory, Kafka, logLevel, type RetryOptions } from "kafkajs";
 import type Cluster from "kafkajs/src/cluster";
+import { HOST_LOOKUP } from "../../../../util/host-lookup.ts";
 import { LogThrottle } from "../../../../util/log-throttle.ts";
 import type { KafkaAccess } from "../access/kafka-access.ts";
 import { BrokerHealth } from "./broker-health.ts";
@@ -52,8 +53,8 @@ export function createClient(connection: KafkaConnection, onWarning: (message: s
     if (closed) throw new Error(CLOSED);
     const serverName = isIP(host) === 0 ? { servername: host } : {};
     const socket = connection.tls
-      ? connectTls({ host, port, ...serverName, ...connection.tls.options() }, onConnect)
-      : connect({ host, port }, onConnect);
+      ? connectTls({ host, port, ...HOST_LOOKUP, ...serverName, ...connection.tls.options() }, onConnect)
+      : connect({ host, port, ...HOST_LOOKUP }, onConnect);
     socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true);
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));

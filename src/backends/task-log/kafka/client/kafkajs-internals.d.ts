@@ -295,6 +295,16 @@ declare module "kafkajs/src/protocol/requests/describeConfigs" {
   export default definition;
 }
 
+declare module "kafkajs/src/broker/saslAuthenticator/scram" {
+  export const DIGESTS: Record<"SHA256" | "SHA512", { readonly length: number; readonly type: string }>;
+  export class SCRAM {
+    constructor(user: object, host: string, port: number, logger: object, send: object, digest: object);
+    authenticate(): Promise<void>;
+    encodedPassword(): string;
+    saltPassword(challenge: { readonly s: string; readonly i: string }): Promise<Buffer>;
+  }
+}
+
 declare module "kafkajs/src/protocol/error" {
   export function createErrorFromCode(code: number): Error & { readonly type: string; readonly retriable: boolean };
 }

@@ -6,14 +6,18 @@
  * - authenticates again while other requests are still being written, for which the broker closes the connection;
  * - authenticates before each request if the session is shorter than 10 s, which the broker refuses;
  * - fails if a new token has another principal, which a broker accepts only on a new connection;
+ * - hashes a password for SCRAM in the thread pool, where the login waits behind the work of the handlers;
  * - reports a connection that breaks during SASL as a wrong password, and hides which mechanisms the broker offers.
  */
+import { pbkdf2Sync } from "node:crypto";
+import type { Mechanism } from "kafkajs";
 import type { Protocol } from "kafkajs/src/broker";
+import { DIGESTS, SCRAM } from "kafkajs/src/broker/saslAuthenticator/scram";
 import { KafkaJSConnectionError, KafkaJSSASLAuthenticationError } from "kafkajs/src/errors";
 import type Connection from "kafkajs/src/network/connection";
 import { causeChain, describeError, VouchError } from "../../../../util/errors.ts";
 import { optionName } from "../../../../util/files/tls-files.ts";
-import type { Login } from "../access/logins.ts";
+import type { Login, LoginAttempt } from "../access/logins.ts";
 import type { BrokerHealth } from "./broker-health.ts";
 import { isUnreachable, withCode } from "./kafka-errors.ts";
 
@@ -103,7 +107,7 @@ export class ConnectionLogin {
     // Wait for the requests in flight. This costs no time, because the broker handles one request at a time anyway.
     if (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
     const { socket } = connection;
-    connection.sasl = attempt.sasl;
+    connection.sasl = withoutThreadPool(attempt.sasl);
     this.#networkError = null;
     try {
       await authenticate();
@@ -156,4 +160,17 @@ export class ConnectionLogin {
     loginFailures.add(error);
     return error;
   }
+}
+
+/** The hash takes a few milliseconds, because Kafka allows at most 16,384 iterations. */
+function withoutThreadPool(sasl: LoginAttempt["sasl"]): LoginAttempt["sasl"] {
+  if (!sasl.mechanism.startsWith("scram-")) return sasl;
+  const digest = sasl.mechanism === "scram-sha-256" ? DIGESTS.SHA256 : DIGESTS.SHA512;
+  const authenticationProvider: Mechanism["authenticationProvider"] = ({ host, port, logger, saslAuthenticate }) => {
+    const scram = new SCRAM(sasl, host, port, logger, saslAuthenticate, digest);
+    scram.saltPassword = async ({ s: salt, i: iterations }) =>
+      pbkdf2Sync(scram.encodedPassword(), Buffer.from(salt, "base64"), Number(iterations), digest.length, digest.type);
+    return scram;
+  };
+  return { mechanism: sasl.mechanism, authenticationProvider };
 }

@@ -1,7 +1,6 @@
 /** A Produce request for one topic, versions 3 to 7 (Kafka's protocol guide, "Produce API" and "Record Batch"). */
 
-import { promisify } from "node:util";
-import { gzip } from "node:zlib";
+import { gzipSync } from "node:zlib";
 import type Broker from "kafkajs/src/broker";
 import { crc32c } from "../../../../../native-ish/crc32c.ts";
 import { estimateRecordBytes } from "../../split.ts";
@@ -67,10 +66,11 @@ export function produceRequest(
   };
 }
 
-export async function compressed(batch: ProduceBatch): Promise<ProduceBatch> {
+/** Synchronous, because handlers can keep the thread pool busy. Only a batch that was too large is compressed. */
+export function compressed(batch: ProduceBatch): ProduceBatch {
   const writer = new RequestWriter(expectedBytesOf(batch));
   writeRecords(writer, batch, findTimestampRange(batch).baseMs);
-  return { ...batch, gzipped: await promisify(gzip)(writer.written()) };
+  return { ...batch, gzipped: gzipSync(writer.written()) };
 }
 
 function expectedBytesOf({ records, gzipped }: ProduceBatch): number {

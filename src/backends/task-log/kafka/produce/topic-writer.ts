@@ -212,7 +212,7 @@ export class TopicWriter {
   }
 
   async #produce(leader: Broker, id: ProducerId, batches: readonly ProduceBatch[], write: Write): Promise<void> {
-    const sent = write.isCompressed ? await Promise.all(batches.map(compressed)) : batches;
+    const sent = write.isCompressed ? batches.map(compressed) : batches;
     const { byPartition, clientSideThrottleTime } = await exchange(
       leader,
       produceRequest(leader, this.#topic, id, sent),
