@@ -75,6 +75,8 @@ export interface JournalOptions extends RowTranslatorOptions {
 /** How long a read at the journal's end waits for new records. */
 export const TAIL_WAIT_MS = 2_000;
 const AGAIN_MS = 250;
+/** A read at the journal's end takes `TAIL_WAIT_MS`, and then a short pause. */
+const SILENT_MS = 2 * TAIL_WAIT_MS;
 /** How often the node checks that the journal has not lost records. */
 const CHECK_MS = 10_000;
 /** Usually only a few records lie between two checkpoints. A read of the usual size would fetch thousands. */
@@ -123,6 +125,8 @@ export class Journal {
   #writeError = "";
   /** Why the journal cannot be read at the moment; "" if it can. */
   #readError = "";
+  /** When `#follow` last got a response, by `performance.now`. */
+  #readAtMs = performance.now();
   /** The core repeats a failed write with the same `rows`. By then, only `named` has their notes. */
   #failedWrite: { readonly rows: readonly JournalRows[]; readonly named: readonly NamedRows[] } | null = null;
 
@@ -159,6 +163,11 @@ export class Journal {
 
   get errors(): readonly string[] {
     return [this.#options.lost, this.#writeError, this.#readError].filter((message) => message !== "");
+  }
+
+  /** True if Kafka has not answered this node's reads lately. That shows long before a read times out. */
+  get isSilent(): boolean {
+    return this.end >= 0 && performance.now() > this.#readAtMs + SILENT_MS;
   }
 
   /** Searches a range of the journal by hash for the leader, and posts "rows-searched". */
@@ -353,6 +362,7 @@ export class Journal {
         const readTo = list?.from ?? Infinity;
         const bytesMax = readTo - position <= GAP.recordsMax ? GAP.bytes : undefined;
         const part = partBefore(readTo, await topic.read(position, waitMs, bytesMax));
+        this.#readAtMs = performance.now();
         if (part.logEnd < position) checkAt = 0;
         if (part.leaderEpoch !== undefined && part.leaderEpoch > leaderEpoch) {
           // The partition has a new leader in Kafka, which may lack records that this node has read. So check that

@@ -1,5 +1,6 @@
 /** Lists the routes of the HTTP port, besides the probes, the metrics and the status. Add a new route here. */
 import { startingText } from "../../admin/cell-health/readiness.ts";
+import { noKafka, shouldFailOver } from "./http/fail-over.ts";
 import { NotServing, type Route } from "./http/route.ts";
 import { PAGE_ROUTES } from "./dashboard/routes.ts";
 import type { AdminServices } from "./admin-services.ts";
@@ -25,6 +26,7 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
     respond(call) {
       const started = services();
       if (started === null) throw new NotServing(startingText(startingOn()));
+      if (shouldFailOver(call, started.node)) throw noKafka();
       return route.respond(call, started);
     },
   });

@@ -1,5 +1,9 @@
 /**
  * The client's HTTP requests to the nodes of a cell. They stay with one node, and go to the next one after a failure.
+ *
+ * A node that has lost its connection to Kafka still responds, but knows of no new end and can store nothing. So a
+ * request asks to be refused by such a node (`FAIL_OVER_HEADER`). If all nodes fail, the trouble may be Kafka's, and a
+ * late or partial answer is better than none. Then the requests do not ask for that for a while.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fetchFromNode, splitLogin } from "../../admin/requests/node-request.ts";
@@ -19,6 +23,9 @@ const SILENCE_MS = 10_000;
 const HEDGE_AFTER_MS = 250;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
+/** Behind one URL there can be several nodes, of which each connection gets any. */
+const FAIL_OVERS_MIN = 3;
+const NO_FAIL_OVER_MS = 5_000;
 const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const CODES: Readonly<Record<number, ErrorCode>> = {
   400: "usage",
@@ -53,6 +60,10 @@ export class Nodes {
   #current: number;
   /** True if the last request got no response at all. */
   #hasLostContact = false;
+  /** How often the client has gone to the next node since its last success. */
+  #failOvers = 0;
+  /** By `performance.now`. */
+  #noFailOverUntilMs = -Infinity;
 
   /** @throws ConfigurationError */
   constructor(settings: ClientSettings) {
@@ -140,25 +151,35 @@ export class Nodes {
         ...request,
         login,
         trust: this.#trust,
+        canFailOver: performance.now() >= this.#noFailOverUntilMs,
         signal: controller.signal,
       });
       const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined) throw errorForResponse(url, response.status, fields, node.length > 1);
+      if (!takesAnyStatus) this.#failOvers = 0;
       return answer;
     } catch (thrown) {
       const why = controller.signal.aborted ? (controller.signal.reason as Error).message : describeError(thrown);
       const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
       if (signal?.aborted) throw error;
       this.#hasLostContact = error !== thrown;
-      if (error.retriable && this.#current === index) this.#current = (index + 1) % node.length;
+      if (error.retriable && this.#current === index) this.#failOver();
       throw error;
     } finally {
       clearTimeout(timer);
       clearTimeout(silence);
       this.#inFlight.delete(controller);
     }
+  }
+
+  #failOver(): void {
+    const { length } = this.#settings.node;
+    this.#current = (this.#current + 1) % length;
+    if (++this.#failOvers < Math.max(FAIL_OVERS_MIN, length)) return;
+    this.#failOvers = 0;
+    this.#noFailOverUntilMs = performance.now() + NO_FAIL_OVER_MS;
   }
 
   abort(): void {

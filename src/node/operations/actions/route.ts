@@ -5,6 +5,7 @@ import { type ActionProgress, type ActionRequest, CANCEL_WAIT_MS_MAX } from "../
 import { isAbandoned } from "../http/abandoned.ts";
 import { BODY_BYTES_MAX, readActionRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
+import { noKafka, shouldFailOver } from "../http/fail-over.ts";
 import { TokenRefused } from "../http/gate.ts";
 import { HttpError, NotServing, numberParameter, type Route } from "../http/route.ts";
 import { describeError } from "../../../util/errors.ts";
@@ -12,7 +13,7 @@ import { escapedJson } from "../../../util/escape.ts";
 import type { NodeWith } from "../node-handle.ts";
 
 interface RouteContext {
-  readonly node: NodeWith<"names">;
+  readonly node: NodeWith<"names", "journal">;
   readonly act: ActionRunner;
 }
 
@@ -44,14 +45,19 @@ export const actionsRoute: Route<RouteContext> = {
       throw new HttpError(400, `no topic ${escapedJson(request.topic)} in this cell (it has ${topics.join(", ")})`);
     const waitMs = numberParameter(call.query, "waitMs", [0, CANCEL_WAIT_MS_MAX]);
     if (await isAbandoned(call)) throw new NotServing("the caller has left");
-    return call.stream("application/x-ndjson", lines(act(request, call.signal, waitMs)));
+    const givesUp = (): boolean => shouldFailOver(call, node);
+    return call.stream("application/x-ndjson", lines(act(request, call.signal, waitMs), givesUp));
   },
 };
 
-async function* lines(progress: AsyncIterable<ActionProgress>): AsyncGenerator<string> {
+/** After `givesUp`, the action ends as failed, and the client repeats it. */
+async function* lines(progress: AsyncIterable<ActionProgress>, givesUp: () => boolean): AsyncGenerator<string> {
   let last: ActionProgress | null = null;
   try {
-    for await (last of progress) yield `${escapedJson(last)}\n`;
+    for await (last of progress) {
+      yield `${escapedJson(last)}\n`;
+      if (last.state === "running" && givesUp()) throw noKafka();
+    }
   } catch (error) {
     if (last === null) throw error;
     yield `${escapedJson({ ...last, state: "failed", text: describeError(error), hasAdvice: false } satisfies ActionProgress)}\n`;
