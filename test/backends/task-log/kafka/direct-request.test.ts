@@ -103,7 +103,7 @@ test("any records are read as they were written, also compressed", async () => {
   const timestampMs = fc.constantFrom(-1, 0, 1.8e12, 2 ** 50);
   const some = fc.array(fc.record({ key: field, value: field, headers, timestampMs }), { minLength: 1 });
   const hex = (bytes: Uint8Array | string | null): unknown => (bytes === null ? null : Buffer.from(bytes).toHex());
-  const isReadBack = fc.property(some, fc.boolean(), async (records, isCompressed) => {
+  const isReadBack = fc.property(some, fc.boolean(), (records, isCompressed) => {
     const batch = { partition: 0, firstSequence: 0, nowMs: 1, records };
     const body = bodyOf(produceRequest(upTo(0, 7), "t", ID, [isCompressed ? compressed(batch) : batch]));
     const read = decodeRecordBatches(body.subarray(27), 0, [])[0]!.records;
