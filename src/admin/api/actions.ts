@@ -160,6 +160,8 @@ export interface ActionProgress {
   /** How many of those tasks have a stored decision, or how many of those nodes have confirmed. */
   readonly sent: number;
   readonly outcomes: Readonly<Partial<Record<ActionOutcome, number>>>;
+  /** How many of the outcomes "refused" are about records that `only` did not name. Missing if none is. */
+  readonly notSelected?: number;
   /** Only in the last line: at most 100 tasks, first those for which the action did not do what was asked. */
   readonly tasks: readonly TaskActionResult[];
   /** "failed": the action ended early, and can be repeated. Only the last line is not "running". */

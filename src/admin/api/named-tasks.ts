@@ -1,6 +1,6 @@
 /** Names the records of a task's story for an action. */
-import { formatPartition, LATER_FROM } from "../../core/protocol/identity.ts";
 import type { SeenRecord } from "./actions.ts";
+import { originOf, positionOf } from "./sends.ts";
 import type { TaskRecordReport } from "./task-answer.ts";
 import type { ListedTask } from "./task-list.ts";
 import type { TaskStory } from "./task-story.ts";
@@ -8,16 +8,26 @@ import type { TaskStory } from "./task-story.ts";
 /** One record of a task. A dialog shows it, and its request names it, so that the node takes no other of that id. */
 export type NamedTask = Pick<ListedTask, "id" | "preview"> & SeenRecord;
 
-/** The records that wait or run. Each one in `<topic>.later` that waits for its time has a card with its own buttons. */
-export function listUnfinished(story: TaskStory, topic: string, id: string): NamedTask[] {
-  const unread = story.sent?.filter((each) => each.topic === topic && each.isUnread) ?? [];
+/**
+ * The records that a cancel on a task's page takes: the delayed one from `origin`, or else those that wait or run. With
+ * them go all that have the same payload, as after a producer's retry, or the task would run all the same. Each delayed
+ * record with another payload has a card with its own buttons.
+ */
+export function listCancellable(story: TaskStory, topic: string, id: string, origin?: string): NamedTask[] {
+  const delayed = story.open
+    .filter((each) => each.topic === topic && each.kind === "delayed")
+    .map((each) => ({ id, origin: each.origin, preview: each.record?.value ?? null }));
   const live = story.records
     .filter((each) => each.topic === topic)
-    .filter(({ live, state }, index) => live !== null || (index === 0 && state === "later"));
-  const tasks = [
-    ...live.map((record) => nameRecord(story, record, id)),
-    ...unread.map(({ place, record }) => ({ id, origin: place, preview: record?.value ?? null })),
-  ];
+    .filter(({ live, state }, index) => live !== null || (index === 0 && state === "later" && origin === undefined))
+    .map((record) => nameRecord(story, record, id));
+  const unread = (story.sent ?? [])
+    .filter((each) => each.topic === topic && each.isUnread)
+    .map(({ place, record }) => ({ id, origin: place, preview: record?.value ?? null }));
+  const chosen = origin === undefined ? [...live, ...unread] : delayed.filter((each) => each.origin === origin);
+  const isTwin = ({ preview }: NamedTask): boolean =>
+    chosen.some((each) => each.preview?.text === preview?.text && each.preview?.bytes === preview?.bytes);
+  const tasks = [...chosen, ...[...live, ...unread, ...delayed].filter(isTwin)];
   return [...new Map(tasks.map((task) => [task.origin, task])).values()];
 }
 
@@ -26,15 +36,7 @@ export function nameRun(story: TaskStory, record: TaskRecordReport, id: string):
   return { ...nameRecord(story, record, id), origin: positionOf(record) };
 }
 
-/** A copy in `<topic>.later` does not say which send it is of. Unless there is only one, its own position names it. */
 function nameRecord({ sent = [] }: TaskStory, record: TaskRecordReport, id: string): NamedTask {
-  const sends = sent.filter(({ topic, isUnread }) => topic === record.topic && !isUnread);
-  const isCopyOfOnlySend = record.partition >= LATER_FROM && sends.length === 1;
-  const own = isCopyOfOnlySend ? sends[0] : sends.find(({ place }) => place === positionOf(record));
-  return { id, origin: own?.place ?? positionOf(record), preview: own?.record?.value ?? null };
-}
-
-/** As `positionText`, whose module would bring the journal's tables into the page's script. */
-function positionOf({ topic, partition, offset }: TaskRecordReport): string {
-  return `${formatPartition(topic, partition)}:${offset}`;
+  const origin = originOf(record) ?? positionOf(record);
+  return { id, origin, preview: sent.find(({ place }) => place === origin)?.record?.value ?? null };
 }

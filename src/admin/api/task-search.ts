@@ -17,19 +17,22 @@ export interface SearchRequest {
   readonly previews?: boolean;
 }
 
+/** One send of a task, with what became of it. Another send of the same id is another `FoundTask`. */
 export interface FoundTask extends TaskStatus {
   readonly topic: string;
   readonly id: string;
   /** The position of the task's original record, as topic:partition:offset. */
   readonly place: string;
-  /** Only if the status is that of another record of the task, as after a retry or a second send: its position. */
+  /** Only if the status is that of another record of the task, as after a retry or a decision: its position. */
   readonly statusFrom?: string;
   /** The original record's timestamp, in ISO 8601; null if it has none. */
   readonly sentAt: string | null;
   /** Only for a call of `onFailed`: the task that it is about. */
   readonly failedTask?: RelatedTask;
-  /** Only for a dead or parked task that `/failed/tasks` has, and only with `previews`. */
-  readonly failure?: FailedTask;
+  /** Only if it was sent as urgent. */
+  readonly isUrgent?: true;
+  /** As in `ListedTask`. One that is unresolved has it only with `previews`. */
+  readonly failure?: FailedTask | null;
   /** The beginning of the payload; null if the record has none. Only with `previews`. */
   readonly preview?: ShownBytes | null;
 }
@@ -64,14 +67,4 @@ export function mergePages(before: SearchPage | null, { sampleKeys, ...page }: S
     records: (before?.records ?? 0) + page.records,
     troubles: [...new Set([...(before?.troubles ?? []), ...page.troubles])],
   };
-}
-
-/**
- * Joins the records that share their status, for people. An id that died, was sent again and succeeded has two records,
- * but two lines "executed" would read as two payments.
- */
-export function joinRecordsOfTasks(found: readonly FoundTask[]): FoundTask[] {
-  return [...Map.groupBy(found, ({ statusFrom, place }) => statusFrom ?? place).values()].map(([newest, ...older]) =>
-    older.length === 0 ? newest! : { ...newest!, text: `${newest!.text}; it was sent ${older.length + 1} times` },
-  );
 }

@@ -100,21 +100,21 @@ export function App(): VNode {
   );
 }
 
-const Main: FunctionComponent<{ readonly route: Route }> = ({ route: { view, query, hash }, children }) => {
+const Main: FunctionComponent<{ readonly route: Route }> = ({ route: { view, query, visit }, children }) => {
   const main = useRef<HTMLElement>(null);
-  const shownHash = useRef(hash);
+  const shownVisit = useRef(visit);
   // As after the load of a page, a keyboard and a screen reader begin a new view at its top.
   useLayoutEffect(() => {
-    if (shownHash.current === hash) return;
-    shownHash.current = hash;
+    if (shownVisit.current === visit) return;
+    shownVisit.current = visit;
     main.current!.focus({ preventScroll: true });
     scrollTo(0, 0);
-  }, [hash]);
+  }, [visit]);
   const View = Object.hasOwn(VIEWS, view) ? VIEWS[view as ViewName] : NoSuchView;
   return (
     <main ref={main} tabIndex={-1}>
       {children}
-      <View key={hash} query={query} />
+      <View key={visit} query={query} />
     </main>
   );
 };

@@ -10,7 +10,7 @@ import { readField, submitTo, VERBATIM } from "./forms.ts";
 import { storedToken } from "./node/stored.ts";
 import { Notice } from "./parts/layout.tsx";
 import { Clock, Text } from "./parts/text.tsx";
-import { linkTo, type Route } from "./route.ts";
+import { linkTo, type Route, showResults } from "./route.ts";
 
 export function TopBar({ overview, route }: { readonly overview: Overview | null; readonly route: Route }): VNode {
   const topics = overview?.topics ?? [];
@@ -53,7 +53,7 @@ function Search(): VNode {
     const typed = readField(form, "id");
     const id = typedId(typed);
     // The task view goes on to search by key if no task has the id. Only a key can be empty, and is then typed as "".
-    if (typed !== "") location.hash = id === "" ? linkTo("key", { key: typed }) : linkTo("task", { id });
+    if (typed !== "") showResults(id === "" ? linkTo("key", { key: typed }) : linkTo("task", { id }));
   };
   return (
     <form role="search" onSubmit={submitTo(find)}>

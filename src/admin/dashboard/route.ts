@@ -11,6 +11,8 @@ export interface Route {
   readonly view: string;
   readonly query: URLSearchParams;
   readonly hash: string;
+  /** Changes with the URL, and with each search. */
+  readonly visit: string;
 }
 
 export interface ViewProps {
@@ -27,8 +29,19 @@ export function linkTo(view: ViewName, query: Query = {}): string {
   return withQuery(`#/${view}`, query);
 }
 
+let searches = 0;
+
+/** Shows the results of a search. If the URL stays the same, the view begins afresh, without what it has kept. */
+export function showResults(link: string): void {
+  if (new URL(link, location.href).href !== location.href) return void (location.hash = link);
+  searches++;
+  history.replaceState(null, "");
+  dispatchEvent(new Event("hashchange"));
+}
+
 export function useRoute(): Route {
-  const hash = useBrowserValue(window, "hashchange", () => location.hash);
+  const visit = useBrowserValue(window, "hashchange", () => `${searches} ${location.hash}`);
+  const hash = visit.slice(visit.indexOf(" ") + 1);
   const [, view = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
-  return { view, query: new URLSearchParams(query), hash };
+  return { view, query: new URLSearchParams(query), hash, visit };
 }

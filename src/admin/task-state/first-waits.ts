@@ -2,14 +2,15 @@
  * Computes how long a task waited for its first start, for its story. The wait begins when the task was sent or was
  * due, whichever is later, as in the metric `vouch_topic_wait_seconds`. Where a fact is missing, there is no figure.
  */
+import { listMainRecords } from "../api/sends.ts";
 import type { TaskRecordReport } from "../api/task-answer.ts";
 import type { TaskEnd } from "../api/task-end.ts";
 import type { FirstWait, TaskStory } from "../api/task-story.ts";
-import { findScheduledTime, mainRecords, missingRunsText } from "../text/story-events.ts";
+import { findScheduledTime, missingRunsText } from "../text/story-events.ts";
 
 /** Returns at most one wait for each topic. `ends` are the task's journal rows. */
 export function firstWaits(story: TaskStory, ends: readonly TaskEnd[], nowMs: number): FirstWait[] {
-  const main = mainRecords(story);
+  const main = listMainRecords(story);
   return [...new Set([...main, ...story.records].map(({ topic }) => topic))].flatMap((topic): FirstWait[] => {
     const records = story.records.filter((record) => record.topic === topic);
     const sent = story.sent?.find((each) => each.topic === topic);

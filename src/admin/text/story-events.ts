@@ -5,7 +5,7 @@ import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { foldRepeats, withoutIds, withoutNumbers } from "./fold.ts";
 import { counted, durationText, measuredText, plainOutcome } from "./words.ts";
 import type { StrayError, TaskRun } from "../api/task-runs.ts";
-import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
+import type { FirstWait, TaskEvent, TaskStatus, TaskStory } from "../api/task-story.ts";
 
 export interface StoryEvent extends TaskEvent {
   readonly error?: string;
@@ -105,32 +105,12 @@ export function missingRunsText({ records, runs }: TaskStory): string {
   return `${counted(missing, "more run")} cannot be shown: details are missing from the middle of a long series, and after a restart`;
 }
 
-/**
- * For each topic, picks the record that the story is about. A record that no node has read comes first, then the
- * report's order applies, and duplicates and conflicts come last. The row of a delayed record says only that it has
- * moved, so its conflict is known from `open`.
- */
-export function mainRecords({ sent = [], records, open }: TaskStory): SentRecord[] {
-  const positions = records.map(({ topic, partition, offset }) => `${topic}:${partition}:${offset}`);
-  const hasLost = (place: string): boolean =>
-    isRepeat(records[positions.indexOf(place)]) ||
-    open.some(({ origin, reason }) => origin === place && reason === "conflict");
-  const rank = ({ place }: SentRecord): number => positions.indexOf(place) + (hasLost(place) ? positions.length : 0);
-  const ranked = sent.toSorted((a, b) => rank(a) - rank(b));
-  return ranked.filter(({ topic }, index) => ranked.findIndex((each) => each.topic === topic) === index);
-}
-
 /** If a schedule has made the story's task in this topic, returns the time in its id. Such a task has no original record. */
 export function findScheduledTime({ id, records }: TaskStory, topic: string): string | undefined {
   const own = records.filter((record) => record.topic === topic);
   if (own.some(({ partition }) => partition < LATER_FROM)) return undefined;
   // If the cell keeps hashes, only the id that was asked for has the time.
   return (TICK_TIME.exec(own[0]?.taskId ?? "") ?? TICK_TIME.exec(id))?.[1];
-}
-
-/** Whether the record is a duplicate or a conflict: another record with its id has run. */
-export function isRepeat(record: TaskStory["records"][number] | undefined): boolean {
-  return record?.end?.end === "duplicate" || record?.end?.end === "conflict";
 }
 
 /** "1.2 s", or "40 s so far, since it was due". */

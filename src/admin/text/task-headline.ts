@@ -7,8 +7,8 @@
  * planned delay, "parked" also for a task that a kill has cut off, and "duplicate" also for a coalesced task.
  */
 import type { OpenTask } from "../api/failures.ts";
-import type { TaskRecordReport, TaskReport } from "../api/task-answer.ts";
-import type { TaskStory } from "../api/task-story.ts";
+import { findMainSend, type ToldTask } from "../api/sends.ts";
+import type { TaskRecordReport } from "../api/task-answer.ts";
 import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
@@ -24,27 +24,9 @@ export interface Headline {
   readonly tone: "good" | "warning" | "error" | "busy" | "plain";
 }
 
-/** If no node tells the story, there is only the report. */
-export type ToldTask = TaskReport & Partial<TaskStory>;
-
 const NOTHING_TO_DO = "there is nothing to do";
 const FIND_OUT = "find out whether it had its effect, then close it or run it again";
 const BY_ITSELF = "it goes on by itself";
-
-/** The unresolved record that the story is about. A conflict is not: it is a different task that has the same id. */
-export function mainUnresolvedRecord({ open = [] }: ToldTask, topic: string): OpenTask | undefined {
-  return pickMain(open.filter((each) => each.topic === topic && each.reason !== "conflict"));
-}
-
-/** The newest record. But of several delayed ones, the first that is due runs, and takes the id. */
-function pickMain(open: readonly OpenTask[]): OpenTask | undefined {
-  const newest = open.at(-1);
-  if (newest?.kind !== "delayed") return newest;
-  return open.reduce(
-    (main, each) => (Date.parse(each.dueAt ?? "") < Date.parse(main.dueAt ?? "") ? each : main),
-    newest,
-  );
-}
 
 /** For a task that waits in `<topic>.later`: whether it has failed or is in doubt, and was not just planned so. */
 export function isRetrying({ error, reason }: OpenTask): boolean {
@@ -53,20 +35,12 @@ export function isRetrying({ error, reason }: OpenTask): boolean {
 
 /** Returns null if nothing is known but the story's own `text`. One task id can name a task in each topic. */
 export function findHeadline(story: ToldTask, topic: string): Headline | null {
-  const record = story.records.find((each) => each.topic === topic && each.asked);
-  if (record === undefined && story.sent?.some((each) => each.topic === topic && each.isUnread))
-    return { word: "waiting", rest: ` for a node to read it: ${BY_ITSELF}.`, tone: "busy" };
-  // The story's state can be that of a record which only Kafka has.
-  const state = record === undefined || record === story.records[0] ? story.state : record.state;
-  const kind = state === "later" ? "delayed" : state;
-  const open = pickMain(
-    story.open?.filter((each) => each.topic === topic && each.kind === kind && each.reason !== "conflict") ?? [],
-  );
+  const { state, record, open, sent } = findMainSend(story, topic);
   if (record?.state === state && record.live !== null) return ofLive(story, record);
-  if (open !== undefined) return ofUnresolved(open, record);
-  if (record?.state === state) return ofEnded(story, record);
-  const only = record === undefined ? mainUnresolvedRecord(story, topic) : undefined;
-  return only === undefined ? null : ofUnresolved(only, record);
+  if (open !== undefined && (record === undefined || open.kind === (state === "later" ? "delayed" : state)))
+    return ofUnresolved(open, record);
+  if (record !== undefined) return ofEnded(story, record);
+  return sent?.isUnread ? { word: "waiting", rest: ` for a node to read it: ${BY_ITSELF}.`, tone: "busy" } : null;
 }
 
 function ofLive({ nodes }: ToldTask, record: TaskRecordReport): Headline {

@@ -1,5 +1,6 @@
 /** Formats what `vouch task` prints below a task's state: its progress, log, record and runs, and related tasks. */
 import type { ShownBytes } from "../../admin/api/failures.ts";
+import { listMainRecords } from "../../admin/api/sends.ts";
 import type { TaskActivity } from "../../admin/api/task-activity.ts";
 import { lastLinesText, progressBarText } from "../../admin/text/activity-text.ts";
 import { wrap } from "../../admin/text/layout.ts";
@@ -8,7 +9,6 @@ import {
   failureCallsText,
   foldEvents,
   followUpsText,
-  mainRecords,
   missingRunsText,
   repeatsText,
   waitText,
@@ -28,7 +28,7 @@ const INDENTS_MAX = 6;
 export function storyTexts(story: TaskStory, next: NextCommand): string[] {
   const paragraphs = [
     ...(story.activity ?? []).map(activityLines),
-    ...mainRecords(story).map(recordLines),
+    ...listMainRecords(story).map(recordLines),
     waitLines(story),
     runLines(story),
     relatedTaskLines(story, next),
@@ -98,11 +98,11 @@ function runLines(story: TaskStory): string[] {
 function relatedTaskLines(story: TaskStory, next: NextCommand): string[] {
   const step = (label: string, { topic, id }: RelatedTask) => [label, next("task", [id], ["--topic", topic])] as const;
   const steps = [
-    ...mainRecords(story).flatMap(({ parent, parentFailedTask }) => {
+    ...listMainRecords(story).flatMap(({ parent, parentFailedTask }) => {
       if (parentFailedTask !== undefined) return [step("sent by onFailed of", parentFailedTask)];
       return parent === null ? [] : [step("sent by", parent)];
     }),
-    ...mainRecords(story).flatMap(({ failedTask }) => (failedTask ? [step("onFailed of", failedTask)] : [])),
+    ...listMainRecords(story).flatMap(({ failedTask }) => (failedTask ? [step("onFailed of", failedTask)] : [])),
   ];
   if (steps.length === 0) return [];
   return ["related tasks", ...stepLines(steps)];

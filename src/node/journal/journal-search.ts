@@ -55,6 +55,7 @@ import { noteToDetails, type TaskDetails } from "../../admin/api/task-runs.ts";
 import { noteAt } from "./format/journal-notes.ts";
 import type { RecentRecords } from "./recent-records.ts";
 import type { RecordCodec } from "./record-codec.ts";
+import { RowOrigins } from "./row-origins.ts";
 import { readRowNote } from "./journal-rows.ts";
 import { effectIdOf, isReplayId, parseReplayId } from "../../tasks/records/replay-id.ts";
 import type { TaskName } from "../../tasks/records/task-id.ts";
@@ -97,6 +98,8 @@ type Page = Omit<HistoryPage, "topics">;
 
 export class JournalSearch {
   readonly blocks = new JournalBlocks();
+  /** Knows the rows of decisions, and those that were read with `details`. */
+  readonly origins = new RowOrigins();
   readonly #options: JournalSearchOptions;
   readonly #reader: JournalReader;
 
@@ -365,7 +368,7 @@ export class JournalSearch {
     const note = details !== undefined || isMove ? readRowNote(record, rows, i) : undefined;
     if (note) details?.push(noteToDetails(note, topic, node));
     const [reason, dueAtMs] = (isMove ? note?.moved : undefined) ?? [];
-    return {
+    const described: TaskEnd = {
       topic,
       partition,
       offset: offsetAt(offsets, i),
@@ -397,6 +400,8 @@ export class JournalSearch {
       ...(decision && { ...operatorOf(decision), action: decision.action }),
       ...(decision?.isForced && { forced: true }),
     };
+    if (details !== undefined || decision) this.origins.note(described, rows, i);
+    return described;
   }
 }
 

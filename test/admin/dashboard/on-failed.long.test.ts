@@ -72,6 +72,7 @@ test("an id that is parked twice, a resent id and a scheduled run show no contra
   await tab.go("task", { id: await scheduled.promise, topic: "orders" });
   await tab.shows("This is a scheduled run");
   await tab.go("key", { key: "buyer-of-resent", topic: "orders" });
-  await tab.shows("it was sent 2 times");
-  expect([await tab.page.locator("tbody tr").count(), tab.faults]).toEqual([1, []]);
+  await tab.shows("it was dead");
+  const badges = await tab.page.locator("tbody .badge").allInnerTexts();
+  expect([badges.toSorted(), tab.faults]).toEqual([["executed", "resolved"], []]);
 });

@@ -59,6 +59,22 @@ test("the rows of an id are ticked together, the dialog shows both amounts, and 
   expect(cell.effects()).toEqual([]);
 });
 
+test("a search is repeated, finds an urgent task that was sent twice, and its cancel takes both records", async () => {
+  await tab.go("key", { key: "jo" });
+  await tab.shows("No task has this key");
+  const headers = { "run-at": String(Date.now() + 3_600_000), "run-first": "true" };
+  const task = { id: "inv-6", key: "jo", value: '{"cents":100}', headers };
+  await cell.produce([task, task], "invoices");
+  await tab.press("Search");
+  await tab.shows("2 tasks");
+  expect(await rowOf(100).locator(".badge").allInnerTexts()).toEqual(["delayed", "urgent", "delayed", "urgent"]);
+  await rowOf(100).first().getByRole("checkbox").check();
+  await tab.press("Cancel 2");
+  await tab.confirm("Cancel them");
+  await tab.shows("2 cancelled", tab.dialog.locator(".notice.good"));
+  await tab.press("Done");
+});
+
 test("a record that arrives while the dialog is open is not run, and the answer names it", async () => {
   await cell.waitFor("no entry", async () => (await delayed()) === 0);
   await sendDelayed("inv-8", 450);
@@ -69,6 +85,7 @@ test("a record that arrives while the dialog is open is not run, and the answer 
   await tab.confirm("Run it now");
   await tab.shows("1 due now, 1 not selected", tab.dialog.locator(".notice.warning"));
   await tab.shows("inv-8 another record with this id", tab.dialog.locator(".results"));
+  expect(await tab.dialog.innerText()).not.toContain("refused");
   await tab.picture("not-selected");
   await tab.press("Done");
   // Once an id has run, its other payload is parked as a conflict.

@@ -5,7 +5,7 @@ import type { VNode } from "preact";
 import type { TopicOverview } from "../../api/overview.ts";
 import { useCell } from "../cell.ts";
 import { numberText } from "../../text/words.ts";
-import type { DeadLetterSelection, Proposal, WaitingSelection } from "../proposal.ts";
+import type { DeadLetterSelection, Proposal } from "../proposal.ts";
 import { DEAD_LETTER_GONE } from "../../../util/stored-texts.ts";
 
 interface Props {
@@ -63,20 +63,6 @@ export function DeadLetterButtons({
         <ActionButton proposal={{ ...of, action: "rerun" }} label="Run again" isMain={isMain && isHarmless} />
       )}
       <ActionButton proposal={{ ...of, action: "close" }} label={of.count === 1 ? "Close task" : "Close tasks"} />
-    </>
-  );
-}
-
-interface WaitingProps extends WaitingSelection {
-  /** True if the task waits for its due time in `<topic>.later`. Only such a task can be made to run earlier. */
-  readonly isDelayed?: boolean;
-}
-
-export function WaitingButtons({ isDelayed = false, ...selection }: WaitingProps): VNode {
-  return (
-    <>
-      {isDelayed && <ActionButton proposal={{ action: "run-now", ...selection }} label="Run now" />}
-      <ActionButton proposal={{ action: "cancel", ...selection }} label="Cancel task" />
     </>
   );
 }

@@ -67,7 +67,13 @@ export function Progress({ of, shown = 0 }: ProgressProps): VNode {
   );
   const endTone = outcomes.some(([outcome]) => isAmiss(outcome)) ? "warning" : "good";
   const summary = of.text.replace(/^([^;]*?\d) rescheduled/, `$1 ${OUTCOMES.rescheduled[0]}`);
-  const badges = outcomes.map(([outcome, tasks]) => `${numberText(tasks)} ${OUTCOMES[outcome][0]}`);
+  const { notSelected = 0 } = of;
+  const badges = [
+    ...outcomes.map(
+      ([outcome, tasks]) => [tasks - (outcome === "refused" ? notSelected : 0), ...OUTCOMES[outcome]] as const,
+    ),
+    [notSelected, "not selected", "warning"] as const,
+  ].flatMap(([tasks, words, tone]) => (tasks === 0 ? [] : { text: `${numberText(tasks)} ${words}`, tone }));
   const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
   return (
     <>
@@ -83,11 +89,11 @@ export function Progress({ of, shown = 0 }: ProgressProps): VNode {
       {of.state === "running" && (
         <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes ? of.sent : ended} />
       )}
-      {outcomes.length > 0 && badges.join(", ") !== summary && (
+      {outcomes.length > 0 && badges.map(({ text }) => text).join(", ") !== summary && (
         <p class="badges">
-          {outcomes.map(([outcome], index) => (
-            <Badge key={outcome} tone={OUTCOMES[outcome][1]}>
-              {badges[index]}
+          {badges.map(({ text, tone }) => (
+            <Badge key={text} tone={tone}>
+              {text}
             </Badge>
           ))}
         </p>

@@ -2,16 +2,19 @@
 import type { FailedTask } from "../../api/failures.ts";
 import type { NamedTask } from "../../api/named-tasks.ts";
 import type { ListedTask } from "../../api/task-list.ts";
+import type { TaskStatus } from "../../api/task-story.ts";
+import { statusWord } from "../../text/story-events.ts";
 import { attemptsText, wasInterrupted } from "../../text/failure-words.ts";
 import { reasonText } from "../parts/failure-facts.tsx";
 import type { Tone } from "../parts/layout.tsx";
+import { toneOf } from "../parts/status.tsx";
 
 export interface Row extends Pick<
   ListedTask,
-  "topic" | "id" | "origin" | "failedTask" | "key" | "preview" | "text" | "at" | "progress" | "failure"
+  "topic" | "id" | "origin" | "failedTask" | "key" | "preview" | "text" | "at" | "progress" | "failure" | "isUrgent"
 > {
   /** A badge before the text. */
-  readonly state?: { readonly word: string; readonly tone: Tone };
+  readonly state?: { readonly word: string; readonly tone: Tone } | undefined;
   readonly canCancel?: boolean;
   readonly canReschedule?: boolean;
 }
@@ -24,8 +27,24 @@ export function failureRow(task: FailedTask): Row {
   return { ...task, text, state: { word, tone }, failure: task };
 }
 
-/** For a list that has several states. The row shows the record that an action on its failure would take. */
-export function withFailure(row: Row): Row {
+/** The row of one record, in the tabs and in the search by key. `isCall`: its topic has the calls of `onFailed`. */
+export function taskRow(task: Omit<Row, "state"> & TaskStatus, isCall: boolean): Row {
+  const { state, outcome, failure, isRetrying, isUrgent } = task;
+  if (failure === null) return { ...task, text: `it was ${outcome}`, state: { word: "resolved", tone: "plain" } };
+  // The success of a call of `onFailed` must not look like that of its task.
+  const word = isCall && statusWord(task) === "executed" ? "finished" : statusWord(task);
+  // The end of a line is cut. So urgency gets a badge, and the error comes before "waits for a retry".
+  const text = isUrgent ? task.text.replace(/; urgent$/, "") : task.text;
+  return withFailure({
+    ...task,
+    text: isRetrying ? text.replace(/^(waits for [^;]*?), after (.*)$/s, "$2; $1") : text,
+    state: { word: word.replace("-", " "), tone: toneOf(word) },
+    canCancel: state === "waiting" || state === "delayed" || state === "in-doubt",
+  });
+}
+
+/** The row shows the record that an action on its failure would take. */
+function withFailure(row: Row): Row {
   const { failure } = row;
   if (!failure) return row;
   const word = failure.cancelled === undefined ? failure.kind : `${failure.kind}, cancelled`;

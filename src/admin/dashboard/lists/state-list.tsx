@@ -1,16 +1,14 @@
 /** The lists of `GET /list`: the tasks of one state in pages, or the first ones of several states. */
 import type { VNode } from "preact";
 import type { ListedTask, ListName, ListRequest } from "../../api/task-list.ts";
-import { statusWord } from "../../text/story-events.ts";
 import { useHasCalls } from "../cell.ts";
 import { usePolling } from "../node/polling.ts";
 import { Empty, Notices, RequestStatus } from "../parts/layout.tsx";
-import { toneOf } from "../parts/status.tsx";
 import { Text } from "../parts/text.tsx";
 import { linkTo } from "../route.ts";
 import { type Found, searchList, tabFilter, useCountsRetries } from "./list-search.ts";
 import { Pager, TASKS_PER_PAGE } from "./pager.tsx";
-import { type Row, withFailure } from "./row.ts";
+import { type Row, taskRow } from "./row.ts";
 import { type OnCounted, useRowCount } from "./tabs.tsx";
 import { type Headings, TaskTable } from "./task-table.tsx";
 
@@ -54,22 +52,10 @@ export function StateList({ states, topic, prefix, from, onCounted }: Props): VN
   useRowCount(isWhole ? lists[0]!.tasks.length : undefined, onCounted);
   if (lists === null) return <RequestStatus asked={asked} />;
   const toRow = (task: ListedTask, state: ListName): Row => {
-    if (task.failure === null)
-      return { ...task, text: `it was ${task.outcome}`, state: { word: "resolved", tone: "plain" } };
-    const word = state === "retrying" ? state : statusWord({ ...task, state });
-    // The success of a call of `onFailed` must not look like that of its task.
-    const isCall = word === "executed" && hasCalls(task.topic);
-    const badge = {
-      word: isCall ? "finished" : word.replace("-", " "),
-      tone: isCall ? "plain" : toneOf(word),
-    } as const;
-    const canCancel = state !== "finished" && state !== "running";
-    return withFailure({
-      ...task,
-      text: withErrorFirst(task),
-      canCancel,
-      ...((isMixed || state === "finished") && { state: badge }),
-    });
+    const status = state === "retrying" ? ({ state: "waiting", isRetrying: true } as const) : { state };
+    const row = taskRow({ ...task, ...status }, hasCalls(task.topic));
+    // On the tab of one state, a badge would only repeat its name.
+    return isMixed || state === "finished" ? row : { ...row, state: undefined };
   };
   const rows = withoutOutdated(lists).map(({ task, state }) => toRow(task, state));
   const troubles = [...new Set(lists.flatMap((list) => list.troubles))];
@@ -111,11 +97,6 @@ export function StateList({ states, topic, prefix, from, onCounted }: Props): VN
       )}
     </>
   );
-}
-
-/** The end of a line is cut, and the error says more than "waits for a retry". */
-function withErrorFirst({ text, isRetrying }: ListedTask): string {
-  return isRetrying ? text.replace(/^(waits for [^;]*?), after (.*)$/s, "$2; $1") : text;
 }
 
 /**

@@ -42,7 +42,9 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
   // The payload gets the room that other columns do not need.
   const hasShortIds = rows.every(({ id, failedTask }) => id.length <= SHORT.id && failedTask === undefined);
   const hasShortKeys = rows.every(({ key }) => (key?.bytes ?? 0) <= SHORT.key);
-  const hasShortTexts = rows.every(({ text, progress }) => text.length <= SHORT.text && progress === undefined);
+  const hasShortTexts = rows.every(
+    ({ text, progress, isUrgent }) => text.length <= SHORT.text && !progress && !isUrgent,
+  );
   const hasDates =
     !headings.isRelative && rows.some(({ at }) => at !== null && clockTime(at, nowMs).length > SHORT.time);
   const Time = headings.isRelative ? Ago : Clock;
@@ -112,6 +114,7 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
               )}
               <td class="text" title={escapeText(row.text)}>
                 {row.state && <Badge tone={row.state.tone}>{row.state.word}</Badge>}{" "}
+                {row.isUrgent && <Badge tone="warning">urgent</Badge>}{" "}
                 {row.progress && <ProgressBar of={row.progress} />} <Text of={withoutBadge(row)} />
               </td>
               <td class="time">{row.at === null ? <None /> : <Time at={row.at} />}</td>
@@ -123,10 +126,10 @@ export function TaskTable({ headings, topic, empty, ...live }: Props): VNode | n
   );
 }
 
-/** "dead: its handler gave up" and "executed by n1" would repeat their badges. */
+/** "dead: its handler gave up", "delayed, after a reschedule" and "executed by n1" would repeat their badges. */
 function withoutBadge({ text, state }: Row): string {
   if (state === undefined || !text.startsWith(state.word)) return text;
-  return /^(?:: | |$)(.*)/s.exec(text.slice(state.word.length))?.[1] ?? text;
+  return /^(?:[:,] | |$)(.*)/s.exec(text.slice(state.word.length))?.[1] ?? text;
 }
 
 /** The focus stays with its task when a poll moves the rows. An id can have several rows. */

@@ -2,6 +2,7 @@
 import type { InputHTMLAttributes, VNode } from "preact";
 import { useCell } from "../cell.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
+import { showResults } from "../route.ts";
 
 interface Props extends Pick<InputHTMLAttributes, "aria-label" | "placeholder" | "defaultValue"> {
   readonly topic: string;
@@ -12,7 +13,7 @@ interface Props extends Pick<InputHTMLAttributes, "aria-label" | "placeholder" |
 export function SearchForm({ topic, linkOf, ...input }: Props): VNode {
   const { topics } = useCell().overview;
   return (
-    <form onSubmit={submitTo((form) => (location.hash = linkOf(readField(form, "topic"), readField(form, "typed"))))}>
+    <form onSubmit={submitTo((form) => showResults(linkOf(readField(form, "topic"), readField(form, "typed"))))}>
       <select
         name="topic"
         aria-label="Topic"

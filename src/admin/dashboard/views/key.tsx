@@ -5,18 +5,16 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { LIST_LIMIT_MAX } from "../../api/task-list.ts";
-import { type FoundTask, joinRecordsOfTasks, mergePages, type SearchPage } from "../../api/task-search.ts";
+import { type FoundTask, mergePages, type SearchPage } from "../../api/task-search.ts";
 import { sampleKeyLines } from "../../text/key-text.ts";
-import { statusWord } from "../../text/story-events.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
 import { sleep, useAbortable } from "../hooks.ts";
 import { useKeptState } from "../kept-state.ts";
-import { type Row, withFailure } from "../lists/row.ts";
+import { type Row, taskRow } from "../lists/row.ts";
 import { TaskTable } from "../lists/task-table.tsx";
 import { describeRequestError, Refused, requestJson } from "../node/request.ts";
 import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
-import { toneOf } from "../parts/status.tsx";
 import { Text } from "../parts/text.tsx";
 import { SearchForm } from "../parts/search-form.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
@@ -78,7 +76,7 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
   const [errorText, setErrorText] = useState("");
   const searchAgain = (): void => startRound({ after: null, tasksMin: found?.tasks.length ?? 0 });
   useEffect(() => {
-    if (kept?.actionsEnded !== actionsEnded) searchAgain();
+    if (kept?.actionsEnded !== actionsEnded || kept.found.tasks.length === 0) searchAgain();
   }, [actionsEnded]);
   const search = async ({ after, tasksMin }: Round, signal: AbortSignal): Promise<void> => {
     const endsAt = performance.now() + ROUND_MS;
@@ -107,7 +105,7 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
       {label}
     </button>
   );
-  const tasks = joinRecordsOfTasks(found?.tasks ?? []);
+  const tasks = found?.tasks ?? [];
   const none =
     found?.next === null && found.troubles.length === 0
       ? "No task has this key. It must match exactly, also in upper and lower case."
@@ -158,14 +156,6 @@ async function requestPage(body: object, signal: AbortSignal): Promise<SearchPag
 }
 
 function toRow(task: FoundTask): Row {
-  const { outcome, state } = task;
-  const word = task.failedTask && outcome === "executed" ? "finished" : statusWord(task);
-  return withFailure({
-    ...task,
-    origin: task.place,
-    at: task.sentAt,
-    state: { word: word.replace("-", " "), tone: toneOf(word) },
-    canCancel: state === "waiting" || state === "delayed" || state === "in-doubt",
-    canReschedule: state === "delayed",
-  });
+  const { place: origin, sentAt: at, state, failedTask } = task;
+  return taskRow({ ...task, origin, at, canReschedule: state === "delayed" }, failedTask !== undefined);
 }

@@ -1,10 +1,10 @@
 /** The view of one task, from `/task/story`: one sentence, its payload, the time line of its runs, and its follow-ups. */
 import type { VNode } from "preact";
 import { idForUrl } from "../../requests/id-for-url.ts";
-import type { SentRecord, TaskStory } from "../../api/task-story.ts";
+import { findMainSend } from "../../api/sends.ts";
+import type { TaskStory } from "../../api/task-story.ts";
 import { callText } from "../../text/call-text.ts";
-import { buildStoryEvents, findScheduledTime, mainRecords, missingRunsText } from "../../text/story-events.ts";
-import { mainUnresolvedRecord } from "../../text/task-headline.ts";
+import { buildStoryEvents, findScheduledTime, missingRunsText } from "../../text/story-events.ts";
 import { idText } from "../../../util/escape.ts";
 import { useCell } from "../cell.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
@@ -92,14 +92,12 @@ export function Story({ asked, id }: { readonly asked: Polled<TaskStory>; readon
   const { open, troubles = [] } = story;
   const events = buildStoryEvents(story);
   const missing = missingRunsText(story);
-  const sent = mainRecords(story);
   const topics = [...new Set(events.map(({ topic }) => topic))];
-  const sentTo = (name: string): SentRecord | undefined => sent.find(({ topic }) => topic === name);
   return (
     <>
       <RequestStatus asked={asked} />
       {topics.map((topic) => (
-        <Summary key={topic} story={story} task={{ topic, id }} sent={sentTo(topic)} />
+        <Summary key={topic} story={story} task={{ topic, id }} />
       ))}
       {!story.complete && (
         <Notice tone="warning">
@@ -108,14 +106,14 @@ export function Story({ asked, id }: { readonly asked: Polled<TaskStory>; readon
       )}
       <Notices tone="warning" of={troubles} />
       {topics.map((topic) => {
-        const record = mainUnresolvedRecord(story, topic)?.record ?? sentTo(topic)?.record ?? null;
+        const { content, sent } = findMainSend(story, topic);
         return (
           <section key={topic} class="card stack padded">
             {topics.length > 1 && <TopicLink topic={topic} />}
-            {record === null && sentTo(topic) === undefined && findScheduledTime(story, topic) !== undefined ? (
+            {content === null && sent === undefined && findScheduledTime(story, topic) !== undefined ? (
               <p class="muted">This is a scheduled run. Its key and payload are those of its schedule.</p>
             ) : (
-              <TaskRecord of={record} />
+              <TaskRecord of={content} />
             )}
           </section>
         );
@@ -128,8 +126,9 @@ export function Story({ asked, id }: { readonly asked: Polled<TaskStory>; readon
       {open.map((task) => (
         <UnresolvedCard
           key={`${task.kind} ${task.origin}`}
+          story={story}
           task={task}
-          isMain={task === mainUnresolvedRecord(story, task.topic)}
+          isMain={task === findMainSend(story, task.topic).open}
         />
       ))}
     </>

@@ -31,7 +31,10 @@ const FINISHED: readonly DisplayOutcome[] = [
   "duplicate",
 ];
 
-type Row = TaskEnd & { readonly journalOffset: number };
+interface Row {
+  readonly end: TaskEnd;
+  readonly journalOffset: number;
+}
 
 export async function finishedTasks(
   search: JournalSearch,
@@ -45,10 +48,10 @@ export async function finishedTasks(
   const found = new Map<string, Row>();
   let backTo = "";
   const page = async (next: Cursor | null): Promise<PlacedPage> => {
-    const ends = [...found.values()].sort((a, b) => byTime(b, a));
-    const failures = await lookUpFailures(ends.map(toEndedTask));
+    const rows = [...found.values()].sort((a, b) => byTime(b.end, a.end));
+    const failures = await lookUpFailures(rows.map(toEndedTask));
     return {
-      rows: ends.map((end, index) => ({ task: listed(end, failures[index]), position: end })),
+      rows: rows.map(({ end }, index) => ({ task: listed(end, failures[index]), position: end, end })),
       next: next && cursorText(next),
       searched: next === null ? `the whole journal${backTo && `, ${backTo}`}` : backTo || "a part of the journal",
       troubles: [],
@@ -64,7 +67,7 @@ export async function finishedTasks(
         const key = `${recordKey(end)} ${end.outcome}`;
         if (!found.has(key) && found.size === limit) return page([offset, row]);
         // A "second-hand" row, which lacks the details, never replaces another one.
-        if (!found.has(key) || !isSecondHand(end)) found.set(key, { ...end, journalOffset: offset });
+        if (!found.has(key) || !isSecondHand(end)) found.set(key, { end, journalOffset: offset });
       }
     }
     if (search.bytesRead >= bytesMax || performance.now() >= endsAt) return page([chunk.from, 0]);
@@ -72,8 +75,8 @@ export async function finishedTasks(
   return page(null);
 }
 
-function toEndedTask(row: Row): EndedTask {
-  const { topic, taskId, outcome, partition, journalOffset: offset } = row;
+function toEndedTask({ end: row, journalOffset: offset }: Row): EndedTask {
+  const { topic, taskId, outcome, partition } = row;
   const origin = partition < LATER_FROM ? positionText(row) : null;
   // Without an id, a task that is not found may still be unresolved.
   const id = taskId ? { id: taskId, offset } : { id: positionText(row) };

@@ -4,26 +4,62 @@
  * who may see payloads.
  */
 import { LATER_FROM, toPartitionId } from "../../../core/protocol/identity.ts";
-import { positionText, type NamedPosition } from "../../../admin/api/task-end.ts";
+import { positionText, type NamedPosition, type TaskEnd } from "../../../admin/api/task-end.ts";
 import type { ListedTask, ListPage } from "../../../admin/api/task-list.ts";
 import { DueRecord } from "../../../tasks/records/later.ts";
+import { isTickOffset } from "../../../tasks/records/tick.ts";
 import { PartitionReader } from "../../../backends/task-log/partition-reader.ts";
-import { endsWithin } from "../../../util/waiting.ts";
+import { answerWithin, endsWithin } from "../../../util/waiting.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import { shownCall, shownKey, shownPreview } from "../failed/shown-tasks.ts";
 import { PAGE_MS } from "./paging.ts";
 
 /** A page whose tasks still have the positions of their records. */
 export interface PlacedPage extends Omit<ListPage, "tasks"> {
-  readonly rows: readonly { readonly task: ListedTask; readonly position: NamedPosition }[];
+  /** Only a finished task has `end`. */
+  readonly rows: readonly { readonly task: ListedTask; readonly position: NamedPosition; readonly end?: TaskEnd }[];
 }
 
-/** A task gets no `key` if its record is gone, or was not read in time. The list is complete without it. */
-export async function withKeys(
-  rows: PlacedPage["rows"],
-  viewOf: (topic: string) => LocalTopicView,
-  withPreviews: boolean,
-): Promise<ListedTask[]> {
+type ViewOf = (topic: string) => LocalTopicView;
+
+/**
+ * A task gets no `key` if its record is gone, or was not read in time. The list is complete without it.
+ *
+ * A task that has ended in `<topic>.later` is read from its origin if its own record does not serve: that of a cancel or
+ * a close has no task, and the others are compacted away.
+ */
+export async function withKeys(rows: PlacedPage["rows"], viewOf: ViewOf, withPreviews: boolean): Promise<ListedTask[]> {
+  const tasks = await readKeys(rows, viewOf, withPreviews);
+  const lacking = rows.filter(({ end }, i) => end && end.partition >= LATER_FROM && tasks[i]!.key === undefined);
+  if (lacking.length === 0) return tasks;
+  const origins = await findOrigins(
+    lacking.map(({ end }) => end!),
+    viewOf,
+  );
+  const originals = lacking.flatMap((row) => {
+    const position = origins.get(positionText(row.position));
+    return position === undefined || isTickOffset(position.offset) ? [] : { ...row, position };
+  });
+  const read = await readKeys(originals, viewOf, withPreviews);
+  const better = new Map(originals.map(({ task }, i) => [task, read[i]!]));
+  return rows.map(({ task }, i) => better.get(task) ?? tasks[i]!);
+}
+
+/** Without the other rows of its id, only a decision tells its origin. */
+async function findOrigins(ends: readonly TaskEnd[], viewOf: ViewOf): Promise<Map<string, NamedPosition>> {
+  const { search } = viewOf(ends[0]!.topic).node.parts.journal;
+  const ids = ends.flatMap(({ topic, taskId: id }) => (id === null ? [] : { topic, id }));
+  const offsets = new Set(ids.flatMap(({ topic, id }) => viewOf(topic).locateRows(id)).map(({ offset }) => offset));
+  const read = search.findByIds(
+    [...offsets].sort((a, b) => a - b),
+    ids,
+    [],
+  );
+  const decisions = ends.filter(({ action }) => action !== undefined);
+  return search.origins.find([...(await answerWithin(read, PAGE_MS).catch(() => [])), ...decisions]);
+}
+
+async function readKeys(rows: PlacedPage["rows"], viewOf: ViewOf, withPreviews: boolean): Promise<ListedTask[]> {
   const keys = new Map<string, Pick<ListedTask, "key" | "preview" | "failedTask">>();
   const endsAt = performance.now() + PAGE_MS;
   const read = async (some: PlacedPage["rows"]): Promise<void> => {

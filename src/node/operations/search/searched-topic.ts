@@ -7,7 +7,7 @@
  */
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
-import { DueRecord, parseRunAt } from "../../../tasks/records/later.ts";
+import { DueRecord, isUrgent, parseRunAt } from "../../../tasks/records/later.ts";
 import { parsePosition } from "../../../tasks/records/redrive.ts";
 import type { NamedPosition } from "../../../admin/api/task-end.ts";
 import type { FoundTask, SampleKey } from "../../../admin/api/task-search.ts";
@@ -19,7 +19,7 @@ import { shownCall, shownKey, shownPreview } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";
 
 /** A task with the key. The position is that of its original record. */
-export interface KeyMatch extends NamedPosition, Pick<FoundTask, "failedTask" | "preview"> {
+export interface KeyMatch extends NamedPosition, Pick<FoundTask, "failedTask" | "preview" | "isUrgent"> {
   readonly id: string;
   readonly sentMs: number;
   /** Its header `run-at`; 0 if it has none. */
@@ -87,7 +87,12 @@ export class SearchedTopic {
       return null;
     const match = log.name === topic ? this.#matchOriginal(task, partition) : this.#matchCopy(task);
     if (match === null) return null;
-    if (hasKey) return { ...match, ...shownPreview(task), ...shownCall(task, topic, this.#view.node.options.tasks) };
+    if (hasKey) {
+      const { tasks } = this.#view.node.options;
+      const isOrdered = tasks.some((type) => type.topic === topic && type.order !== undefined);
+      const urgency = isUrgent(task, isOrdered) && ({ isUrgent: true } as const);
+      return { ...match, ...urgency, ...shownPreview(task), ...shownCall(task, topic, tasks) };
+    }
     const key = shownKey(task.key);
     if (!this.sampleKeys.some((each) => each.key?.text === key?.text)) this.sampleKeys.push({ topic, key });
     return null;

@@ -13,18 +13,22 @@ import { endsWithin } from "../../../util/waiting.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { readFailedTask, readFailureSource } from "../../../tasks/records/failure-call.ts";
 import { findParent } from "../../../tasks/records/follow-up.ts";
-import { isSentAsUrgent } from "../../../tasks/records/headers.ts";
+import { isSentAsUrgent, readHeaderText } from "../../../tasks/records/headers.ts";
+import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { parseRunAt } from "../../../tasks/records/later.ts";
+import { parsePosition } from "../../../tasks/records/redrive.ts";
+import { isTickOffset } from "../../../tasks/records/tick.ts";
 import { isPositionId } from "../../../tasks/records/task-id.ts";
 import { shownCall, shownRecord } from "../failed/shown-tasks.ts";
 import { type NamedLog, PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 
 const RECORDS_MAX = 8;
+const COPIES_MAX = 16;
 const READ_MS = 1_500;
 /** Only one record is needed, and Kafka returns the first batch whole, however small the limit is. */
 const READ_BYTES = 1_024;
 
-export interface WantedRecord extends Pick<TaskRecordReport, "topic" | "partition" | "offset" | "taskId"> {
+export interface WantedRecord extends Pick<TaskRecordReport, "topic" | "partition" | "offset" | "taskId" | "origin"> {
   /** No node has fetched the record yet. */
   readonly isUnread?: boolean;
 }
@@ -38,15 +42,39 @@ export interface SentSource {
   readonly withRecord: boolean;
 }
 
+export interface OriginSource {
+  readonly laterOf: (topic: string) => NamedLog;
+}
+
+/**
+ * Sets `origin` in the records of `<topic>.later` that Kafka still has. The journal knows nothing of one that waits or
+ * runs, and cannot tell two sends with equal payloads apart.
+ */
+export async function withOrigins(
+  records: readonly TaskRecordReport[],
+  { laterOf }: OriginSource,
+): Promise<TaskRecordReport[]> {
+  const origins = new Map<TaskRecordReport, string>();
+  const read = async (copy: TaskRecordReport): Promise<void> => {
+    const record = await readRecord({ ...copy, partition: copy.partition - LATER_FROM }, { logOf: laterOf });
+    const origin = record === undefined ? "" : readHeaderText(record.headers, DeadLetterHeader.origin);
+    if (origin !== "") origins.set(copy, origin);
+  };
+  const copies = records.filter(({ partition }) => partition >= LATER_FROM).slice(0, COPIES_MAX);
+  await endsWithin(Promise.allSettled(copies.map(read)), READ_MS);
+  return records.map((record) => (origins.has(record) ? { ...record, origin: origins.get(record)! } : record));
+}
+
+/** The first of `wanted` are read first. A record of `<topic>.later` stands for its origin. */
 export async function readSentRecords(
   wanted: readonly WantedRecord[],
   source: SentSource,
 ): Promise<{ readonly sent: SentRecord[]; readonly troubles: string[] }> {
   const sent: SentRecord[] = [];
   const troubles = new Set<string>();
-  const reads = wanted
-    // Higher numbers stand for partitions of `<topic>.later`, which have no original records.
-    .filter(({ partition }) => partition < LATER_FROM)
+  const originals = Map.groupBy(wanted.flatMap(toOriginal), positionText);
+  const reads = [...originals.values()]
+    .map(([first]) => first!)
     .slice(0, RECORDS_MAX)
     .map(async (each) => {
       try {
@@ -69,9 +97,16 @@ export async function readSentRecords(
   };
 }
 
+/** A scheduled task has a made-up origin. */
+function toOriginal(wanted: WantedRecord): WantedRecord | [] {
+  if (wanted.partition < LATER_FROM) return wanted;
+  const origin = parsePosition(wanted.origin ?? "", wanted.topic);
+  return origin === null || isTickOffset(origin[1]) ? [] : { ...wanted, partition: origin[0], offset: origin[1] };
+}
+
 async function readRecord(
   { topic, partition, offset }: NamedPosition,
-  source: SentSource,
+  source: Pick<SentSource, "logOf">,
 ): Promise<TaskRecord | undefined> {
   const reader = new PartitionReader(source.logOf(topic), partition, { mayEndEarly: true });
   const { records } = await reader.read(offset, READ_BYTES);

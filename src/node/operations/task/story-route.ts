@@ -24,7 +24,7 @@ import { askCell, type LookUpSources, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
 import { findReplays, FIRST_RUN_FORGOTTEN, withReplays } from "./replay-events.ts";
-import { readSentRecords, type SentSource } from "./sent-records.ts";
+import { readSentRecords, type SentSource, withOrigins } from "./sent-records.ts";
 import { completeReport } from "./stored-report.ts";
 import { type LocatedQuestion, locateRows } from "./task-query.ts";
 
@@ -103,12 +103,13 @@ async function readRecords(
   context: RouteContext,
   withRecord: boolean,
 ): Promise<TaskReport & Pick<TaskStory, "sent" | "troubles">> {
-  const { report: whole, found } = await completeReport(report, context, tasks);
+  const records = await withOrigins(report.records, { laterOf: (topic) => context.failed.indexOf(topic).later });
+  const { report: whole, found } = await completeReport({ ...report, records }, context, tasks);
   const known = new Set(report.records.map(positionText));
   const unread = [...found.values()]
     .flatMap(({ records }) => records.filter(({ position }) => !known.has(position)))
     .flatMap(({ inBacklog: at, state }) => (at ? { ...at, taskId: null, isUnread: state !== "cancelled" } : []));
-  const { sent, troubles } = await readSentRecords([...unread, ...report.records], { ...logsOf(context), withRecord });
+  const { sent, troubles } = await readSentRecords([...unread, ...whole.records], { ...logsOf(context), withRecord });
   // A topic without a handler can be deleted, and then its search always fails.
   const matters = (topic: string): boolean => report.state === "cancelled" || context.failed.handles(topic);
   if (found.entries().some(([topic, { troubles }]) => troubles.includes(MAY_WAIT) && matters(topic)))

@@ -89,14 +89,19 @@ export async function answerTask({ rowsAt, ...question }: LocatedQuestion, sourc
   return details.length === 0 ? answer : { ...answer, details: mergeDetails(details) };
 }
 
-/** A text can be a task id and the position of a record at the same time. So both are looked up. */
-function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Sources): TaskQuery {
+/**
+ * A text can be a task id and the position of a record at the same time. These would be two tasks, so an id that the
+ * cell knows comes first. A default id names its own record.
+ */
+function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names, query }: Sources): TaskQuery {
   const isAsked = (name: string): boolean => topic === "" || topic === name;
   const ids = names.topics.flatMap((name, index) =>
     isAsked(name) ? candidateTaskIds(text).map((id) => idIn(hasher, index, id, true)) : [],
   );
   const record = parsePosition(text, names);
-  return { ids, record: record !== null && isAsked(names.topicOf(record.partitionId)) ? record : null };
+  if (record === null || !isAsked(names.topicOf(record.partitionId))) return { ids, record: null };
+  const { journal, records } = query({ ids, record: null });
+  return { ids, record: text.includes("@") || journal.length + records.length === 0 ? record : null };
 }
 
 /** `asked` is false for an id that the request did not name, but that was found through the position of a record. */
@@ -134,16 +139,17 @@ async function readJournal(query: TaskQuery, view: TaskView, sources: Search): P
   // `all.journal` has the offsets of the journal records that the dedup window has for these ids.
   const offsets = all.journal.toSorted((a, b) => a - b);
   const remembered = await search.findByIds(offsets, wanted, details);
-  const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
-  const found = [
-    ...(await markOpenRows(remembered, { states: sources.states, readRowsAt: (at) => findAt(at, sources) })),
-    ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources)))).flat(),
-  ];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
+  const forgotten = wanted.filter(
+    ({ topic }, i) => ![...here, ...remembered].some((end) => end.topic === topic && (isAsked(end) || !ids[i]!.asked)),
+  );
+  const marked = await markOpenRows(remembered, { states: sources.states, readRowsAt: (at) => findAt(at, sources) });
+  const unresolved = (await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources)))).flat();
+  const found = [...marked, ...unresolved];
   const ends = [
     ...here.map((end) => ({ ...end, asked: true })),
     ...found.map((end) => ({ ...end, asked: isAsked(end) })),
-  ];
+  ].map(search.origins.marker([...here, ...remembered, ...unresolved]));
   const trouble = unread === 0 ? "" : `has still to read ${unread} records of the journal, and may know more then`;
   return {
     view: all,

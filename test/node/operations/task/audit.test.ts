@@ -97,14 +97,14 @@ test("a history of executed tasks names the other outcomes that had an effect", 
   expect((await vouch("history", "--outcome", "executed,checked,closed")).err).toBe("");
 });
 
-test("an id that died, was sent again and succeeded is one line for people, and two in JSON", async () => {
+test("an id that died, was sent again and succeeded has a line for each send, and only one is executed", async () => {
   await storyOf("resent", ({ state }) => state === "dead");
   await send("payouts", "resent");
   await storyOf("resent", ({ state }) => state === "executed");
   const { out, err } = await vouch("list", "payouts", "--key", "resent");
   expect([out, err]).toEqual([
-    expect.stringMatching(/^executed .* sent 2 times\n$/),
-    expect.stringMatching(/^1 task /),
+    expect.stringMatching(/^executed .*\ndead .*; resolved since\n$/),
+    expect.stringMatching(/^2 tasks /),
   ]);
   expect((await vouch("list", "payouts", "--key", "resent", "--json")).out.trim().split("\n")).toHaveLength(2);
 });

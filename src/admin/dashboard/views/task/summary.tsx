@@ -1,12 +1,13 @@
 /** The top of a task's page: one sentence, the main facts, and the buttons. */
 import type { VNode } from "preact";
-import { listUnfinished, nameRun } from "../../../api/named-tasks.ts";
+import { listCancellable, nameRun } from "../../../api/named-tasks.ts";
+import { findMainSend } from "../../../api/sends.ts";
 import type { RelatedTask } from "../../../api/task-runs.ts";
-import type { SentRecord, TaskStory } from "../../../api/task-story.ts";
+import type { TaskStory } from "../../../api/task-story.ts";
 import { failureCallsText, followUpsText, lacksFollowUps, statusWord, waitText } from "../../../text/story-events.ts";
-import { findHeadline, mainUnresolvedRecord } from "../../../text/task-headline.ts";
+import { findHeadline } from "../../../text/task-headline.ts";
 import { operatorText } from "../../../text/words.ts";
-import { ActionButton, WaitingButtons } from "../../actions/buttons.tsx";
+import { ActionButton } from "../../actions/buttons.tsx";
 import { useHasCalls } from "../../cell.ts";
 import { inLocalTime } from "../../format.ts";
 import { KeyLink } from "../../parts/key-link.tsx";
@@ -19,18 +20,17 @@ import { isWaitingDuplicate } from "../../../api/live-report.ts";
 interface SummaryProps {
   readonly story: TaskStory;
   readonly task: RelatedTask;
-  readonly sent: SentRecord | undefined;
 }
 
-export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
+export function Summary({ story, task: { topic, id } }: SummaryProps): VNode {
   const record = story.records.find((each) => each.topic === topic);
-  const open = mainUnresolvedRecord(story, topic);
+  const { open, sent, content } = findMainSend(story, topic);
   const state =
     sent?.isUnread === true || (record !== undefined && isWaitingDuplicate(record))
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
   const isUnfinished = ["in-flight", "later", "adopted", "doubtful"].includes(state);
-  const key = (open?.record ?? sent?.record)?.key;
+  const key = content?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
   const isCall = useHasCalls()(topic);
   const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
@@ -38,7 +38,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
   const isHashed = storedId.startsWith("sha256:");
   const running = story.records.find((each) => each.topic === topic && each.live?.runsOn);
   const unfinished =
-    running || (isUnfinished && open?.kind !== "delayed") ? listUnfinished(story, topic, storedId) : [];
+    running || (isUnfinished && open?.kind !== "delayed") ? listCancellable(story, topic, storedId) : [];
   const headline = findHeadline(story, topic);
   return (
     <div class="row card padded summary">
@@ -78,7 +78,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
           </Fact>
         )}
       </dl>
-      {open !== undefined && <UnresolvedButtons task={open} />}
+      {open !== undefined && <UnresolvedButtons story={story} task={open} />}
       {hasSucceeded && !isCall && (
         <div class="buttons">
           {/* The record may have only the hash of its id, which does not tell the time of a scheduled run. */}
@@ -97,7 +97,7 @@ export function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNo
               label="Abort task"
             />
           )}
-          <WaitingButtons topic={topic} tasks={unfinished} />
+          <ActionButton proposal={{ action: "cancel", topic, tasks: unfinished }} label="Cancel task" />
         </div>
       )}
     </div>

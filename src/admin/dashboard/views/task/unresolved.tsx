@@ -1,9 +1,11 @@
 /** A task's records that are dead, parked or waiting in `.later`: their errors, and the buttons that resolve them. */
 import type { VNode } from "preact";
 import type { OpenTask } from "../../../api/failures.ts";
+import { listCancellable } from "../../../api/named-tasks.ts";
+import type { TaskStory } from "../../../api/task-story.ts";
 import { isRetrying } from "../../../text/task-headline.ts";
 import { DEAD_LETTER_GONE } from "../../../../util/stored-texts.ts";
-import { DeadLetterButtons, WaitingButtons } from "../../actions/buttons.tsx";
+import { ActionButton, DeadLetterButtons } from "../../actions/buttons.tsx";
 import { numberText } from "../../../text/words.ts";
 import { reasonText } from "../../parts/failure-facts.tsx";
 import { Badge, Fact } from "../../parts/layout.tsx";
@@ -13,7 +15,12 @@ import { selectTasks } from "../../proposal.ts";
 import { linkTo } from "../../route.ts";
 import { TaskRecord } from "./record.tsx";
 
-export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode {
+interface Props {
+  readonly story: TaskStory;
+  readonly task: OpenTask;
+}
+
+export function UnresolvedButtons({ story, task }: Props): VNode {
   const { id, topic, origin, kind, rerunNeeds, group, asOf, waitsForKey } = task;
   const error = task.deadLetterGone ? DEAD_LETTER_GONE : task.error;
   const cancelled = task.cancelled === undefined ? 0 : 1;
@@ -23,7 +30,13 @@ export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode 
   return (
     <div class="buttons">
       {kind === "delayed" ? (
-        <WaitingButtons topic={topic} tasks={[named]} isDelayed={!waitsForKey} />
+        <>
+          {!waitsForKey && <ActionButton proposal={{ action: "run-now", topic, tasks: [named] }} label="Run now" />}
+          <ActionButton
+            proposal={{ action: "cancel", topic, tasks: listCancellable(story, topic, id, origin) }}
+            label="Cancel task"
+          />
+        </>
       ) : (
         <DeadLetterButtons of={{ topic, selection, tasks, count: 1, cancelled, kind, error, rerunNeeds }} isMain />
       )}
@@ -31,14 +44,13 @@ export function UnresolvedButtons({ task }: { readonly task: OpenTask }): VNode 
   );
 }
 
-interface CardProps {
-  readonly task: OpenTask;
+interface CardProps extends Props {
   /** The page has the buttons and the payload of this record at its top. */
   readonly isMain: boolean;
 }
 
 /** A card for one unresolved record of the task: a dead letter, or a record in `.later`. */
-export function UnresolvedCard({ task, isMain }: CardProps): VNode {
+export function UnresolvedCard({ story, task, isMain }: CardProps): VNode {
   const { topic, kind, error, stack, waitsForKey, record } = task;
   const dueAt = waitsForKey ? null : task.dueAt;
   return (
@@ -56,7 +68,7 @@ export function UnresolvedCard({ task, isMain }: CardProps): VNode {
             <>Due {<Ago at={dueAt} />}</>
           )}
         </h2>
-        {!isMain && <UnresolvedButtons task={task} />}
+        {!isMain && <UnresolvedButtons story={story} task={task} />}
       </div>
       <dl class="wrap facts">
         <Fact name="Record">

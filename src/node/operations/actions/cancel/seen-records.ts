@@ -14,7 +14,7 @@ import type { FoundRecord } from "../lookup/backlog-index.ts";
 import { withoutCancelled } from "../lookup/earlier-decisions.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { LaterRecord } from "../lookup/unfinished-records.ts";
-import type { Tally } from "../progress/tally.ts";
+import { NOT_SELECTED, type Tally } from "../progress/tally.ts";
 
 const NOT_SEEN = "another record with this id is unfinished; it was not selected, and is left as it is";
 
@@ -73,7 +73,7 @@ export class SeenRecords {
     ];
     for (const id of new Set(ids)) {
       tally.total++;
-      tally.count(this.#ids.get(id)!, "refused", NOT_SEEN, { mayStillRun: true, countedAs: "not selected" });
+      tally.count(this.#ids.get(id)!, "refused", NOT_SEEN, { mayStillRun: true, countedAs: NOT_SELECTED });
     }
   }
 }

@@ -45,6 +45,9 @@ export interface StoredRecord extends SeenRecord {
   readonly firstPark?: string;
   /** Only for a task that waits in `<topic>.later`: see `DueRecord.originalPosition`. */
   readonly original?: NamedPosition;
+  /** Only for such a task: the position of the record that was sent, and its last error or "". */
+  readonly origin?: string;
+  readonly error?: string;
   /** Only for such a task: who has stopped it with a confirmed cancel marker, or null if it can still start. */
   readonly stop?: Operator | null;
   /** Only for a task that waits there for its `run-at`, and has never been tried: when it is due. */
@@ -124,6 +127,10 @@ async function searchLater(
       id: asked.get(id)!,
       state: stateOfEntry(unresolved),
       ...(mayStart && { stop: marker?.isConfirmed ? operatorOf(marker) : null }),
+      ...(mayStart && {
+        origin: view.positionText([task.origin.partition, task.origin.offset]),
+        error: readHeaderText(task.laterHeaders, DeadLetterHeader.error),
+      }),
       ...(original && { original: { topic: view.topic, partition: original[0], offset: original[1] } }),
     };
     if (due !== null) return { ...stored, position: view.positionText(due) };

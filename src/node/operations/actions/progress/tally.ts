@@ -48,6 +48,8 @@ interface NamedTasks {
   count: number;
 }
 
+/** The `countedAs` of a record that the request did not name. */
+export const NOT_SELECTED = "not selected";
 const TASKS_MAX = 100;
 const NAMED_IDS_MAX = 20;
 
@@ -251,7 +253,9 @@ export class Tally {
     const text = parts.filter((part) => part !== "").join("; ");
     const { total, sent, executedBy } = this;
     const outcomes = { ...this.#outcomes };
-    return { action, topic, dryRun, total, sent, outcomes, tasks, state, text, ...(executedBy && { executedBy }) };
+    const notSelected = this.#counted.get("refused")?.get(NOT_SELECTED);
+    const more = { ...(notSelected !== undefined && { notSelected }), ...(executedBy && { executedBy }) };
+    return { action, topic, dryRun, total, sent, outcomes, tasks, state, text, ...more };
   }
 }
 
