@@ -14,6 +14,8 @@ import { yieldToEventLoop } from "./waiting.ts";
 
 const BUSY_JITTER_MAX_MS = 4;
 const GIVE_UP_AFTER_MS = 30_000;
+/** `node --permission` forbids `fdatasync`. SQLite then syncs each transaction itself, which is slower. */
+const MAY_SYNC = process.permission === undefined;
 
 /** A file with another `version` is refused. So each change of the schema needs a higher version. */
 export interface Layout {
@@ -50,7 +52,8 @@ export class SharedDatabase {
       const { isDisposable } = SharedDatabase;
       if (isDisposable) await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = OFF"));
       await retryWhileBusy(giveUpAfterMs, () => prepareFile(opened, layout));
-      if (!isDisposable) await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = NORMAL"));
+      if (!isDisposable)
+        await retryWhileBusy(giveUpAfterMs, () => opened.run(`PRAGMA synchronous = ${MAY_SYNC ? "NORMAL" : "FULL"}`));
       const reader = new Database(path, { create: false, readwrite: true });
       await retryWhileBusy(giveUpAfterMs, () => reader.run("PRAGMA query_only = ON"));
       return new SharedDatabase(path, reader, writer);
@@ -81,17 +84,17 @@ export class SharedDatabase {
     { giveUpAfterMs = GIVE_UP_AFTER_MS, durable = false }: WriteOptions = {},
   ): Promise<T> {
     const written = await this.#attempt(giveUpAfterMs, () => inTransaction(this.#writer, action));
-    if (durable && !SharedDatabase.isDisposable) await this.#sync();
+    if (durable && MAY_SYNC && !SharedDatabase.isDisposable) await this.#sync();
     return written;
   }
 
   /** Syncing takes milliseconds, so it runs after the transaction, when other processes can write again. */
   async #sync(): Promise<void> {
+    const opening = (this.#walFile ??= open(`${this.#path}-wal`, "r"));
     try {
-      this.#walFile ??= open(`${this.#path}-wal`, "r");
-      await (await this.#walFile).datasync();
+      await (await opening).datasync();
     } catch (thrown) {
-      this.#walFile = null;
+      if (this.#walFile === opening) this.#closeWalFile();
       this.#assertOpen();
       throw new VouchError("unavailable", `${this.#path}: ${toError(thrown).message}`, { cause: thrown });
     }
@@ -102,7 +105,13 @@ export class SharedDatabase {
     this.#closed = true;
     this.#reader.close();
     this.#writer.close();
+    this.#closeWalFile();
+  }
+
+  /** In Node.js, a file that the garbage collector has to close is an uncaught error. */
+  #closeWalFile(): void {
     void this.#walFile?.then((file) => file.close()).catch(() => {});
+    this.#walFile = null;
   }
 
   async #attempt<T>(giveUpAfterMs: number, action: () => T): Promise<T> {

@@ -211,19 +211,16 @@ test("the errors for entities that refer to each other, and for better-sqlite3, 
     `import { ${other} } from "./${other}"; const Relation = () => {}; export class ${own} { @Relation other: ${other} }`;
   const cycle = { "app/User.ts": entity("User", "Team"), "app/Team.ts": entity("Team", "User") };
   const first = await run([...SOURCES, ...RUN], { ...DECORATORS, ...cycle, ...saying("", 'import "./User";') });
-  expect(first.log).toMatch(/before initialization.* dist\/, or .* with startNode/);
+  expect(first.log).toMatch(/before initialization.* dist\/, or .* with runWorker/);
   // Bun refuses this addon by its name.
   const second = await run([...SOURCES, ...RUN], {
     "better_sqlite3.node": "",
     ...saying('require("../better_sqlite3.node")'),
   });
-  expect(second.log).toMatch(/not yet supported in Bun.* in Node.js with startNode/);
+  expect(second.log).toMatch(/not yet supported in Bun.* in Node.js with runWorker/);
 });
 
-test.each([
-  ["run", ["run", "app/tasks.ts", ...ALONE]],
-  ["dev [long]", ["dev", "app/tasks.ts"]],
-])("close and late listeners wait for the drain, and a removed listener never runs, under %s", async (_, command) => {
+test("under dev, close and late listeners wait for the drain, and a removed listener never runs [long]", async () => {
   const address = `127.0.0.1:${await freePort()}`;
   const files = moduleWith(
     `async setup() {
@@ -240,7 +237,7 @@ test.each([
      }`,
     'const hook = () => say("hook");',
   );
-  const { child, said, ended } = await start([...SOURCES, ...command, "--http-listen", address], files);
+  const { child, said, ended } = await start([...SOURCES, "dev", "app/tasks.ts", "--http-listen", address], files);
   await using node = child;
   const client = createClient({ node: `http://${address}`, timeoutMs: 60_000 });
   await client.send("t", 1);

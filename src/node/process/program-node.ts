@@ -9,6 +9,7 @@ import { loadExport } from "../../tasks/loading/load.ts";
 import { resolveTasks } from "../../tasks/loading/resolve.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import type { ExitCode } from "../../util/exit-code.ts";
+import { isInspected } from "../../util/inspector.ts";
 import { type Logger, loggerTo, standardLogger } from "../../util/log.ts";
 import { shownField } from "../../util/values.ts";
 import { NO_NAME } from "../lifecycle/cell-name.ts";
@@ -30,6 +31,10 @@ export interface StartNodeOptions extends NodeOptions {
    */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
+
+const DEBUGGED =
+  "the inspector is open, so this node waits at breakpoints, and nothing kills it when a handler hangs. " +
+  "Start no second node on its data directory, which could run a paused task again";
 
 export async function startProgramNode(options: StartNodeOptions, tasks: Tasks): Promise<RunningNode> {
   const { draft, warnings } = readOptions("startNode(options, …)", options, {});
@@ -61,7 +66,10 @@ export async function runProgramNode(
   const loadTasks = async () =>
     resolveTasks([{ name: "runWorker(tasks)", ...(await loadExport(load, process.cwd())) }], config);
   const tasks = await preflight(draft, loadTasks, namesInCode);
-  return runNode(config, tasks, { logger, signal: options.signal }).catch((error: unknown) => {
+  const isAlone = config.singleNode && config.kafkaBrokers.length === 0 && config.zookeeper === "";
+  const pausesAtBreakpoints = isAlone && isInspected();
+  if (pausesAtBreakpoints) logger.log("warn", DEBUGGED);
+  return runNode(config, tasks, { logger, signal: options.signal, pausesAtBreakpoints }).catch((error: unknown) => {
     throw withNamesInCode(error);
   });
 }

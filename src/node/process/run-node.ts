@@ -8,6 +8,7 @@ import { ExitCode } from "../../util/exit-code.ts";
 import type { Logger } from "../../util/log.ts";
 import { runtimeOptions, startWithApps } from "../lifecycle/node.ts";
 import { hasDrained } from "../lifecycle/running-node.ts";
+import { withPausingClock } from "./pausing-clock.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { UnexpectedExit } from "./unexpected-exit.ts";
 import { stopSignalWarning } from "./waiting-shell.ts";
@@ -16,16 +17,19 @@ export interface RunOptions {
   readonly logger: Logger;
   /** Stops the node, as a signal to the process does. */
   readonly signal?: AbortSignal | undefined;
+  /** Only for a node whose tasks no other node can get. */
+  readonly pausesAtBreakpoints?: boolean;
 }
 
 /** Resolves when the node has ended. Rejects if it cannot start, or if an error has stopped it. */
 export function runNode(config: NodeConfig, tasks: readonly TaskType[], options: RunOptions): Promise<ExitCode> {
-  const { logger } = options;
+  const { logger, pausesAtBreakpoints = false } = options;
   const signalWarning = stopSignalWarning(process.env);
   if (signalWarning !== null) logger.log("warn", signalWarning);
   return runStoppable(logger, stopMsMax(config, tasks), async (stopping, exit) => {
     const signal = options.signal === undefined ? stopping : AbortSignal.any([stopping, options.signal]);
-    const node = await startWithApps(runtimeOptions(config, tasks, { logger, signal })).catch((error: unknown) => {
+    const usual = runtimeOptions(config, tasks, { logger, signal });
+    const node = await startWithApps(pausesAtBreakpoints ? withPausingClock(usual) : usual).catch((error: unknown) => {
       // The signal came before the node had joined the cell, so there is nothing to drain.
       if (signal.aborted) return null;
       throw error;
@@ -53,18 +57,21 @@ export async function runStoppable(
 ): Promise<ExitCode> {
   const stopping = new AbortController();
   const exit = new UnexpectedExit(logger);
-  using signals = new StopSignals({
+  const signals = new StopSignals({
     logger,
     stopMsMax,
     stop: () => stopping.abort(),
-    beforeExit: () => exit[Symbol.dispose](),
+    beforeExit: () => exit.allowExit(),
   });
   let code: ExitCode = ExitCode.gaveUp;
   try {
     code = await work(stopping.signal, exit);
   } finally {
-    exit[Symbol.dispose]();
+    exit.allowExit();
     await signals.runDeferredListeners(code);
+    // After a signal, both stay until the process ends, because the modules' listeners may still be at work. One sends
+    // the signal again. Another closes a pool that `close` has closed already, and leaves the rejection behind.
+    if (!stopping.signal.aborted) for (const each of [exit, signals]) each[Symbol.dispose]();
   }
   return code;
 }

@@ -48,6 +48,7 @@ export class StopSignals implements Disposable {
   /** The signal listeners that were taken off `process`. */
   readonly #deferredListeners = new EventEmitter().setMaxListeners(0);
   readonly #off = (process as EventEmitter).off.bind(process);
+  readonly #removeAll = (process as EventEmitter).removeAllListeners.bind(process);
   #signal: StopSignal | null = null;
   #ignoreUntil = Infinity;
   readonly #onSignal = (signal: StopSignal): void => this.#handleSignal(signal);
@@ -59,12 +60,19 @@ export class StopSignals implements Disposable {
     for (const signal of SIGNALS) process.on(signal, this.#onSignal);
     this.#deferOtherListeners();
     process.on("newListener", this.#onNewListener);
-    // A listener that its owner removes must not run: Nest would close the application a second time.
+    // A listener that its owner removes must not run: Nest would close the application a second time. Ours stays, also
+    // if a module removes all listeners of a signal to get rid of a library's.
     const off = (event: string, listener: Listener): unknown => {
       this.#deferredListeners.off(event, listener);
-      return this.#off(event, listener);
+      return listener === this.#onSignal ? process : this.#off(event, listener);
     };
-    Object.assign(process, { off, removeListener: off });
+    const removeAllListeners = (...event: [string?]): unknown => {
+      if (!SIGNALS.includes(event[0] as StopSignal)) return this.#removeAll(...event);
+      this.#deferOtherListeners();
+      this.#deferredListeners.removeAllListeners(event[0]);
+      return process;
+    };
+    Object.assign(process, { off, removeListener: off, removeAllListeners });
   }
 
   #deferOtherListeners(): void {
@@ -118,9 +126,7 @@ export class StopSignals implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    // After a signal, a module's handler may still run and send the signal again, so go on ignoring it.
-    if (this.#signal !== null) return;
-    Object.assign(process, { off: this.#off, removeListener: this.#off });
+    Object.assign(process, { off: this.#off, removeListener: this.#off, removeAllListeners: this.#removeAll });
     this.#off("newListener", this.#onNewListener);
     for (const signal of SIGNALS) this.#off(signal, this.#onSignal);
   }

@@ -104,8 +104,13 @@ export class UnexpectedExit implements Disposable {
     };
   }
 
-  [Symbol.dispose](): void {
+  /** The process may end from now on. Uncaught errors are still handled. */
+  allowExit(): void {
     process.off("exit", this.#onExit);
+  }
+
+  [Symbol.dispose](): void {
+    this.allowExit();
     process.off("uncaughtException", this.#onException);
     process.off("unhandledRejection", this.#onRejection);
     process.off("rejectionHandled", withdrawRejection);

@@ -2,6 +2,7 @@
  * `runWorker`, for both runtimes. It does for the user's program what `node.ts` in the repository's root does for
  * `vouch run`. Node.js loads the node's code later than this file, so that is a parameter, and is not imported here.
  */
+import { resolve } from "node:path";
 import { loadEnvFiles } from "../../config/env-files.ts";
 import type { Tasks } from "../../tasks/definition/define.ts";
 import { VouchError } from "../../util/errors.ts";
@@ -28,11 +29,23 @@ export async function runAsWorker(
     const isImported = typeof tasks !== "function" && !("then" in tasks);
     const late = isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : [];
     const run = await loadRunner();
-    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, [...warnings, ...late]));
+    exitSoon(
+      await run(typeof tasks === "function" ? tasks : () => tasks, options, [
+        ...permissionWarnings(),
+        ...warnings,
+        ...late,
+      ]),
+    );
   } catch (error) {
     process.stderr.write(`${failureText(error)}\n`);
     exitSoon(exitCodeOf(error));
   }
+}
+
+/** Under `node --permission`, a file that may not be read looks like one that does not exist. */
+function permissionWarnings(): string[] {
+  if (process.permission?.has("fs.read", resolve(".env")) !== false) return [];
+  return ["node --permission does not let this worker look for .env; if it has one, add --allow-fs-read=.env"];
 }
 
 function lateVariablesWarning(names: readonly string[]): string {

@@ -1,7 +1,7 @@
 /**
- * `startNode` and `runWorker` in Node.js. A node's code is written once, for Bun, and `lib` has no copy of it. At the first start, the
- * Bun that was installed with this package bundles that code in memory (`bundle.ts`), and this process evaluates it.
- * That Bun then ends: the node and its handlers run in Node.js alone.
+ * `startNode` and `runWorker` in Node.js. A node's code is written once, for Bun, and `lib` has no copy of it. At the
+ * first start, the Bun that was installed with this package bundles that code in memory (`bundle.ts`), and this process
+ * evaluates it. That Bun then ends: the node and its handlers run in Node.js alone.
  */
 import { execFile } from "node:child_process";
 import { createRequire } from "node:module";
@@ -15,6 +15,7 @@ import * as outcomeErrors from "../../tasks/errors/outcome-errors.ts";
 import * as sendError from "../../tasks/sending/send-error.ts";
 import * as errors from "../../util/errors.ts";
 import { findBun, findPackageRoot } from "../../util/files/own-package.ts";
+import { assertPermitted } from "./permissions.ts";
 
 const NODEJS_VERSION_MIN = 26;
 
@@ -44,6 +45,7 @@ function loadOnce(caller: string): Promise<ProgramNode> {
     const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
     throw new errors.VouchError("usage", `${caller}: ${why}`);
   }
+  assertPermitted();
   loading ??= loadNode(caller).catch((error: unknown) => {
     loading = undefined;
     throw error;

@@ -45,7 +45,8 @@ export function lockFile(path: string): LockedFile {
       throw new Error("expected a plain file of this user, got something else");
     if (!tryLock(descriptor)) throw new Error("another process has the lock, or the file system has no locks");
     assertExcludes(path);
-    fchmodSync(descriptor, MODE);
+    // `node --permission` forbids this call, so it is left out where it would change nothing.
+    if (Number(stats.mode & 0o777n) !== MODE) fchmodSync(descriptor, MODE);
     return {
       identity: `${stats.dev}:${stats.ino}`,
       read() {

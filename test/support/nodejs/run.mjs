@@ -1,10 +1,10 @@
 /**
- * `node run.mjs run MODULE… FLAG…`: what `vouch run` does, with the public `startNode` of the package in Node.js. So
+ * `node run.mjs run MODULE… FLAG…`: what `vouch run` does, with the public `runWorker` of the package in Node.js. So
  * tests and benchmarks start such a node as they start any other.
  */
 import { readFileSync } from "node:fs";
 import { registerHooks } from "node:module";
-import { startNode } from "vouch";
+import { runWorker } from "vouch";
 
 // Some task modules of the tests import the sources. A user's module gets the package's classes.
 registerHooks({
@@ -18,9 +18,6 @@ for (const [flag, value] of flags.map((each) => each.split(/[\0=](.*)/s))) {
   if (key === "config") Object.assign(options, JSON.parse(readFileSync(value, "utf8")));
   else options[key] = value === undefined || (/^\d+$/.test(value) ? Number(value) : value);
 }
-const tasks = await Promise.all(modules.split("\0").map(async (file) => (await import(file)).default));
+const importAll = () => Promise.all(modules.split("\0").map(async (file) => (await import(file)).default));
 
-const stopping = new AbortController();
-process.on("SIGTERM", () => stopping.abort());
-const node = await startNode({ ...options, environment: process.env, signal: stopping.signal }, tasks.flat());
-process.exit((await node.ended).clean ? 0 : 3);
+await runWorker(async () => (await importAll()).flat(), options);

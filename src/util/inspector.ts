@@ -1,4 +1,4 @@
-/** Finds out whether a debugger can pause the test's process, in Bun or in Node.js. */
+/** Finds out whether a debugger can pause this process, in Bun or in Node.js. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { url } from "node:inspector";
