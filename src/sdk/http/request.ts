@@ -15,6 +15,7 @@ import {
   OutcomeUnknown,
 } from "../../tasks/errors/outcome-errors.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
+import { ownBytes } from "../../tasks/definition/own-record.ts";
 
 const BODY_BYTES_MAX = 128 * 1_024 * 1_024;
 const JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
@@ -104,8 +105,8 @@ export async function buildTaskForHandler(
   value: Buffer | null,
 ): Promise<Task<unknown>> {
   try {
-    const record = guardMissingFields<TaskRecord>({ ...call.position, value: value && Buffer.from(value) });
-    return buildTask(call, { value: value && Buffer.from(value), payload: await decode(record) });
+    const record = guardMissingFields<TaskRecord>({ ...call.position, value: ownBytes(value) });
+    return buildTask(call, { value: ownBytes(value), payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
       throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));

@@ -17,8 +17,12 @@ export function ownRecord(record: TaskRecord, headers = ownHeaders(record)): Own
   return { offset, key: ownBytes(key), value: ownBytes(value), headers, timestampMs };
 }
 
+/** In Node.js, `Buffer.from` would put short copies into one pool. A decoder that reads `.buffer` would get other data. */
 export function ownBytes(bytes: Uint8Array | null): Buffer | null {
-  return bytes === null ? null : Buffer.from(bytes);
+  if (bytes === null) return null;
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
 }
 
 export function ownHeaders(record: TaskRecord): OwnRecord["headers"] {
