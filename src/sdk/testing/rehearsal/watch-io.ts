@@ -9,6 +9,7 @@ import fsPromises from "node:fs/promises";
 import http from "node:http";
 import https from "node:https";
 import { type AddressInfo, Socket } from "node:net";
+import { DatabaseSync, StatementSync } from "node:sqlite";
 import { fileCall, httpCall, SqlCalls } from "./calls.ts";
 import { statementIn, whenAnswered } from "./postgres-wire.ts";
 import type { Call, CallEnd, Fault } from "./protocol.ts";
@@ -233,6 +234,13 @@ async function watchDatabases(): Promise<void> {
       for (const key of ["run", "get", "all", "values"]) wrap(statement, key, { name, run });
       return statement;
     });
+  }
+  wrap(DatabaseSync.prototype, "exec", { name: ([sql]) => sqlCalls.of(String(sql)), run });
+  using sample = new DatabaseSync(":memory:");
+  const tagStores = Object.getPrototypeOf(sample.createTagStore()) as object;
+  for (const key of ["run", "get", "all", "iterate"]) {
+    wrap(StatementSync.prototype, key, { name: (_, self) => sqlCalls.of((self as StatementSync).sourceSQL), run });
+    wrap(tagStores, key, { name: ([texts]) => sqlCalls.of((texts as string[]).join("?")), run });
   }
   for (const key of ["get", "exists", "set", "setnx", "setex", "hget", "hset", "sadd", "sismember", "incr", "send"])
     wrap(Bun.RedisClient.prototype, key, {

@@ -4,6 +4,7 @@ import { randomUUID } from "node:crypto";
 import { appendFileSync, existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { get, request } from "node:http";
 import { connect } from "node:net";
+import { DatabaseSync } from "node:sqlite";
 import type { CheckAnswer, TaskContext, Task, TaskDefinition } from "vouch";
 
 type Order = Task<{ readonly account: string; readonly order?: string }>;
@@ -43,6 +44,8 @@ const setRow = ({ id }: Order): unknown => database.query("insert into flags val
 const hasRow = ({ id }: Order): CheckAnswer =>
   answer(database.query("select 1 from flags where task = ?").get(id) !== null);
 const sql = new Bun.SQL("sqlite://flags.sqlite");
+const ofNode = new DatabaseSync("flags.sqlite", { timeout: 5_000 });
+const tagged = ofNode.createTagStore();
 const redis = process.env["REDIS_URL"] === undefined ? null : new Bun.RedisClient(process.env["REDIS_URL"]);
 /** Sends each text after the answer to the one before, as a driver does. */
 const talk =
@@ -80,6 +83,11 @@ const definitions: Readonly<Record<string, Definition>> = {
   "file-before": { execute: inTurn(setFile, pay), check: hasFile },
   "row-after": { execute: inTurn(pay, setRow), check: hasRow },
   "row-before": { execute: inTurn(({ id }) => sql`insert into flags values (${id})`, pay), check: hasRow },
+  "statement-after": {
+    execute: inTurn(pay, ({ id }) => ofNode.prepare("insert into flags values (?)").run(id)),
+    check: hasRow,
+  },
+  "tagged-before": { execute: inTurn(({ id }) => tagged.run`insert into flags values (${id})`, pay), check: hasRow },
   "mail-then-flag": { execute: inTurn(talk("DATA\r\n", "Hello\r\n.\r\n"), setFile), check: hasFile },
   "driver-then-flag": { execute: inTurn(talk("charge"), setFile), check: hasFile },
   unseen: { execute: ({ id }) => void openSync(`${id}.flag`, "w"), check: hasFile },

@@ -39,6 +39,8 @@ test.each([
   ["reads a file that is written before the effect", "file-before", ["effect-skipped"]],
   ["reads a row that is written after the effect", "row-after", ["effect-repeated"]],
   ["reads a row that is written before the effect", "row-before", ["effect-skipped"]],
+  ["reads a row that node:sqlite writes after the effect", "statement-after", ["effect-repeated"]],
+  ["reads a row that node:sqlite writes before the effect", "tagged-before", ["effect-skipped"]],
   ["reads a variable", "in-memory", ["effect-not-found"]],
   ["looks for a random reference", "random-reference", ["effect-not-found"]],
   ["takes an accepted request for done", "accepted", ["answer-withdrawn"]],
