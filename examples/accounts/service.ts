@@ -1,4 +1,10 @@
 /** A bank on loopback, to try the example. It enforces no order and no limit: its report says what it has seen. */
+import { createServer, type IncomingMessage } from "node:http";
+import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+type Answer = [status: number, body: string];
+
 const url = new URL(process.env["BANK_URL"] ?? "http://127.0.0.1:7650");
 const busyEvery = 97;
 
@@ -16,37 +22,35 @@ const most = { atOnce: 0, inASecond: 0, ofOneAccount: 0 };
 let open = 0;
 let lastSecond: { readonly at: number; readonly account: string }[] = [];
 
-Bun.serve({
-  hostname: url.hostname,
-  port: url.port,
-  idleTimeout: 0,
-  routes: {
-    "/entries": { POST: receive, GET: lookUp },
-    "/report": async (request) => {
-      const after = Number(new URL(request.url).searchParams.get("after") ?? 0);
-      while (booked.size < after) await Bun.sleep(20);
-      return new Response(report());
-    },
-  },
-});
-console.log(`a bank listens on ${url.origin}`);
+createServer((request, response) => {
+  const answer = route(request).catch((error): Answer => [500, String(error)]);
+  void answer.then(([status, body]) => response.writeHead(status).end(body));
+}).listen(Number(url.port), url.hostname, () => console.log(`a bank listens on ${url.origin}`));
 
-async function receive(request: Request): Promise<Response> {
-  const entry = (await request.json()) as Entry;
+async function route(request: IncomingMessage): Promise<Answer> {
+  const { pathname, searchParams } = new URL(request.url!, url);
+  if (pathname === "/entries" && request.method === "POST") return receive(request);
+  if (pathname === "/entries") return lookUp(searchParams.get("reference") ?? "");
+  if (pathname !== "/report") return [404, "no such path"];
+  while (booked.size < Number(searchParams.get("after"))) await sleep(20);
+  return [200, report()];
+}
+
+async function receive(request: IncomingMessage): Promise<Answer> {
+  const entry = (await json(request)) as Entry;
   measureRate(entry.account);
   if (++seen.requests % busyEvery === 0) {
     seen.busy++;
-    return new Response("busy: nothing was booked", { status: 429 });
+    return [429, "busy: nothing was booked"];
   }
   most.atOnce = Math.max(most.atOnce, ++open);
-  await Bun.sleep(10 + Math.random() * 60);
+  await sleep(10 + Math.random() * 60);
   open--;
   return book(entry);
 }
 
-function lookUp(request: Request): Response {
-  const reference = new URL(request.url).searchParams.get("reference") ?? "";
-  return Response.json(booked.has(reference) ? [{ reference }] : []);
+function lookUp(reference: string): Answer {
+  return [200, JSON.stringify(booked.has(reference) ? [{ reference }] : [])];
 }
 
 function measureRate(account: string): void {
@@ -56,17 +60,17 @@ function measureRate(account: string): void {
   most.ofOneAccount = Math.max(most.ofOneAccount, lastSecond.filter((each) => each.account === account).length);
 }
 
-function book({ reference, account, number, cents }: Entry): Response {
+function book({ reference, account, number, cents }: Entry): Answer {
   const before = accounts.get(account) ?? { cents: 0, lastNumber: 0 };
   if (number !== before.lastNumber + 1) seen.outOfOrder++;
   if (before.cents + cents < 0) {
     seen.overdrafts++;
-    return new Response("the account does not have this money", { status: 422 });
+    return [422, "the account does not have this money"];
   }
   if (booked.has(reference)) seen.twice++;
   booked.add(reference);
   accounts.set(account, { cents: before.cents + cents, lastNumber: number });
-  return new Response("booked");
+  return [200, "booked"];
 }
 
 function report(): string {

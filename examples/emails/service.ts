@@ -3,6 +3,12 @@
  *
  * SLOW_EVERY=n: every n-th message is sent, but answered too late. FAIL_EVERY=n: every n-th request is refused.
  */
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { json } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+
+type Answer = [status: number, body: string];
+
 const url = new URL(process.env["MAIL_URL"] ?? "http://127.0.0.1:7610");
 const slowEvery = Number(process.env["SLOW_EVERY"] ?? 333);
 const failEvery = Number(process.env["FAIL_EVERY"] ?? 50);
@@ -13,38 +19,36 @@ const sent = new Map<string, number>(); // mailbox -> number of messages
 const seen = { requests: 0, refused: 0, late: 0, unanswered: 0 };
 let log = "";
 
-Bun.serve({
-  hostname: url.hostname,
-  port: url.port,
-  idleTimeout: 0,
-  routes: {
-    "/messages": { POST: take },
-    "/log": () => new Response(log),
-    "/report": async (request) => {
-      const after = Number(new URL(request.url).searchParams.get("after") ?? 0);
-      while (sent.size < after) await Bun.sleep(20);
-      return new Response(report());
-    },
-  },
-});
+createServer((request, response) => {
+  const answer = route(request, response).catch((error): Answer => [500, String(error)]);
+  void answer.then(([status, body]) => response.writeHead(status).end(body));
+}).listen(Number(url.port), url.hostname, () => console.log(`a mail server listens on ${url.origin}`));
 setInterval(() => (log = [...sent.keys()].map((to) => `${to}\n`).join("")), logEveryMs);
-console.log(`a mail server listens on ${url.origin}`);
 
-async function take(request: Request): Promise<Response> {
+async function route(request: IncomingMessage, response: ServerResponse): Promise<Answer> {
+  const { pathname, searchParams } = new URL(request.url!, url);
+  if (pathname === "/messages" && request.method === "POST") return take(request, response);
+  if (pathname === "/log") return [200, log];
+  if (pathname !== "/report") return [404, "no such path"];
+  while (sent.size < Number(searchParams.get("after"))) await sleep(20);
+  return [200, report()];
+}
+
+async function take(request: IncomingMessage, response: ServerResponse): Promise<Answer> {
   const number = ++seen.requests;
-  const { to } = (await request.json()) as { to: string };
+  const { to } = (await json(request)) as { to: string };
   if (number % failEvery === 0) {
     seen.refused++;
-    return new Response("busy: not taken", { status: 429 });
+    return [429, "busy: not taken"];
   }
   const late = number % slowEvery === 0;
   if (late) seen.late++;
-  else request.signal.addEventListener("abort", () => seen.unanswered++);
-  await Bun.sleep(30 + Math.random() * 60);
-  if (request.signal.aborted) return new Response("gone");
+  else response.on("close", () => response.writableEnded || seen.unanswered++);
+  await sleep(30 + Math.random() * 60);
+  if (response.closed) return [200, "gone"];
   sent.set(to, (sent.get(to) ?? 0) + 1);
-  await Bun.sleep(late ? answerLateMs : 10 + Math.random() * 60);
-  return new Response("taken");
+  await sleep(late ? answerLateMs : 10 + Math.random() * 60);
+  return [200, "taken"];
 }
 
 function report(): string {

@@ -21,11 +21,11 @@ export default defineTasks<Email>({
       method: "POST",
       body: JSON.stringify(task.payload),
       redirect: "manual", // the error of a second request says nothing about the first
-      keepalive: false, // if the server closed a reused connection just now, an unsent mail would be parked
+      headers: { connection: "close" }, // a reused connection that the server has just closed would park the mail
       signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
-    }).catch((error: Error & { readonly code?: string }) => {
-      if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });
-      throw error;
+    }).catch((error) => {
+      const { syscall } = error.cause?.errors?.[0] ?? error.cause ?? error; // Node.js wraps the error of each address
+      throw ["getaddrinfo", "connect"].includes(syscall) ? new NothingHappened("not sent", { cause: error }) : error;
     });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;

@@ -1,5 +1,5 @@
 // Before you copy this, read docs/tasks/batches.md#when-the-service-refuses-a-call
-import { batched, defineTasks, Snooze } from "vouch";
+import { batched, defineTasks, NothingHappened, Snooze } from "vouch";
 
 export default defineTasks<{ email: string }>({
   topic: "contacts",
@@ -10,10 +10,15 @@ export default defineTasks<{ email: string }>({
     const response = await fetch("https://crm.example/contacts/bulk", {
       method: "POST",
       body,
+      headers: { connection: "close" },
       redirect: "manual",
-      keepalive: false,
       signal,
+    }).catch((error) => {
+      const { syscall } = error.cause?.errors?.[0] ?? error.cause ?? error; // Node.js wraps the error of each address
+      if (!["getaddrinfo", "connect"].includes(syscall)) throw error;
+      return new NothingHappened("not sent", { cause: error });
     });
+    if (response instanceof NothingHappened) return tasks.map(() => response);
     if (response.ok) return undefined;
     if (response.status !== 429) throw new Error("the import has failed", { cause: response });
     // Return the snooze for each task. A thrown one may be true of only some, and would leave all in doubt.

@@ -1,5 +1,5 @@
 // Before you copy this, read docs/tasks/recipes.md#a-file
-import { mkdir, rename } from "node:fs/promises";
+import { mkdir, rename, writeFile } from "node:fs/promises";
 import { defineTasks } from "vouch";
 
 await mkdir("exports", { recursive: true });
@@ -12,7 +12,7 @@ export default defineTasks<{ rows: string[][] }>({
     const name = encodeURIComponent(id).replace(/[A-Z]/g, "^$&"); // some file systems ignore case
     const path = `exports/${name}.csv`;
     const unfinished = `${path}.${String(token)}`; // a run on another node has another token, and so another file
-    await Bun.write(unfinished, payload.rows.map((row) => row.join(";")).join("\n"));
+    await writeFile(unfinished, payload.rows.map((row) => row.join(";")).join("\n"));
     await rename(unfinished, path);
   },
 });

@@ -14,12 +14,12 @@ export default defineTasks<{ to: string; text: string }>({
     const response = await fetch(`${mailer}/send`, {
       method: "POST",
       body: JSON.stringify(payload),
-      redirect: "manual",
-      keepalive: false,
+      headers: { connection: "close" }, // a reused connection that the mailer has just closed would park the mail
+      redirect: "manual", // the error of a second request says nothing about the first
       signal,
-    }).catch((error: Error & { readonly code?: string }) => {
-      if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });
-      throw error;
+    }).catch((error) => {
+      const { syscall } = error.cause?.errors?.[0] ?? error.cause ?? error; // Node.js wraps the error of each address
+      throw ["getaddrinfo", "connect"].includes(syscall) ? new NothingHappened("not sent", { cause: error }) : error;
     });
     if (response.status === 429) throw new NothingHappened("too many mails", { cause: response });
     if (!response.ok) throw new Error("the mail may not have been sent", { cause: response });

@@ -1,11 +1,14 @@
 // Before you copy this, read docs/tasks/recipes.md#a-schedule-for-each-user
-import { SQL } from "bun";
+import { DatabaseSync } from "node:sqlite";
 import { defineTasks } from "vouch";
 
 const mail = process.env.MAIL_URL ?? "http://127.0.0.1:7608";
-export const sql = new SQL(process.env.DATABASE_URL ?? "sqlite://shop.sqlite");
-await sql`pragma busy_timeout = 5000`; // SQLite only: delete this line for PostgreSQL
-await sql`create table if not exists mailboxes (id text primary key, every_ms bigint, next_run_at bigint)`;
+export const database = new DatabaseSync(process.env.DATABASE_FILE ?? "shop.sqlite", { timeout: 5_000 });
+database.exec("create table if not exists mailboxes (id text primary key, every_ms bigint, next_run_at bigint)");
+const overdue = database.prepare(`select id, next_run_at from mailboxes
+  where next_run_at <= $now and every_ms > 0 limit 1000`);
+const advance = database.prepare(`update mailboxes set next_run_at = $now + every_ms - ($now - next_run_at) % every_ms
+  where id = $id and next_run_at = $next_run_at`);
 
 const clock = defineTasks({
   topic: "mailbox-clock",
@@ -16,13 +19,10 @@ const clock = defineTasks({
   async execute({ timestampMs: now }, { send, signal }) {
     for (;;) {
       signal.throwIfAborted();
-      const due: { id: string; next_run_at: number | string }[] =
-        await sql`select id, next_run_at from mailboxes where next_run_at <= ${now} and every_ms > 0 limit 1000`;
+      const due = overdue.all({ now }) as { id: string; next_run_at: number }[];
       if (due.length === 0) return;
       await Promise.all(due.map(({ id, next_run_at }) => send("mailboxes", { id }, { id: `${id}:${next_run_at}` })));
-      for (const { id, next_run_at } of due)
-        await sql`update mailboxes set next_run_at = ${now} + every_ms - (${now} - next_run_at) % every_ms
-          where id = ${id} and next_run_at = ${next_run_at}`;
+      for (const mailbox of due) advance.run({ ...mailbox, now });
     }
   },
 });

@@ -1,23 +1,24 @@
 // Before you copy this, read docs/tasks/recipes.md#a-row-in-a-database
-import { SQL } from "bun";
+import { DatabaseSync } from "node:sqlite";
 import { defineTasks } from "vouch";
 
-const sql = new SQL(process.env.DATABASE_URL ?? "sqlite://shop.sqlite"); // also postgres:// and mysql://
-await sql`pragma busy_timeout = 5000`; // SQLite only: delete this line for another database
-const exactText = /mysql|mariadb/.test(sql.options.adapter ?? "") ? "varbinary(512)" : "text";
-await sql.unsafe(`create table if not exists done (task ${exactText} primary key)`);
-await sql`create table if not exists deposits (account varchar(200), cents integer)`;
+const database = new DatabaseSync(process.env.DATABASE_FILE ?? "shop.sqlite", { timeout: 5_000 });
+database.exec("create table if not exists done (task text primary key)"); // varbinary(512) in MySQL
+database.exec("create table if not exists deposits (account varchar(200), cents integer)");
 
 export default defineTasks<{ account: string; cents: number }>({
   topic: "deposits",
   onUnknown: "execute",
 
-  async execute({ reference, payload }) {
-    await sql.begin(async (transaction) => {
-      const [found] = await transaction`select task from done where task = ${reference}`;
-      if (found !== undefined) return;
-      await transaction`insert into done values (${reference})`;
-      await transaction`insert into deposits values (${payload.account}, ${payload.cents})`;
-    });
+  execute({ reference, payload }) {
+    database.exec("begin immediate");
+    try {
+      if (database.prepare("select task from done where task = ?").get(reference) !== undefined) return;
+      database.prepare("insert into done values (?)").run(reference);
+      database.prepare("insert into deposits values (?, ?)").run(payload.account, payload.cents);
+      database.exec("commit");
+    } finally {
+      if (database.isTransaction) database.exec("rollback");
+    }
   },
 });

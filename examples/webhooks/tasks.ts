@@ -41,14 +41,14 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
   signal.throwIfAborted();
   const response = await fetch(task.payload.url, {
     method: "POST",
-    headers: { "webhook-id": task.id }, // the same in every attempt
+    // The id is the same in every attempt. A reused connection may be closing, which would put the event in doubt.
+    headers: { "webhook-id": task.id, connection: "close" },
     body: JSON.stringify(task.payload.event),
     redirect: "manual", // the answer to a second request says nothing about the first
-    keepalive: false, // a lost connection puts the event in doubt, as a time-out does, and a reused one may be closing
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
-  }).catch((error: Error & { readonly code?: string }) => {
-    if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });
-    throw error;
+  }).catch((error) => {
+    const { syscall } = error.cause?.errors?.[0] ?? error.cause ?? error; // Node.js wraps the error of each address
+    throw ["getaddrinfo", "connect"].includes(syscall) ? new NothingHappened("not sent", { cause: error }) : error;
   });
   if (response.ok) return;
   // A webhook's secret is the end of its path, and a receiver may repeat that in words that Vouch does not know.

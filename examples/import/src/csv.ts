@@ -21,7 +21,7 @@ interface Parsed {
 
 const COLUMNS = ["email", "name"];
 const DELIMITERS = [",", ";", "\t", "|"];
-const ENCODING_OF_MARK: Record<string, Bun.Encoding> = { fffe: "utf-16le", feff: "utf-16be" };
+const ENCODING_OF_MARK: Record<string, "utf-16le" | "utf-16be"> = { fffe: "utf-16le", feff: "utf-16be" };
 const HEADER_LINE_MAX = 20;
 
 /** Throws if the file as a whole is unreadable. A broken quote counts as that, because it can swallow other rows. */

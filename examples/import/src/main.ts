@@ -1,5 +1,8 @@
 /** Starts a node and the application's web server in a temporary folder, and imports the given file or a sample. */
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startNode } from "vouch";
@@ -14,7 +17,7 @@ if (given !== undefined && !existsSync(given)) {
 const folder = mkdtempSync(join(tmpdir(), "vouch-import-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
 const path = given ?? join(folder, "customers.csv");
-if (given === undefined) await Bun.write(path, sampleFile(Number(process.env["ROWS"] ?? 20_000)));
+if (given === undefined) writeFileSync(path, sampleFile(Number(process.env["ROWS"] ?? 20_000)));
 process.env["IMPORT_DB"] = join(folder, "import.sqlite");
 const { default: tasks, store } = await import("./tasks.ts");
 
@@ -31,16 +34,20 @@ async function describeImport(id: string): Promise<object> {
   return { file, error, report: store.reports(id)[0], ...store.counts(id), failures: store.firstFailures(id) };
 }
 
-const server = Bun.serve({
-  hostname: "127.0.0.1",
-  port: process.env["PORT"] ?? 7620,
-  routes: {
-    "/": () => new Response(Bun.file(join(import.meta.dir, "page.html"))),
-    "/import": {
-      GET: async () => Response.json(await describeImport(newest.id)),
-      POST: async () => Response.json((newest = await client.send("imports", { path }))),
-    },
-  },
+async function answer({ method, url }: IncomingMessage): Promise<[status: number, type: string, body: string]> {
+  if (url === "/") return [200, "text/html", readFileSync(join(import.meta.dirname, "page.html"), "utf8")];
+  if (url !== "/import") return [404, "text/plain", "no such page"];
+  const value = method === "POST" ? (newest = await client.send("imports", { path })) : await describeImport(newest.id);
+  return [200, "application/json", JSON.stringify(value)];
+}
+
+const server = createServer((request, response) => {
+  answer(request).then(
+    ([status, type, body]) => response.writeHead(status, { "content-type": `${type}; charset=utf-8` }).end(body),
+    (error) => response.writeHead(500).end(String(error)),
+  );
 });
-console.log(`The import:    ${server.url.origin}\nThe dashboard: http://${node.httpAddress}\nCtrl-C stops both.`);
+await once(server.listen(Number(process.env["PORT"] ?? 7620), "127.0.0.1"), "listening");
+const { port } = server.address() as AddressInfo;
+console.log(`The import:    http://127.0.0.1:${port}\nThe dashboard: http://${node.httpAddress}\nCtrl-C stops both.`);
 process.exit((await node.ended).clean ? 0 : 3);

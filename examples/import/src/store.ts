@@ -1,5 +1,5 @@
 /** The application's database. Each write can be repeated, because a crash can repeat the task that makes it. */
-import { Database } from "bun:sqlite";
+import { DatabaseSync } from "node:sqlite";
 
 export interface Counts {
   /** Null until the file has been read. */
@@ -25,55 +25,58 @@ const SCHEMA = `
   END`;
 
 export class Store {
-  readonly #db: Database;
+  readonly #db: DatabaseSync;
 
   constructor(file: string) {
-    this.#db = new Database(file);
+    this.#db = new DatabaseSync(file);
     // An fsync for each write would block the event loop, and so the node.
-    this.#db.run("PRAGMA busy_timeout = 5000; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL");
-    this.#db.run(SCHEMA);
+    this.#db.exec("PRAGMA busy_timeout = 5000; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL");
+    this.#db.exec(SCHEMA);
   }
 
   begin(importId: string, total: number): void {
-    this.#db.query("INSERT OR IGNORE INTO imports (id, total) VALUES (?, ?)").run(importId, total);
+    this.#db.prepare("INSERT OR IGNORE INTO imports (id, total) VALUES (?, ?)").run(importId, total);
   }
 
   setFileError(importId: string, error: string): void {
-    this.#db.query("INSERT OR REPLACE INTO file_errors VALUES (?, ?)").run(importId, error);
+    this.#db.prepare("INSERT OR REPLACE INTO file_errors VALUES (?, ?)").run(importId, error);
   }
 
   fileError(importId: string): string | undefined {
-    const query = this.#db.query<{ error: string }, [string]>("SELECT error FROM file_errors WHERE import = ?");
-    return query.get(importId)?.error;
+    return this.#select<{ error: string }>("SELECT error FROM file_errors WHERE import = ?", importId)[0]?.error;
   }
 
   saveCustomer(email: string, name: string): void {
-    this.#db.query("INSERT OR REPLACE INTO customers VALUES (?, ?)").run(email, name);
+    this.#db.prepare("INSERT OR REPLACE INTO customers VALUES (?, ?)").run(email, name);
   }
 
   /** `error` is null for a success, which is final. A failure is not: an operator can rerun the row. */
   endRow(importId: string, line: number, error: string | null): void {
     const upsert = "INSERT INTO rows VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET error = ?3 WHERE error IS NOT NULL";
-    this.#db.query(upsert).run(importId, line, error);
+    this.#db.prepare(upsert).run(importId, line, error);
   }
 
   counts(importId: string): Counts {
-    const query = this.#db.query<Counts, [string]>("SELECT total, succeeded, failed FROM imports WHERE id = ?");
-    return query.get(importId) ?? { total: null, succeeded: 0, failed: 0 };
+    const [counts] = this.#select<Counts>("SELECT total, succeeded, failed FROM imports WHERE id = ?", importId);
+    return counts ?? { total: null, succeeded: 0, failed: 0 };
   }
 
   firstFailures(importId: string): { line: number; error: string }[] {
     const select = "SELECT line, error FROM rows WHERE import = ? AND error IS NOT NULL ORDER BY line LIMIT 100";
-    return this.#db.query<{ line: number; error: string }, [string]>(select).all(importId);
+    return this.#select(select, importId);
   }
 
   /** Stands for an effect that must not happen twice, such as a mail. So this write alone cannot be repeated. */
   addReport(importId: string, text: string): void {
-    this.#db.query("INSERT INTO reports VALUES (?, ?)").run(importId, text);
+    this.#db.prepare("INSERT INTO reports VALUES (?, ?)").run(importId, text);
   }
 
   reports(importId: string): string[] {
-    const query = this.#db.query<{ text: string }, [string]>("SELECT text FROM reports WHERE import = ?");
-    return query.all(importId).map(({ text }) => text);
+    const reports = this.#select<{ text: string }>("SELECT text FROM reports WHERE import = ?", importId);
+    return reports.map(({ text }) => text);
+  }
+
+  #select<Row>(query: string, importId: string): Row[] {
+    return this.#db.prepare(query).all(importId) as Row[];
   }
 }

@@ -1,4 +1,6 @@
 /** One task reads the file, one imports each row, and the last one reports. */
+import { readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineTasks, FailedForGood } from "vouch";
 import { z } from "zod";
 import { readRows, type Row } from "./csv.ts";
@@ -22,7 +24,7 @@ const files = defineTasks<{ path: string }, "imports">({
   retry: RETRY,
 
   async execute({ id, payload }, context) {
-    const all = await readFile(payload.path);
+    const all = await readCsv(payload.path);
     store.begin(id, all.length);
     // Sends that start together share their writes to Kafka. An `await` for each would need 20,000 writes in a row.
     for (let from = 0; from < all.length; from += CHUNK) {
@@ -47,7 +49,7 @@ const rows = defineTasks({
   retry: RETRY,
 
   async execute({ id, payload: { email, name } }, context) {
-    await Bun.sleep(50); // this line and the next stand for a call to another service
+    await sleep(50); // this line and the next stand for a call to another service
     // A refusal is final. As an ordinary error it would be retried, and hold up the report.
     if (email.endsWith("@closed.example")) throw new FailedForGood(`the directory does not know ${email}`);
     store.saveCustomer(email, name);
@@ -75,8 +77,8 @@ const reports = defineTasks<null, "import-reports">({
   check: ({ id }) => (store.reports(id).length > 0 ? "executed" : "not-executed"),
 });
 
-async function readFile(path: string): Promise<Row[]> {
-  const bytes = await Bun.file(path).bytes();
+async function readCsv(path: string): Promise<Row[]> {
+  const bytes = await readFile(path);
   try {
     return readRows(bytes);
   } catch (error) {

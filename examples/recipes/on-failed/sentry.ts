@@ -1,10 +1,10 @@
 // Before you copy this, read docs/tasks/on-failed.md#sentry
-import * as Sentry from "@sentry/bun";
+import * as Sentry from "@sentry/node";
 import { defineTasks } from "vouch";
 import { sendInvoice } from "./invoices.ts";
 
 const UNWANTED = [
-  "BunServer", // would send Sentry the node's HTTP requests, with the payloads of tasks
+  "Http", // would send Sentry the node's HTTP requests, with the payloads of tasks
   "OnUncaughtException", // the node decides whether the process must end
   "Dedupe", // would drop a task's event if the task before it had the same error
 ];

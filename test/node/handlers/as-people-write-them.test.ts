@@ -6,6 +6,8 @@ import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import type { Task, TaskContext, TaskDefinition } from "../../../src/tasks/definition/define.ts";
 import type { RunnerOptions } from "../../../src/node/handlers/runner.ts";
 import { Bench, executeEffect, headerTexts, record } from "./support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
+import { serve } from "../../support/serve.ts";
 
 const { success, failure, notStarted, threw, invalid, notYet } = AttemptResult;
 const check = (): "not-executed" => "not-executed";
@@ -39,7 +41,7 @@ test("a handler that returns a failed HTTP response ends as if it had thrown", a
 });
 
 test("a handler that returns a successful HTTP response is executed", async () => {
-  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("booked") });
+  await using server = await serve(() => new Response("booked"));
   for (const execute of [() => fetch(server.url), () => ({ statusCode: 204, headers: {} })]) {
     await using bench = new Bench({ execute });
     expect([await bench.outcomes([1]), bench.lines]).toEqual([[success], []]);
@@ -248,3 +250,5 @@ test("an error that a handler logs keeps its text and stack", async () => {
   });
   expect(String(bench.lines[0]!.fields["stack"])).toContain("as-people-write-them");
 });
+
+alsoInNodejs(import.meta.path);

@@ -4,9 +4,11 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import axios from "axios";
 import { describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
+import pg from "pg";
 // Bun replaces the bare name "undici" with its own fetch.
 import undici from "undici/index.js";
 import { isTemporaryFailure, classifyThrown } from "../../../src/tasks/errors/outcome-errors.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const HOST = "127.0.0.1";
 /** Only for servers that stay silent. */
@@ -40,6 +42,8 @@ const BAD_ANSWERS: Record<string, Fault> = {
   "sends HTML": answers("200 OK", "<p>Thanks"),
   "sends bad gzip": answers("200 OK\r\ncontent-encoding: gzip", "this is no gzip"),
   "sends bad Brotli": answers("200 OK\r\ncontent-encoding: br", "not gzip at!"),
+  "redirects to no URL": answers("303 See Other\r\nlocation: http://["),
+  "redirects to an app": answers("303 See Other\r\nlocation: shop://receipt"),
   "redirects for ever": answers("303 See Other\r\nlocation: /receipt"),
 };
 
@@ -101,6 +105,12 @@ const sql =
     await using database = new Bun.SQL(`${scheme}://user:password@${HOST}:${port}/bank`, { max: 1 });
     await database.unsafe("INSERT INTO payments VALUES (1)");
   };
+
+const nodePostgres: Client = async (port) => {
+  const client = new pg.Client({ host: HOST, port, user: "user" }).on("error", () => undefined);
+  await client.connect();
+  await client.query("INSERT INTO payments VALUES (1)").finally(() => client.end());
+};
 
 const bunRedis: Client = async (port) => {
   const client = new Bun.RedisClient(`redis://${HOST}:${port}`, { autoReconnect: false });
@@ -164,40 +174,53 @@ describe.each(Object.entries(HTTP_CLIENTS))("%s:", (_, client) => {
   hasFailedIfRefused(client);
 });
 
-describe("Bun.SQL with PostgreSQL:", () => {
-  const goodbye = postgresMessage("E", "SFATAL\0C57P01\0Madministrator command\0\0");
-  isUnknownAfter(sql("postgres"), postgres, { ...BREAKS, "shuts down": (socket) => socket.end(goodbye) }, true);
-  hasFailedIfRefused(sql("postgres"));
-});
+const POSTGRES_BREAKS: Record<string, Fault> = {
+  ...BREAKS,
+  "shuts down": (socket) => socket.end(postgresMessage("E", "SFATAL\0C57P01\0Madministrator command\0\0")),
+};
 
-describe("Bun.SQL with MySQL:", () => {
-  const goodbye = mysqlPacket(1, "\xff\x1d\x04#08S01Server shutdown in progress");
-  isUnknownAfter(sql("mysql"), mysql, { ...BREAKS, "shuts down": (socket) => socket.end(goodbye) }, true);
-  hasFailedIfRefused(sql("mysql"));
+describe("pg:", () => {
+  isUnknownAfter(nodePostgres, postgres, POSTGRES_BREAKS, null);
+  hasFailedIfRefused(nodePostgres);
 });
-
-// This client throws the same error after a refused connection as after a broken one.
-describe("Bun's Redis client:", () => isUnknownAfter(bunRedis, redis, BREAKS, true));
 
 describe("kafkajs:", () => {
   isUnknownAfter(kafkajs, direct, { ...BREAKS, ...SILENT }, true);
   hasFailedIfRefused(kafkajs);
 });
 
-test.each([
-  [500, "InternalError", true],
-  [503, "SlowDown", true],
-  [503, "ServiceUnavailable", true],
-  [400, "RequestTimeout", true],
-  [404, "NoSuchKey", false],
-])("Bun's S3 client gives no status, so its code decides: %d %s", async (status, code, isTrouble) => {
-  const body = `<Error><Code>${code}</Code><Message>sorry</Message></Error>`;
-  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(body, { status }) });
-  const s3 = new Bun.S3Client({ endpoint: server.url.origin, bucket: "b", accessKeyId: "a", secretAccessKey: "s" });
-  const reading = s3.file("payload").text();
-  const thrown = await reading.catch((error: unknown) => error);
-  expect([isTemporaryFailure(thrown), classifyThrown(thrown, false)]).toEqual([
-    isTrouble,
-    isTrouble ? "threw" : "failed",
-  ]);
-});
+if (process.versions["bun"] !== undefined) {
+  describe("Bun.SQL with PostgreSQL:", () => {
+    isUnknownAfter(sql("postgres"), postgres, POSTGRES_BREAKS, true);
+    hasFailedIfRefused(sql("postgres"));
+  });
+
+  describe("Bun.SQL with MySQL:", () => {
+    const goodbye = mysqlPacket(1, "\xff\x1d\x04#08S01Server shutdown in progress");
+    isUnknownAfter(sql("mysql"), mysql, { ...BREAKS, "shuts down": (socket) => socket.end(goodbye) }, true);
+    hasFailedIfRefused(sql("mysql"));
+  });
+
+  // This client throws the same error after a refused connection as after a broken one.
+  describe("Bun's Redis client:", () => isUnknownAfter(bunRedis, redis, BREAKS, true));
+
+  test.each([
+    [500, "InternalError", true],
+    [503, "SlowDown", true],
+    [503, "ServiceUnavailable", true],
+    [400, "RequestTimeout", true],
+    [404, "NoSuchKey", false],
+  ])("Bun's S3 client gives no status, so its code decides: %d %s", async (status, code, isTrouble) => {
+    const body = `<Error><Code>${code}</Code><Message>sorry</Message></Error>`;
+    using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(body, { status }) });
+    const s3 = new Bun.S3Client({ endpoint: server.url.origin, bucket: "b", accessKeyId: "a", secretAccessKey: "s" });
+    const reading = s3.file("payload").text();
+    const thrown = await reading.catch((error: unknown) => error);
+    expect([isTemporaryFailure(thrown), classifyThrown(thrown, false)]).toEqual([
+      isTrouble,
+      isTrouble ? "threw" : "failed",
+    ]);
+  });
+}
+
+alsoInNodejs(import.meta.path);

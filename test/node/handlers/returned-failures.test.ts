@@ -8,6 +8,7 @@ import { createHandler } from "../../../src/sdk/http/index.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { listen, SILENT } from "../../sdk/postgres/support.ts";
 import { Bench } from "./support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const { success, returnedError } = AttemptResult;
 const TOO_MANY = { statusCode: 429, name: "rate_limit_exceeded", message: "Too many requests" };
@@ -188,3 +189,5 @@ test("an onFailed that returns a failure is called once", async () => {
   await sendTen({ execute: ({ id }) => ({ ok: id !== "m0" }), onFailed });
   expect(calls).toBe(1);
 });
+
+alsoInNodejs(import.meta.path, /a handler that returns|createHandler/);

@@ -3,14 +3,20 @@ import { join } from "node:path";
 import type { EmbeddedCell } from "../../support/embedded-cell.ts";
 import { VOUCH } from "../../support/program.ts";
 import { freePort, waitUntil } from "../../support/servers/processes.ts";
+import { BUN } from "../../support/nodejs/runtimes.ts";
 
 /** `files` must have `tasks.ts`. `shell` is a script that starts the node with `exec "$@"`. */
-export async function runModule({ path }: EmbeddedCell, files: Record<string, string>, shell = 'exec "$@"') {
+export async function runModule(
+  { path }: EmbeddedCell,
+  files: Record<string, string>,
+  shell = 'exec "$@"',
+  runtime = BUN,
+) {
   for (const [name, text] of Object.entries(files)) await Bun.write(join(path, name), text);
   const address = `127.0.0.1:${await freePort()}`;
   const flags = `--single-node --start-at earliest --effect-settle-ms 0 --peer-listen 127.0.0.1:0 --http-listen ${address}`;
   const node = Bun.spawn(
-    ["sh", "-c", shell, "sh", ...VOUCH, "run", "tasks.ts", "--data-dir", path, ...flags.split(" ")],
+    ["sh", "-c", shell, "sh", ...runtime.vouch, "run", join(path, "tasks.ts"), "--data-dir", path, ...flags.split(" ")],
     {
       cwd: path,
       stderr: Bun.file(join(path, "log")),

@@ -8,23 +8,21 @@ import type { TaskDefinition } from "../../../src/tasks/definition/define.ts";
 import type { HandlerResults } from "../../../src/node/handlers/result-batcher.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/tasks/errors/outcome-errors.ts";
 import { Bench, executeEffect } from "./support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
+import { serve } from "../../support/serve.ts";
 
 const DAY_MS = 86_400_000;
 
 /** The path is the status of the response, and the query has its headers. */
-const server = Bun.serve({
-  hostname: "127.0.0.1",
-  port: 0,
-  fetch(request) {
-    const { pathname, searchParams } = new URL(request.url);
-    if (pathname === "/silent") return new Promise<Response>(() => undefined);
-    return new Response("sorry", { status: Number(pathname.slice(1)), headers: Object.fromEntries(searchParams) });
-  },
+const server = await serve((request) => {
+  const { pathname, searchParams } = new URL(request.url);
+  if (pathname === "/silent") return new Promise<Response>(() => undefined);
+  return new Response("sorry", { status: Number(pathname.slice(1)), headers: Object.fromEntries(searchParams) });
 });
-afterAll(() => void server.stop(true));
+afterAll(() => server.stop());
 
 const urlOf = (status: number, headers: Record<string, string> = {}): string =>
-  `${server.url.origin}/${status}?${new URLSearchParams(headers).toString()}`;
+  `${server.url}/${status}?${new URLSearchParams(headers).toString()}`;
 const after = (status: number, pause: string): string => urlOf(status, { "retry-after": pause });
 const post = (url: string, signal: AbortSignal | null = null) => fetch(url, { method: "POST", signal });
 
@@ -82,10 +80,9 @@ describe.each(Object.entries(CLIENTS))("%s:", (_, client) => {
   });
 
   test("a refused connection is a service error without a pause", async () => {
-    const gone = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
-    const { origin } = gone.url;
-    await gone.stop(true);
-    expect(await endAfter(() => client(origin))).toEqual([AttemptResult.failure, null]);
+    const gone = await serve(() => new Response());
+    await gone.stop();
+    expect(await endAfter(() => client(gone.url))).toEqual([AttemptResult.failure, null]);
   });
 });
 
@@ -240,7 +237,7 @@ test.each<[unknown, End[1]]>([
 });
 
 test("NothingHappened of another copy of the package keeps its pause", async () => {
-  const path = "../../../src/tasks/errors/outcome-errors.ts?copy";
+  const path = `${import.meta.dir}/../../../src/tasks/errors/outcome-errors.ts?copy`;
   const copy = (await import(path)) as { readonly NothingHappened: typeof NothingHappened };
   expect(copy.NothingHappened).not.toBe(NothingHappened);
   expect(await throwing(new copy.NothingHappened("busy", { retryAfterMs: 40 }))).toEqual([AttemptResult.failure, 40]);
@@ -254,7 +251,7 @@ test("an error with getters that throw is still a clean failure", async () => {
 });
 
 test("the time-out of a client is a service error", async () => {
-  const silent = `${server.url.origin}/silent`;
+  const silent = `${server.url}/silent`;
   expect(await endAfter(() => post(silent, AbortSignal.timeout(20)))).toEqual([AttemptResult.threw, null]);
   expect(await endAfter(() => axios.post(silent, "", { proxy: false, timeout: 20 }))).toEqual([
     AttemptResult.threw,
@@ -263,7 +260,7 @@ test("the time-out of a client is a service error", async () => {
 });
 
 test("a handler that exceeds its time limit is a service error only if there is a check", async () => {
-  const throws: TaskDefinition["execute"] = (_, { signal }) => post(`${server.url.origin}/silent`, signal);
+  const throws: TaskDefinition["execute"] = (_, { signal }) => post(`${server.url}/silent`, signal);
   const returns: TaskDefinition["execute"] = (_, { signal }) =>
     new Promise((resolve) => signal.addEventListener("abort", () => resolve(undefined)));
   for (const execute of [throws, returns]) {
@@ -275,7 +272,7 @@ test("a handler that exceeds its time limit is a service error only if there is 
 test("a handler that its node aborts is no service error, and results without service errors carry no map", async () => {
   const results: HandlerResults[] = [];
   const execute: TaskDefinition["execute"] = ({ offset }, { signal }) =>
-    offset === 0 ? post(urlOf(429)) : post(`${server.url.origin}/silent`, signal);
+    offset === 0 ? post(urlOf(429)) : post(`${server.url}/silent`, signal);
   await using bench = new Bench({ execute, ...CHECKED }, { onResults: (each) => void results.push(each) });
   await bench.outcomes([0]);
   bench.runner.execute(executeEffect([1]));
@@ -299,3 +296,5 @@ test("isLastAttempt is true from the last attempt on, and false in a check", asy
   });
   expect(seen).toEqual([false, true, true, false]);
 });
+
+alsoInNodejs(import.meta.path);

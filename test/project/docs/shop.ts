@@ -1,8 +1,9 @@
 /** The `shop.ts` of the `onFailed` examples. `calls` is the code of `checkStock`, `pack`, `refund` and `hasRefund`. */
 export function shopModule(calls: string): string {
-  return `import { SQL } from "bun";
+  return `import { DatabaseSync } from "node:sqlite";
     ${calls}
-    export const sql = new SQL("sqlite://" + import.meta.dir + "/shop.sqlite");
+    const database = new DatabaseSync(import.meta.dirname + "/shop.sqlite");
+    export const sql = async (texts, ...values) => database.prepare(texts.join("?")).all(...values);
     await sql\`pragma synchronous = off\`;
     await sql\`create table if not exists orders (id text primary key, state text default 'new', refund_task text)\`;
     async function shipUnlessRefunded(id, item) {

@@ -2,26 +2,25 @@
 import { afterAll, expect, test } from "bun:test";
 import { classifyThrown, findServiceFailure } from "../../../src/tasks/errors/outcome-errors.ts";
 import type { Task, TaskContext, TaskDefinition } from "../../../src/index.ts";
+import { serve, type Served } from "../../support/serve.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 let answer: { readonly status: number; readonly body?: string; readonly headers?: object } = { status: 200 };
 let breakOff = false;
-const service = Bun.serve({
-  hostname: "127.0.0.1",
-  port: 0,
-  async fetch(request, server) {
-    if (breakOff) await server.stop(true); // closes the connection without an answer
-    if (request.url.endsWith("/elsewhere")) return new Response("busy", { status: 429 });
-    const { status, body = "as ordered", headers } = answer;
-    return new Response(body, { status, headers: { location: new URL("/elsewhere", request.url).href, ...headers } });
-  },
+const service: Served = await serve(async (request) => {
+  if (breakOff) await service.stop(); // closes the connection without an answer
+  if (request.url.endsWith("/elsewhere")) return new Response("busy", { status: 429 });
+  const { status, body = "as ordered", headers } = answer;
+  const location = new URL("/elsewhere", request.url).href;
+  return new Response(status === 204 ? null : body, { status, headers: { location, ...headers } });
 });
-const url = service.url.origin;
+const url: string = service.url;
 for (const name of ["PROVIDER_URL", "BANK_URL", "MAIL_URL", "SINK_URL"]) process.env[name] = url;
 
-afterAll(() => service.stop(true));
+afterAll(() => service.stop());
 
 async function definition(example: string): Promise<TaskDefinition> {
-  const module = (await import(`../../../examples/${example}/tasks.ts`)) as {
+  const module = (await import(`${import.meta.dir}/../../../examples/${example}/tasks.ts`)) as {
     readonly default: TaskDefinition | readonly TaskDefinition[];
   };
   return [module.default].flat()[0]!;
@@ -105,3 +104,5 @@ test("after a broken connection the check or onUnknown decides; after a refused 
   const refused = await (webhooks!.execute(task, context) as Promise<void>).catch((error: unknown) => error);
   expect(findServiceFailure(refused)).toEqual({ retryAfterMs: null });
 });
+
+alsoInNodejs(import.meta.path);

@@ -1,13 +1,14 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { blocks } from "../docs/markdown.ts";
-import { lastReport, ROOT } from "./follow-readme.ts";
+import { lastReport, onRuntime, ROOT } from "./follow-readme.ts";
 import { type LiveCell, withCell } from "../../system/e2e/harness/cell.ts";
+import { BUN, NODEJS, type Runtime } from "../../support/nodejs/runtimes.ts";
 
 /** Runs the shell commands from the README of examples/audit on the cell's journal. */
-async function audit(cell: LiveCell): Promise<string> {
+async function audit(cell: LiveCell, runtime: Runtime): Promise<string> {
   const [block] = blocks(await Bun.file(join(ROOT, "examples/audit/README.md")).text(), "sh");
-  const script = block!
+  const script = onRuntime(block!, runtime)
     .replace("localhost:9092", cell.servers.kafka.brokers)
     .replace("payments.journal", `${cell.name}.journal`);
   const child = Bun.spawn(["bash", "-eu", "-c", script], { cwd: ROOT, stdout: "pipe", stderr: "inherit" });
@@ -32,7 +33,8 @@ test("the audit prints a line for each task, and how many ended in which way", a
     ]);
     await cell.settled();
 
-    const out = await audit(cell);
+    const out = await audit(cell, NODEJS);
+    expect(await audit(cell, BUN)).toBe(out);
     expect(lastReport(out, "executed")).toEqual({ executed: 401, dead: 1, invalid: 1, duplicate: 1, conflict: 1 });
     const lines = out.split("\n").filter((line) => line.includes("\t"));
     expect(lines).toHaveLength(405);

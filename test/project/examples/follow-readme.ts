@@ -8,6 +8,7 @@ import { environmentName } from "../../../src/config/option.ts";
 import { nodeOptions } from "../../../src/config/option-table.ts";
 import { blocks } from "../docs/markdown.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
+import { BUN, type Runtime } from "../../support/nodejs/runtimes.ts";
 
 export const ROOT = resolve(import.meta.dir, "../../..");
 const README_MS = 100_000;
@@ -23,6 +24,8 @@ export interface Followed {
 }
 
 interface FollowOptions {
+  /** Runs the nodes and the service. */
+  readonly runtime?: Runtime;
   readonly environment?: Readonly<Record<string, string>>;
   readonly mutate?: (script: string) => string;
 }
@@ -31,11 +34,11 @@ interface FollowOptions {
 export async function followReadme(
   example: string,
   waits: readonly string[],
-  { mutate = (script: string): string => script, environment = {} }: FollowOptions = {},
+  { mutate = (script: string): string => script, environment = {}, runtime = BUN }: FollowOptions = {},
 ): Promise<Followed> {
   const folder = await temporaryFolder(`vouch-example-${example}`);
   const readme = await readFile(join(ROOT, "examples", example, "README.md"), "utf8");
-  const script = mutate(onFreePorts(blocks(readme, "sh").join("\n")));
+  const script = onRuntime(mutate(onFreePorts(blocks(readme, "sh").join("\n"))), runtime);
   const prelude = [
     `waits=(${waits.map((wait) => `"${wait}"`).join(" ")}) waited=0`,
     `sleep() { "${process.execPath}" test/project/examples/settled.ts \${waits[waited]} && waited=$((waited + 1)); }`,
@@ -69,6 +72,12 @@ export function lastReport(out: string, firstRow: string): Record<string, number
 function timing(): Record<string, string> {
   const entries = Object.entries(DEMO_TIMING) as [keyof typeof DEMO_TIMING, number][];
   return Object.fromEntries(entries.map(([key, ms]) => [environmentName(key, nodeOptions[key]), String(ms)]));
+}
+
+/** A README starts its nodes on Bun, and its other programs on Node.js. */
+export function onRuntime(script: string, runtime: Runtime): string {
+  if (runtime === BUN) return script.replaceAll(/^node /gm, "bun ");
+  return script.replaceAll("bun run node.ts run examples/", `${runtime.vouch.join(" ")} run "$PWD"/examples/`);
 }
 
 function onFreePorts(script: string): string {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { readRows } from "../../../examples/import/src/csv.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const CLEAN = 'email,name\njane@example.org,"Doe, Jane"\nzoe@example.org,Zoë\n';
 const CUSTOMERS = [
@@ -68,3 +69,5 @@ test.each<[string, string | Buffer, RegExp]>([
 ])("a file that %s is refused with the cause", (_, file, message) => {
   expect(() => read(file)).toThrow(message);
 });
+
+alsoInNodejs(import.meta.path);

@@ -1,9 +1,11 @@
 /** Runs the module of examples/import in a test cell. */
-import { Database } from "bun:sqlite";
 import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const folder = await temporaryFolder("vouch-import");
 process.env["IMPORT_DB"] = join(folder.path, "import.sqlite");
@@ -12,7 +14,7 @@ const OPTIONS = { timeoutMs: 120_000 };
 
 async function importFile(id: string, lines: readonly string[]) {
   const path = join(folder.path, `${id}.csv`);
-  await Bun.write(path, lines.join("\r"));
+  writeFileSync(path, lines.join("\r"));
   await using cell = await startTestCell(tasks, OPTIONS);
   await cell.send("imports", { path }, { id });
   return await cell.settle();
@@ -20,9 +22,9 @@ async function importFile(id: string, lines: readonly string[]) {
 
 test("a quoted name is stored whole, and one without its quotes counts as failed", async () => {
   await importFile("quotes", ["email,name", 'jane@quotes.org,"Doe, Jane"', "jo@quotes.org,Roe, Jo"]);
-  using database = new Database(process.env["IMPORT_DB"]);
-  expect(database.query("SELECT name FROM customers WHERE email LIKE '%@quotes.org'").values()).toEqual([
-    ["Doe, Jane"],
+  using database = new DatabaseSync(process.env["IMPORT_DB"]!);
+  expect(database.prepare("SELECT name FROM customers WHERE email LIKE '%@quotes.org'").all()).toEqual([
+    { name: "Doe, Jane" },
   ]);
   expect(store.reports("quotes")).toEqual(["1 rows were imported, and 1 failed."]);
 });
@@ -47,3 +49,5 @@ test("a cancelled row that is counted as the README says lets the report come, o
   await cell.settle();
   expect(store.reports("cancel")).toEqual(["1 rows were imported, and 1 failed."]);
 });
+
+alsoInNodejs(import.meta.path, "none");

@@ -3,12 +3,16 @@ import { expect, test } from "bun:test";
 import { runHere } from "../../cli/run-here.ts";
 import { openBrowser, Tab, WIDE } from "../../admin/dashboard/browser.ts";
 import { ROOT } from "./follow-readme.ts";
+import { BUN, NODEJS } from "../../support/nodejs/runtimes.ts";
 
 const REPORT = "998 rows were imported, and 2 failed.";
 
-test("the page follows an import to its report, and says when its server has stopped", async () => {
+test.each([
+  ["Node.js", NODEJS],
+  ["Bun [long]", BUN],
+])("the page follows an import to its report, and says when its server has stopped, on %s", async (_, { program }) => {
   const env = { ...process.env, ROWS: "1000", PORT: "0" };
-  await using example = Bun.spawn([process.execPath, "examples/import/src/main.ts"], { cwd: ROOT, env });
+  await using example = Bun.spawn([program, "examples/import/src/main.ts"], { cwd: ROOT, env });
   const printed = new TextDecoder().decode((await example.stdout.getReader().read()).value);
   const [page, node] = printed.match(/http:\S+/g)!;
   const act = async (...command: string[]) =>

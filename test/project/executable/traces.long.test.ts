@@ -1,6 +1,6 @@
 /** The example of docs/operate/monitoring.md, with the packages that it names, in each form in which Vouch is installed. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildExecutable } from "../../../scripts/build.ts";
@@ -62,7 +62,7 @@ async function expectSpans(vouch: readonly string[]): Promise<void> {
   await using node = Bun.spawn([...vouch, "run", "../tasks.ts", ...NODE], { cwd, env, stderr: "pipe" });
   const charged = join(cwd, "charged");
   const isOver = (): boolean =>
-    node.exitCode !== null || (existsSync(charged) && readdirSync(charged).length === TASKS);
+    node.exitCode !== null || (existsSync(charged) && readFileSync(charged, "utf8").match(/\n/g)?.length === TASKS);
   await waitUntil("the tasks", isOver, 60_000);
   node.kill("SIGTERM");
   expect([await node.stderr.text(), await node.exited]).toEqual([expect.stringContaining('"drained"'), 0]);

@@ -1,56 +1,55 @@
 /** Runs modules of examples/recipes, mostly in a test cell. */
 import { afterAll, afterEach, describe, expect, setSystemTime, test } from "bun:test";
-import { join } from "node:path";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
+import { withAddresses } from "../../project/docs/effects/modules.ts";
 import { recipe } from "../../project/docs/recipes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
-import { temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
+import { importIn, temporaryProject } from "../../support/project.ts";
+import { serve } from "../../support/serve.ts";
+import { freePort, waitUntil } from "../../support/servers/processes.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
-const ROOT = join(import.meta.dir, "../../..");
 const OPTIONS = { timeoutMs: 60_000 };
 const HOUR_MS = 3_600_000;
 
 let respond: (request: Request) => Promise<Response>;
-const service = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request) });
-const folder = await temporaryFolder("vouch-task-recipes");
+const service = await serve((request) => respond(request));
+const project = await temporaryProject("vouch-task-recipes");
 
 afterEach(() => {
   setSystemTime();
 });
 afterAll(async () => {
-  await service.stop(true);
-  await folder.remove();
+  await service.stop();
+  await project.remove();
 });
 
-function recipeOf(name: string): string {
-  return recipe(`${name}.ts`).replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`);
-}
-
-/** The variables are replaced in the text, because other test files share this process and its environment. */
-async function importRecipe(name: string) {
-  const source = recipeOf(name)
-    .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
-    .replace("https://crm.example", service.url.origin)
-    .replace(/process\.env\.\w+_URL/, `"${service.url.origin}"`);
-  const path = join(folder.path, `${name}.ts`);
-  await Bun.write(path, source);
-  return import(path);
-}
+const importRecipe = (name: string, url = service.url) =>
+  importIn(project, `${name}.ts`, withAddresses(recipe(`${name}.ts`), { url }));
 
 const codes = await importRecipe("expiring");
 const indexing = await importRecipe("debounce");
 const prompts = await importRecipe("paid-call");
 const contacts = await importRecipe("bulk-api");
 
-// This recipe comes with its own test, which the import declares.
-await Bun.write(join(folder.path, "invoices.ts"), recipeOf("invoices"));
-await Bun.write(
-  join(folder.path, "invoices-test.js"),
-  recipe("invoices.test.js")
-    .replace('from "vouch/test"', `from "${ROOT}/src/sdk/testing/index.ts"`)
-    .replace("{ shiftRunAt", `{ timeoutMs: ${OPTIONS.timeoutMs}, shiftRunAt`),
-);
-await import(join(folder.path, "invoices-test.js"));
+test("15 mails wait for a mailer that is down for 4 s, and each is sent once", async () => {
+  const port = await freePort();
+  const { default: mails } = await importRecipe("mail", `http://127.0.0.1:${port}`);
+  await using cell = await startTestCell(mails, OPTIONS);
+  const addresses = Array.from({ length: 15 }, (_, n) => `${n}@example.org`);
+  await cell.sendMany(
+    "mails",
+    addresses.map((to) => ({ payload: { to, text: "" } })),
+  );
+  expect(await cell.skip(4_000)).toEqual([]);
+  const sent: string[] = [];
+  await using _mailer = await serve(
+    async (mail) => Response.json(sent.push(((await mail.json()) as { to: string }).to)),
+    port,
+  );
+  expect((await cell.settle()).map(({ result }) => result)).toEqual(Array(15).fill("executed"));
+  expect(sent.toSorted()).toEqual(addresses.toSorted());
+});
 
 describe("a task that expires", () => {
   /** Runs a task that has an hour left. The provider's response to a POST is 500, and comes after that hour. */
@@ -154,7 +153,7 @@ describe("a debounce", () => {
 });
 
 describe("a long, paid call", () => {
-  const rowOf = async (id: string) => (await prompts.sql`select state, body from answers where id = ${id}`)[0];
+  const rowOf = async (id: string) => prompts.database.prepare("select state, body from answers where id = ?").get(id);
 
   test.each([
     ["is repeated after a 429", [429, 200], "executed", "done"],
@@ -194,3 +193,5 @@ describe("a long, paid call", () => {
     expect([calls, await rowOf("stalls")]).toEqual([1, { state: "parked", body }]);
   });
 });
+
+alsoInNodejs(import.meta.path, /mailer that is down/);

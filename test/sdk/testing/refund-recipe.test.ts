@@ -1,11 +1,13 @@
 /** Runs the example of docs/tasks/on-failed.md and the recipe for a refund together, on a table in SQLite. */
 import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { blocks } from "../../project/docs/markdown.ts";
 import { recipe } from "../../project/docs/recipes.ts";
 import { shopModule } from "../../project/docs/shop.ts";
-import { temporaryFolder } from "../../support/servers/processes.ts";
+import { importIn, temporaryProject } from "../../support/project.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const ROOT = join(import.meta.dir, "../../..");
 const SHOP = shopModule(`import { FailedForGood } from "vouch";
@@ -16,25 +18,18 @@ const SHOP = shopModule(`import { FailedForGood } from "vouch";
   function pack() {}
   async function refund(id) {
     if (lostRequests.delete(id)) throw new Error("the connection broke");
-    await Bun.sleep(50); // meanwhile, a look-up finds nothing
+    await new Promise((resolve) => setTimeout(resolve, 50)); // meanwhile, a look-up finds nothing
     refunds.push(id);
   }
   const hasRefund = (id) => refunds.includes(id);`);
 
 const stack = new AsyncDisposableStack();
 afterAll(() => stack.disposeAsync());
-const { path } = stack.use(await temporaryFolder("vouch-refund"));
-const [marking] = blocks(await Bun.file(join(ROOT, "docs/tasks/on-failed.md")).text(), "ts");
-for (const [name, code] of Object.entries({
-  "shop.ts": SHOP,
-  "marking.ts": marking!,
-  "refunding.ts": recipe("on-failed/refund.ts"),
-}))
-  await Bun.write(join(path, name), code.replace('"vouch"', JSON.stringify(join(ROOT, "src/definitions.ts"))));
-const { sql, stock, refunds, lostRequests } = await import(join(path, "shop.ts"));
-stack.defer(() => sql.close());
-const { default: marks } = await import(join(path, "marking.ts"));
-const [orderTasks, refundTasks] = (await import(join(path, "refunding.ts"))).default;
+const project = stack.use(await temporaryProject("vouch-refund"));
+const [marking] = blocks(readFileSync(join(ROOT, "docs/tasks/on-failed.md"), "utf8"), "ts");
+const { sql, stock, refunds, lostRequests } = await importIn(project, "shop.ts", SHOP);
+const { default: marks } = await importIn(project, "marking.ts", marking!);
+const [orderTasks, refundTasks] = (await importIn(project, "refunding.ts", recipe("on-failed/refund.ts"))).default;
 
 async function onFailed(...call: unknown[]): Promise<unknown> {
   await marks.onFailed(...call);
@@ -57,7 +52,7 @@ async function fail(ids: readonly string[]): Promise<void> {
 }
 
 async function expectOrders(ids: readonly string[], state: string, refundCount: number): Promise<void> {
-  const states = new Map(await sql`select id, state from orders`.values());
+  const states = new Map((await sql`select id, state from orders`).map(Object.values));
   const found = ids.map((id) => [id, states.get(id), refunds.filter((each: string) => each === id).length]);
   expect(found).toEqual(ids.map((id) => [id, state, refundCount]));
 }
@@ -119,3 +114,5 @@ test("50 orders that fail twice stay refunded", async () => {
   await fail(ids);
   await expectOrders(ids, "refunded", 1);
 });
+
+alsoInNodejs(import.meta.path, "none");

@@ -1,24 +1,54 @@
-/** What the shared tests of the backends use of `bun:test` and of `Bun`, for Node.js. See `bundle.ts`. */
+/** What the tests that also run in Node.js use of `bun:test` and of `Bun`. See `bundle.ts`. */
 import { spawn as spawnProcess } from "node:child_process";
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
-import { test as nodeTest } from "node:test";
-import { format, isDeepStrictEqual } from "node:util";
-import { expect } from "expect";
+import { describe as nodeDescribe, test as nodeTest } from "node:test";
+import { inspect, isDeepStrictEqual } from "node:util";
+import { expect as jestExpect } from "expect";
 import { Bun } from "../../../src/sdk/nodejs/stand-ins/globals.ts";
 import { loadHashes } from "../../../src/sdk/nodejs/stand-ins/hashes.ts";
 
-export { after as afterAll, before as beforeAll, describe } from "node:test";
-export { expect };
+export { after as afterAll, afterEach, before as beforeAll } from "node:test";
 
 type Body = (...row: unknown[]) => Promise<void> | void;
+type Declare = (title: string, body: () => Promise<void> | void) => unknown;
 
-export const test = (title: string, body: Body): void => void nodeTest(title, () => body());
-test.each = (rows: readonly unknown[][]) => (title: string, body: Body) => {
-  for (const row of rows) test(format(title, ...row.slice(0, title.split("%").length - 1)), () => body(...row));
-};
+function withEach(declare: Declare) {
+  const one = (title: string, body: Body): void => void declare(title, () => body());
+  const each = (rows: readonly unknown[]) => (title: string, body: Body) => {
+    for (const row of rows.map((given) => (Array.isArray(given) ? given : [given]))) {
+      const left = [...row];
+      const fill = (mark: string): string => (mark === "%s" ? String(left.shift()) : inspect(left.shift()));
+      one(title.replaceAll(/%[sdjp]/g, fill), () => body(...row));
+    }
+  };
+  return Object.assign(one, { each });
+}
 
-expect.extend({
+export const describe = withEach(nodeDescribe);
+export const test = Object.assign(withEach(nodeTest), {
+  concurrent: withEach(nodeTest),
+  skipIf: (skips: boolean) => withEach(skips ? nodeTest.skip : nodeTest),
+});
+
+/** Jest's `expect` takes no message. */
+export const expect = Object.assign((value: unknown) => jestExpect(value), jestExpect, {
+  unreachable(message: string): never {
+    throw new Error(message);
+  },
+});
+
+const realNow = Date.now;
+
+export function setSystemTime(ms?: number): void {
+  Date.now = ms === undefined ? realNow : () => ms;
+}
+
+jestExpect.extend({
+  toBeWithin: (value: number, first: number, end: number) => ({
+    pass: value >= first && value < end,
+    message: () => `expected a number from ${first} to below ${end}, got ${value}`,
+  }),
   toStartWith: (text: string, start: string) => ({
     pass: text.startsWith(start),
     message: () => `expected a text that starts with ${start}, got ${text}`,
@@ -39,11 +69,13 @@ function spawn(first: string[] | SpawnOptions, options = first as SpawnOptions):
   const stdio = options.ipc === undefined ? "pipe" : ["ignore", "inherit", "inherit", "ipc"];
   const child = spawnProcess(program!, argv, { stdio: stdio as "pipe" });
   if (options.ipc !== undefined) child.on("message", options.ipc);
+  if (child.stdin !== null) Object.assign(child.stdin, { flush() {} });
   return Object.assign(child, { exited: new Promise((resolve) => child.on("exit", resolve)) });
 }
 
 Object.assign(Bun, {
   spawn,
+  inspect,
   deepEquals: isDeepStrictEqual,
   nanoseconds: () => Number(process.hrtime.bigint()),
   which: (name: string) =>

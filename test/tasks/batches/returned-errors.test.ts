@@ -6,6 +6,7 @@ import { findServiceFailure } from "../../../src/tasks/errors/outcome-errors.ts"
 import { batched, httpTasks, OutcomeUnknown, type Task, type TaskDefinition } from "../../../src/definitions.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { listen, SILENT } from "../../sdk/postgres/support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 /** As the clients of payment and mail providers make them. */
 const tooMany = Object.assign(new Error("too many receipts"), { status: 429, headers: { "retry-after": "600" } });
@@ -72,3 +73,5 @@ test("with a check, the Retry-After of such a value is obeyed", async () => {
   const ended = shop(tooMany).execute({ id: "7" } as never, context as never);
   expect(await ended.catch(findServiceFailure)).toEqual({ retryAfterMs: 600_000 });
 });
+
+alsoInNodejs(import.meta.path, "none");

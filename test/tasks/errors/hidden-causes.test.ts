@@ -4,6 +4,7 @@ import { defineTasks } from "../../../src/definitions.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { classifyThrown, findServiceFailure } from "../../../src/tasks/errors/outcome-errors.ts";
 import { SILENT } from "../../sdk/postgres/support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const named = (name: string, message: string, more: object = {}): Error =>
   Object.assign(new Error(message), { name, ...more });
@@ -98,3 +99,5 @@ test("a task whose query or function has lost its answer is parked after one eff
   for (const index of errors.keys()) expect((await cell.run("payments", index)).result).toBe("parked");
   expect(effects).toEqual([0, 1, 2]);
 });
+
+alsoInNodejs(import.meta.path);

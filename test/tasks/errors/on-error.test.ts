@@ -8,6 +8,7 @@ import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { Bench } from "../../node/handlers/support.ts";
 import { listen, SILENT } from "../../sdk/postgres/support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const BARE = { topic: "mails", execute: () => undefined };
 const NAMES_THE_CURE = /throw NothingHappened, and set limits/;
@@ -97,3 +98,5 @@ test("behind createHandler, the error of a task that a 429 has parked names Noth
     { result: "parked", error: { message: expect.stringMatching(NAMES_THE_CURE) } },
   ]);
 });
+
+alsoInNodejs(import.meta.path);

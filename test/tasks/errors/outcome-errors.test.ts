@@ -8,6 +8,7 @@ import {
 } from "../../../src/tasks/errors/outcome-errors.ts";
 import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import { Bench, PID } from "../../node/handlers/support.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 function coded(code: unknown, more: object = {}): Error {
   return Object.assign(new Error(String(code)), { code, ...more });
@@ -94,6 +95,7 @@ test.each<[string, unknown]>([
   ["ioredis, slow", new Error("Command timed out")],
   ["node-redis, closed", new Error("Socket closed unexpectedly")],
   ["grpc-js, cancelled", coded(1, { message: "1 CANCELLED: Call cancelled", details: "", metadata: {} })],
+  ["a stream of HTTP/2 that was reset", coded("UND_ERR_INFO", { message: "HTTP/2: frameError received" })],
   ["got, redirects", coded("ERR_TOO_MANY_REDIRECTS", { name: "MaxRedirectsError" })],
   ["superagent, 303", named("Error", "See Other", { status: 303 })],
   ["Stripe", named("Error", "An error occurred with our connection to Stripe.", { type: "StripeConnectionError" })],
@@ -241,3 +243,5 @@ test.each<[string, object]>([
   expect(classifyThrown(named("Error", "charge failed: read ECONNRESET", fields), false)).toBe("threw");
   expect(classifyThrown(named("Error", "no such card", fields), false)).toBe("failed");
 });
+
+alsoInNodejs(import.meta.path);

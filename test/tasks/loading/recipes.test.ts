@@ -1,5 +1,6 @@
 /** The code of docs/tasks/payloads.md, on one node. Each recipe has its own topic. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
 import type { RunningNode } from "../../../src/node/lifecycle/node.ts";
 import type { OutgoingRecord } from "../../../src/backends/task-log/task-log.ts";
 import { loadTaskModules } from "../../../src/tasks/loading/load.ts";
@@ -17,6 +18,8 @@ import {
   structuredEvent,
   wireFormat,
 } from "./support.ts";
+import { serve, type Served } from "../../support/serve.ts";
+import { alsoInNodejs } from "../../support/nodejs/same-tests.ts";
 
 const SHIPMENT = {
   type: "record",
@@ -40,40 +43,36 @@ function avroLong(value: bigint): number[] {
 
 const registry = { state: "up" as "up" | "busy" | "unrouted", asked: 0 };
 
-function serveRegistry(port: number): Bun.Server<undefined> {
-  return Bun.serve({
-    hostname: "127.0.0.1",
-    port,
-    fetch({ url }) {
-      registry.asked++;
-      const headers = { "content-type": "application/vnd.schemaregistry.v1+json" };
-      if (registry.state === "busy") return new Response("<html>Bad Gateway</html>", { status: 502 });
-      if (registry.state === "unrouted") return new Response("404 page not found", { status: 404 });
-      if (url.endsWith("/8"))
-        return Response.json({ error_code: 40403, message: "Schema 8 not found" }, { status: 404, headers });
-      if (/\/schemas\/ids\/[123]$/.test(url)) return Response.json({ schema: JSON.stringify(SHIPMENT) }, { headers });
-      return Response.json({ error_code: 40403, message: "Schema not found" }, { status: 404, headers });
-    },
-  });
+function serveRegistry(port: number): Promise<Served> {
+  return serve(({ url }) => {
+    registry.asked++;
+    const headers = { "content-type": "application/vnd.schemaregistry.v1+json" };
+    if (registry.state === "busy") return new Response("<html>Bad Gateway</html>", { status: 502 });
+    if (registry.state === "unrouted") return new Response("404 page not found", { status: 404 });
+    if (url.endsWith("/8"))
+      return Response.json({ error_code: 40403, message: "Schema 8 not found" }, { status: 404, headers });
+    if (/\/schemas\/ids\/[123]$/.test(url)) return Response.json({ schema: JSON.stringify(SHIPMENT) }, { headers });
+    return Response.json({ error_code: 40403, message: "Schema not found" }, { status: 404, headers });
+  }, port);
 }
 
 const stack = new AsyncDisposableStack();
-let server = serveRegistry(0);
+let server = await serveRegistry(0);
 let cell: EmbeddedCell;
 let node: RunningNode;
 let handled: [string, unknown][];
 
 beforeAll(async () => {
-  stack.defer(() => server.stop(true));
+  stack.defer(() => server.stop());
   const folder = await temporaryFolder("vouch-recipes");
   stack.defer(() => folder.remove());
-  const { modules, shop } = await writeRecipes(folder.path, server.url.origin);
+  const { modules, shop } = await writeRecipes(folder.path, server.url);
   ({ handled } = await import(shop));
-  const debezium = await Bun.file(modules[RECIPES.findIndex((code) => code.includes("source.lsn"))]!).text();
+  const debezium = RECIPES.find((code) => code.includes("source.lsn"))!;
   const switched = debezium.replace("    return `", (rest) => SWITCH_OF_IDS + rest);
   for (const [topic, code] of Object.entries({ copied: debezium, switched })) {
     modules.push(`${folder.path}/${topic}.ts`);
-    await Bun.write(modules.at(-1)!, code.replace("shop.public.customers", topic));
+    writeFileSync(modules.at(-1)!, code.replace("shop.public.customers", topic));
   }
   const types = await loadTaskModules(modules);
   cell = stack.use(await EmbeddedCell.open());
@@ -97,8 +96,8 @@ async function run(topic: string, records: readonly OutgoingRecord[]) {
   return { ran: handledIn(topic), dead: await errorsIn(cell, `${topic}.dead`) };
 }
 
-test("each recipe has a test", async () => {
-  const tests = await Bun.file(import.meta.path).text();
+test("each recipe has a test", () => {
+  const tests = readFileSync(import.meta.path, "utf8");
   for (const code of RECIPES) expect(tests).toContain(/topic: ("[^"]+")/.exec(code)![1]!);
 });
 
@@ -167,7 +166,7 @@ test.concurrent("the 60 rows of a COPY run once, and a row without a key is dead
 test.concurrent("after a switch of Debezium's ids, an earlier event keeps its id, and later ones all run", async () => {
   const { ran } = await run("switched", [change("c", "7", 24_023_127), ...copyAt(24_023_128)]);
   expect(Object.keys(ran)).toHaveLength(61);
-  expect(ran).toContainKey("24023127:c:7");
+  expect(Object.keys(ran)).toContain("24023127:c:7");
 });
 
 test.concurrent("Debezium's outbox events run once, as a text and as an object", async () => {
@@ -210,12 +209,12 @@ test.concurrent("a task waits while its schema registry is down, and is dead onl
   const body = [6, ...Buffer.from("ann"), 2, ...avroLong(1_766_000_000_142_317_209n), ...avroLong(3n)];
   const shipment = (id: string, value: Uint8Array): OutgoingRecord => ({ headers: { "task-id": id }, value });
   const { port } = server;
-  await server.stop(true);
+  await server.stop();
   await cell.produce("shipments", [shipment("a", wireFormat(1, body))]);
   const failures = () => cell.logged.filter(({ message }) => message!.startsWith("a payload cannot be decoded yet"));
   await until(() => failures().length > 0);
   registry.state = "busy";
-  server = serveRegistry(port!);
+  server = await serveRegistry(port);
   await until(() => failures().some(({ error }) => error!.includes("502")));
   registry.state = "up";
   await cell.produce("shipments", [
@@ -257,7 +256,7 @@ test("100 tasks wait while a gateway answers 404 for 5 s, and only the registry'
   expect(await dead()).toEqual([expect.stringContaining("Schema 8 not found")]);
 });
 
-test("the recipes have no type errors [long]", async () => {
+test.skipIf(process.versions["bun"] === undefined)("the recipes have no type errors [long]", async () => {
   const folder = await temporaryFolder("vouch-recipe-types");
   stack.defer(() => folder.remove());
   const { modules } = await writeRecipes(folder.path, "");
@@ -274,3 +273,5 @@ test("no recipe has caused a hint", () => {
   expect(node.status()!.core.tasksDropped.filtered).toBeGreaterThan(0);
   expect(cell.logged.filter(({ message }) => message!.includes("docs/tasks/payloads.md"))).toEqual([]);
 });
+
+alsoInNodejs(import.meta.path, "none");

@@ -1,13 +1,14 @@
 /** Makes task modules of the code in docs/tasks/payloads.md and examples/recipes/payloads. */
-import { readdirSync } from "node:fs";
-import { symlink } from "node:fs/promises";
+import { readdirSync, readFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { blocks } from "../../project/docs/markdown.ts";
 import { recipe } from "../../project/docs/recipes.ts";
+import { makeProject } from "../../support/project.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 
-const PAGE = await Bun.file(join(ROOT, "docs/tasks/payloads.md")).text();
+const PAGE = readFileSync(join(ROOT, "docs/tasks/payloads.md"), "utf8");
 const FILES = readdirSync(join(ROOT, "examples/recipes/payloads")).filter((name) => !name.endsWith(".d.ts"));
 export const RECIPES = [...blocks(PAGE, "ts"), ...FILES.sort().map((name) => recipe(`payloads/${name}`))];
 export const SWITCH_OF_IDS = blocks(PAGE, "js").find((code) => code.includes("source.lsn")) ?? "";
@@ -15,16 +16,14 @@ export const SWITCH_OF_IDS = blocks(PAGE, "js").find((code) => code.includes("so
 /** Returns the paths of the modules, and of their `shop.ts`. */
 export async function writeRecipes(folder: string, registryUrl: string): Promise<{ modules: string[]; shop: string }> {
   const shop = join(folder, "shop.ts");
-  await Bun.write(
+  await writeFile(
     shop,
     `export const registryUrl = "${registryUrl}";
      export const handled: [string, unknown][] = [];
      export const handle = async (reference: string, what: unknown) => void handled.push([reference, what]);`,
   );
-  await Bun.write(join(folder, "package.json"), '{ "type": "module" }');
-  await symlink(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  makeProject(folder);
   const modules = RECIPES.map((_, i) => join(folder, `recipe-${i}.ts`));
-  for (const [i, code] of RECIPES.entries())
-    await Bun.write(modules[i]!, code.replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`));
+  for (const [i, code] of RECIPES.entries()) await writeFile(modules[i]!, code);
   return { modules, shop };
 }

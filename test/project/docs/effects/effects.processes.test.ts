@@ -1,11 +1,22 @@
 /** People copy the manual's task modules, so each meets a second send, a rerun and a crash. See `trial.ts`. */
 import { expect, test } from "bun:test";
-import { symlink } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort, startProcess, temporaryFolder } from "../../../support/servers/processes.ts";
+import { BUN, RUNTIMES } from "../../../support/nodejs/runtimes.ts";
+import { temporaryProject } from "../../../support/project.ts";
+import { freePort, startProcess } from "../../../support/servers/processes.ts";
 import type { Fault } from "./faults.ts";
-import { codeOf, type Module, modulesIn, WITHOUT_SERVERS, ROOT, timesIn, WITH_NEST, WITH_POSTGRES } from "./modules.ts";
-import { expectEachEffectOnce } from "./trial.ts";
+import {
+  codeOf,
+  type Module,
+  modulesIn,
+  read,
+  WITHOUT_SERVERS,
+  ROOT,
+  timesIn,
+  WITH_NEST,
+  WITH_POSTGRES,
+} from "./modules.ts";
+import { expectEachEffectOnce, expectOneRunEach } from "./trial.ts";
 
 const FILES = [
   "README.md",
@@ -21,25 +32,39 @@ const WITHOUT_EFFECT = [
   "docs/tasks/outbox.md",
   "docs/tasks/schedules.md",
 ];
-const SAMPLES = ["readme", "row", "several-steps", "refund", "bulk-insert", "emails-example", "webhooks-example"];
+const SAMPLES = ["readme", "row", "several-steps", "refund", "bulk-api", "emails-example", "webhooks-example"];
 
-async function run(modules: Record<string, Module>): Promise<void> {
-  await using folder = await temporaryFolder("vouch-effects");
-  await symlink(join(ROOT, "node_modules"), join(folder.path, "node_modules"));
-  await expectEachEffectOnce(folder.path, modules);
+async function run(modules: Record<string, Module>, runtime = BUN): Promise<void> {
+  await using project = await temporaryProject("vouch-effects");
+  await expectEachEffectOnce(project.path, modules, runtime);
 }
+
+const filesIn = (patterns: readonly string[]): string[] =>
+  patterns.flatMap((each) => [...new Bun.Glob(each).scanSync(ROOT)]);
 
 test("each module that has an effect is in a trial", () => {
   const tried = [WITHOUT_SERVERS, WITH_POSTGRES, WITH_NEST].flatMap((group) => Object.values(group).map(codeOf));
-  const files = FILES.flatMap((pattern) => [...new Bun.Glob(pattern).scanSync(ROOT)]);
-  const untried = files.filter((file) => modulesIn(file).some((code) => !tried.includes(code)));
+  const untried = filesIn(FILES).filter((file) => modulesIn(file).some((code) => !tried.includes(code)));
   expect(untried.filter((file) => !WITHOUT_EFFECT.includes(file))).toEqual([]);
+});
+
+test("no example, and no task module of the manual, uses what only Bun has", () => {
+  const examples = filesIn(["examples/**/*.{ts,js}"]).filter((file) => !/node_modules|\/dist\//.test(file));
+  const usesBun = (code: string): boolean =>
+    /\bBun\.\w|["/]bun[":]|import\.meta\.(dir|path|file)\b|\b(keepalive|timeout): false/.test(code);
+  expect(examples.filter((file) => usesBun(read(file)))).toEqual([]);
+  expect(filesIn(FILES).filter((file) => modulesIn(file).some(usesBun))).toEqual([]);
+});
+
+test.each(RUNTIMES)("on %s, each module runs a task that is sent twice once", async (_, runtime) => {
+  await using project = await temporaryProject("vouch-effects");
+  await expectOneRunEach(project.path, WITHOUT_SERVERS, runtime);
 });
 
 test("a module of each kind has each effect once", () =>
   run(Object.fromEntries(SAMPLES.map((name) => [name, WITHOUT_SERVERS[name]!]))));
 
-test("[long] all modules have each effect once", () => run(WITHOUT_SERVERS));
+test.each(RUNTIMES)("[long] on %s, all modules have each effect once", (_, runtime) => run(WITHOUT_SERVERS, runtime));
 
 test("[long] the service in Python has each effect once", async () => {
   const service = `http://127.0.0.1:${await freePort()}`;

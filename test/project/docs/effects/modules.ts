@@ -50,6 +50,14 @@ export function codeOf({ file, topic }: Pick<Module, "file" | "topic">): string 
   return code;
 }
 
+/** Only the addresses in a module's code are changed, because the modules of one process share its variables. */
+export function withAddresses(code: string, given: { url: string; service?: string; database?: string }): string {
+  return code
+    .replaceAll(/https?:\/\/[a-z][\w.:]+/g, given.service ?? given.url)
+    .replaceAll(/process\.env\.DATABASE_(URL|FILE)/g, JSON.stringify(given.database ?? ":memory:"))
+    .replaceAll(/process\.env(\.\w+_URL|\["\w+_URL"\])/g, JSON.stringify(given.url));
+}
+
 /** Each task pays another power of ten, so a digit of the balance says how often it was booked. */
 export const centsOf = (fault: Fault): number => 10 ** FAULTS.indexOf(fault);
 export const timesIn = (balance: unknown, fault: Fault): number => Math.floor(Number(balance) / centsOf(fault)) % 10;
@@ -85,7 +93,8 @@ const SHOP = {
 };
 
 function format(file: string, topic: string, payload: Module["payload"], more: Partial<Module> = {}): Module {
-  const shop = `${CALLS} export const registryUrl = url, handle = (reference, what) => post("/", reference, Bun.inspect(what));`;
+  const shop = `${CALLS} import { inspect } from "node:util";
+    export const registryUrl = url, handle = (reference, what) => post("/", reference, inspect(what));`;
   return { file, topic, payload, files: { "shop.ts": shop }, ...more };
 }
 
@@ -142,7 +151,7 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     file: "docs/operate/sizing.md",
     topic: "archives",
     payload: (id) => ({ id }),
-    count: (fault, folder) => readdirSync(`${folder}/../archive`).filter((file) => file.includes(fault)).length,
+    count: (fault, folder) => readdirSync(`${folder}/..`).filter((file) => file === `archive-${fault}.gz`).length,
   },
   "http-handler": { file: "docs/tasks/http-handlers.md", topic: "payments", payload: payment },
 
@@ -195,7 +204,7 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     file: `${RECIPES}/debounce.ts`,
     topic: "indexing",
     payload: (id) => ({ id }),
-    after: `${FOR_EACH_ID} await sql\`insert or ignore into documents values (\${id}, 'text', 0)\`;`,
+    after: `${FOR_EACH_ID} database.prepare("insert or ignore into documents values (?, 'text', 0)").run(id);`,
     idempotentBy: samePut,
   },
 
@@ -209,15 +218,6 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
   },
   refund: { file: REFUND, topic: "refunds", payload: (order) => order, files: SHOP },
 
-  "bulk-insert": {
-    file: "docs/tasks/batches.md",
-    topic: "readings",
-    payload: (sensor) => ({ sensor, degrees: 1 }),
-    after:
-      "await sql`pragma busy_timeout = 5000`; await sql`create table if not exists readings (reference, sensor, degrees)`;",
-    count: (fault, folder) =>
-      selectNumber(`${folder}/shop.sqlite`, "SELECT count(*) FROM readings WHERE sensor = ?", fault),
-  },
   "batched-requests": { file: `${RECIPES}/batched-requests.ts`, topic: "webhooks", payload: webhook },
   "bulk-api": { file: `${RECIPES}/bulk-api.ts`, topic: "contacts", payload: mail },
 
@@ -291,6 +291,11 @@ export const WITH_POSTGRES = {
   },
   Kysely: { file: `${RECIPES}/orms/kysely-tasks.js`, topic: "deposits", payload: deposit },
   Prisma: { file: `${RECIPES}/orms/prisma-tasks.js`, topic: "deposits", payload: deposit },
+  "bulk-insert": {
+    file: "docs/tasks/batches.md",
+    topic: "readings",
+    payload: (fault) => ({ sensor: fault, degrees: centsOf(fault) }),
+  },
   fences: {
     file: `${RECIPES}/fences.js`,
     topic: "payments",

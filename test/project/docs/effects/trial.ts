@@ -14,10 +14,10 @@ import { createClient } from "../../../../src/sdk/client/index.ts";
 import { openEmbeddedTaskLog } from "../../../../src/backends/task-log/embedded/embedded-task-log.ts";
 import type { TaskLog } from "../../../../src/backends/task-log/task-log.ts";
 import { TEST_TIMING } from "../../../support/cluster-servers.ts";
-import { VOUCH } from "../../../support/program.ts";
+import { BUN, type Runtime } from "../../../support/nodejs/runtimes.ts";
 import { type ChildProcess, startProcess, waitUntil } from "../../../support/servers/processes.ts";
 import { type Fault, FAULTS, type Step } from "./faults.ts";
-import { codeOf, type Module } from "./modules.ts";
+import { codeOf, type Module, withAddresses } from "./modules.ts";
 import { Receiver } from "./receiver.ts";
 
 const LIMIT_MS = 90_000;
@@ -32,6 +32,8 @@ const NODE = {
   handlerTimeoutMs: LIMIT_MS,
 };
 
+type Modules = Record<string, Module>;
+
 interface Subject {
   /** Its topic in the trial, and its folder. */
   readonly name: string;
@@ -40,26 +42,35 @@ interface Subject {
 }
 
 /** `folder` must have the packages that the modules import. */
-export async function expectEachEffectOnce(folder: string, modules: Record<string, Module>): Promise<void> {
-  await using trial = new Trial(folder, modules);
+export async function expectEachEffectOnce(folder: string, modules: Modules, runtime = BUN): Promise<void> {
+  await using trial = new Trial(folder, modules, runtime);
   await trial.install();
   await trial.runUntilCrash();
   await trial.recover();
   await trial.sendAgain();
-  expect(await trial.wrongCounts()).toEqual([]);
-  expect(trial.steps().filter(({ answer = "executed" }) => answer !== "executed")).toEqual([]);
+  await trial.expectCounts(FAULTS);
+}
+
+/** The short form: each module gets one task twice, and the node is stopped. */
+export async function expectOneRunEach(folder: string, modules: Modules, runtime: Runtime): Promise<void> {
+  await using trial = new Trial(folder, modules, runtime);
+  await trial.install();
+  await trial.runWithoutFaults();
+  await trial.expectCounts(["sent-twice"]);
 }
 
 class Trial implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   readonly #folder: string;
+  readonly #runtime: Runtime;
   readonly #subjects: readonly Subject[];
   readonly #topics: readonly string[];
   readonly #log: TaskLog;
   #node!: ChildProcess;
   #url = "";
 
-  constructor(folder: string, modules: Record<string, Module>) {
+  constructor(folder: string, modules: Modules, runtime: Runtime) {
+    this.#runtime = runtime;
     this.#folder = folder;
     this.#log = this.#stack.adopt(openEmbeddedTaskLog({ directory: join(folder, "data") }), (log) => log.close());
     this.#subjects = Object.entries(modules).map(([name, module]) => ({
@@ -77,6 +88,13 @@ class Trial implements AsyncDisposable {
     for (const topic of this.#topics) await this.#log.admin().createTopic(topic, 1);
     await Bun.write(join(this.#folder, "node.json"), JSON.stringify(NODE));
     await Bun.write(join(this.#folder, "steps"), "");
+  }
+
+  async runWithoutFaults(): Promise<void> {
+    await this.#send(["sent-twice", "sent-twice"]);
+    await this.#start("first");
+    await this.#waitForEffects(["sent-twice"]);
+    await this.#stop();
   }
 
   /** Sends in rounds, so that no task shares a batch with another task's faulty request. */
@@ -119,30 +137,27 @@ class Trial implements AsyncDisposable {
     };
     await Promise.all(this.#subjects.flatMap((subject) => FAULTS.map((fault) => review(subject, fault))));
     // Otherwise the second send could make up for a lost effect.
-    await this.#waitForEach(FAULTS, async (subject, fault) => {
-      return (await this.#count(subject, fault)).filter(Boolean).length >= (subject.module.steps ?? 1);
-    });
+    await this.#waitForEffects(FAULTS);
   }
 
   async sendAgain(): Promise<void> {
     await this.#send(FAULTS);
-    await this.#waitForCommits();
-    this.#node.kill("SIGTERM");
-    expect(await this.#node.exited, this.#node.output()).toBe(0);
+    await this.#stop();
   }
 
-  async wrongCounts(): Promise<string[]> {
+  async expectCounts(faults: readonly Fault[]): Promise<void> {
     const wrong: string[] = [];
     for (const subject of this.#subjects)
-      for (const fault of FAULTS) {
+      for (const fault of faults) {
         const counts = await this.#count(subject, fault);
         if (!Bun.deepEquals(counts, Array(subject.module.steps ?? 1).fill(1)))
           wrong.push(`${subject.name}, ${fault}: ${counts.join()}`);
       }
-    return wrong;
+    expect(wrong).toEqual([]);
+    expect(this.#steps().filter(({ answer = "executed" }) => answer !== "executed")).toEqual([]);
   }
 
-  steps(): Step[] {
+  #steps(): Step[] {
     return Bun.JSONL.parse(readFileSync(join(this.#folder, "steps"), "utf8")) as Step[];
   }
 
@@ -151,12 +166,24 @@ class Trial implements AsyncDisposable {
   }
 
   async #start(life: "first" | "second"): Promise<void> {
-    const argv = [...VOUCH, "run", ...this.#subjects.map(({ name }) => `${name}/trial.ts`), "--config", "node.json"];
+    const argv = [
+      ...this.#runtime.vouch,
+      "run",
+      ...this.#subjects.map(({ name }) => `${this.#folder}/${name}/trial.ts`),
+      "--config",
+      "node.json",
+    ];
     const env = { LIFE: life, NODE_ENV: "production" };
     this.#node = this.#stack.use(startProcess("node", argv, { cwd: this.#folder, env }));
     const address = /"httpAddress":"([^"]+)"/;
     await this.#node.waitForOutput(address, LIMIT_MS);
     this.#url = `http://${address.exec(this.#node.output())![1]}`;
+  }
+
+  async #stop(): Promise<void> {
+    await this.#waitForCommits();
+    this.#node.kill("SIGTERM");
+    expect(await this.#node.exited, this.#node.output()).toBe(0);
   }
 
   async #send(faults: readonly Fault[]): Promise<void> {
@@ -172,7 +199,7 @@ class Trial implements AsyncDisposable {
   }
 
   #lastStep({ name }: Subject, fault: Fault): Step | undefined {
-    return this.steps().findLast((step) => step.topic === name && step.fault === fault);
+    return this.#steps().findLast((step) => step.topic === name && step.fault === fault);
   }
 
   async #count({ name, module, receiver }: Subject, fault: Fault): Promise<number[]> {
@@ -185,6 +212,12 @@ class Trial implements AsyncDisposable {
   ): Promise<void> {
     for (const subject of this.#subjects)
       for (const fault of faults) await this.#waitFor(`${subject.name}, ${fault}`, () => holds(subject, fault));
+  }
+
+  #waitForEffects(faults: readonly Fault[]): Promise<void> {
+    return this.#waitForEach(faults, async (subject, fault) => {
+      return (await this.#count(subject, fault)).filter(Boolean).length >= (subject.module.steps ?? 1);
+    });
   }
 
   async #waitForCommits(): Promise<void> {
@@ -202,13 +235,8 @@ class Trial implements AsyncDisposable {
   }
 }
 
-/** Only the addresses in a module's code are changed, because the modules of one node share its variables. */
 function filesOf({ name, module, receiver }: Subject): Record<string, string> {
-  const pointAtTest = (code: string): string =>
-    code
-      .replaceAll("process.env.DATABASE_URL", JSON.stringify(module.database ?? `sqlite://${name}/shop.sqlite`))
-      .replaceAll(/process\.env(\.\w+_URL|\["\w+_URL"\])/g, JSON.stringify(receiver.url))
-      .replaceAll(/https?:\/\/[a-z][\w.:]+/g, module.service ?? receiver.url);
+  const addresses = { url: receiver.url, database: `${name}/shop.sqlite`, ...module };
   const files = {
     ...module.files,
     "tasks.ts": `${module.before ?? ""}\n${codeOf(module)}\n${module.after ?? ""}`,
@@ -227,5 +255,5 @@ function filesOf({ name, module, receiver }: Subject): Record<string, string> {
       const followUps = ${JSON.stringify(module.followUps ?? [])}.map((topic) => withFaults(find(topic), topic));
       export default [withFaults(find("${module.topic}"), "${name}"), ...followUps];`,
   };
-  return Object.fromEntries(Object.entries(files).map(([file, code]) => [file, pointAtTest(code)]));
+  return Object.fromEntries(Object.entries(files).map(([file, code]) => [file, withAddresses(code, addresses)]));
 }

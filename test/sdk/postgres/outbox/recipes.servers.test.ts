@@ -4,10 +4,11 @@ import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../../../project/docs/effects/faults.ts";
 import { type Module, timesIn, WITH_POSTGRES } from "../../../project/docs/effects/modules.ts";
-import { expectEachEffectOnce } from "../../../project/docs/effects/trial.ts";
+import { expectEachEffectOnce, expectOneRunEach } from "../../../project/docs/effects/trial.ts";
 import { blocks } from "../../../project/docs/markdown.ts";
 import { recipe } from "../../../project/docs/recipes.ts";
 import { ROOT } from "../../../support/cluster-node.ts";
+import { RUNTIMES } from "../../../support/nodejs/runtimes.ts";
 import { VOUCH } from "../../../support/program.ts";
 import { startRestartablePostgres } from "../../../support/servers/postgres.ts";
 import { freePort, startProcess, temporaryFolder } from "../../../support/servers/processes.ts";
@@ -68,6 +69,8 @@ const CHECK_AT_COMMIT = "ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD UNI
 const CHANGE_ACCOUNT = `ALTER TABLE orders ADD turn int; CREATE FUNCTION book() RETURNS trigger LANGUAGE plpgsql AS $$
   BEGIN UPDATE accounts SET cents = cents + 1 RETURNING cents INTO NEW.turn; RETURN NEW; END $$;
   CREATE TRIGGER book BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION book()`;
+const TABLES = `CREATE TABLE task_fences (reference text PRIMARY KEY, token text COLLATE "C" NOT NULL);
+  CREATE TABLE readings (reference text, sensor text, degrees int)`;
 const ORMS: [name: string, mark: string, packages: readonly string[]][] = [
   ["drizzle", "", []],
   ["Kysely", " [long]", KYSELY],
@@ -152,44 +155,56 @@ test.each(ORMS)(
   },
 );
 
-test("[long] each handler has its effect once through a second send, a rerun and a crash", async () => {
-  const { fences, ...deposits } = WITH_POSTGRES;
-  const { path, pool, url, run } = await openProject(["", ""], [...KYSELY, ...PRISMA, "drizzle-orm@0.45.4"]);
-  await run("node", "node_modules/prisma/build/index.js", "generate");
-  await pool.query('CREATE TABLE task_fences (reference text PRIMARY KEY, token text COLLATE "C" NOT NULL)');
-  const modules: Record<string, Module> = { fences: { ...fences, database: url } };
-  for (const [name, module] of Object.entries(deposits)) {
-    const own = await newDatabase(stack, serverUrl);
-    own.pool.on("error", () => undefined); // a later test restarts the server
-    const count = async (fault: Fault) => timesIn((await own.column("SELECT cents FROM accounts"))[0], fault);
-    modules[name] = { ...module, database: own.url, count };
+/** Gives each of the modules a database. */
+async function withDatabases(names: readonly (keyof typeof WITH_POSTGRES)[]): Promise<Record<string, Module>> {
+  const modules: Record<string, Module> = {};
+  for (const name of names) {
+    const { pool, url, column } = await newDatabase(stack, serverUrl);
+    pool.on("error", () => undefined); // a later test restarts the server
+    await pool.query(TABLES);
+    const sum = name === "bulk-insert" ? "SELECT sum(degrees) FROM readings" : "SELECT cents FROM accounts";
+    const count = async (fault: Fault) => timesIn((await column(sum))[0], fault);
+    modules[name] = { ...WITH_POSTGRES[name], database: url, ...(name !== "fences" && { count }) };
   }
-  await expectEachEffectOnce(path, modules);
+  return modules;
+}
+
+test.each(RUNTIMES)("on %s, each handler that needs no further package runs its task once", async (_, runtime) => {
+  const { path } = await openProject(["", ""]);
+  await expectOneRunEach(path, await withDatabases(["pg", "drizzle", "bulk-insert", "fences"]), runtime);
 });
+
+test.each(RUNTIMES)(
+  "[long] on %s, each handler has its effect once through a second send, a rerun and a crash",
+  async (_, runtime) => {
+    const { path, run } = await openProject(["", ""], [...KYSELY, ...PRISMA, "drizzle-orm@0.45.4"]);
+    await run("node", "node_modules/prisma/build/index.js", "generate");
+    const names = Object.keys(WITH_POSTGRES) as (keyof typeof WITH_POSTGRES)[];
+    await expectEachEffectOnce(path, await withDatabases(names), runtime);
+  },
+);
 
 const PG_EXAMPLES = [
   await exampleOf("outbox.md", "placeOrder"),
   await exampleOf("postgres.md", "postgresTasks"),
+  await exampleOf("batches.md", "new pg.Pool", "ts"),
   recipe("fences.js"),
 ];
-const BUN_EXAMPLES = [await exampleOf("batches.md", "new SQL", "ts"), recipe("row.ts").replace(/.*SQLite only.*/, "")];
 
-test.each<[string, string, readonly string[], readonly string[]]>([
-  ["pg", "", [], PG_EXAMPLES],
-  ["Bun's SQL", " [long]", [], BUN_EXAMPLES],
-  ...ORMS.map((orm): [...typeof orm, string[]] => [...orm, recipesOf(orm[0])]),
+test.each<[string, string, readonly string[], readonly string[], string]>([
+  ["pg", "", [], PG_EXAMPLES, "node"],
+  ["pg", ", on Bun [long]", [], PG_EXAMPLES, process.execPath],
+  ...ORMS.map((orm): [...typeof orm, string[], string] => [...orm, recipesOf(orm[0]), "node"]),
 ])(
   "the examples with %s outlive a restart of PostgreSQL in the middle of a transaction%s",
-  async (_, __, packages, examples) => {
+  async (_, __, packages, examples, program) => {
     const { pool, column, path, start } = await openProject(examples, packages);
-    await pool.query(`CREATE TABLE task_fences (reference text PRIMARY KEY, token text);
-    CREATE TABLE readings (reference text, sensor text, degrees int); CREATE TABLE done (task text)`);
-    const [runtime, suffix] = examples === BUN_EXAMPLES ? [process.execPath, "ts"] : ["node", "js"];
-    await Promise.all(examples.map((example, i) => Bun.write(join(path, `${i}.${suffix}`), example)));
-    const children = examples.map((_, i) => start(runtime, "outlive.js", `./${i}.${suffix}`));
+    await pool.query(TABLES);
+    await Promise.all(examples.map((example, i) => Bun.write(join(path, `${i}.ts`), example)));
+    const children = examples.map((_, i) => start(program, "outlive.js", `./${i}.ts`));
     await Promise.all(children.map((child) => child.waitForOutput(/the example works/, LIMIT_MS)));
     const holder = (await pool.connect()).on("error", () => undefined);
-    await holder.query("BEGIN; LOCK orders, accounts, task_fences, readings, done");
+    await holder.query("BEGIN; LOCK orders, accounts, task_fences, readings");
     await until(
       "each example to wait",
       async () => (await column("SELECT 1 FROM pg_locks WHERE NOT granted")).length >= examples.length,
