@@ -34,6 +34,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/util/bun-version.ts": "refuses an old Bun before anything else is loaded",
   "src/util/boot-clock.ts": "reads /proc/uptime",
   "src/util/exit-code.ts": "how a real process ends",
+  "src/util/inspector.ts": "looks for a debugger",
   "src/config/bun-variables.ts": "restarts the process",
   "src/backends/task-log/kafka":
     "kafkajs on sockets; the simulated task log is in its place and passes the same conformance suite",
