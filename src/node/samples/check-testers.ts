@@ -1,6 +1,7 @@
 /** Gives each topic that needs one its `CheckTester`, and connects them to the coordinator and the alarms (R33). */
 import type { Coordinator, TopicList } from "../../backends/coordinator/coordinator.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
+import { lostFollowUpText, missesText } from "./alarm-texts.ts";
 import { CheckTester, type TesterOptions } from "./check-tester.ts";
 import { FindingsStore } from "./findings.ts";
 
@@ -39,11 +40,11 @@ export class CheckTesters {
 
   /** Each topic, with the message of its alarm `check-misses` or "". */
   get misses(): Iterable<readonly [string, string]> {
-    return this.byTopic.values().map((tester) => [tester.type.topic, tester.describeMisses(this.#isDev)] as const);
+    return this.byTopic.values().map((tester) => [tester.type.topic, missesText(tester, this.#isDev)] as const);
   }
 
   /** Each topic, with the message of its alarm `check-follow-ups` or "". */
   get lostFollowUps(): Iterable<readonly [string, string]> {
-    return this.byTopic.values().map((tester) => [tester.type.topic, tester.describeLostFollowUp()] as const);
+    return this.byTopic.values().map((tester) => [tester.type.topic, lostFollowUpText(tester)] as const);
   }
 }

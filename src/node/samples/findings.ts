@@ -14,7 +14,7 @@ const NO_FINDINGS: CheckFindings = { missed: [], unsettled: [] };
 const REFRESH_MS = 1_000;
 
 /** It is applied to the newest record, perhaps more than once. */
-type Change = (findings: CheckFindings) => CheckFindings;
+export type Change = (findings: CheckFindings) => CheckFindings;
 
 export class FindingsStore {
   readonly #coordinator: Pick<Coordinator, "changeTopicList">;
