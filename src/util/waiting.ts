@@ -60,6 +60,34 @@ export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
+/** Runs the rounds of a poll in the background, one at a time. */
+export class BackgroundPoll {
+  readonly #everyMs: number;
+  readonly #onError: (error: unknown) => void;
+  #dueAt = -Infinity;
+  #isRunning = false;
+
+  constructor(everyMs: number, onError: (error: unknown) => void = () => undefined) {
+    this.#everyMs = everyMs;
+    this.#onError = onError;
+  }
+
+  /** Begins a round, unless the last one still runs, or began less than `everyMs` ago. */
+  runIfDue(now: number, round: () => Promise<unknown>): void {
+    if (this.#isRunning || now < this.#dueAt) return;
+    this.#isRunning = true;
+    this.#dueAt = now + this.#everyMs;
+    void round()
+      .catch(this.#onError)
+      .finally(() => (this.#isRunning = false));
+  }
+
+  /** Brings the next round forward to this time. */
+  makeDue(at: number): void {
+    this.#dueAt = Math.min(this.#dueAt, at);
+  }
+}
+
 /**
  * Repeats an action, which gets how late its timer was. Waking an idle process costs more than a small action. So a
  * caller that is awake anyway can run the action a little early, with `runIfNearlyDue`.

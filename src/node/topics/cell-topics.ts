@@ -11,6 +11,7 @@ import { nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
 import { FAILED_CALLS_SUFFIX } from "../../tasks/loading/on-failed.ts";
 import { ConfigurationError, describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import { BackgroundPoll } from "../../util/waiting.ts";
 import { nameOf } from "../pauses/acks.ts";
 import { smallLaterWarning } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
@@ -51,8 +52,9 @@ export class CellTopics {
   /** The version of the list that this node knows. */
   #version = 0;
   #list: TopicList = { topics: [], known: [] };
-  #pollsAt = 0;
-  #isPolling = false;
+  readonly #rounds = new BackgroundPoll(POLL_MS, (error) =>
+    this.#options.log("warn", `the list of the cell's topics: ${describeError(error)}; it will be tried again`, {}),
+  );
   #begun: readonly string[] = [];
   /** The last messages about topics that wait for other nodes, so that they are logged only once. */
   #loggedWaits = "";
@@ -116,17 +118,7 @@ export class CellTopics {
 
   /** Call this regularly. */
   poll(now: number): void {
-    if (this.#isPolling || now < this.#pollsAt) return;
-    this.#isPolling = true;
-    void this.#poll()
-      .then((list) => this.#settleTimes.lower(list, now))
-      .catch((error: unknown) =>
-        this.#options.log("warn", `the list of the cell's topics: ${describeError(error)}; it will be tried again`, {}),
-      )
-      .finally(() => {
-        this.#isPolling = false;
-        this.#pollsAt = now + POLL_MS;
-      });
+    this.#rounds.runIfDue(now, async () => this.#settleTimes.lower(await this.#poll(), now));
   }
 
   /**

@@ -8,6 +8,7 @@ import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { closing } from "../../util/closing.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
+import { BackgroundPoll } from "../../util/waiting.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { describeTaskLoss, type SettingsByTopic } from "./task-loss.ts";
 import { beginTopic, waitText } from "./topic-start.ts";
@@ -25,7 +26,8 @@ export class NewTopics {
   readonly #topics: Map<string, OpenedTopic>;
   readonly #missing: Set<string>;
   readonly #messages: Map<string, string>;
-  #isPolling = false;
+  /** If the brokers or the coordinator are unreachable, other alarms report it. */
+  readonly #poll = new BackgroundPoll(0);
 
   constructor(options: NewTopicsOptions, own: readonly OpenedTopic[], onBegin: (topic: string) => void) {
     this.#options = options;
@@ -52,12 +54,7 @@ export class NewTopics {
 
   /** Call this every few seconds. */
   poll(): void {
-    if (this.#topics.size === 0 || this.#isPolling) return;
-    this.#isPolling = true;
-    // If the brokers or the coordinator are unreachable, other alarms report it.
-    void this.#inspect()
-      .catch(() => undefined)
-      .then(() => (this.#isPolling = false));
+    if (this.#topics.size > 0) this.#poll.runIfDue(0, () => this.#inspect());
   }
 
   async #inspect(): Promise<void> {

@@ -8,6 +8,7 @@
 import { durationText } from "../../admin/text/words.ts";
 import { closing } from "../../util/closing.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
+import { BackgroundPoll } from "../../util/waiting.ts";
 import type { TopicHandlers } from "../topics/cell-topics.ts";
 import { OtherCells } from "./other-cells.ts";
 import { type RoundOptions, type TrimmedTopic, type TrimResult, TrimRound } from "./trim-round.ts";
@@ -39,8 +40,8 @@ export class Trimmer {
   /** The marked topics. A round that outlasts the leadership writes into a map that has been replaced. */
   #states = new Map<string, TopicState>();
   #topicCount = 0;
-  #pollsAt = 0;
-  #isPolling = false;
+  /** If the brokers are unreachable, other alarms report it. */
+  readonly #poll = new BackgroundPoll(SETTINGS_EVERY_MS);
 
   constructor(options: RoundOptions) {
     this.#options = options;
@@ -55,17 +56,12 @@ export class Trimmer {
   /** Call this regularly. `topics`: those of the cell, or none if this node does not lead. */
   poll(topics: readonly WatchedTopic[], now: number): void {
     if (topics.length === 0 && this.#topicCount > 0) this.#states = new Map();
-    if (topics.length !== this.#topicCount) this.#pollsAt = now;
+    if (topics.length !== this.#topicCount) this.#poll.makeDue(now);
     this.#topicCount = topics.length;
-    if (topics.length === 0 || this.#isPolling || now < this.#pollsAt) return;
-    this.#isPolling = true;
-    this.#pollsAt = now + SETTINGS_EVERY_MS;
+    if (topics.length === 0) return;
     // A dead letter is needed until its task is rerun or closed, long after its call of `onFailed` has finished.
     const taskTopics = topics.filter(({ hasDeadLetters }) => hasDeadLetters !== true);
-    // If the brokers are unreachable, other alarms report it.
-    void this.#trimDue(taskTopics, this.#states, now)
-      .catch(() => undefined)
-      .then(() => (this.#isPolling = false));
+    this.#poll.runIfDue(now, () => this.#trimDue(taskTopics, this.#states, now));
   }
 
   async #trimDue(topics: readonly WatchedTopic[], states: Map<string, TopicState>, now: number): Promise<void> {
@@ -84,7 +80,7 @@ export class Trimmer {
       const last = states.get(topic) ?? NEW_TOPIC;
       const next = now < last.dueAt ? last : await trimTopic(round, { ...trimmed, keepsFinishedMs }, last, now);
       states.set(topic, next);
-      this.#pollsAt = Math.min(this.#pollsAt, next.dueAt);
+      this.#poll.makeDue(next.dueAt);
     }
   }
 }
