@@ -82,6 +82,17 @@ test("R23f: if the partition moves while a handler hangs, the new owner waits un
   expect(member.core.member.state.revoked.get(0, 0)).toMatchObject({ openRun: LastRunEnd.unknown });
 });
 
+test("R23f: a question that comes just when the effects of a hung handler have settled is not answered with running", () => {
+  const member = granted(1, { topic: { effectSettleMs: SETTLE_MS } });
+  hangs(member);
+  member.step({ type: "side-topic-result", partitionId: 0, offset: 0, acknowledged: true });
+  member.end(0, "unknown");
+  member.step({ type: "drain" });
+  member.lose();
+  member.now += SETTLE_MS;
+  expect(member.ask(0, 1, true)).toBe("unknown");
+});
+
 test("R23f: a handler begins to hang while its partition is away: the row about its end has the task id", () => {
   const member = granted(0).deliver(0, 1, ["pay-7"]);
   member.answerAll();

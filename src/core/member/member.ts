@@ -310,6 +310,8 @@ export class Member {
         // The leader asks about tasks that this node holds, because another record waits for them. With `revoke` it
         // wants the grant back.
         state.unreported.hurry();
+        // Else "running" could be out of date when it is sent.
+        state.hangs.advance();
         this.#send({
           kind: "answer",
           epoch: state.epoch,
