@@ -130,7 +130,7 @@ const OVERDUE = {
   "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
   "leader-silent": () => "the leader's answer, which is late",
   "table-full": () => "room in the leader's table (--table-slots-max)",
-  repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
+  repeats: () => "a turn: the tasks before it may have run already, which is looked up first",
   // The next four: no limit is reached at this moment, so these must be over soon.
   turn: ({ code, topic }) =>
     `a turn: tasks before it are being started${code === "turn" ? "" : `, ${topic.slotsMax} at a time (concurrency)`}`,

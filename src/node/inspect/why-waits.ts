@@ -144,8 +144,10 @@ export class WaitFinder {
   }
 
   /** If the scheduler has no reason at this very moment, a limit may still set the pace of the tasks ahead. */
-  #refine({ partitionId, lanes }: PartitionState, reason: Reason | null): WaitReason {
+  #refine({ partitionId, lanes, granted }: PartitionState, reason: Reason | null): WaitReason {
     const { share, health, slotsMax, used } = this.state.slots.of(partitionId);
+    // "repeats" tells of the last claim, which can be long ago. It explains nothing if tasks could not start anyway.
+    if (reason === "repeats" && (health.isSlowed || granted > 0)) reason = null;
     if (reason !== null) return reason === "cell-slots" && share!.isWithheld ? "cell-slots-withheld" : reason;
     if (health.isSlowed) return health.breaker.isOpen ? "circuit-breaker" : "failing";
     const { perSecond = Infinity, concurrency = Infinity, slots = Infinity } = share ?? {};
