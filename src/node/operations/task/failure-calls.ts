@@ -11,6 +11,7 @@ import { byTime } from "../../../admin/api/history.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../../../admin/api/task-end.ts";
 import type { RelatedTask } from "../../../admin/api/task-runs.ts";
 import type { FollowUpState, TaskStatus } from "../../../admin/api/task-story.ts";
+import type { TaskType } from "../../../tasks/definition/task-type.ts";
 import { readFailedRecordFacts, readFailureSource } from "../../../tasks/records/failure-call.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import { type FollowUpFacts, followUpStates } from "../../../admin/task-state/follow-up-states.ts";
@@ -24,6 +25,8 @@ export interface CallSource {
   readonly group: string;
   /** The cell's topics. A dead-letter topic is among them if its records are calls. */
   readonly topics: readonly string[];
+  /** The definitions, as far as they are known. */
+  readonly tasks?: readonly TaskType[];
   readonly logOf: (topic: string) => NamedLog;
   readonly partitionsOf: (topic: string) => Promise<number>;
   readonly lookUp: (task: RelatedTask) => Promise<FollowUpFacts>;
@@ -55,6 +58,8 @@ export async function findFailureCalls(
   const rows = ends.filter((row) => isDeadOrParked(JournalOutcome[row.end]) && source.topics.includes(row.letterTopic));
   const failures = [...new Map(rows.toSorted(byTime).map((row) => [positionText(row), row])).values()];
   if (failures.length === 0) return { calls: [], troubles: [] };
+  // Its topic may only share the dead-letter topic. Then only a dead letter that says so has a call, from an earlier release.
+  const lacksOnFailed = source.tasks?.some(({ topic, onFailed }) => topic === failures[0]!.topic && !onFailed) === true;
   const troubles = new Set<string>();
   if (failures.length > FAILURES_MAX) troubles.add(`only the last ${FAILURES_MAX} calls of onFailed are shown`);
   const searches = failures.slice(-FAILURES_MAX).map(async (failure) => {
@@ -70,16 +75,19 @@ export async function findFailureCalls(
       return [];
     }
   });
-  const letters = (await Promise.all(searches)).flat();
+  const letters = (await Promise.all(searches)).flat().filter(({ expectsCall }) => expectsCall || !lacksOnFailed);
+  if (lacksOnFailed && letters.length === 0) return { calls: [], troubles: [] };
+  const filtered = new Set<string>();
   const followUps = letters.map(({ topic, id }) => ({ topic, id }));
   const states = await followUpStates({ topic: "", id: "", followUps }, async (task) => {
     const facts = await source.lookUp(task);
     if (!followUps.includes(task) || facts.status.state !== "finished") return facts;
+    if (facts.row?.end === "filtered") filtered.add(task.id);
     if (!facts.row || isSecondHand(facts.row)) troubles.add(NO_DETAILS);
     return facts.row?.handlerSkipped ? { ...facts, status: SKIPPED } : facts;
   });
   const isNoCall = ({ id, state }: FollowUpState): boolean =>
-    state === "unknown" && letters.some((letter) => letter.id === id && !letter.expectsCall);
+    (state === "unknown" || filtered.has(id)) && letters.some((letter) => letter.id === id && !letter.expectsCall);
   return { calls: states.filter((each) => !isNoCall(each)), troubles: [...troubles] };
 }
 

@@ -22,7 +22,7 @@ beforeAll(async () => {
       [DeadLetterHeader.taskId]: `pay-${i}`,
       [DeadLetterHeader.origin]: `payouts:0:${i}`,
       [DeadLetterHeader.group]: i === 9 ? "another" : "vouch",
-      [DeadLetterHeader.onFailed]: String(BEGIN_MS + 1_000 * i),
+      ...(i !== 11 && { [DeadLetterHeader.onFailed]: String(BEGIN_MS + 1_000 * i) }),
     },
   }));
   await log.producer().send("payouts.dead", letters);
@@ -65,4 +65,8 @@ test("the dead letter of another cell or task is no call, and the story says tha
 
 test("if the node of a call died before its row, the story says that follow-ups may be missing", async () => {
   expect((await find(7, { callEnd: "executedElsewhere" })).troubles).toEqual([expect.stringContaining("follow-ups")]);
+});
+
+test("a dead letter that expects no call, and that the cell has skipped, is no call", async () => {
+  expect(await find(11, { callEnd: "filtered" })).toEqual({ calls: [], troubles: [] });
 });
