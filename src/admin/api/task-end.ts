@@ -49,6 +49,8 @@ export interface TaskEnd {
   readonly reranAfterUnknown?: true;
   /** Only if the run did not call the handler: `postgresTasks` found the task's row, or `onFailed` was skipped. */
   readonly handlerSkipped?: true;
+  /** Only if the task is parked although its check has answered "executed" (alarm `check-follow-ups`). */
+  readonly checkFound?: true;
   /** Only for a duplicate by `coalesce`: `first` is a task with another id, whose run stands for this one. */
   readonly coalesced?: true;
   readonly tookMs: number | null; // how long the last attempt took; null if the task was not executed

@@ -7,7 +7,7 @@ import type { DecisionAction } from "../../core/protocol/decisions.ts";
 import { NO_RUNS } from "../../core/protocol/runs.ts";
 import type { Trigger } from "../../core/protocol/operator.ts";
 import { escapeText, idText } from "../../util/escape.ts";
-import { counted, measuredText, timeText, operatorText, plainOutcome } from "./words.ts";
+import { counted, measuredText, NO_FOLLOW_UP, timeText, operatorText, plainOutcome } from "./words.ts";
 import { type NamedPosition, type TaskEnd, positionText } from "../api/task-end.ts";
 import type { PauseEntry } from "../api/history.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
@@ -68,7 +68,7 @@ function outcomeText(task: TaskEnd): string {
     case "failedForGood":
       return `dead: its handler on ${node} said that no attempt can succeed${whereText}, with the error`;
     case "parked":
-      return `parked by ${node}: nobody knows whether it ran${whereText}`;
+      return `parked by ${node}: ${task.checkFound ? NO_FOLLOW_UP : "nobody knows whether it ran"}${whereText}`;
     case "poison":
       if (task.abortedBy !== undefined) return `parked by ${node}: its last run may have had an effect${whereText}`;
       return `parked by ${node}: its runs took their process down, or did not end when they were told to, or an operator aborted one${whereText}`;

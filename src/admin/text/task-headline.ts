@@ -13,7 +13,7 @@ import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
 import { movedToRetry } from "./task-end-text.ts";
-import { ageText, counted, reasonWord, timeText } from "./words.ts";
+import { ageText, counted, NO_FOLLOW_UP, reasonWord, timeText } from "./words.ts";
 import { isWaitingDuplicate } from "../api/live-report.ts";
 
 export interface Headline {
@@ -79,6 +79,8 @@ function ofUnresolved(task: OpenTask, record: TaskRecordReport | undefined): Hea
   if (kind === "parked" && wasInterrupted(task))
     return { word: "interrupted", rest: `, as by a crash of its node, and now parked: ${todo}.`, tone };
   if (reasonWord(task) === "aborted") return say(`, because an operator has aborted it: ${todo}.`);
+  if (reasonWord(task) === "no follow-up")
+    return say(`, because ${NO_FOLLOW_UP}: repair the check, then run it again.`);
   if (reason === "poison") return say(`, because its runs timed out or killed their process: ${todo}.`);
   if (kind === "parked") return say(`, because it may have run: ${todo}.`);
   const why = reason === "failed-for-good" ? ", because its handler gave up" : afterAttempts(attempts);

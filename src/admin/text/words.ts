@@ -1,6 +1,6 @@
 /** Formats numbers, times and lists for sentences, in logs, on the command line and in the dashboard. */
 import { escapedJson, idText } from "../../util/escape.ts";
-import { ABORTED_BY } from "../../util/stored-texts.ts";
+import { ABORTED_BY, FOLLOW_UP_MISSING } from "../../util/stored-texts.ts";
 
 const NAMES_MAX = 3;
 /** Begins the sentence about a cell without problems. */
@@ -78,8 +78,12 @@ export function limitText({
   return [rate, concurrency && `${concurrency} at a time`].filter(Boolean).join(" and ");
 }
 
-/** Records and JSON give an aborted task the reason "poison". People read "aborted". */
+/** Why a task is parked if its check has failed the test of follow-ups (R33). */
+export const NO_FOLLOW_UP = "its check has found the effect, but a follow-up may be lost";
+
+/** Records and JSON give an aborted task the reason "poison". People read "aborted". Likewise "no follow-up" for "unknown". */
 export function reasonWord({ reason, error }: { readonly reason: string; readonly error: string }): string {
+  if (reason === "unknown" && error.includes(FOLLOW_UP_MISSING)) return "no follow-up";
   return reason === "poison" && error.startsWith(`AbortError: ${ABORTED_BY}`) ? "aborted" : reason;
 }
 

@@ -1,5 +1,5 @@
 /** What the samples of a topic's check have found (R33). It is stored in the topic list, and only if they found fault. */
-import { type Checked, isCount, isName, listOf, objectOf, orAbsent } from "../../util/shapes.ts";
+import { type Checked, isCount, isName, isOneOf, listOf, objectOf, orAbsent } from "../../util/shapes.ts";
 
 /** A task that has succeeded, and about which the check was then asked. */
 export type SampledTask = Checked<typeof isSampledTask>;
@@ -10,6 +10,8 @@ const isSampledTask = objectOf({
   node: isName,
   /** When that node began to test the check, by the cell's clock. As a rule, that is its start. */
   sinceMs: isCount,
+  /** The run has left an uncaught error, so it may really have had no effect. */
+  hasStrayError: orAbsent(isOneOf(true)),
 });
 
 export type CheckFindings = Checked<typeof isCheckFindings>;

@@ -19,6 +19,7 @@ import {
 } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { operatorOf } from "../../core/protocol/operator.ts";
+import { FOLLOW_UP_MISSING } from "../../util/stored-texts.ts";
 import { endName, toDisplayOutcome, type TaskEnd } from "../../admin/api/task-end.ts";
 import { endText } from "../../admin/text/task-end-text.ts";
 import type { NodeHandle } from "../../node/operations/node-handle.ts";
@@ -66,7 +67,7 @@ const ENDS: Partial<Record<TaskEnd["end"], (end: TaskEnd) => string>> = {
   deadUnclear: () => "every attempt failed, and one may have had an effect",
   invalid: () => "not run",
   failedForGood: () => "failed for good",
-  parked: () => "nobody knows whether it ran",
+  parked: ({ checkFound }) => (checkFound ? "although it has run" : "nobody knows whether it ran"),
   poison: ({ abortedBy }) =>
     abortedBy !== undefined ? "an operator aborted it" : "its runs took the process down, did not end, or were aborted",
 };
@@ -187,7 +188,11 @@ export class TaskLines {
       const isCoalesced = this.#coalesced.delete(`${partitionId} ${offset}`);
       const label = isFinishedCall ? "finished" : isCoalesced ? "coalesced" : outcome;
       this.#log.logTaskLimited(label, isFinishedCall ? "plain" : (TONES[outcome] ?? "plain"), () => {
-        const end: TaskEnd = { ...this.#buildTaskEnd(rows, i), ...(isCoalesced && { coalesced: true }) };
+        const end: TaskEnd = {
+          ...this.#buildTaskEnd(rows, i),
+          ...(isCoalesced && { coalesced: true }),
+          ...(error.includes(FOLLOW_UP_MISSING) && { checkFound: true }),
+        };
         const text = ENDS[end.end]?.(end) ?? endText(end).replace(new RegExp(`^${outcome}:? `), "");
         return {
           name: this.#name(partitionId, offset, rows.ids[i]),

@@ -103,7 +103,7 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped
   const steps: readonly Step[] = kind === "delayed" ? delayedSteps(task, next, isStopped) : decisionSteps(task, next);
   // A rerun of a parked task asks its check, which may be what has parked it.
   const fallback =
-    kind === "parked" && task.rerunNeeds === "nothing" && !task.deadLetterGone
+    kind === "parked" && task.rerunNeeds === "nothing" && !task.deadLetterGone && reason !== "no follow-up"
       ? [
           "if its check cannot tell, find out yourself:",
           ...stepLines(decisionSteps({ ...task, rerunNeeds: "did-not-happen" }, next)),

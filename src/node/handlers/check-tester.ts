@@ -5,6 +5,6 @@ import type { Attempt } from "./attempt.ts";
 
 export interface CheckTester {
   succeeded(run: Attempt): void;
-  judgeNotExecuted(): Distrust | undefined;
+  judgeNotExecuted(record: TaskRecord): Distrust | undefined;
   judgeExecuted(check: Attempt, record: TaskRecord): Promise<Distrust | undefined>;
 }

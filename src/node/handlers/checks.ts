@@ -28,6 +28,7 @@ import type { HangingCall, SharedOptions } from "./attempts.ts";
 import type { Task } from "../../tasks/definition/define.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import { mayBePromise } from "../../util/settled.ts";
+import { FOLLOW_UP_MISSING } from "../../util/stored-texts.ts";
 import { InvalidRecord, type TaskMaker } from "../../tasks/decoding/task-maker.ts";
 
 export type CheckEffect = Omit<EffectOf<"check">, "type">;
@@ -46,7 +47,7 @@ interface RunningCheck {
 const WRONG_ANSWERS: Readonly<Partial<Record<CheckResult, string>>> = {
   "not-executed":
     "the check has found no effect, but it says that of tasks that have succeeded too (alarm check-misses)",
-  executed: "the check has found the effect, but sent no follow-up, which may be lost (alarm check-follow-ups)",
+  executed: FOLLOW_UP_MISSING,
 };
 
 export class Checks {
@@ -116,7 +117,7 @@ export class Checks {
       // An answer counts only when the check's follow-ups are stored.
       if (followUps.has(attempt)) await followUps.finish(attempt, answer);
       const tester = attempt.isSample || attempt.poll() ? undefined : testers?.get(topicIndexOf(attempt.partitionId));
-      if (answer === "not-executed") running.distrust = tester?.judgeNotExecuted();
+      if (answer === "not-executed") running.distrust = tester?.judgeNotExecuted(record);
       else if (answer === "executed" && tester) running.distrust = await tester.judgeExecuted(attempt, record);
     } catch (thrown) {
       return this.#onThrown(running, thrown);

@@ -31,7 +31,7 @@ import type { TaskNotes } from "./task-notes.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { batchesByDueTime, RECORD_BYTES_MIN, toWaitingRecord, type WaitingState } from "../../tasks/records/later.ts";
 import { type DeadLetterContent, buildDeadLetter, describeReason } from "../../tasks/records/dead-letter.ts";
-import { ABORTED_BY } from "../../util/stored-texts.ts";
+import { ABORTED_BY, FOLLOW_UP_MISSING } from "../../util/stored-texts.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;
@@ -40,7 +40,8 @@ const PAUSE_STEP_MS = 250;
 
 export function describeDeadLetter({ kind, target, reason, conflict, error }: SideTopicRequest): string {
   const isAborted = reason === "poison" && error?.name === "AbortError" && error.message.startsWith(ABORTED_BY);
-  const why = isAborted ? "an operator aborted it" : describeReason(reason);
+  const lacksFollowUp = reason === "unknown" && error?.message === FOLLOW_UP_MISSING;
+  const why = isAborted ? "an operator aborted it" : lacksFollowUp ? FOLLOW_UP_MISSING : describeReason(reason);
   const first = conflict === null ? "" : ` (${conflict.origin}), or may have been`;
   return `a task is ${kind}: ${why}${first}; its record is in ${target}`;
 }

@@ -384,6 +384,8 @@ export class JournalSearch {
       ...(runs && { runs }),
       ...(rows.reranAfterUnknown?.includes(i) && { reranAfterUnknown: true }),
       ...(end === JournalOutcome.executed && noteAt(rows.notes, i)?.skipped === true && { handlerSkipped: true }),
+      ...(end === JournalOutcome.parked &&
+        noteAt(rows.notes, i)?.calls?.at(-1)?.[3] === "executed" && { checkFound: true }),
       ...(end === JournalOutcome.duplicate && noteAt(rows.notes, i)?.coalesced === true && { coalesced: true }),
       tookMs: end === JournalOutcome.executed ? (runMs[i] ?? 0) : null,
       first:

@@ -458,6 +458,7 @@ export class RunningNode implements AsyncDisposable {
     if (reason !== "" && !this.#stopping) this.#failForHangs(reason);
     if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
     this.#trimmer.poll(core.leads() && !this.#stopping ? parts.topics.handlers([]) : [], now);
+    parts.checkTesters.poll();
     this.#alarms.poll(core, parts, now);
     this.#standstills.poll(core, parts, now);
     this.#sampler.limits.poll(core, parts.consumption.joined, now);

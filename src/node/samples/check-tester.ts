@@ -16,9 +16,10 @@ import type { CheckResult, CoreEvent, Distrust } from "../../core/protocol/event
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import type { FencingToken } from "../../tasks/definition/fencing-token.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
+import { readReplay } from "../../tasks/records/replay.ts";
 import { boundedTaskId, isDigest } from "../../tasks/records/task-id.ts";
 import { Evidence, type EvidenceSources } from "./evidence.ts";
-import { MISSES_MAX, withdraw } from "./findings.ts";
+import { isConclusive, MISSES_MAX, withdraw } from "./findings.ts";
 import { FollowUpTest } from "./follow-up-test.ts";
 import { MissTest } from "./miss-test.ts";
 import type { Sample } from "./sample-queue.ts";
@@ -57,6 +58,8 @@ export class CheckTester {
   readonly #followUpTest: FollowUpTest;
   /** The sample that waits for its slot, or runs. */
   #current: Sample | null = null;
+  /** Under the present verdict, this node has refused an answer. */
+  #hasRefused = false;
 
   constructor(type: TaskType, options: TesterOptions) {
     this.type = type;
@@ -72,8 +75,10 @@ export class CheckTester {
     return this.#evidence.findings;
   }
 
-  get misses(): readonly SampledTask[] {
-    return this.#missTest.misses;
+  /** Inconclusive misses are left to the alarm `stray-errors`, until they hold up a task. */
+  get reportedMisses(): readonly SampledTask[] {
+    const { misses } = this.#missTest;
+    return this.#hasRefused ? misses : misses.filter(isConclusive);
   }
 
   /** Call this for each success, before the core hears of it. */
@@ -113,6 +118,7 @@ export class CheckTester {
   poll(): void {
     this.#missTest.poll(this.#options.now());
     this.#followUpTest.poll();
+    this.#hasRefused &&= this.parksNotExecuted;
     this.#requestSlot();
   }
 
@@ -148,15 +154,35 @@ export class CheckTester {
 
   /** Whether the check has failed its test, so that a task for which it answers "not-executed" is parked. */
   get parksNotExecuted(): boolean {
-    return this.type.onUnknown !== "execute" && this.misses.length >= MISSES_MAX;
+    return this.#isVerdict(this.#missTest.misses);
+  }
+
+  /** Whether that also holds for a replay. */
+  get parksReplays(): boolean {
+    return this.#isVerdict(this.#missTest.misses.filter(isConclusive));
+  }
+
+  #isVerdict(misses: readonly SampledTask[]): boolean {
+    return this.type.onUnknown !== "execute" && new Set(misses.map(({ task }) => task)).size >= MISSES_MAX;
   }
 
   /** For a check of a task in doubt that has answered "not-executed". Returns undefined if that is believed. */
-  judgeNotExecuted(): Distrust | undefined {
-    if (this.type.onUnknown === "execute") return undefined;
+  judgeNotExecuted(record: TaskRecord): Distrust | undefined {
+    const { misses, possibleMisses } = this.#missTest;
+    const distrust = this.#judge(misses, possibleMisses);
+    if (distrust === undefined || readReplay(record, this.type.topic) === null) {
+      this.#hasRefused ||= distrust === "wrong";
+      return distrust;
+    }
+    const ofReplay = this.#judge(misses.filter(isConclusive), possibleMisses.filter(isConclusive));
+    if (ofReplay === undefined) this.#missTest.beginReplay(this.#options.now());
+    return ofReplay;
+  }
+
+  #judge(misses: readonly SampledTask[], possibleMisses: readonly SampledTask[]): Distrust | undefined {
     // A sample that is due could be the hit that ends the verdict.
-    if (this.parksNotExecuted) return this.#current === null ? "wrong" : "untested";
-    return this.#missTest.mayFail ? "untested" : undefined;
+    if (this.#isVerdict(misses)) return this.#current === null ? "wrong" : "untested";
+    return this.#isVerdict(possibleMisses) ? "untested" : undefined;
   }
 
   /** For a check of a task in doubt that has answered "executed". Returns undefined if that ends the task. */

@@ -38,6 +38,12 @@ export class CheckTesters {
     for (const tester of this.byTopic.values()) tester.poll();
   }
 
+  /** Whether the check of this topic has answered "not-executed" about a success, and has found none since. */
+  readonly hasMissed = (topic: string): boolean => {
+    const { missed, unsettled } = this.#store.of(topic);
+    return missed.length + unsettled.length > 0;
+  };
+
   /** Each topic, with the message of its alarm `check-misses` or "". */
   get misses(): Iterable<readonly [string, string]> {
     return this.byTopic.values().map((tester) => [tester.type.topic, missesText(tester, this.#isDev)] as const);

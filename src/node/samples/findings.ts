@@ -86,14 +86,15 @@ export function addHit(atMs: number): Change {
   };
 }
 
-/** Each list keeps only its newest entries, which are enough for a verdict. */
+/** Each list keeps only enough entries for a verdict: the newest, and those without a stray error before the others. */
 export function addMiss(sampled: SampledTask, list: "missed" | "unsettled"): Change {
   return (findings) => {
     if ((findings.hitAtMs ?? -1) >= sampled.sinceMs) return findings;
     if (findings[list].some((each) => isDeepStrictEqual(each, sampled))) return findings;
     const rest = withdraw(sampled)(findings);
     const others = rest[list].filter(({ task }) => task !== sampled.task);
-    return { ...rest, [list]: [...others, sampled].slice(-MISSES_MAX) };
+    const all = [...others, sampled].toSorted((a, b) => Number(isConclusive(a)) - Number(isConclusive(b)));
+    return { ...rest, [list]: all.slice(-MISSES_MAX) };
   };
 }
 
@@ -102,12 +103,15 @@ export function withdraw({ task }: SampledTask): Change {
   return (findings) => ({ ...findings, unsettled: findings.unsettled.filter((each) => each.task !== task) });
 }
 
-/** The task may have had no effect after all, so the check may have been right. */
-export function excuse(sampled: SampledTask): Change {
-  return (findings) => ({
-    ...withdraw(sampled)(findings),
-    missed: findings.missed.filter(({ task }) => task !== sampled.task),
-  });
+/** False if the task may have had no effect after all, so that the check may have been right. */
+export function isConclusive({ hasStrayError }: SampledTask): boolean {
+  return hasStrayError !== true;
+}
+
+/** The run of a task that the check has missed has left an uncaught error since. */
+export function markStrayError({ task }: SampledTask): Change {
+  const mark = (each: SampledTask): SampledTask => (each.task === task ? { ...each, hasStrayError: true } : each);
+  return (findings) => ({ ...findings, missed: findings.missed.map(mark), unsettled: findings.unsettled.map(mark) });
 }
 
 /** With null, the check sends the follow-ups, or the handler sends none any more. */

@@ -5,10 +5,15 @@
  * shows that until a payment gets a 504, and is then made again. A sample that answers "executed" is a **hit**, and ends
  * the test. A "not-executed" after `effectSettleMs` is a **miss**. After three misses in the cell and no hit, a task
  * whose check says "not-executed" is parked.
+ *
+ * A run that has left an uncaught error proves less. If an analytics call has failed, the check is blind. If the payment
+ * itself was not awaited and has failed, the check is right, and the task needs a replay. Only an operator can tell
+ * which. So such a miss counts against every answer but that for a replay. The replay then puts the operator's word to
+ * the test: its runs are samples, and their misses count in full, so a blind check stops it after three.
  */
 import type { SampledTask } from "../../backends/coordinator/check-findings.ts";
 import type { Evidence } from "./evidence.ts";
-import { addHit, addMiss, excuse, MISSES_MAX, withdraw } from "./findings.ts";
+import { addHit, addMiss, isConclusive, markStrayError, MISSES_MAX, withdraw } from "./findings.ts";
 import { type Sample, SAMPLE_INTERVAL_MS, SampleBudget } from "./sample-queue.ts";
 
 export class MissTest {
@@ -23,6 +28,8 @@ export class MissTest {
   #lastMiss: Sample | null = null;
   /** The samples whose misses this node has stored. */
   readonly #stored = new Set<Sample>();
+  /** When a replay first relied on the check in spite of misses, by the node's monotonic clock. */
+  #replayedAt = Infinity;
   /** Called at a hit, after which this test needs no open sample any more. */
   readonly #onHit: () => void;
 
@@ -57,7 +64,8 @@ export class MissTest {
 
   poll(now: number): void {
     const evidence = this.#evidence;
-    for (const sample of this.#stored) if (sample.run.hasStrayError) this.#excuse(sample);
+    for (const sample of this.#stored)
+      if (!isConclusive(this.#nameOf(sample))) evidence.change(markStrayError(sample.name));
     const { hitAtMs = -1 } = evidence.findings;
     if (this.isOpen && hitAtMs >= this.#sinceMs) this.#hit(hitAtMs);
     else if (this.#hitAtMs !== null) evidence.change(addHit(this.#hitAtMs));
@@ -81,6 +89,7 @@ export class MissTest {
   #hit(atMs: number): void {
     this.#hitAtMs = atMs;
     this.#budget = this.#lastMiss = null;
+    this.#replayedAt = Infinity;
     this.#stored.clear();
     this.#onHit();
     this.#evidence.change(addHit(atMs));
@@ -88,23 +97,26 @@ export class MissTest {
 
   /** The check has answered "not-executed" about a sample. */
   notFound(sample: Sample, isSettled: boolean): void {
-    if (sample.run.hasStrayError) return this.#excuse(sample);
     if (!this.isOpen) return;
     const evidence = this.#evidence;
+    const name = this.#nameOf(sample);
     if (isSettled) this.#lastMiss = sample;
-    const { missed } = evidence.findings;
-    // A verdict that a running node has reached needs no more evidence.
+    // A verdict that a running node has reached needs no more evidence of the same weight.
+    const missed = evidence.findings.missed.filter((each) => isConclusive(each) || !isConclusive(name));
     const isDecided = missed.length >= MISSES_MAX && !missed.every(evidence.isAbandoned);
     if (!isDecided) this.#stored.add(sample);
-    evidence.change(isDecided ? withdraw(sample.name) : addMiss(sample.name, isSettled ? "missed" : "unsettled"));
+    evidence.change(isDecided ? withdraw(name) : addMiss(name, isSettled ? "missed" : "unsettled"));
   }
 
-  /** If a handler did not await its request, and that has failed, then "not-executed" is the right answer. */
-  #excuse(sample: Sample): void {
-    this.#stored.delete(sample);
-    this.#evidence.queue.keep((each) => each !== sample);
-    if (this.#lastMiss === sample) this.#lastMiss = null;
-    this.#evidence.change(excuse(sample.name));
+  #nameOf({ name, run, endedAt }: Sample): SampledTask {
+    return run.hasStrayError && endedAt < this.#replayedAt ? { ...name, hasStrayError: true } : name;
+  }
+
+  /** Call this when a replay relies on a "not-executed" that would not be believed for another task. */
+  beginReplay(now: number): void {
+    if (!this.isOpen || this.#replayedAt !== Infinity) return;
+    this.#replayedAt = now;
+    this.#budget = new SampleBudget();
   }
 
   /**
@@ -117,11 +129,11 @@ export class MissTest {
     return [...findings.missed, ...findings.unsettled.filter(isAbandoned)];
   }
 
-  /** Whether the open samples could complete a verdict. Only those count that somebody will ask about. */
-  get mayFail(): boolean {
+  /** The misses, and the open samples that could become some. Only those count that somebody will ask about. */
+  get possibleMisses(): readonly SampledTask[] {
     const { findings, queue, isAbandoned } = this.#evidence;
-    const own = queue.all.map(({ name }) => name);
+    const own = queue.all.map((sample) => this.#nameOf(sample));
     const open = findings.unsettled.filter((each) => own.length > 0 || !isAbandoned(each));
-    return new Set([...findings.missed, ...own, ...open].map(({ task }) => task)).size >= MISSES_MAX;
+    return [...findings.missed, ...own, ...open];
   }
 }

@@ -13,6 +13,7 @@ const REASONS: Readonly<Record<string, string>> = {
   "failed-for-good": "The handler gave up for good",
   invalid: "The record is not usable",
   unknown: "It may have run, and no check could say",
+  "no follow-up": "Its check has found the effect, but a follow-up may be lost",
   poison: "It was aborted, or its runs timed out or killed their process",
   aborted: "An operator aborted it",
   conflict: "Its id belongs to a task with another payload; to run, it needs a new id",

@@ -12,8 +12,8 @@ const IDS_LENGTH_MAX = 6_000;
 /** The time of a task's row is by the clock of its node. */
 const CLOCK_MARGIN_MS = 5_000;
 
-/** One condition for each topic, and one for the errors that could not be traced. */
-export function strayConditions(strays: readonly JournalStray[]): Condition[] {
+/** One condition for each topic, and one for the errors that could not be traced. `hasMissed`: the topic's check may be blind. */
+export function strayConditions(strays: readonly JournalStray[], hasMissed: (topic: string) => boolean): Condition[] {
   const shown = strays.filter(({ run }) => run?.hasSucceeded !== false);
   return Array.from(
     Map.groupBy(shown, ({ run }) => run?.task[0] ?? ""),
@@ -28,7 +28,7 @@ export function strayConditions(strays: readonly JournalStray[]): Condition[] {
             ? `nobody awaited ${counted(some.length, "rejected promise")} of unknown tasks, which may count as executed. ` +
               `The log of ${node} has the stack of the last one: ${JSON.stringify(error)}`
             : `${counted(runs.length, "task")} of ${topic} ended as executed, but left an error that nobody caught, ` +
-              `the last one ${JSON.stringify(error)}. Await every promise in the handler. ${describeReplay(topic, runs)}`,
+              `the last one ${JSON.stringify(error)}. Await every promise in the handler. ${describeReplay(topic, runs, hasMissed(topic))}`,
         occurrence: `${atMs} ${runs.at(-1)?.taskId}`,
         over: () =>
           `no further stray error has come${topic && ` in ${topic}`}. That has not repaired the earlier tasks`,
@@ -37,12 +37,14 @@ export function strayConditions(strays: readonly JournalStray[]): Condition[] {
   );
 }
 
-function describeReplay(topic: string, runs: readonly StrayRun[]): string {
+function describeReplay(topic: string, runs: readonly StrayRun[], hasMissed: boolean): string {
   const ids = [...new Set(runs.map(({ taskId }) => taskId))];
   const first = ids.slice(0, NAMED_MAX).map(idText).join(", ");
   if (runs[0]!.isFailureCall) return `These calls of onFailed cannot be replayed. They begin with ${first}`;
   if (runs.every(({ hasCheck }) => hasCheck)) {
-    const advice = "Then replay them, which asks the check first";
+    const advice = hasMissed
+      ? "The check has found no task so far, and may be blind, so make sure that they had no effect. Then replay them"
+      : "Then replay them, which asks the check first";
     if (ids.length <= NAMED_MAX) return `${advice}: \`${commandText("replay", [topic, ...ids])}\``;
     const since = new Date(Math.min(...runs.map(({ beganAtMs }) => beganAtMs)) - CLOCK_MARGIN_MS).toISOString();
     const command = commandText("replay", [topic], ["--since", since, "--until", "now"]);

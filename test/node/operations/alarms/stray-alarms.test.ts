@@ -20,7 +20,7 @@ function messageFor(count: number, hasCheck: boolean, isFailureCall = false): st
       isFailureCall,
     },
   }));
-  return strayConditions(strays)[0]!.message;
+  return strayConditions(strays, () => false)[0]!.message;
 }
 
 test("many tasks with a check are replayed by their period", () => {
@@ -44,7 +44,9 @@ test("a terminal gets the command on one line", () => {
 });
 
 test("a rejection of no known task raises the alarm, and offers no replay", () => {
-  const [{ subject, message }] = strayConditions([UNTRACED]) as [ReturnType<typeof strayConditions>[number]];
+  const [{ subject, message }] = strayConditions([UNTRACED], () => false) as [
+    ReturnType<typeof strayConditions>[number],
+  ];
   expect(subject).toBe("");
   expect(message).toMatch(/^nobody awaited 1 rejected promise of unknown tasks.*402"$/);
 });

@@ -1,8 +1,10 @@
 /** R33: checks that cannot be trusted, on whole nodes with the default options. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { reportRejection } from "../../../../src/node/lifecycle/rejections.ts";
 import { batched } from "../../../../src/tasks/batches/batched.ts";
 import { SENDS_BEFORE_EFFECT } from "../../../../src/tasks/loading/resolve.ts";
+import { vouch } from "../advice/terminal.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { DEFAULT_RETRY, inDefaultCell, readLetters } from "./default-cell.ts";
@@ -30,6 +32,8 @@ function play({ definition = {}, shop: own = {}, ...plan }, use) {
     /** When the handler sends its receipt: "never", "after" the payment or "before" it. */
     sends: "never",
     checkSends: false,
+    /** What fails although the handler does not await it: "nothing", its "analytics", or the "payment" itself. */
+    strays: "nothing",
     ...own,
   };
   const [payments, receipts, checks, runs] = [[], [], [], []];
@@ -40,7 +44,8 @@ function play({ definition = {}, shop: own = {}, ...plan }, use) {
     const isFirst = !runs.some(({ id }) => id === task.id);
     const meets = isFirst || task.payload === Meets.constantTimeout ? task.payload : Meets.success;
     runs.push(note(task, context));
-    if (meets === Meets.nothingToDo) return;
+    if (shop.strays !== "nothing") reportRejection(new Error(`the ${shop.strays} has failed`));
+    if (meets === Meets.nothingToDo || shop.strays === "payment") return;
     if (meets === Meets.handOver) return sendReceipt(task, context);
     if (shop.sends === "before") await sendReceipt(task, context);
     if (meets !== Meets.lostRequest) payments.push(note(task, context));
@@ -223,6 +228,49 @@ describe('a check that always says "not-executed"', () => {
     }));
 });
 
+describe("a handler that always leaves an uncaught error", () => {
+  const ANALYTICS = { isBlind: true, strays: "analytics" };
+
+  test.each([
+    ["three nodes", {}, false],
+    ["a node that is killed before effectSettleMs is over", { nodes: 1 }, true],
+  ])("does not hide a blind check, on %s", (_, plan, isKilled) =>
+    play({ shop: ANALYTICS, ...plan }, ({ cell, send, paidTwice, parked, alarms }) => {
+      send(Meets.success, 20);
+      send(Meets.gatewayTimeout);
+      cell.advance(5_000);
+      if (isKilled) cell.kill(cell.names[0]);
+      if (isKilled) cell.start(cell.names[0]);
+      cell.advance(MINUTE_MS);
+      expect([paidTwice(), parked().length]).toEqual([[], 1]);
+      expect(alarms("check-misses").join()).toContain("have left an uncaught error");
+      for (const message of alarms("stray-errors")) expect(message).toContain("make sure that they had no effect");
+    }),
+  );
+
+  test("can have its tasks replayed if the error is the payment's, also when the check has missed them all", () =>
+    play({ shop: { strays: "payment" }, nodes: 1 }, ({ cell, shop, send, payments, parked, alarms }) => {
+      const ids = send(Meets.success, 10);
+      cell.advance(40_000);
+      expect(alarms("check-misses")).toEqual([""]);
+      shop.strays = "nothing";
+      const [, command] = /`vouch (replay .*)`/.exec(alarms("stray-errors")[0]);
+      expect(vouch(cell, ...command.split(" ")).code).toBe(0);
+      cell.advance(5_000);
+      expect([payments.map(({ id }) => id).toSorted(), parked(), alarms("check-misses")]).toEqual([ids, [], [""]]);
+    }));
+
+  test("has its replay stopped after three tasks, if the check is blind after all", () =>
+    play({ shop: ANALYTICS, nodes: 1, definition: { concurrency: 1 } }, ({ cell, send, paidTwice, parked }) => {
+      const ids = send(Meets.success, 10);
+      cell.advance(40_000);
+      act(cell, cell.names[0], { action: "replay", ids });
+      cell.advance(45_000);
+      expect([paidTwice().length, parked().length]).toEqual([3, 7]);
+      expect(vouch(cell, "replay", FIRST_TOPIC, ids[0]).text).toContain("alarm check-misses");
+    }));
+});
+
 describe("a right check", () => {
   test.each([
     ["five minutes", 5],
@@ -333,6 +381,16 @@ describe("a check that does not send the handler's follow-up", () => {
       expect(receipts).toHaveLength(16);
       expect(parked().map(({ error }) => error)).toEqual(Array(4).fill(expect.stringContaining("check-follow-ups")));
       for (const message of alarms("check-follow-ups")) expect(message).toContain('a follow-up for "pay-0"');
+      if (nodes === 1)
+        for (const command of [
+          ["task", failed[0]],
+          ["history", FIRST_TOPIC],
+          ["failed", FIRST_TOPIC],
+        ]) {
+          const text = vouch(cell, ...command).text.replace(/\s+/g, " ");
+          expect(text).toContain("has found the effect");
+          expect(text).not.toMatch(/nobody (knows|can say)|may have run|did-not-happen|\(unknown\)/);
+        }
       shop.checkSends = true;
       restart();
       rerun(failed);

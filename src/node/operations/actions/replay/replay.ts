@@ -114,7 +114,7 @@ export async function requireValidReplay(view: LocalTopicView, request: ReplayRe
     throw new VouchError("usage", `${view.topic} has no check, so every task would run: ${choices}`);
   }
   const tester = view.node.parts.checkTesters.byTopic.get(view.node.names.topics.indexOf(view.topic));
-  if (needsCheck(request) && tester?.parksNotExecuted === true)
+  if (needsCheck(request) && tester?.parksReplays === true)
     throw new VouchError("usage", `the check of ${view.topic} ${UNTRUSTED_CHECK}`);
   if (request.ids === undefined) await requirePeriod(view, periodOf(request));
 }
