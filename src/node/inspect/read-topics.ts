@@ -11,6 +11,8 @@ import { WaitFinder } from "./why-waits.ts";
 export interface CoreTopic extends Omit<TopicStatus, "oldest" | "waitTimes" | "runTimes"> {
   /** The first unfinished task of each partition. */
   readonly firstUnfinished: readonly (readonly [PartitionId, offset: number])[];
+  /** When a task last succeeded on this node; -Infinity if none has. */
+  readonly succeededAt: number;
 }
 
 export type TopicCounts = Pick<
@@ -56,6 +58,7 @@ export function coreTopics(core: NodeCore): CoreTopic[] {
       ...(share !== null && share.concurrency < Infinity && { cellSlots: share.concurrency }),
       backlog,
       runnable,
+      succeededAt: health.succeededAt,
       firstUnfinished: partitions.flatMap((partition) => findFirstUnfinished(partition)),
     };
   });

@@ -190,3 +190,52 @@ test("a pause is no standstill, for due tasks in .later either", () => {
     expect(watched.standstillSeconds()).toBe(0);
   });
 });
+
+describe("handlers that take far longer than usual", () => {
+  const ONE_NODE = { nodes: 1, minInSync: 1 };
+  const SLOW = `The handlers of ${FIRST_TOPIC} take far longer than usual`;
+
+  /** Returns a function that sends tasks whose handlers take these times, and then lets time pass. */
+  function sender(watched: WatchedCell): (timesMs: readonly number[], forMs: number) => string {
+    const { cell } = watched;
+    const { behaviour } = cell.handlers;
+    const usual = behaviour.runPlan.bind(behaviour);
+    const planned: number[] = [];
+    behaviour.runPlan = (...run) => ({ ...usual(...run), beforeMs: planned.shift() ?? 10 });
+    return (timesMs, forMs) => {
+      planned.push(...timesMs);
+      for (const i of timesMs.keys()) cell.produce(i % 3, null, 1);
+      return watched.headlines(forMs).at(-1)!;
+    };
+  }
+  const times = (count: number, ms: number): number[] => Array<number>(count).fill(ms);
+
+  test.each([
+    ["one node", ONE_NODE],
+    ["three nodes [long]", {}],
+  ])("are named long before 67 s if the provider never answers, and until it does, on %s", (_, size) =>
+    watch(size, {}, (watched) => {
+      const send = sender(watched);
+      expect(send([...times(50, 40), 20_000], 30_000)).toBe("All well");
+      expect(send(times(9, 67_000), 20_000)).toStartWith(SLOW);
+      expect(send([], 45_000)).toStartWith(SLOW);
+      expect(send([], 5_000)).toBe("All well");
+    }),
+  );
+
+  const MIXED = Array.from({ length: 100 }, (_, i) => (i % 10 === 9 ? 50_000 : 200));
+  test.each([
+    ["a young node", [], times(9, 50_000)],
+    ["a young node with short and long jobs", [], [...times(30, 10), ...times(9, 50_000)]],
+    ["one long task", times(50, 10), [50_000]],
+    ["long jobs that gradually fill the slots", times(50, 200), MIXED],
+    ["long jobs that the topic has had before", [...times(50, 10), ...times(3, 20_000)], times(9, 50_000)],
+  ])("are not seen in %s", (_, earlier, later) =>
+    watch(ONE_NODE, {}, (watched) => {
+      const send = sender(watched);
+      if (earlier.length > 0) send(earlier, 25_000);
+      send(later, 5_000);
+      expect(watched.headlines(40_000).filter((text) => text.startsWith(SLOW))).toEqual([]);
+    }),
+  );
+});

@@ -4,6 +4,8 @@
  */
 import type { TaskType } from "../../../tasks/definition/task-type.ts";
 import { partitionOf, type PartitionId } from "../../../core/protocol/identity.ts";
+import { SLOW_MS_MIN, SLOW_RUNS_MIN } from "../../../admin/cell-health/slow-handlers.ts";
+import type { Attempt } from "../../handlers/attempt.ts";
 import type { Runner } from "../../handlers/runner.ts";
 import type { NodeStatus } from "../../../admin/api/node-status.ts";
 import { positionText } from "../../../admin/api/task-end.ts";
@@ -21,6 +23,7 @@ export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
   readonly runner: Pick<Runner, "attempts">;
   readonly tasks?: readonly TaskType[];
+  readonly unreadRecords?: ReadonlyMap<string, number>;
   readonly schedules?: Pick<ScheduleManager, "statusOf">;
 }
 
@@ -47,7 +50,7 @@ export class TopicSampler {
   /** Leaves out the topics for which this node has no handler. */
   sample(topics: readonly CoreTopic[], sources: TopicSources, now: number): TopicStatus[] {
     const cellMs = this.#cellMs();
-    return topics.flatMap(({ firstUnfinished, ...topic }, number) => {
+    return topics.flatMap(({ firstUnfinished, succeededAt, ...topic }, number) => {
       const times = sources.runner.attempts.timesOf(number);
       if (times === undefined) return [];
       const counts = { backlog: topic.backlog, runnable: this.limits.runnable(number, topic) };
@@ -61,7 +64,15 @@ export class TopicSampler {
       const schedules = sources.schedules?.statusOf(topic.topic) ?? [];
       const failuresOf = sources.tasks?.find((type) => type.topic === topic.topic)?.failuresOf;
       const defined = { ...(schedules.length > 0 && { schedules }), ...(failuresOf && { failuresOf }) };
-      return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...defined };
+      // A node without a success counts from its start.
+      const sinceSuccessMs = Math.round(now - Math.max(0, succeededAt));
+      const runs = sinceSuccessMs >= SLOW_MS_MIN ? sources.runner.attempts.inTopic(number) : [];
+      const unread = sources.unreadRecords?.get(topic.topic);
+      const waits = {
+        ...(runs.length > 0 && { longRuns: { ...describeCalls(runs, now), sinceSuccessMs } }),
+        ...(unread !== undefined && { unread }),
+      };
+      return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...defined, ...waits };
     });
   }
 
@@ -89,6 +100,12 @@ export class TopicSampler {
     const held = this.#held.get(number);
     return held !== undefined && now - held.at < HOLD_MS ? held : { backlog, runnable };
   }
+}
+
+function describeCalls(runs: readonly Attempt[], now: number): { calls: number; agesMs: number[] } {
+  const calls = new Map(runs.map((run) => [run.batch || run, Math.round(now - run.startedAtMs)]));
+  const agesMs = [...calls.values()].sort((a, b) => b - a).slice(calls.size / 4);
+  return { calls: calls.size, agesMs: agesMs.slice(0, SLOW_RUNS_MIN) };
 }
 
 function describeUnfinished(

@@ -92,7 +92,7 @@ test("a handler that ends without awaiting has run until the next reading of the
 
 test("in a rebalance a node reports its last backlog, for a minute at most", () => {
   const sampler = new TopicSampler(Date.now);
-  const runner = { attempts: { timesOf: () => new TaskTimes(Date.now) } };
+  const runner = { attempts: { timesOf: () => new TaskTimes(Date.now), inTopic: () => [] } };
   const backlogAt = (now: number, backlog: number, joined: boolean): readonly number[] => {
     const topic = partialFake<CoreTopic>({ topic: "orders", backlog, runnable: backlog, firstUnfinished: [] });
     const [status] = sampler.sample([topic], { runner, consumption: { joined, record: () => null } }, now);

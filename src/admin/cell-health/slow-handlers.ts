@@ -1,0 +1,66 @@
+/**
+ * Notices that a topic's handlers have all become far slower than usual, as when their service accepts connections and
+ * never answers. Until the handlers time out, nothing has failed, and the topic does not stand still either.
+ *
+ * Example: runs take up to 250 ms. Then 100 handlers run for over 10 s, and none succeeds.
+ *
+ * A healthy topic can look alike, so all of this must hold:
+ * - Several handlers are slow, and not one long task.
+ * - The topic had a usual time before they began, which a young cell lacks. Long jobs of the last hour are part of it.
+ * - No task has succeeded since they became overdue. If long jobs gradually fill the slots, short ones end beside them.
+ */
+import { RUN_BOUNDS_MS } from "../../core/histogram.ts";
+import type { TopicOverview } from "../api/overview.ts";
+import { counted, durationText, measuredText } from "../text/words.ts";
+import type { Census, NodeHistory } from "./cell-facts.ts";
+import { problem, type ProblemWithCost } from "./problem.ts";
+import { recentSamples } from "./samples.ts";
+
+export const SLOW_MS_MIN = 10_000;
+/** So many handlers must be slow. Fewer long runs than this in an hour are outliers, and not usual. */
+export const SLOW_RUNS_MIN = 3;
+const SLOW_FACTOR = 5;
+/** So many must run, unless the topic has fewer slots. */
+const CALLS_MIN = 5;
+const USUAL_RUNS_MIN = 20;
+/** A result can wait this long for the event loop. */
+const LATE_MS = 100;
+
+export function slowHandlersProblem({ topic, slots }: TopicOverview, census: Census): ProblemWithCost | undefined {
+  const { answered, absent, histories } = census;
+  const nodes = answered.flatMap(({ topicStatus }) => topicStatus.find((each) => each.topic === topic)?.longRuns ?? []);
+  const calls = nodes.reduce((sum, each) => sum + each.calls, 0);
+  const agesMs = nodes.flatMap((each) => each.agesMs).sort((a, b) => b - a);
+  const ageMs = agesMs[SLOW_RUNS_MIN - 1];
+  // A hidden node may be at work.
+  if (ageMs === undefined || calls < Math.min(CALLS_MIN, slots) || absent.some(({ kind }) => kind === "hidden")) return;
+  const usualMs = findUsualMs(histories, topic, agesMs[0]!);
+  const slowMs = Math.max(SLOW_MS_MIN, SLOW_FACTOR * usualMs);
+  if (ageMs < slowMs || nodes.some((each) => each.agesMs[0]! - each.sinceSuccessMs > usualMs + LATE_MS)) return;
+  if (histories.some((each) => recentSamples(each, topic, slowMs).some(({ executed }) => executed > 0))) return;
+  const text =
+    `The handlers of ${topic} take far longer than usual: ${counted(calls, "call")} in flight, the oldest for over ` +
+    `${durationText(agesMs[0]!)}`;
+  const advice = `They usually end within ${measuredText(usualMs)}. Look at the service that they call. To see the tasks: vouch list ${topic} --state running`;
+  return { ...problem("warning", text, advice), tasks: calls };
+}
+
+/** The time within which the successful runs of the last hour have ended. Infinity if few had ended `agoMs` ago. */
+function findUsualMs(histories: readonly NodeHistory[], topic: string, agoMs: number): number {
+  const counts = new Float64Array(RUN_BOUNDS_MS.length + 1);
+  let earlier = 0;
+  for (const { uptimeMs, samples } of histories)
+    for (const { toMs, topics } of samples) {
+      const { runs = [], failed = 0, executed = 0 } = topics.find((each) => each.topic === topic) ?? {};
+      if (uptimeMs - toMs > agoMs) earlier += executed;
+      // The histogram has the failed runs too. They are taken to be the longest, or time-outs would become usual.
+      let dropped = failed;
+      for (const [bucket, count] of runs.toReversed()) {
+        counts[bucket]! += Math.max(0, count - dropped);
+        dropped = Math.max(0, dropped - count);
+      }
+    }
+  let longer = 0;
+  const bucket = counts.findLastIndex((count) => (longer += count) >= SLOW_RUNS_MIN);
+  return earlier < USUAL_RUNS_MIN ? Infinity : (RUN_BOUNDS_MS[bucket] ?? Infinity);
+}
