@@ -7,7 +7,7 @@ test.each([
   [null, null, []],
   [null, "c0ffee", [/^warning the cell has started before, but group vouch has no offsets/]],
 ])("doctor judges a group without offsets, a retention of %p minutes and the UUID %p", (minutes, uuid, expected) => {
-  const findings = checkOffsets("vouch", { commits: [], offsetsRetentionMinutes: minutes }, uuid);
+  const findings = checkOffsets("vouch", { commits: [], offsetsRetentionMinutes: minutes }, { clusterUuid: uuid });
   expect(findings.map(({ level, message }) => `${level} ${message}`)).toEqual(
     expected.map((text) => expect.stringMatching(text)),
   );

@@ -89,7 +89,7 @@ export async function checkKafka(
     cell.then(({ findings }) => findings),
     runCheck("group", "asking whether the cell has run failed", () => checkName(target, taskLog)),
     runCheck("group", "asking for the group failed", async () => {
-      if (await mayRead("group", group)) return checkGroup(target, taskLog, await report, (await cell).clusterUuid);
+      if (await mayRead("group", group)) return checkGroup(target, taskLog, await report, await cell);
       return [finding("unchecked", "group", `whether group ${group} is another cell's, because it may not be read`)];
     }),
   ]);
@@ -193,9 +193,10 @@ async function checkGroup(
   { config, timeoutMs }: DoctorTarget,
   taskLog: TaskLog | null,
   report: GroupReport | null,
-  uuid: string | null,
+  found: CellFindings,
 ): Promise<readonly Finding[]> {
   const group = config.kafkaGroupId;
+  const uuid = found.clusterUuid;
   const unchecked = (why: string): Finding =>
     finding("unchecked", "group", `whether group ${group} is another cell's, because ${why}`);
   if (report === null)
@@ -216,7 +217,7 @@ async function checkGroup(
   });
   const findings = [
     ...owner,
-    ...checkOffsets(group, report, uuid),
+    ...checkOffsets(group, report, found),
     ...checkSession(config.kafkaSessionMs, report.sessionMs),
   ];
   const hidden = "the brokers' offset.metadata.max.bytes, which needs DescribeConfigs on the cluster; a node tries it";

@@ -65,6 +65,8 @@ export interface RuntimeServices {
   readonly crashes: Pick<CrashLog, "withoutReturn">;
   /** For each topic that waits for its `startAt`: what an operator must do. */
   readonly waitingTopics: ReadonlyMap<string, string>;
+  /** For those topics: how many records would run. */
+  readonly unreadRecords: ReadonlyMap<string, number>;
   readonly checkTesters: CheckTesters;
   readonly pauses: PauseManager;
   readonly schedules: ScheduleManager;

@@ -11,16 +11,19 @@ import { mapConcurrently } from "../../util/map-concurrently.ts";
 import { BackgroundPoll } from "../../util/waiting.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { describeTaskLoss, type SettingsByTopic } from "./task-loss.ts";
-import { beginTopic, waitText } from "./topic-start.ts";
+import { beginTopic, countUnread, waitText } from "./topic-start.ts";
 
 export interface NewTopicsOptions {
   readonly coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">;
   readonly taskLog: Pick<TaskLog, "admin">;
+  readonly consumer: { readonly groupId: string };
   readonly kafkaBrokers: readonly string[];
   readonly log: RuntimeLog;
 }
 
 export class NewTopics {
+  /** By topic that waits: how many of its records would run if it began now. */
+  readonly unreadRecords = new Map<string, number>();
   readonly #options: NewTopicsOptions;
   readonly #onBegin: (topic: string) => void;
   readonly #topics: Map<string, OpenedTopic>;
@@ -62,7 +65,13 @@ export class NewTopics {
     const topics = await this.#findExisting(admin);
     if (topics.length === 0) return;
     const settings = await admin.describeDurability(topics.flatMap(({ task }) => [task.topic, task.laterTopic]));
-    await mapConcurrently(topics, (each) => this.#tryToBegin(each, settings));
+    await mapConcurrently(topics, async (each) => {
+      await this.#tryToBegin(each, settings);
+      const { topic } = each.task;
+      if (!this.#topics.has(topic)) return;
+      const offsets = await admin.groupOffsets(this.#options.consumer.groupId, topic);
+      this.unreadRecords.set(topic, countUnread(each.record, offsets));
+    });
   }
 
   /** A missing topic has no settings, which must not pass for safe ones. */
@@ -87,6 +96,7 @@ export class NewTopics {
     if (begun.startAt !== startAt)
       return this.#report(topic, `topic ${topic} now begins at "${begun.startAt}", and waits for this node's restart`);
     this.#topics.delete(topic);
+    this.unreadRecords.delete(topic);
     if (this.#messages.delete(topic)) log("info", `topic ${topic} waits no longer`, { alarm: "start-at", over: true });
     this.#onBegin(topic);
   }

@@ -68,6 +68,15 @@ export function startOf({ startAt, plannedStart }: TopicRecord): TopicRecord["st
   return startAt === "wait" ? (plannedStart ?? "wait") : startAt;
 }
 
+/** The records after the planned start. Without a plan, they all may have to run. */
+export function countUnread(record: TopicRecord, offsets: readonly GroupOffset[]): number {
+  const startAt = startOf(record);
+  return offsets.reduce((sum, { partition, committed, logStart, logEnd }) => {
+    const start = startAt === "latest" ? record.startOffsets?.[partition] : startAt === "committed" ? committed : null;
+    return sum + Math.max(0, logEnd - Math.max(logStart, start ?? 0));
+  }, 0);
+}
+
 /** Until the topic has begun, a definition's `startAt` replaces an earlier plan. `partitions` is 0 if it is missing. */
 export async function planStart(
   { topic, partitions, start }: { readonly topic: string; readonly partitions: number; readonly start: Start },
