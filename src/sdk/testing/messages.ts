@@ -4,7 +4,7 @@ import type { JsonOptions } from "../../tasks/sending/tasks-request.ts";
 import type { FollowUpOptions } from "../../tasks/definition/send.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 import type { Judgement } from "../../tasks/errors/outcome-errors.ts";
-import type { OwnRecord } from "../../tasks/definition/own-record.ts";
+import { ownBytes, type OwnRecord } from "../../tasks/definition/own-record.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 import type { Answers } from "../client/questions.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
@@ -151,7 +151,7 @@ export function toRecordData({ offset, timestampMs, key, value, headers }: TaskR
 }
 
 export function fromRecordData({ offset, timestampMs, key, value, headers }: RecordData): OwnRecord {
-  const bytes = (text: string): Buffer => Buffer.from(text, "base64");
+  const bytes = (text: string): Buffer => ownBytes(Buffer.from(text, "base64"))!;
   return {
     offset,
     timestampMs,
