@@ -35,6 +35,8 @@ export interface Problem {
   readonly code?: "backlog" | "parked" | undefined;
   /** Only if the problem is that tasks fail: their topics. */
   readonly failing?: readonly string[];
+  /** Only if several topics fail: the same problem for each of them alone. */
+  readonly parts?: readonly Problem[];
   /** Only if the problem is one task that is retrying: its topic. */
   readonly retryingIn?: string | undefined;
 }

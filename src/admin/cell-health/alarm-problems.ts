@@ -1,7 +1,7 @@
 /** Turns the alarms of all nodes into problems of the overview: one for each alarm name, with a headline and advice. */
 import { isLater, topicIndexOf } from "../../core/protocol/identity.ts";
 import { type AlarmName, ALARMS, type AlarmSummary } from "../api/alarms.ts";
-import { dueTasks, type TopicOverview } from "../api/overview.ts";
+import { dueTasks, type Problem, type TopicOverview } from "../api/overview.ts";
 import { listText } from "../text/words.ts";
 import { type Census, historyOf } from "./cell-facts.ts";
 import type { ProblemWithCost } from "./problem.ts";
@@ -27,33 +27,51 @@ const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
 /** Each of these alarms affects about one task. */
 const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule", "ticks-skipped"]);
 
+interface Raised {
+  readonly nodeId: string;
+  readonly subject: string;
+  readonly message: string;
+}
+
 export function alarmProblems(census: Census, overviews: readonly TopicOverview[]): ProblemWithCost[] {
   const all = census.answered.flatMap(({ nodeId, raised }) => raised.map((each) => ({ ...each, nodeId })));
   const byName = Map.groupBy(all, ({ alarm }): string => (Object.hasOwn(ALARMS, alarm) ? alarm : UNNAMED));
-  return [...Object.entries(ALARMS), [UNNAMED, OTHER] as const].flatMap(([name, { level, headline, advice }]) => {
+  return [...Object.entries(ALARMS), [UNNAMED, OTHER] as const].flatMap(([name, summary]) => {
     const raised = byName.get(name);
     if (raised === undefined) return [];
-    const text = headline.replace(/\{(nodes|subjects)\}/g, (_, which) =>
-      listText(raised.map(({ nodeId, subject }) => (which === "nodes" ? nodeId : subject))),
-    );
-    // A subject can be a partition, such as "payments/3" or "payments.later/1".
-    const topics = raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""));
+    const problemOf = (some: readonly Raised[]): Problem =>
+      describeAlarm({ ...summary, name }, some, census, overviews);
+    const topics = raised.map(topicOf);
     const affected = overviews.filter(({ topic }) => topics.includes(topic));
     const tasks = affected.reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, census.rates), 0);
-    const messages = new Map(raised.map(({ subject, message }) => [subject, message]));
-    const problem = {
-      alarm: name,
-      level,
-      text,
-      detail: raised[0]!.message,
-      ...(name === "topic-fails" && { failing: [...new Set(topics)] }),
-      advice: advice.replace("{errors}", () => failingTopicsAdvice(overviews, messages, census)),
-    };
-    if (name === "topic-fails" && topics.some((topic) => worksElsewhere(topic, census)))
-      return { ...problem, ...inSomePartitions(topics, problem.advice), tasks };
+    const byTopic = name === "topic-fails" ? [...Map.groupBy(raised, topicOf).values()] : [];
+    const problem = { ...problemOf(raised), alarm: name, ...(byTopic.length > 1 && { parts: byTopic.map(problemOf) }) };
     if (TOPIC_ALARMS.has(name)) return { ...problem, tasks };
     return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;
   });
+}
+
+/** A subject can be a partition, such as "payments/3" or "payments.later/1". */
+function topicOf({ subject }: Raised): string {
+  return subject.replace(/(\.later)?\/\d+$/, "");
+}
+
+function describeAlarm(
+  { name, level, headline, advice }: AlarmSummary & { readonly name: string },
+  raised: readonly Raised[],
+  census: Census,
+  overviews: readonly TopicOverview[],
+): Problem {
+  const text = headline.replace(/\{(nodes|subjects)\}/g, (_, which) =>
+    listText(raised.map(({ nodeId, subject }) => (which === "nodes" ? nodeId : subject))),
+  );
+  const problem = { level, text, detail: raised[0]!.message, advice };
+  if (name !== "topic-fails") return problem;
+  const failing = [...new Set(raised.map(topicOf))];
+  const messages = new Map(raised.map(({ subject, message }) => [subject, message]));
+  const whole = advice.replace("{errors}", () => failingTopicsAdvice(overviews, messages, census));
+  const isInPart = failing.some((topic) => worksElsewhere(topic, census));
+  return { ...problem, failing, advice: whole, ...(isInPart && inSomePartitions(failing, whole)) };
 }
 
 /**

@@ -17,6 +17,8 @@ export interface NodeSamples extends History {
   /** The tasks that keep partitions from being committed further. */
   readonly holdUps: NodeBlockers;
   readonly errors?: readonly CommonError[] | undefined;
+  /** For each topic, the stored error of one task that waits for its retry. It outlasts a restart of all nodes. */
+  readonly retryErrors?: readonly CommonError[] | undefined;
   /** Of the topics whose last check gave no answer. */
   readonly checkErrors?: readonly Omit<CommonError, "share">[] | undefined;
   /** The last two of each topic. */

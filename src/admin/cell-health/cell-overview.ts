@@ -9,6 +9,7 @@ import { nodeOverviews } from "./node-overview.ts";
 import type { Overview, Summary, TopicOverview } from "../api/overview.ts";
 import { findProblems } from "./problems.ts";
 import { countRetrying } from "./retrying.ts";
+import { MINUTE_MS } from "./samples.ts";
 import { waitsAsPlanned } from "./standstill.ts";
 import { topicTimes } from "./topic-times.ts";
 import { waitTexts } from "./topic-waits.ts";
@@ -75,7 +76,10 @@ function topicOverview(topic: string, census: Census): Omit<TopicOverview, "time
   const failuresOf = [...new Set(shares.flatMap((share) => share.failuresOf ?? []))];
   const { failingShare } = rates.attempts(topic);
   const retries = countRetrying(topic, census);
-  const error = failingShare > 0 || retries.retrying ? commonestError(topic, census) : "";
+  const error =
+    failingShare > 0 || retries.retrying
+      ? commonestError(topic, census, (retries.retryingOldestMs ?? 0) + MINUTE_MS)
+      : "";
   return {
     ...backlog,
     ...(failuresOf.length > 0 && { failuresOf }),

@@ -207,6 +207,8 @@ export class LaterTopic {
           else await this.#moveDue(ownership);
           if (this.#owns(ownership) && this.#tombstones.length === 0) await this.#index.writer?.step();
           if (this.retrying?.isComplete === false) await this.retrying.readSome(this.#dueReader, this.#options.nowMs());
+          else if (this.retrying?.lacksExample(this.#options.nowMs()))
+            await this.retrying.readExample(this.#dueReader, this.#options.nowMs());
         }
         const [why] = this.#refused.values();
         this.#reportError(

@@ -35,6 +35,7 @@ import { MoveErrorLog } from "./move-errors.ts";
 import { LaterTopic } from "./later-topic.ts";
 import type { SnapshotLimits } from "./snapshot-writer.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
+import type { TaskError } from "../../tasks/records/dead-letter.ts";
 import { isTickOffset } from "../../tasks/records/tick.ts";
 
 export interface LaterTopicsOptions {
@@ -111,6 +112,12 @@ export class LaterTopics {
     const nowMs = this.#options.clock.nowMs();
     return this.#owned().flatMap(([{ topic }, { retrying }]) =>
       retrying?.isComplete ? retrying.shares(topic, nowMs) : { topic, isDelayed: true, count: null, oldestMs: 0 },
+    );
+  }
+
+  get retryErrors(): readonly { readonly topic: string; readonly error: TaskError }[] {
+    return this.#owned().flatMap(([{ topic }, { retrying }]) =>
+      retrying?.error ? { topic, error: retrying.error } : [],
     );
   }
 

@@ -8,7 +8,7 @@
  */
 import { longestOwnWaitMs, type RetryDelays } from "../../core/protocol/back-off.ts";
 import type { RetryingShare } from "../../admin/api/retrying.ts";
-import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
+import { DeadLetterHeader, parseTaskError, type TaskError } from "../../tasks/records/dead-letter.ts";
 import { peekHeaderText } from "../../tasks/records/headers.ts";
 import { isInBacklog } from "../../tasks/records/later.ts";
 import { parseRetryingSince } from "../../tasks/records/retrying.ts";
@@ -22,11 +22,15 @@ const UNREAD = -1;
 /** Due tasks wait for one such read at most. */
 const READ_RECORDS_MAX = 500;
 const READ_BYTES_MAX = 1024 * 1024;
+const EXAMPLE_AGAIN_MS = 5_000;
 
 export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   readonly #delays: RetryDelays;
   /** No row below this offset is unread. Infinity if none is. */
   #unreadFrom = Infinity;
+  /** One of the records. Its error is for the overview. */
+  #example: { readonly offset: number; readonly error: TaskError | null } | null = null;
+  #exampleReadAtMs = -Infinity;
 
   constructor(delays: RetryDelays) {
     super(COLUMNS);
@@ -46,6 +50,24 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   take(record: TaskRecord, nowMs: number): void {
     const sinceMs = parseRetryingSince(record);
     if (sinceMs !== null) this.#fill(this.add(record.offset), record, Math.min(sinceMs, nowMs));
+  }
+
+  /** The error of one of the tasks, if it is known. */
+  get error(): TaskError | null {
+    return this.#example !== null && this.includes(this.#example.offset) ? this.#example.error : null;
+  }
+
+  /** Whether `readExample` is due: after the load of a snapshot, or when the example has moved before other tasks. */
+  lacksExample(nowMs: number): boolean {
+    if (this.size === 0 || (this.#example !== null && this.includes(this.#example.offset))) return false;
+    return Math.abs(nowMs - this.#exampleReadAtMs) >= EXAMPLE_AGAIN_MS;
+  }
+
+  async readExample(reader: Pick<ScatteredReader, "read">, nowMs: number): Promise<void> {
+    this.#exampleReadAtMs = nowMs;
+    const row = this.from(0);
+    const [record] = row < 0 ? [] : (await reader.read([this.offsetAt(row)], READ_BYTES_MAX)).records;
+    if (record !== undefined) this.#keepExample(record);
   }
 
   /** Offsets must rise. */
@@ -78,6 +100,7 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   override clear(): void {
     super.clear();
     this.#unreadFrom = Infinity;
+    this.#example = null;
   }
 
   /** Only for a complete table. An outage can leave a million rows, so the loop only compares local numbers. */
@@ -94,7 +117,14 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
     return due === 0 ? [delayed] : [delayed, { topic, isDelayed: false, count: due, oldestMs }];
   }
 
+  #keepExample(record: TaskRecord): void {
+    const text = (name: string): string => peekHeaderText(record, name);
+    const error = parseTaskError(text(DeadLetterHeader.error), text(DeadLetterHeader.cause), "");
+    this.#example = { offset: record.offset, error };
+  }
+
   #fill(row: number, record: TaskRecord, sinceMs: number): void {
+    if (this.error === null) this.#keepExample(record);
     const { columns } = this;
     columns.sinceMs[row] = sinceMs;
     columns.isInBacklog[row] = Number(

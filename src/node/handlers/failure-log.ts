@@ -149,9 +149,9 @@ export class FailureLog {
     this.#exchange?.handOver(last.partitionId, last.offset, last.error);
   }
 
-  /** The topic's latest errors within the last minute, for the overview. */
+  /** The topic's errors in the minute up to its last one, for the overview. Its tasks may wait long for their retries. */
   recentErrors(topicNumber: number): TaskError[] {
-    const from = this.#now() - RECENT_MS;
+    const from = (this.#recent.get(topicNumber)?.at(-1)?.at ?? 0) - RECENT_MS;
     return (this.#recent.get(topicNumber) ?? []).flatMap(({ error, at }) => (at >= from ? error : []));
   }
 

@@ -19,6 +19,7 @@ import {
   appendSamples,
 } from "../../../admin/cell-health/samples.ts";
 import { escapedJson } from "../../../util/escape.ts";
+import { ConcurrencyLimit } from "../http/concurrency-limit.ts";
 import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
 import { findCommonErrors } from "./common-errors.ts";
 import { Departures } from "./departures.ts";
@@ -27,7 +28,7 @@ import type { RecentRuns } from "./recent-runs.ts";
 
 type WatchedNode = NodeWith<
   "options" | "core" | "now" | "status",
-  "coordination" | "crashes" | "journal" | "runner" | "self" | "settings"
+  "coordination" | "crashes" | "journal" | "later" | "runner" | "self" | "settings"
 >;
 
 const FEED_INTERVAL_MS = 1_000;
@@ -42,6 +43,8 @@ export interface CellSnapshot {
 
 export class CellMonitor implements Disposable {
   readonly feed: OverviewFeed;
+  /** Each count of a period in the chart reads the journal. */
+  readonly periodCounts = new ConcurrencyLimit(4);
   readonly #node: WatchedNode;
   readonly #recentRuns: RecentRuns;
   readonly #closed = new AbortController();
@@ -92,6 +95,7 @@ export class CellMonitor implements Disposable {
       holdUps: core.blockers(now()),
       backlogs: core.backlogs(now()),
       errors,
+      retryErrors: parts.later.retryErrors.flatMap(({ topic, error }) => findCommonErrors(topic, [error])),
       checkErrors,
       failedTasks,
     };

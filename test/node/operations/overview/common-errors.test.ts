@@ -14,3 +14,17 @@ test.each([
   failures.remember({ partitionId: toPartitionId(0, 0), offset: 0 }, thrown);
   expect(findCommonErrors("mails", failures.recentErrors(0))[0]!.error).toContain("429");
 });
+
+test("the errors of the last minute with a failure stay until the next failure", () => {
+  let now = 0;
+  const failures = new FailureLog(
+    () => undefined,
+    () => now,
+  );
+  const messages = (): string[] => failures.recentErrors(0).map(({ message }) => message);
+  failures.remember({ partitionId: toPartitionId(0, 0), offset: 0 }, new Error("first"));
+  now = 300_000;
+  expect(messages()).toEqual(["first"]);
+  failures.remember({ partitionId: toPartitionId(0, 0), offset: 0 }, new Error("second"));
+  expect(messages()).toEqual(["second"]);
+});

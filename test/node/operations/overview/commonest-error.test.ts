@@ -43,6 +43,24 @@ test.each<[string, (order: Order) => unknown]>([
   for (const path of ["/metrics", "/readyz", "/livez"]) expect(await (await get(path)).text()).not.toContain(error);
 });
 
+test("the error of six tasks that wait five minutes for a retry outlasts a restart", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce(
+    "orders",
+    Array.from({ length: 6 }, () => ({ value: "1" })),
+  );
+  const tasks = tasksOf({ retry: { attempts: 5, delaysMs: [300_000] }, execute: () => refuse("the bank is down") });
+  for (let starts = 0; starts < 2; starts++) {
+    const node = await cell.start(tasks, { httpListen: LOCAL });
+    const showsError = async (): Promise<boolean> => {
+      const [topic] = (await readJson<Overview>(fetch(`http://${node.httpAddress}/overview`))).topics;
+      return topic?.retryingDelayed === 6 && topic.error === "Error: the bank is down";
+    };
+    await waitUntil("the error", showsError, 60_000, 50);
+    await node.stop();
+  }
+});
+
 test("while the check's service is down, the topic quotes the check's error, and not the handler's", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [{ value: "1" }]);
