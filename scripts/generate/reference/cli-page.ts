@@ -82,9 +82,15 @@ const ACTION_FIELDS = [
   ["`cancel-waiting`", "optionally `key`, `delayed`, `reruns` (`also` or `only`)"],
   ["`reschedule`", "`ids`, and `runAt`: a time, `now`, or a list with one for each id"],
   ["`abort`", "`id`"],
-  ["`trigger`", "`schedule`. Optional: `at`, a past time of the schedule"],
+  [
+    "`trigger`",
+    "`schedule`. Optional: `at`, a past time of the schedule. `missed: true` takes only missed runs: all, that of `at`, or those up to `until`",
+  ],
   ["`pause`, `resume`", "a pause needs `why`"],
-  ["`limit`", "`perSecond`, `concurrency` or both; or `clear: true`"],
+  [
+    "`limit`",
+    "`perSecond`, `concurrency` or both; or `clear: true`. With `limitedAt`, the `at` of a limit or null, it replaces no other limit",
+  ],
 ];
 
 const ROUTES: readonly (readonly [path: string, answer: string])[] = [
@@ -220,7 +226,7 @@ ${FLAG_GROUPS.map(({ heading, entries }) => `### ${heading}\n\n${flagList(entrie
 The commands from \`rerun\` to \`limit\` are actions. They print progress on standard error. Ctrl-C, SIGTERM and SIGHUP stop one. Stored decisions still take effect, and so does a stored \`cancel --waiting\`.
 
 It is safe to repeat an action: tasks that it has already handled are \`not-open\` or \`stale\`, unless they have failed again.
-But each \`trigger\` without \`--at\` makes a new run, each \`cancel --waiting\` also cancels newer tasks, and \`rerun\` also runs tasks whose rerun you have cancelled.
+But each \`trigger\` without \`--at\` or \`--missed\` makes a new run, each \`cancel --waiting\` also cancels newer tasks, and \`rerun\` also runs tasks whose rerun you have cancelled.
 
 The exit code is 4 if any chosen task lacks the outcome that the action asks for: one of the first seven, or \`pending\` in a dry run.
 

@@ -83,10 +83,25 @@ export type Action =
     }
   /** Aborts the running attempt of one task, and parks the task. `only` has the present position of its record. */
   | (OnlySeen & { readonly action: "abort"; readonly id: string })
-  /** Without `at`, it makes an extra tick. With it, the regular tick of that past time: ISO 8601 with a zone. */
-  | { readonly action: "trigger"; readonly schedule: string; readonly at?: string }
+  /** Without `at` and `missed`, it makes an extra tick. Times are ISO 8601 with a zone. */
+  | {
+      readonly action: "trigger";
+      readonly schedule: string;
+      /** The regular tick of this past time. */
+      readonly at?: string;
+      /** The ticks that were missed, and that nobody has triggered since: all, those up to `until`, or that of `at`. */
+      readonly missed?: boolean;
+      readonly until?: string;
+    }
   /** Either `clear`, or at least one value. A value that is left out stays as it is. */
-  | { readonly action: "limit"; readonly perSecond?: number; readonly concurrency?: number; readonly clear?: boolean }
+  | {
+      readonly action: "limit";
+      readonly perSecond?: number;
+      readonly concurrency?: number;
+      readonly clear?: boolean;
+      /** It replaces only the limit that has this `at`. With null, it replaces none. */
+      readonly limitedAt?: string | null;
+    }
   | { readonly action: "pause"; readonly why: string }
   /** With `pausedAt`, it ends only the pause that has this `at`. */
   | { readonly action: "resume"; readonly pausedAt?: string };
@@ -109,11 +124,12 @@ export const LIMIT_MAX = 1_000_000;
 /** The longest that a cancel may wait for a running attempt: the maximum of the query parameter `waitMs`. */
 export const CANCEL_WAIT_MS_MAX = 30_000;
 
-/** The actions that are not idempotent, each with the warning that the operator gets if it fails halfway. */
-export const REPEAT_WARNINGS: Readonly<Partial<Record<Action["action"], string>>> = {
-  "cancel-waiting": "a repeat also cancels the tasks that were sent since",
-  trigger: "without --at, a repeat makes a tick of its own",
-};
+/** Returns the warning that the operator gets if an action fails halfway, or undefined if it is idempotent. */
+export function repeatWarning(request: Action): string | undefined {
+  if (request.action === "cancel-waiting") return "a repeat also cancels the tasks that were sent since";
+  const isExtraTick = request.action === "trigger" && request.at === undefined && request.missed !== true;
+  return isExtraTick ? "without --at, a repeat makes a tick of its own" : undefined;
+}
 
 /** The warning of a rerun that fails halfway, if a cancel has taken some of it back, or may do so in a pause. */
 export const TAKEN_BACK_WARNING = "a repeat would run the tasks that are left, also any that were taken back";

@@ -16,14 +16,14 @@ export interface ScheduleStatus {
   readonly skippedTotal?: number;
   /** Only in the overview: up to five regular runs and five triggered ones, the newest last. Missing while unknown. */
   readonly runs?: readonly ScheduleRun[];
-  /** Only in the overview, and while the last of them is among the last five regular runs, or a day old at most. */
+  /** Only in the overview. */
   readonly missed?: MissedRuns;
 }
 
 /** The missed runs that nobody has triggered since. The times are as `vouch trigger --at` takes them. */
 export interface MissedRuns {
   readonly count: number;
-  /** Set if the count has stopped at its limit. */
+  /** Set if `count` is a lower bound: it has stopped at its limit, or the cell has forgotten the oldest runs. */
   readonly hasMore?: true;
   readonly first: string;
   readonly last: string;

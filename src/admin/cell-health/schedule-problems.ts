@@ -5,13 +5,14 @@
 import type { Problem, TopicOverview } from "../api/overview.ts";
 import { hasFailed, type ScheduleRun, type ScheduleStatus } from "../api/schedules.ts";
 import { missedCountText } from "../text/schedule-text.ts";
-import { counted } from "../text/words.ts";
+import { counted, timeText } from "../text/words.ts";
 import { problem } from "./problem.ts";
 
 /** A schedule that ticks more often than this can miss a run in an ordinary deploy. That is only a notice. */
 const DEPLOY_MS = 15 * 60_000;
 /** After an outage, every schedule has missed a run. So many are named. */
 const NAMED_MAX = 3;
+const DAY_MS = 86_400_000;
 
 export function scheduleProblems(topics: readonly TopicOverview[]): Problem[] {
   const all = topics.flatMap(({ topic, schedules = [] }) =>
@@ -43,9 +44,14 @@ function missedRuns(topic: string, { name, runs = [], missed }: ScheduleStatus):
   if (missed === undefined) return [];
   const times = runs.filter(({ isExtra }) => !isExtra).map(({ at }) => Date.parse(at));
   const isFrequent = times.at(-1)! - times.at(-2)! < DEPLOY_MS;
-  if (isFrequent && !runs.some(({ state }) => state === "missed")) return [];
   const { count, first, last } = missed;
+  // A run that nobody wants to make up must not be the headline for ever.
+  const isRecent = Date.parse(last) > times.at(-1)! - DAY_MS || runs.some(({ state }) => state === "missed");
   const text = `The schedule ${name} in ${topic} has missed ${missedCountText(missed)}`;
-  const purpose = count === 1 ? "To run it" : `They were due from ${first} to ${last}. To run the last of them`;
-  return [problem(isFrequent ? "notice" : "warning", text, `${purpose}: vouch trigger ${topic} ${name} --at ${last}`)];
+  const purpose =
+    count === 1
+      ? `It was due at ${timeText(first)}. To run it`
+      : `They were due from ${timeText(first)} to ${timeText(last)}. To run the last of them`;
+  const advice = `${purpose}: vouch trigger ${topic} ${name} --at ${last}`;
+  return [problem(isRecent && !isFrequent ? "warning" : "notice", text, advice)];
 }

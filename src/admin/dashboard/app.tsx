@@ -6,9 +6,10 @@ import type { FunctionComponent, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { maySeePayloads } from "../api/access.ts";
 import { ActionDialog } from "./actions/dialog.tsx";
-import type { Proposal } from "./proposal.ts";
+import type { EndedAction, Proposal } from "./proposal.ts";
 import { type Cell, CellContext } from "./cell.ts";
 import { NodeLost, SignOut, TokenForm, TopBar } from "./frame.tsx";
+import { useKeptScroll } from "./kept-state.ts";
 import { useLive } from "./node/live.ts";
 import { Empty, Head, Notice } from "./parts/layout.tsx";
 import { Clock, Text } from "./parts/text.tsx";
@@ -38,7 +39,7 @@ export function App(): VNode {
   const route = useRoute();
   // This only serves to restart the requests after a token is entered.
   const [tokensGiven, setTokensGiven] = useState(0);
-  const [endedActions, setEndedActions] = useState<readonly Proposal[]>([]);
+  const [endedActions, setEndedActions] = useState<readonly EndedAction[]>([]);
   const [proposal, propose] = useState<Proposal | null>(null);
   const { access, overview, errorText, lacksToken } = useLive(tokensGiven);
 
@@ -92,7 +93,7 @@ export function App(): VNode {
       {proposal !== null && (
         <ActionDialog
           proposal={proposal}
-          onEnded={() => setEndedActions((ended) => [...ended, proposal])}
+          onEnded={(isComplete) => setEndedActions((ended) => [...ended, { ...proposal, isComplete }])}
           onClosed={() => propose(null)}
         />
       )}
@@ -108,8 +109,8 @@ const Main: FunctionComponent<{ readonly route: Route }> = ({ route: { view, que
     if (shownVisit.current === visit) return;
     shownVisit.current = visit;
     main.current!.focus({ preventScroll: true });
-    scrollTo(0, 0);
   }, [visit]);
+  useKeptScroll(visit);
   const View = Object.hasOwn(VIEWS, view) ? VIEWS[view as ViewName] : NoSuchView;
   return (
     <main ref={main} tabIndex={-1}>

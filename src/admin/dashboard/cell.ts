@@ -3,7 +3,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Access } from "../api/access.ts";
 import type { Overview } from "../api/overview.ts";
-import type { Proposal } from "./proposal.ts";
+import type { EndedAction, Proposal } from "./proposal.ts";
 
 /** A reader is offered no actions. */
 export interface Cell extends Access {
@@ -16,7 +16,7 @@ export interface Cell extends Access {
   /** How many actions of this page have ended. Views fetch their data again when it changes. */
   readonly actionsEnded: number;
   /** Those actions, the oldest first. */
-  readonly endedActions: readonly Proposal[];
+  readonly endedActions: readonly EndedAction[];
   /** Opens the dialog that asks for a confirmation. */
   readonly propose: (proposal: Proposal) => void;
 }

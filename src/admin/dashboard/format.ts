@@ -55,13 +55,14 @@ export function zoneName(): string {
   return new Intl.DateTimeFormat().resolvedOptions().timeZone;
 }
 
-/** A quoted text, or a time as `timeText` writes it. */
-const QUOTED_OR_TIME = /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{3})?) UTC/g;
+/** A quoted text, or a time as `timeText` writes it. Alarms of the lower layers have ISO 8601. */
+const QUOTED_OR_TIME =
+  /"(?:[^"\\]|\\.)*"|(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d(?:\.\d{3})?) UTC|(?<=(?:written|token of .* expired) at )(\d{4}-\d\d-\d\dT[\d:.]{12}Z)/g;
 
 /** Writes the times in a sentence of Vouch as `clockTime` does. What it quotes, such as an error, is a user's text. */
 export function inLocalTime(sentence: string, nowMs: number = Date.now()): string {
-  return sentence.replace(QUOTED_OR_TIME, (found, date?: string, time?: string) =>
-    date === undefined ? found : clockTime(`${date}T${time}Z`, nowMs),
+  return sentence.replace(QUOTED_OR_TIME, (found, date?: string, time?: string, iso?: string) =>
+    (date ?? iso) === undefined ? found : clockTime(iso ?? `${date}T${time}Z`, nowMs),
   );
 }
 
@@ -97,16 +98,30 @@ export function compactJson(text: string): string {
   return text.replace(/("(?:[^"\\]|\\.)*")|\s+/g, "$1");
 }
 
+/** A time as the page writes it: "31 Jan 2027, 03:00:00", "31 Jan 03:00", or "03:00:00" for today. */
+const SHOWN_TIME = /^(?:(\d\d?) ([a-z]{3})[a-z]*(?: (\d{4}))?,? )?(\d\d:\d\d(?::\d\d(?:\.\d{3})?)?)$/i;
+const MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
+
 /**
- * Converts a typed time for a request. One without a zone, such as "2027-01-31 03:00", is in the browser's time zone.
- * Any other text stays as it is, for the node to read or refuse.
+ * Converts a typed time for a request. One without a zone, such as "2027-01-31 03:00" or a time that the page shows, is
+ * in the browser's time zone. Any other text stays as it is, for the node to read or refuse.
  */
-export function typedTime(typed: string): string {
-  const lacksZone = Number.isNaN(parseZonedTime(typed)) && !Number.isNaN(parseIsoTime(typed));
+export function typedTime(typed: string, nowMs: number = Date.now()): string {
+  const text = withIsoDate(typed, new Date(nowMs));
+  const lacksZone = Number.isNaN(parseZonedTime(text)) && !Number.isNaN(parseIsoTime(text));
   if (!lacksZone) return typed;
   // `Date` would read a date alone as UTC.
-  const [date, time = "00:00"] = typed.split(/[T ]/i);
+  const [date, time = "00:00"] = text.split(/[T ]/i);
   return new Date(`${date}T${time.replace(",", ".")}`).toISOString();
+}
+
+/** Rewrites a `SHOWN_TIME`. Without a year, it is of the last twelve months. */
+function withIsoDate(typed: string, now: Date): string {
+  const [, day = now.getDate(), name, year, time] = SHOWN_TIME.exec(typed.replace(/\s+/g, " ")) ?? [];
+  if (time === undefined) return typed;
+  const month = name === undefined ? now.getMonth() : MONTHS.indexOf(name.toLowerCase());
+  const twoDigits = (number: number | string): string => String(number).padStart(2, "0");
+  return `${year ?? now.getFullYear() - Number(month > now.getMonth())}-${twoDigits(month + 1)}-${twoDigits(day)} ${time}`;
 }
 
 /** The reverse of `idText`, so that an id can be searched for as it is shown. */

@@ -47,5 +47,8 @@ export type Proposal =
   | { readonly action: "abort"; readonly topic: string; readonly tasks: readonly [NamedTask] }
   | { readonly action: "replay"; readonly topic: string; readonly id: string }
   | { readonly action: "trigger"; readonly topic: string; readonly schedule: string; readonly time?: string }
-  | { readonly action: "limit"; readonly topic: string; readonly present: OperatorLimit | undefined }
-  | { readonly action: "pause" | "resume" | "clear-limit"; readonly topic: string };
+  | { readonly action: "limit" | "clear-limit"; readonly topic: string; readonly present: OperatorLimit | undefined }
+  | { readonly action: "pause" | "resume"; readonly topic: string };
+
+/** `isComplete` is false if the action has failed, was stopped, or has refused some of its tasks. */
+export type EndedAction = Proposal & { readonly isComplete: boolean };

@@ -274,6 +274,8 @@ const isDeadLetterTopicRecord = objectOf({
   sinceMs: isCount,
 });
 
+const areTickSpans = listOf(objectOf({ fromMs: isCount, toMs: isCount }));
+
 /**
  * The progress of a schedule (R29). Times are by the cell's clock, in milliseconds since 1970. A tick is the task that
  * the schedule creates at one of its times.
@@ -298,7 +300,16 @@ const isScheduleRecord = objectOf({
   missedMs: orAbsent(areCounts),
   skippedMs: orAbsent(areCounts),
   /** The last outages and pauses, the oldest first: all ticks from `fromMs` to `toMs` were missed. */
-  outages: orAbsent(listOf(objectOf({ fromMs: isCount, toMs: isCount }))),
+  outages: orAbsent(areTickSpans),
+  /** The missed ticks that nobody has made up. See `node/schedules/missed-ticks.ts`. */
+  missed: orAbsent(
+    objectOf({
+      spans: areTickSpans, // the oldest first
+      throughMs: isCount, // the spans cover the `outages` and `missedMs` up to this time
+      sendingMs: areCounts, // the ticks of the spans that were triggered, and may not be in Kafka
+      hasMore: isOneOf(true, false), // older spans may have been forgotten
+    }),
+  ),
   /** The times of the last ticks that an operator has triggered, in the order of the commands. */
   triggeredMs: orAbsent(areCounts),
   /** Absent in dedup epoch 0. No tick that is scheduled after `atMs` was sent in an earlier epoch than this one. */

@@ -176,13 +176,15 @@ const trigger = actionCommand({
       ACTION,
       "runs the regular tick of this past time, such as 2027-01-31T03:00:00Z, unless it has succeeded",
     ),
+    missed: switchFlag(ACTION, "runs all missed ticks that nobody has triggered yet, or with --at that one"),
     dryRun: { ...selectionOptions.dryRun, group: ACTION },
     why,
   },
-  action: ({ at, dryRun }, [schedule = ""], violations) => ({
+  action: ({ at, missed, dryRun }, [schedule = ""], violations) => ({
     action: "trigger",
     schedule,
     ...(at && { at: new TimeReader(violations).toIsoTime("--at", at, "past") }),
+    ...(missed && { missed }),
     ...(dryRun && { dryRun }),
   }),
 });

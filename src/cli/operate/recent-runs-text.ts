@@ -34,9 +34,12 @@ export function recentRunsText(
       return hasFailed(run) ? [`  ${run.state}: ${next("task", [run.id], ["--topic", topic])}`] : [];
     };
     const head = `Last runs of ${name} in ${topic}, up to ${timeOfRun(runs.at(-1)!)}: ${states}`;
-    const all =
-      missed && missed.count > 1 ? `. Missed: ${missedCountText(missed)}, from ${missed.first} to ${missed.last}` : "";
-    return [wrap(head + all), ...runs.flatMap(commandFor)];
+    const commands = runs.flatMap(commandFor);
+    const hasOthers = missed !== undefined && (missed.count > 1 || !runs.some(({ state }) => state === "missed"));
+    if (!hasOthers) return [wrap(head), ...commands];
+    const period = missed.count === 1 ? `at ${missed.first}` : `from ${missed.first} to ${missed.last}`;
+    const runAll = `  all missed: ${next("trigger", [topic, name], ["--missed"])}`;
+    return [wrap(`${head}. Missed: ${missedCountText(missed)}, ${period}`), ...commands, runAll];
   });
   return lines.join("\n");
 }

@@ -10,7 +10,8 @@ import { actionsRoute } from "./actions/route.ts";
 import { failedRoute, failedTasksRoute } from "./failed/routes.ts";
 import { countRoute, listRoute, shareRoute } from "./lists/routes.ts";
 import { cellRoute, eventsRoute, overviewRoute, samplesRoute } from "./overview/routes.ts";
-import { executedByRoute, replayTermsRoute, throughputRoute } from "./overview/throughput-routes.ts";
+import { missedRunsRoute } from "./overview/missed-runs.ts";
+import { endedRoute, executedByRoute, replayTermsRoute, throughputRoute } from "./overview/throughput-routes.ts";
 import { searchRoute } from "./search/route.ts";
 import { statusShareRoute, taskStatusRoute } from "./task-status/routes.ts";
 import { activityRoute } from "./task/activity.ts";
@@ -33,8 +34,8 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
   return [
     // A route that needs no started node is listed without `whenStarted`.
     ...PAGE_ROUTES,
-    ...[overviewRoute, eventsRoute, cellRoute, samplesRoute].map(whenStarted),
-    ...[throughputRoute, replayTermsRoute, executedByRoute].map(whenStarted),
+    ...[overviewRoute, eventsRoute, cellRoute, samplesRoute, missedRunsRoute].map(whenStarted),
+    ...[throughputRoute, endedRoute, replayTermsRoute, executedByRoute].map(whenStarted),
     ...[taskRoute, taskStoryRoute, activityRoute, historyRoute].map(whenStarted),
     ...[listRoute, countRoute, shareRoute, searchRoute].map(whenStarted),
     ...[failedRoute, failedTasksRoute, actionsRoute, abortSignalRoute, tasksRoute, taskResultsRoute].map(whenStarted),

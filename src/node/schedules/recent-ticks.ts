@@ -10,7 +10,7 @@ import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
 
 export const RECENT_TICKS = 5;
 /** The topic list must fit into one ZooKeeper node. */
-const OUTAGES_MAX = 3;
+export const OUTAGES_MAX = 3;
 
 /** Returns the last ticks after `afterMs` and up to `untilMs`, the oldest first. Each costs milliseconds. */
 export function listLastTicks(ticks: Cron, afterMs: number, untilMs: number): number[] {
@@ -34,13 +34,6 @@ export function withUnsentTicks(
   return { ...record, [kind]: times.slice(-RECENT_TICKS) };
 }
 
-/** Notes that the ticks after the record's `throughMs` and up to `untilMs` were missed. There is at least one. */
-export function withOutage(record: ScheduleRecord, ticks: Cron, untilMs: number): ScheduleRecord {
-  const noted = withUnsentTicks(record, "missedMs", ticks, untilMs);
-  const outage = { fromMs: ticks.after(record.throughMs), toMs: noted.missedMs!.at(-1)! };
-  return { ...noted, outages: [...(record.outages ?? []), outage].slice(-OUTAGES_MAX) };
-}
-
 export function isInOutage({ outages = [] }: ScheduleRecord, tickMs: number): boolean {
   return outages.some(({ fromMs, toMs }) => fromMs <= tickMs && tickMs <= toMs);
 }
@@ -48,6 +41,7 @@ export function isInOutage({ outages = [] }: ScheduleRecord, tickMs: number): bo
 /** The state of a tick of which the cell has neither a row nor a record. */
 export function noteOfTick(record: ScheduleRecord, tickMs: number): "missed" | "skipped" | "waiting" | "unknown" {
   if (record.sending !== undefined && record.lastMs === tickMs) return "waiting";
+  if (record.missed?.sendingMs.includes(tickMs)) return "missed";
   if (record.triggeredMs?.includes(tickMs)) return "unknown";
   if (record.missedMs?.includes(tickMs)) return "missed";
   return record.skippedMs?.includes(tickMs) ? "skipped" : "unknown";

@@ -24,7 +24,7 @@ import type { Coordinator, ScheduleRecord, TopicList } from "../../backends/coor
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
 import type { Trigger } from "../../core/protocol/operator.ts";
 import type { ScheduleStatus } from "../../admin/api/schedules.ts";
-import { ageText, counted } from "../../admin/text/words.ts";
+import { ageText, counted, timeText } from "../../admin/text/words.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { WakeUp } from "../../util/waiting.ts";
@@ -32,6 +32,7 @@ import type { TaskLog, TaskProducer, TaskRecord } from "../../backends/task-log/
 import { checkedHeader } from "../../tasks/records/checked-header.ts";
 import { parseTickId, syntheticOriginal, type Tick, tickId, tickRecord } from "../../tasks/records/tick.ts";
 import type { CellScope } from "../../tasks/records/redrive.ts";
+import { withinShare, withMadeUpTick, withSendingTick } from "./missed-ticks.ts";
 import { logChange, logRemoval } from "./schedule-log.ts";
 import {
   hasSameTimes,
@@ -181,23 +182,30 @@ export class ScheduleManager {
 
   /** Sends an extra tick, or else `past`, of a schedule that `read` has found. Returns its id. */
   async trigger(topic: string, name: string, trigger: Trigger, past?: PastTick): Promise<string> {
-    const { coordinator, cellMs, dedupEpoch, journalEnd } = this.#options;
+    const { cellMs, dedupEpoch, journalEnd } = this.#options;
     const key = keyOf({ topic, name });
     const own = this.#own.get(key)!;
     const old = oldTriggeredTicks(this.#records().get(key));
     const awaited = own.schedule.overlap === "skip" ? old.map((ms) => tickId(name, ms)) : [];
     const keepsOld = awaited.length > 0 && (await this.#findUnfinishedTick!(topic, awaited)) !== null;
     let tickMs = 0;
-    await coordinator.changeTopicList((list) => {
-      const records = this.#records(list);
-      const record = records.get(key);
+    await this.#changeRecord(key, (record) => {
       tickMs = past?.tickMs ?? extraTickMs(record, cellMs());
-      if (record === undefined) return list;
-      records.set(key, withTriggeredTick(record, tickMs, keepsOld ? [] : old));
-      return { ...list, schedules: [...records.values()] };
+      if (record !== undefined && hasSameTimes(record, own.definition))
+        record = withSendingTick(record, own.ticks, tickMs);
+      return record && withTriggeredTick(record, tickMs, keepsOld ? [] : old);
     });
     await this.#write(own, { tickMs, trigger }, { dedupEpoch, end: past?.checkedTo ?? Math.max(0, journalEnd()) });
     return tickId(name, tickMs);
+  }
+
+  /** Call this when the tick of a past time is in Kafka, or has run. It no longer counts as missed. */
+  async noteMadeUp(topic: string, name: string, tickMs: number): Promise<void> {
+    const key = keyOf({ topic, name });
+    const { definition, ticks } = this.#own.get(key)!;
+    await this.#changeRecord(key, (record) =>
+      record !== undefined && hasSameTimes(record, definition) ? withMadeUpTick(record, ticks, tickMs) : record,
+    );
   }
 
   /** Makes the record of a tick again, for its replay. Returns null unless this node has the schedule of that id. */
@@ -271,7 +279,7 @@ export class ScheduleManager {
     const { now, cellMs, incarnation, isMember } = this.#options;
     if (record !== undefined && record.throughMs > cellMs() + MISSED_AFTER_MS) {
       return (
-        `has no ticks until ${new Date(record.throughMs).toISOString()}: the cell's clock has shown that time already. ` +
+        `has no ticks until ${timeText(record.throughMs)}: the cell's clock has shown that time already. ` +
         "If the clock is right now, give the schedule another name"
       );
     }
@@ -290,6 +298,15 @@ export class ScheduleManager {
 
   #records(list: TopicList | null = this.#list): Map<string, ScheduleRecord> {
     return new Map(list?.schedules?.map((record) => [keyOf(record), record]));
+  }
+
+  async #changeRecord(key: string, change: (record?: ScheduleRecord) => ScheduleRecord | undefined): Promise<void> {
+    await this.#options.coordinator.changeTopicList((list) => {
+      const records = this.#records(list);
+      const record = change(records.get(key));
+      if (record === undefined || record === records.get(key)) return list;
+      return { ...list, schedules: [...records.set(key, withinShare(record, records.size)).values()] };
+    });
   }
 
   #hasWork(): boolean {
@@ -414,7 +431,7 @@ export class ScheduleManager {
       const isDue = stored !== undefined && openSinceMs !== null && own.ticks.after(stored.throughMs) <= nowMs;
       const openTick = lastSearchResult(own, stored, isDue);
       const record = step(stored, own, { ...shared, openTick, isSenderGone, openSinceMs, sentMs: own.sentMs });
-      records.set(key, record);
+      records.set(key, record === stored ? record : withinShare(record, records.size));
       hasChanged ||= record !== stored;
     }
     return hasChanged ? { ...list, schedules: [...records.values()] } : list;

@@ -8,7 +8,8 @@
  */
 import { Cron } from "../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
-import { withOutage, withUnsentTicks } from "./recent-ticks.ts";
+import { withOutage } from "./missed-ticks.ts";
+import { withUnsentTicks } from "./recent-ticks.ts";
 
 /** A tick that is older than this was missed. */
 export const MISSED_AFTER_MS = 60_000;

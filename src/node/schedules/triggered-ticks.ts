@@ -57,7 +57,7 @@ export function oldTriggeredTicks(record: ScheduleRecord | undefined): readonly 
 }
 
 export function withTriggeredTick(record: ScheduleRecord, tickMs: number, ended: readonly number[]): ScheduleRecord {
-  // Only this list says which ticks of an outage were made up.
+  // Release 0.11.0 knows only from this list which ticks of an outage were made up.
   const kept = (record.triggeredMs ?? []).filter(
     (ms) => ms !== tickMs && (!ended.includes(ms) || isInOutage(record, ms)),
   );

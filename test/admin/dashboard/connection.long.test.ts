@@ -279,6 +279,7 @@ test("a slow rerun is stopped, a second one breaks off with its node, and a thir
   await rerun("2");
   expect(await tab.dialog.getByRole("progressbar").getAttribute("max")).toBe("200");
   await tab.press("Stop");
+  await tab.press("Done");
   await rerun("2");
   await cell.nodes[0]!.kill();
   await tab.shows("safe to do this again", tab.dialog);

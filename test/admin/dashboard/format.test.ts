@@ -69,9 +69,25 @@ test("a typed payload loses its white space, and nothing else", () => {
 
 test("a typed time without a zone is in the local one, and any other text is left to the node", () => {
   const local = (hour: number): string => new Date(2027, 0, 31, hour).toISOString();
-  expect(["2027-01-31 03:00", "2027-01-31t03:00:00,0", "2027-01-31"].map(typedTime)).toEqual([3, 3, 0].map(local));
-  const others = ["2027-01-31T03:00:00+01:00", "2027-01-31 03:00Z", "2027-02-30 03:00", "2027-01-31 25:00", "03:00"];
-  expect(others.map(typedTime)).toEqual(others);
+  expect(["2027-01-31 03:00", "2027-01-31t03:00:00,0", "2027-01-31"].map((text) => typedTime(text))).toEqual(
+    [3, 3, 0].map(local),
+  );
+  const others = [
+    "2027-01-31T03:00:00+01:00",
+    "2027-01-31 03:00Z",
+    "2027-02-30 03:00",
+    "2027-01-31 25:00",
+    "30 Feb 03:00",
+  ];
+  expect(others.map((text) => typedTime(text))).toEqual(others);
+});
+
+test("each time that the page shows can be typed", () => {
+  const nowMs = new Date(2027, 0, 31, 12).getTime();
+  const months = Array.from({ length: 12 }, (_, month) => new Date(2026, month, 9, 3, 4, 5));
+  for (const at of [...months, new Date(2027, 0, 31, 3)].map((date) => date.toISOString()))
+    expect(typedTime(clockTime(at, nowMs), nowMs)).toBe(at);
+  expect(typedTime("30 Dec 14:05", nowMs)).toBe(new Date(2026, 11, 30, 14, 5).toISOString());
 });
 
 test("a task's time keeps its milliseconds, also in a sentence, so that it selects the task", () => {

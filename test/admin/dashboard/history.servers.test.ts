@@ -217,6 +217,9 @@ test("a bad release without a check is killed: the page offers its last row, and
   const lastRow = until.locator("option", { hasText: `last row of ${node.name}, which was killed` });
   await until.selectOption(await lastRow.getAttribute("value"));
   await tab.shows(new RegExp(`^Executed so far:\\s*${bad}$`), runs);
+  await tab.page.mouse.move(0, 0);
+  await tab.shows(/^388 tasks ended/, tab.page.locator(".legend"));
+  await tab.picture("selection");
   expect(await tab.problems()).toEqual([]);
   const { code, out } = await run((await command().innerText()).replace(" --dry-run", ""));
   expect(out).toMatch(new RegExp(`^No check is asked. Executed so far:\\n  ${bad}\\n388 executed`));

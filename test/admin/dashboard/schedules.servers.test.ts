@@ -62,6 +62,7 @@ test("the dialog offers the missed runs, but none that was cancelled or closed, 
   expect(await tab.dialog.getByLabel("The missed run of 4 Mar").isChecked()).toBe(true);
   await tab.press("Back");
   await tab.press("Run 4 Mar");
+  await tab.shows("The missed run", tab.dialog);
   expect(await choicesOf(tab)).toEqual([expect.stringContaining("The missed run of 4 Mar"), ...ALWAYS]);
   await tab.dialog.getByLabel("Your name").fill("Ada");
 
@@ -104,25 +105,29 @@ test("31 missed runs show with their period, also after the last is made up, and
   await cell.produce("payouts", []);
   await using node = await startPayouts(cell);
   node.jumpToMonth("04-02T09:00");
-  await using context = await browser.newContext({ viewport: WIDE, timezoneId: "UTC" });
+  await using context = await browser.newContext({ viewport: WIDE, timezoneId: "Asia/Katmandu" });
   await using tab = await Tab.open(context, node.url);
   const [headline, runs] = [tab.page.locator("h1"), tab.page.locator(".scheduled")];
   await tab.shows("The schedule nightly in payouts has missed 31 runs", headline);
   await tab.shows(/Missed: 31 runs, from 2 Mar.* to 1 Apr/, runs);
 
+  await tab.shows("due from 2 Mar 2100, 08:45:00 to 1 Apr 2100, 08:45:00", tab.page.locator(".health"));
+
   await tab.press("Run the last of them");
+  await tab.shows("That is 31 runs", tab.dialog);
+  await tab.picture("missed-nights");
   await tab.dialog.getByLabel("Your name").fill("Ada");
   await tab.press("Trigger it");
   await tab.press("Done");
   await tab.shows("has missed 30 runs", headline);
   await tab.shows(/1 Apr ✓.*Missed: 30 runs, from 2 Mar.* to 31 Mar/, runs);
   expect(await node.vouch("status")).toStartWith(
-    "The schedule nightly in payouts has missed 30 runs They were due from 2100-03-02T03:00:00Z to 2100-03-31T03:00:00Z.",
+    "The schedule nightly in payouts has missed 30 runs They were due from 2100-03-02 03:00:00.000 UTC to 2100-03-31 03:00:00.000 UTC.",
   );
 
   node.bank.answer = "declines";
   await node.vouch("trigger", "payouts", "nightly");
-  await tab.shows(/2 Apr ✓extra 09:0\d dead/, runs);
+  await tab.shows(/2 Apr ✓extra 14:4\d dead/, runs);
   await tab.shows("An extra run of the schedule nightly in payouts is dead", tab.page.locator(".health"));
   for (const argv of [["status"], ["task", "nightly"]])
     expect(await node.vouch(...argv)).toContain("executed, executed, dead (extra). Missed: 30 runs, from 2100-03-02");

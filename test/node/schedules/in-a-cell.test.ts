@@ -34,7 +34,7 @@ test("after a jump of the clock the newest missed tick runs, whatever filter and
   );
   const text = cellText({ leader: null, members: [{ nodeId: "a", url: "", status: node.status(), error: "" }] });
   expect(text.replace(/\s+/g, " ")).toMatch(
-    /orders: the schedule nightly \(0 3 \* \* \* in Europe\/Berlin\) is due next in .*, at 2027-01-02T02:00:00Z/,
+    /orders: the schedule nightly \(0 3 \* \* \* in Europe\/Berlin\) is due next in .*, at 2027-01-02\s+02:00:00.000\s+UTC/,
   );
 
   aheadMs = Date.parse("2027-06-01T12:00:00Z") - Date.now();
@@ -43,7 +43,7 @@ test("after a jump of the clock the newest missed tick runs, whatever filter and
   const id = "nightly:2027-06-01T01:00:00Z";
   await waitUntil("the tick is dead", () => node.status()!.openLetters?.["orders"]?.dead === 1, WAIT_MS);
   expect(await get(`task/story?id=${id}`)).toMatchObject({ state: "dead", open: [{ kind: "dead" }] });
-  expect((await get("task/story?id=nightly")).text).toEndWith(`at 2027-06-02T01:00:00Z; its last tick is ${id}`);
+  expect((await get("task/story?id=nightly")).text).toEndWith(`at 2027-06-02 01:00:00.000 UTC; its last tick is ${id}`);
   expect((await get("task/story?id=nightly:2027-06-02T01:00:00Z")).text).toStartWith("not sent yet; orders: ");
   expect((await get("overview")).topics[0]!.schedules).toMatchObject([{ name: "nightly", last: id }]);
   expect(ran).toMatchObject([{ id, payload: { kind: "sales" }, timestampMs: Date.parse("2027-06-01T01:00:00Z") }]);

@@ -17,7 +17,7 @@ test("a missed run is a warning but no alarm, and the command in its advice clea
   expect(sentence).toBe("The schedule nightly in payouts has missed a run");
   expect(await (await fetch(`${node.url}/metrics`)).text()).not.toMatch(/^vouch_alarm\S* [1-9]/m);
   const command = "vouch trigger payouts nightly --at 2100-03-03T03:00:00Z";
-  expect(problems[0]!.advice).toBe(`To run it: ${command}`);
+  expect(problems[0]!.advice).toBe(`It was due at 2100-03-03 03:00:00.000 UTC. To run it: ${command}`);
   const runs = `Last runs of nightly in payouts, up to 2100-03-04T03:00:00Z: executed, missed, executed`;
   const status = await node.vouch("status");
   expect(status).toContain(runs);
@@ -62,7 +62,7 @@ test("a schedule that ticks each minute shows its missed runs, and the cell stay
   });
 });
 
-test("the missed runs of two outages add up, stay for a day, and those that were made up stay so", async () => {
+test("the missed runs of two outages add up, and those that were made up stay so", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("payouts", []);
   await using node = await startPayouts(cell, { schedules: { hourly: { cron: "0 * * * *" } } });
@@ -81,6 +81,36 @@ test("the missed runs of two outages add up, stay for a day, and those that were
     await node.vouch("trigger", "payouts", "hourly", "--at", time);
   await says("has missed a run");
   expect((await node.overview()).problems[0]!.advice).toEndWith("--at 2100-03-01T13:00:00Z");
+});
+
+test("the missed minutes of four outages show two days later, and each is made up once", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("payouts", []);
+  await using node = await startPayouts(cell, { schedules: { often: { cron: "* 12 1,3 * *" } } });
+  for (const [runs, time] of ["01T12:03", "01T12:05", "01T12:07", "01T12:59", "03T12:00"].entries()) {
+    node.jumpTo(time);
+    await waitUntil(`the run of ${time}`, () => node.bank.paid.length > runs, 60_000);
+  }
+  const trigger = (...flags: string[]): Promise<string> => node.vouch("trigger", "payouts", "often", ...flags);
+  const first = ["--missed", "--at", "2100-03-01T12:01:00Z"];
+  const says = (text: string): Promise<void> =>
+    waitUntil(text, async () => (await node.vouch("status")).includes(text), 60_000, 100);
+  await says("Missed: 55 runs, from 2100-03-01T12:01:00Z to 2100-03-01T12:58:00Z");
+  await says("all missed: vouch trigger payouts often --missed");
+  expect(await (await fetch(`${node.url}/missed-runs?topic=payouts&schedule=often`)).json()).toHaveLength(55);
+  expect(await trigger(...first)).toContain("1 triggered");
+  expect(await trigger(...first)).toContain("no missed run of payouts matches");
+  expect(await trigger("--missed", "--dry-run")).toContain("54 would be triggered");
+
+  const all = { action: "trigger", topic: "payouts", schedule: "often", by: "ann", missed: true };
+  const post = { method: "POST", headers: { "content-type": "application/json" } };
+  const body = JSON.stringify({ ...all, until: "2100-03-01T12:57:00Z" });
+  await Promise.all([1, 2].map(async () => (await fetch(`${node.url}/actions`, { ...post, body })).text()));
+  await says("has missed a run");
+  expect(await trigger("--missed")).toContain("1 triggered");
+  await waitUntil("all runs", () => new Set(node.bank.paid).size === 60, 60_000);
+  await waitUntil("no missed run", async () => (await node.overview()).problems.length === 0, 60_000, 100);
+  expect(node.bank.paid).toHaveLength(60);
 });
 
 test("a run that is skipped for a retrying one is not called missed [long]", async () => {

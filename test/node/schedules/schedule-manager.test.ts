@@ -49,7 +49,7 @@ test("a tick that cannot be sent raises an alarm with the cause, and holds up no
   await taskLog.admin().createTopic("orders.later", 2);
   await waitFor("the end of the alarm", () => unsent() === "" && manager.problems.size === 0);
   nowMs -= 86_400_000;
-  expect(manager.problems.get("orders/nightly")).toContain(" has no ticks until 2027-01-01T03:00:00.000Z");
+  expect(manager.problems.get("orders/nightly")).toContain(" has no ticks until 2027-01-01 03:00:00.000 UTC");
 });
 
 test("a node does not remove a schedule that it lacks for time without a leader, in which no other node could take it over", async () => {

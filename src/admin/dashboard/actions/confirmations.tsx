@@ -5,7 +5,7 @@ import { type Action, LIMIT_MAX } from "../../api/actions.ts";
 import type { NamedTask } from "../../api/named-tasks.ts";
 import type { OperatorLimit } from "../../api/topic-status.ts";
 import { RERUN_AFTER_CALL } from "../../text/call-text.ts";
-import { counted, numberText } from "../../text/words.ts";
+import { counted, limitText, numberText } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
 import { readField } from "../forms.ts";
 import { Notice } from "../parts/layout.tsx";
@@ -59,7 +59,7 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
     case "limit":
       return limit(proposal.present);
     case "clear-limit":
-      return clearLimit();
+      return clearLimit(proposal.present);
   }
 }
 
@@ -285,7 +285,8 @@ function limit(present: OperatorLimit | undefined): Confirmation {
   );
   const action = (form: FormData): Action => {
     const given = LIMIT_FIELDS.filter(({ name }) => readField(form, name) !== "");
-    return { action: "limit", ...Object.fromEntries(given.map(({ name }) => [name, Number(readField(form, name))])) };
+    const values = Object.fromEntries(given.map(({ name }) => [name, Number(readField(form, name))]));
+    return { action: "limit", ...values, limitedAt: present?.at ?? null };
   };
   const findMistake = (form: FormData): string | undefined => {
     if (LIMIT_FIELDS.every(({ name }) => readField(form, name) === ""))
@@ -296,8 +297,18 @@ function limit(present: OperatorLimit | undefined): Confirmation {
   return { title: "Limit the topic", body, button: "Limit it", namedIn: "log", findMistake, action };
 }
 
-function clearLimit(): Confirmation {
-  const body = <p>The topic runs as fast as its definition allows, and so does its backlog.</p>;
-  const action = (): Action => ({ action: "limit", clear: true });
+/** A limit that somebody sets after the dialog has opened stays. */
+function clearLimit(present: OperatorLimit | undefined): Confirmation {
+  const body = (
+    <>
+      {present && (
+        <p class="inset subject">
+          <Text of={`Limited to ${limitText(present)} by ${present.by}`} />
+        </p>
+      )}
+      <p>The topic runs as fast as its definition allows, and so does its backlog.</p>
+    </>
+  );
+  const action = (): Action => ({ action: "limit", clear: true, limitedAt: present?.at ?? null });
   return { title: "Clear the limit", body, button: "Clear it", namedIn: "log", action };
 }

@@ -1,5 +1,5 @@
 /**
- * The dialog that asks for a confirmation, sends the action, and shows its progress. Closing it stops the action.
+ * The dialog that asks for a confirmation, sends the action, and shows its progress. Closing it stops the action too.
  *
  * A trigger with a typed time takes two presses, because a wrong year or zone would do old work again. The first is a dry run,
  * which shows the tick. The second sends it, if the time is still the same.
@@ -7,11 +7,10 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import {
-  type Action,
   type ActionProgress,
   type ActionRequest,
   CANCEL_WAIT_MS_MAX,
-  REPEAT_WARNINGS,
+  repeatWarning,
   WHY_LENGTH_MAX,
 } from "../../api/actions.ts";
 import { IGNORES_REPEATS, readField, submitTo } from "../forms.ts";
@@ -21,31 +20,28 @@ import { storedName } from "../node/stored.ts";
 import { Notices } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { buildConfirmation } from "./confirmations.tsx";
-import { Progress, TickPreview } from "./progress.tsx";
+import { LastCount, Progress, TickPreview } from "./progress.tsx";
 import { typedTickTime } from "./trigger.tsx";
 import type { Proposal } from "../proposal.ts";
 import { readLines } from "../../../util/read-lines.ts";
 
 interface Props {
   readonly proposal: Proposal;
-  readonly onEnded: () => void;
+  /** `isComplete`: the action has dealt with all its tasks. */
+  readonly onEnded: (isComplete: boolean) => void;
   readonly onClosed: () => void;
 }
 
 /** These take no optional reason. A pause requires one, and asks for it itself. */
 const ABOUT_TOPIC: readonly Proposal["action"][] = ["pause", "resume", "limit", "clear-limit"];
 
-function tickTimeOf(action: Action): string | undefined {
-  return action.action === "trigger" ? action.at : undefined;
-}
-
 /**
  * Sends the action, and passes each progress line to `show`. Returns "" if the final line came, or else an error text.
  */
 async function send(asked: ActionRequest, signal: AbortSignal, show: (line: ActionProgress) => void): Promise<string> {
-  const warning = (tickTimeOf(asked) === undefined && REPEAT_WARNINGS[asked.action]) || "it is safe to do this again";
+  const warning = repeatWarning(asked) ?? "it is safe to do this again";
   const effect = asked.dryRun === true ? "Nothing has changed" : `A part may have taken effect; ${warning}`;
-  const brokenOff = `The node stopped answering. ${effect}.`;
+  const brokenOff = (): string => `${signal.aborted ? "Stopped" : "The node stopped answering"}. ${effect}.`;
   try {
     const path = asked.action === "cancel" ? `actions?waitMs=${CANCEL_WAIT_MS_MAX}` : "actions";
     for await (const line of readLines(await request(path, signal, asked))) {
@@ -53,9 +49,9 @@ async function send(asked: ActionRequest, signal: AbortSignal, show: (line: Acti
       show(progress);
       if (progress.state !== "running") return "";
     }
-    return brokenOff;
+    return brokenOff();
   } catch (error) {
-    return error instanceof Refused ? error.message : brokenOff;
+    return error instanceof Refused ? error.message : brokenOff();
   }
 }
 
@@ -69,7 +65,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
   const [tickTime, setTickTime] = useState<string>();
   const [dryRun, setDryRun] = useState<{ readonly at: string; readonly result: ActionProgress }>();
   const { title, body, button, namedIn = "journal", action, count, findMistake } = buildConfirmation(proposal);
-  const isAsking = !isRunning && progress === null;
+  const isAsking = !isRunning && progress === null && !stop.signal.aborted;
   const preview = dryRun?.at === tickTime ? dryRun : undefined;
   const needsDryRun = (at: string | undefined): at is string =>
     at !== undefined && !(dryRun?.at === at && dryRun.result.outcomes.pending === 1);
@@ -98,9 +94,14 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
       setErrorText(await send({ ...asked, dryRun: true }, stop.signal, show));
       return setRunning(false);
     }
-    setErrorText(await send(asked, stop.signal, setProgress));
+    let isComplete = false;
+    const show = (line: ActionProgress): void => {
+      isComplete = line.state === "done" && (line.outcomes.refused ?? 0) === (line.notSelected ?? 0);
+      setProgress(line);
+    };
+    setErrorText(await send(asked, stop.signal, show));
     setRunning(false);
-    onEnded();
+    onEnded(isComplete);
   };
 
   return (
@@ -133,8 +134,9 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
         {progress !== null && errorText === "" && <Progress of={progress} shown={count} />}
         {isRunning && <p class="muted">Keep this page open. If you stop, what was sent still takes effect.</p>}
         <Notices tone="error" of={[errorText]} />
+        {progress !== null && errorText !== "" && <LastCount of={progress} />}
         <div class="buttons">
-          <button type="button" ref={leave} onClick={() => dialog.current!.close()}>
+          <button type="button" ref={leave} onClick={() => (isRunning ? stop.abort() : dialog.current!.close())}>
             {isAsking ? "Back" : isRunning ? "Stop" : "Done"}
           </button>
           {isAsking && (

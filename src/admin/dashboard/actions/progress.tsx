@@ -2,7 +2,8 @@
 import type { VNode } from "preact";
 import type { ActionOutcome, ActionProgress } from "../../api/actions.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
-import { counted, numberText } from "../../text/words.ts";
+import { counted, numberText, timeText } from "../../text/words.ts";
+import { inLocalTime } from "../format.ts";
 import { Badge, Notice, type Tone } from "../parts/layout.tsx";
 import { Ago, Clock, Id, TaskLink, Text } from "../parts/text.tsx";
 
@@ -28,13 +29,16 @@ function isAmiss(outcome: ActionOutcome): boolean {
   return OUTCOMES[outcome][1] === "error" || OUTCOMES[outcome][1] === "warning";
 }
 
+/** A refusal suggests times as `vouch trigger --at` takes them. The one in a tick's id follows a colon, and stays. */
+const TICK_TIME = /(?<= )\d{4}-\d\d-\d\dT[\d:.]+Z/g;
+
 /** The result of a trigger's dry run. */
 export function TickPreview({ at, result }: { readonly at: string; readonly result: ActionProgress }): VNode {
   const [tick] = result.tasks;
   if (tick === undefined)
     return (
       <Notice tone="error">
-        <Text of={result.text} />
+        <Text of={inLocalTime(result.text.replace(TICK_TIME, timeText))} />
       </Notice>
     );
   const time = new Date(parseZonedTime(at)).toISOString();
@@ -52,6 +56,26 @@ export function TickPreview({ at, result }: { readonly at: string; readonly resu
   );
 }
 
+/** How far an action had come when it was stopped, or broke off. The node may have gone on for a moment. */
+export function LastCount({ of: { action, total, sent, outcomes } }: { readonly of: ActionProgress }): VNode | null {
+  if (total === 0 || isAboutNodes(action)) return null;
+  const counts = countOutcomes(outcomes).map(([outcome, tasks]) => `${numberText(tasks)} ${OUTCOMES[outcome][0]}`);
+  return (
+    <p role="status">
+      At least {numberText(sent)} of {counted(total, "task")} {sent === 1 ? "was" : "were"} sent
+      {counts.length > 0 && `. Results so far: ${counts.join(", ")}`}.
+    </p>
+  );
+}
+
+function countOutcomes(outcomes: ActionProgress["outcomes"]): [ActionOutcome, number][] {
+  return (Object.entries(outcomes) as [ActionOutcome, number][]).filter(([, tasks]) => tasks > 0);
+}
+
+function isAboutNodes(action: ActionProgress["action"]): boolean {
+  return action === "pause" || action === "resume" || action === "limit";
+}
+
 interface ProgressProps {
   readonly of: ActionProgress;
   /** How many dead or parked tasks the dialog has shown. The node leaves out those of a group that have changed. */
@@ -60,7 +84,7 @@ interface ProgressProps {
 
 export function Progress({ of, shown = 0 }: ProgressProps): VNode {
   const missing = of.state === "done" ? shown - of.total : 0;
-  const outcomes = (Object.entries(of.outcomes) as [ActionOutcome, number][]).filter(([, tasks]) => tasks > 0);
+  const outcomes = countOutcomes(of.outcomes);
   const ended = outcomes.reduce((sum, [, tasks]) => sum + tasks, 0);
   const listed = of.tasks.filter(
     ({ outcome }) => isAmiss(outcome) || of.action === "replay" || outcome === "triggered" || outcome === "aborted",
@@ -74,7 +98,6 @@ export function Progress({ of, shown = 0 }: ProgressProps): VNode {
     ),
     [notSelected, "not selected", "warning"] as const,
   ].flatMap(([tasks, words, tone]) => (tasks === 0 ? [] : { text: `${numberText(tasks)} ${words}`, tone }));
-  const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
   return (
     <>
       <Notice tone={of.state === "running" ? "busy" : of.state === "failed" ? "error" : endTone}>
@@ -87,7 +110,7 @@ export function Progress({ of, shown = 0 }: ProgressProps): VNode {
         </Notice>
       )}
       {of.state === "running" && (
-        <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes ? of.sent : ended} />
+        <progress aria-label="Progress" max={Math.max(1, of.total)} value={isAboutNodes(of.action) ? of.sent : ended} />
       )}
       {outcomes.length > 0 && badges.map(({ text }) => text).join(", ") !== summary && (
         <p class="badges">

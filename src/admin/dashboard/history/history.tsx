@@ -4,7 +4,9 @@ import { useState } from "preact/hooks";
 import { STEP_MS, type Throughput } from "../../api/throughput.ts";
 import { useCell } from "../cell.ts";
 import { numberText } from "../../text/words.ts";
+import { sleep } from "../hooks.ts";
 import { usePolling } from "../node/polling.ts";
+import { requestJson } from "../node/request.ts";
 import { RequestStatus } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { withQuery } from "../route.ts";
@@ -17,6 +19,10 @@ import { BoundsPicker } from "./bounds-picker.tsx";
 const POLL_MS = 2_000;
 const HOUR_MS = 3_600_000;
 const HOURS = [1, 6, 24];
+/** The last rows of a period are in the journal after this time. */
+const SETTLED_MS = 30_000;
+/** While the mouse drags, the node is not asked. */
+const DRAG_MS = 200;
 
 /** `topic`: "" for all. */
 export function History({ topic }: { readonly topic: string }): VNode {
@@ -34,9 +40,24 @@ function hoursToShow({ ended, failed }: Throughput): number {
   return HOURS.find((hours) => first < 0 || hours * HOUR_MS >= (ended.length - first) * STEP_MS)!;
 }
 
-function figure(value: number, isTooLow: boolean): string {
-  if (!isTooLow) return numberText(value);
-  return value === 0 ? "?" : `≥ ${numberText(value)}`;
+function figure(value: number, isTooLow: boolean, isTooHigh: boolean): string {
+  if (!isTooLow) return `${isTooHigh && value > 0 ? "≤ " : ""}${numberText(value)}`;
+  return value === 0 || isTooHigh ? "?" : `≥ ${numberText(value)}`;
+}
+
+/** Asks how many tasks have ended in a period that cuts through a bar. Returns null while that is unknown. */
+function useEndedIn(period: Period | null, topic: string, nowMs: number): number | null {
+  const path = period === null ? "" : withQuery("throughput/ended", { topic, ...period });
+  const isSettled = period === null || period.untilMs < nowMs - SETTLED_MS;
+  const { response } = usePolling<readonly [path: string, count: number | null]>(
+    `${path} ${isSettled}`,
+    () => (isSettled ? HOUR_MS : POLL_MS),
+    async (_, signal) => [
+      path,
+      path === "" ? null : await sleep(DRAG_MS).then(() => requestJson<number>(path, signal)),
+    ],
+  );
+  return response?.[0] === path ? response[1] : null;
 }
 
 function Chart({ day, topic }: { readonly day: Throughput; readonly topic: string }): VNode {
@@ -47,19 +68,29 @@ function Chart({ day, topic }: { readonly day: Throughput; readonly topic: strin
   const endMs = day.fromMs + day.ended.length * STEP_MS;
   const view = { sinceMs: endMs - hours * HOUR_MS, untilMs: endMs };
 
-  // The legend is about the bar under the mouse, or else the selected bars, or else all that are visible.
+  // The legend is about the bar under the mouse, or else the selection, or else all that are visible.
   const part = pointedMs === null ? selected : { sinceMs: pointedMs, untilMs: pointedMs + 1 };
   const bars = wholeBars(part ?? view);
-  const { ended, failed } = countsIn(day, bars);
+  const cutsBar = selected !== null && (selected.sinceMs % STEP_MS > 0 || selected.untilMs % STEP_MS > 0);
+  const endedInSelection = useEndedIn(cutsBar ? selected : null, topic, day.nowMs);
+  // Failed attempts are only stored for whole bars, so for a part of one they are an upper bound.
+  const isCut = cutsBar && part === selected;
+  const counted = isCut ? endedInSelection : null;
+  const { ended: endedInBars, failed } = countsIn(day, bars);
+  const ended = counted ?? endedInBars;
+  const { sinceMs, untilMs } = isCut ? selected : bars;
   const touches = (spans: Throughput["unknown"]): boolean =>
-    spans.some(([fromMs, toMs]) => fromMs < bars.untilMs && toMs >= bars.sinceMs);
+    spans.some(([fromMs, toMs]) => fromMs < untilMs && toMs >= sinceMs);
   // The sum of the whole view does not lack the time before the history began.
   const isUnknown = touches(day.unknown.filter(([fromMs]) => part !== null || fromMs > day.fromMs));
-  const [endedText, failedText] = [figure(ended, isUnknown), figure(failed, isUnknown || touches(day.gaps))];
+  const endedText = figure(ended, isUnknown, isCut && counted === null);
+  const failedText = figure(failed, isUnknown || touches(day.gaps), isCut);
   const when =
     part === null
       ? `in ${hours} h; failures lag a minute`
-      : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
+      : isCut
+        ? `${secondText(selected.sinceMs)} – ${secondText(selected.untilMs)}`
+        : `${minuteText(bars.sinceMs)} – ${minuteText(bars.untilMs)}`;
   const pointedAt = (times: Throughput["stops"], verb: string): string[] =>
     times
       .filter(({ atMs }) => pointedMs !== null && atMs >= bars.sinceMs && atMs < bars.untilMs)

@@ -21,7 +21,7 @@ export function SelectionBar({ of }: { readonly of: RowSelection }): VNode {
     <div class="row selection-bar is-active">
       <p role="status">
         <b>{numberText(isWholeGroup ? group!.count : selected.size)} selected.</b>{" "}
-        {!of.isOnRequest && <span class="muted">The list is not updated meanwhile.</span>}
+        {of.standsStill && <span class="muted">The list is not updated meanwhile.</span>}
       </p>
       <button type="button" class="link" onClick={of.clear}>
         Clear

@@ -3,10 +3,12 @@
  *
  * From the first selected row on, a list that polls stands still, until nothing is selected. So no row moves under the
  * pointer, and a dialog shows the rows as they were ticked. An action takes its tasks out of the selection and the list.
+ * After one that has ended half way, only the node knows which tasks are left. So the list moves again, and the ticks
+ * stay on the rows that it still has.
  */
 import { useCell } from "../cell.ts";
 import { useKeptState } from "../kept-state.ts";
-import type { DeadLetterSelection, Proposal } from "../proposal.ts";
+import type { DeadLetterSelection, EndedAction } from "../proposal.ts";
 import { isSelectable, type Row, targetOf } from "./row.ts";
 
 export interface Listing {
@@ -26,12 +28,15 @@ interface Chosen extends Listing {
   readonly isWholeGroup: boolean;
   /** The index of the last row that was clicked. A range begins there. */
   readonly anchor: number;
+  /** An action has ended half way. */
+  readonly followsList?: boolean;
 }
 
 export interface RowSelection extends Listing, Pick<Chosen, "isWholeGroup"> {
   readonly selected: ReadonlySet<Row>;
   /** Every row that can be selected is. */
   readonly isAll: boolean;
+  readonly standsStill: boolean;
   /** Selects the rows between two indexes, both included, or takes them out. `from` is by default the last `to`. */
   readonly set: (isSelected: boolean, to: number, from?: number) => void;
   readonly selectWholeGroup: () => void;
@@ -42,10 +47,17 @@ export function useSelection(live: Listing): RowSelection {
   const { endedActions, actionsEnded } = useCell();
   const [kept, choose] = useKeptState<Chosen | null>("selection", null);
   const chosen = kept && withoutTasksOf(endedActions.slice(kept.actionsEnded), kept);
-  const { rows, group } = chosen === null || live.isOnRequest ? live : chosen;
+  const standsStill = chosen !== null && !chosen.followsList && !live.isOnRequest;
+  const { rows, group } = standsStill ? chosen : live;
   const selectable = rows.filter(isSelectable);
-  const selected = new Set(selectable.filter((row) => chosen?.keys.has(keyOf(row))));
-  const { anchor = -1, isWholeGroup = false } = chosen ?? {};
+  // A group with a later `asOf` has failures that the operator has not selected.
+  const asOf = chosen?.group?.selection.asOf ?? -1;
+  const isWholeGroup = chosen?.isWholeGroup === true && (group?.selection.asOf ?? Infinity) <= asOf;
+  const isChosen = (row: Row): boolean =>
+    chosen !== null &&
+    (chosen.keys.has(keyOf(row)) || (chosen.isWholeGroup && (row.failure?.asOf ?? Infinity) <= asOf));
+  const selected = new Set(selectable.filter(isChosen));
+  const anchor = chosen?.anchor ?? -1;
   const select = (some: readonly Row[], more: Pick<Chosen, "anchor" | "isWholeGroup">): void =>
     choose(some.length === 0 ? null : { rows, group, keys: new Set(some.map(keyOf)), actionsEnded, ...more });
   const set = (isSelected: boolean, to: number, from = anchor < 0 ? to : anchor): void => {
@@ -60,6 +72,7 @@ export function useSelection(live: Listing): RowSelection {
     group,
     selected,
     isWholeGroup,
+    standsStill,
     isAll: selected.size > 0 && selected.size === selectable.length,
     set,
     selectWholeGroup: () => select(selectable, { anchor, isWholeGroup: true }),
@@ -68,14 +81,17 @@ export function useSelection(live: Listing): RowSelection {
 }
 
 /** Returns null if nothing stays selected. An action on a whole group can be about any row. */
-function withoutTasksOf(actions: readonly Proposal[], chosen: Chosen): Chosen | null {
-  if (actions.length === 0) return chosen;
+function withoutTasksOf(ended: readonly EndedAction[], chosen: Chosen): Chosen | null {
+  if (ended.length === 0) return chosen;
+  const actions = ended.filter(({ isComplete }) => isComplete);
+  const followsList = actions.length < ended.length;
+  if (actions.length === 0) return { ...chosen, followsList, anchor: -1 };
   if (chosen.isWholeGroup || actions.some((each) => "selection" in each && each.selection.all)) return null;
   const tasks = actions.flatMap((each) => ("tasks" in each ? (each.tasks ?? []) : []));
   const origins = new Set(tasks.map(({ origin }) => origin));
   const rows = chosen.rows.filter(({ origin = "" }) => !origins.has(origin));
   const keys = new Set(rows.map(keyOf).filter((key) => chosen.keys.has(key)));
-  return keys.size === 0 ? null : { ...chosen, rows, keys, anchor: -1 };
+  return keys.size === 0 ? null : { ...chosen, rows, keys, followsList, anchor: -1 };
 }
 
 /** A task that has failed again is another row. */

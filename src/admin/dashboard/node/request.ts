@@ -1,6 +1,7 @@
 /** Requests to the node that served the page. Paths are relative, because a proxy may put a prefix before them. */
 import { NO_TOKEN } from "../../api/access.ts";
 import { SENT_AT_HEADER } from "../../api/sent-at.ts";
+import { inLocalTime } from "../format.ts";
 import { parseAnswer } from "./parse-answer.ts";
 import { storedToken } from "./stored.ts";
 
@@ -33,7 +34,7 @@ export async function request(path: string, signal: AbortSignal, body?: object):
   });
   if (response.ok) return response;
   const answer = (await response.json().catch(() => null)) as { readonly error?: unknown } | null;
-  const text = typeof answer?.error === "string" ? answer.error : `the answer was HTTP ${response.status}`;
+  const text = typeof answer?.error === "string" ? inLocalTime(answer.error) : `the answer was HTTP ${response.status}`;
   throw new Refused(response.status, text);
 }
 

@@ -88,7 +88,7 @@ export function Lines({ of }: { readonly of: string }): VNode {
 export function Ago({ at }: { readonly at: string }): VNode {
   const { nowMs } = useCell();
   return (
-    <time dateTime={at} title={at}>
+    <time dateTime={at} title={clockTime(at, nowMs)}>
       {relativeTime(at, nowMs)}
     </time>
   );
@@ -96,9 +96,5 @@ export function Ago({ at }: { readonly at: string }): VNode {
 
 export function Clock({ at }: { readonly at: string }): VNode {
   const { nowMs } = useCell();
-  return (
-    <time dateTime={at} title={at}>
-      {clockTime(at, nowMs)}
-    </time>
-  );
+  return <time dateTime={at}>{clockTime(at, nowMs)}</time>;
 }

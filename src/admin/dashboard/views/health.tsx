@@ -112,5 +112,6 @@ function WithHint({ of }: { readonly of: string }): VNode {
 function HintControl({ of: { label, action, topic, state } }: { readonly of: Hint }): VNode {
   const present = useCell().overview.topics.find((each) => each.topic === topic)?.limit;
   if (action === "failed" || action === "list") return <a href={linkTo(action, { topic, state })}>{label}</a>;
-  return <ActionButton proposal={action === "limit" ? { action, topic, present } : { action, topic }} label={label} />;
+  if (action === "pause" || action === "resume") return <ActionButton proposal={{ action, topic }} label={label} />;
+  return <ActionButton proposal={{ action, topic, present }} label={label} />;
 }

@@ -79,10 +79,14 @@ export function LastRuns({ of, topic }: { readonly of: ScheduleStatus; readonly 
     <div class="row last-runs">
       <RunBadges of={runs} topic={topic} />
       {runs.map(buttonFor)}
-      {missed !== undefined && missed.count > 1 && (
-        <span class="muted">
-          Missed: {missedCountText(missed)}, from <Clock at={missed.first} /> to <Clock at={missed.last} />
-        </span>
+      {missed !== undefined && (missed.count > 1 || !runs.some(({ state }) => state === "missed")) && (
+        <>
+          <span class="muted">
+            Missed: {missedCountText(missed)}, {missed.count === 1 ? "at" : "from"} <Clock at={missed.first} />
+            {missed.count > 1 && <> to {<Clock at={missed.last} />}</>}
+          </span>
+          <ActionButton proposal={{ action: "trigger", topic, schedule: name, time: missed.last }} label="Run missed" />
+        </>
       )}
     </div>
   );

@@ -36,8 +36,11 @@ export function TopicView({ query }: ViewProps): VNode {
   }
   const held = waitReasonItems(topic);
   const failureLinks = deadLetterLinks([topic]);
-  const failure = problems.find(({ failing }) => failing?.includes(name));
+  const shared = problems.find(({ failing }) => failing?.includes(name));
+  const failure = shared?.parts?.find(({ failing }) => failing?.includes(name)) ?? shared;
   const { error } = topic;
+  const errorIntro =
+    topic.failingShare > 0 ? "The commonest error of the latest attempts is" : "Tasks are retrying after";
   const namesError = error === undefined || `${failure?.text} ${failure?.advice}`.includes(error);
   return (
     <>
@@ -64,7 +67,7 @@ export function TopicView({ query }: ViewProps): VNode {
               <Advice of={failure} />
             </>
           )}
-          {!namesError && <Text of={`The commonest error of the latest attempts is ${error}`} />}
+          {!namesError && <Text of={`${errorIntro} ${error}`} />}
         </Notice>
       )}
       <dl class="card facts large">
@@ -133,7 +136,9 @@ function LimitButtons({ of: { topic, limit } }: { readonly of: TopicOverview }):
   return (
     <>
       <ActionButton proposal={{ action: "limit", topic, present: limit }} label={limit ? "Change limit" : "Limit"} />
-      {limit !== undefined && <ActionButton proposal={{ action: "clear-limit", topic }} label="Clear limit" />}
+      {limit !== undefined && (
+        <ActionButton proposal={{ action: "clear-limit", topic, present: limit }} label="Clear limit" />
+      )}
     </>
   );
 }

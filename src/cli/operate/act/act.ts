@@ -4,7 +4,7 @@
  */
 import type { Loaded } from "../../../config/load.ts";
 import type { OptionTable, OptionValues } from "../../../config/option.ts";
-import { type Action, type ActionProgress, type ActionRequest, REPEAT_WARNINGS } from "../../../admin/api/actions.ts";
+import { type Action, type ActionProgress, type ActionRequest, repeatWarning } from "../../../admin/api/actions.ts";
 import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson } from "../../../util/escape.ts";
@@ -46,7 +46,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
     if (shared.values.json) context.out(`${escapedJson(last)}\n`);
     if (last.state === "failed") {
       const done = last.total === 0 || last.dryRun ? [] : [brokenOffText(last)];
-      const warning = REPEAT_WARNINGS[last.action];
+      const warning = repeatWarning(request);
       // Add advice on repeating the command, unless the error's text already has some.
       const advice = last.hasAdvice === true ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`];
       for (const line of [last.text, ...done, ...advice]) context.warn(line);

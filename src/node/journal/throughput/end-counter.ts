@@ -13,6 +13,7 @@ import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { NamedRows } from "../format/journal-columns.ts";
 import { noteAt } from "../format/journal-notes.ts";
 import type { JournalHead } from "../format/journal-record.ts";
+import type { Period } from "../journal-times.ts";
 import { stepAt } from "./step-counts.ts";
 
 /** About half a million ends are remembered, in 2 MB. */
@@ -31,8 +32,8 @@ export class EndCounter {
   /** In each bucket, the newest tag is the first. 0 is a free place. */
   readonly #tags = new Uint32Array(BUCKETS * BUCKET_SIZE);
 
-  /** Returns how many tasks have ended, by step. Call it in the journal's order. */
-  count({ atMs, dedupEpoch }: JournalHead, rows: NamedRows): ReadonlyMap<number, number> {
+  /** Returns how many tasks have ended, by step; with `period`, only those within it. Call it in the journal's order. */
+  count({ atMs, dedupEpoch }: JournalHead, rows: NamedRows, period?: Period): ReadonlyMap<number, number> {
     const { topic, topicGeneration, partition, offsets, ends, hashes, agoMs } = rows;
     const topicHash = Bun.hash.xxHash32(`${dedupEpoch} ${topic}`);
     const partitionHash = Bun.hash.xxHash32(`${topicGeneration ?? 1} ${partition}`, topicHash);
@@ -59,7 +60,9 @@ export class EndCounter {
     const counts = new Map<number, number>();
     for (let i = 0; i < offsets.count; i++) {
       if (!isNewEnd(i)) continue;
-      const step = stepAt(atMs - (agoMs[i] ?? 0));
+      const endedMs = atMs - (agoMs[i] ?? 0);
+      if (period !== undefined && (endedMs < period.sinceMs || endedMs >= period.untilMs)) continue;
+      const step = stepAt(endedMs);
       counts.set(step, (counts.get(step) ?? 0) + 1);
     }
     return counts;

@@ -41,6 +41,10 @@ const at: Field = {
   expected: "a time after 1970 like 2027-01-31T03:00:00Z",
   accepts: (value) => isTime(value) && parseZonedTime(value as string) > 0,
 };
+const limitedAt: Field = {
+  expected: `null or ${at.expected}`,
+  accepts: (value) => value === null || at.accepts(value),
+};
 const reruns: Field = { expected: '"also" or "only"', accepts: (value) => value === "also" || value === "only" };
 const asOf: Field = { expected: "the asOf of a group or task, an integer", accepts: Number.isSafeInteger };
 const only: Field = {
@@ -66,10 +70,10 @@ const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, F
   reschedule: { ...COMMON, why, ids: required(ids), runAt: required(times), only },
   "cancel-waiting": { ...COMMON, why, key: text(TEXT_LENGTH_MAX), delayed: flag, reruns },
   abort: { ...COMMON, why, id: required({ expected: "a text that is not empty", accepts: isId }), only },
-  trigger: { ...COMMON, why, schedule: required(text(64)), at },
+  trigger: { ...COMMON, why, schedule: required(text(64)), at, missed: flag, until: at },
   pause: { ...COMMON, why: required(why) },
   resume: { ...COMMON, pausedAt: at },
-  limit: { ...COMMON, perSecond: rate, concurrency: wholeNumber(LIMIT_MAX), clear: flag },
+  limit: { ...COMMON, perSecond: rate, concurrency: wholeNumber(LIMIT_MAX), clear: flag, limitedAt },
 };
 
 /** For the lists whose items are no ids. */
@@ -144,6 +148,10 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
   if (action === "cancel" && violations.length === 0)
     violations.push(...findCancelViolations(given as unknown as Cancel));
   if (action === "replay" && violations.length === 0) violations.push(...findReplayViolations(given));
+  if (action === "trigger" && given["until"] !== undefined && (given["missed"] !== true || given["at"] !== undefined))
+    violations.push(
+      `expected until only with missed: true, got it ${given["missed"] === true ? "with at" : "without"}`,
+    );
   if (given["reruns"] === "only" && given["delayed"] === true)
     violations.push('expected either delayed or reruns: "only", got both');
   const hasValue = (given["perSecond"] ?? given["concurrency"]) !== undefined;

@@ -1,34 +1,43 @@
-/** Counts the runs that a schedule has missed, and that no operator has made up. */
+/** Counts and lists the runs that a schedule has missed, and that no operator has made up. */
 import type { MissedRuns } from "../../../admin/api/schedules.ts";
 import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.ts";
-import type { Cron } from "../../../tasks/definition/schedules/cron.ts";
+import { Cron } from "../../../tasks/definition/schedules/cron.ts";
 import { tickTimeText } from "../../../tasks/records/tick.ts";
 import { yieldToEventLoop } from "../../../util/waiting.ts";
+import { readMissed, ticksIn } from "../../schedules/missed-ticks.ts";
+import { json, type Route } from "../http/route.ts";
+import type { NodeHandle } from "../node-handle.ts";
 
 /** A schedule of one minute misses thousands of runs in a weekend, and each takes time to find. */
 const COUNT_MAX = 1_000;
 const TICKS_PER_YIELD = 20;
 
-/** Returns undefined if there are none. Runs under an earlier cron text are left out: nobody can trigger them. */
+/** For the dashboard: the times of the missed runs, the oldest first. Beyond `COUNT_MAX`, it has only the last one. */
+export const missedRunsRoute: Route<{ readonly node: NodeHandle }> = {
+  path: "/missed-runs",
+  access: "read",
+  async respond({ query }, { node }) {
+    const { records } = node.parts.schedules;
+    const record = records.find(({ topic, name }) => topic === query.get("topic") && name === query.get("schedule"));
+    return json(record === undefined ? [] : (await listMissed(record, new Cron(record.cron, record.timeZone))).times);
+  },
+};
+
+/** Returns undefined if there are none. */
 export async function findMissedRuns(record: ScheduleRecord, ticks: Cron): Promise<MissedRuns | undefined> {
-  const { outages = [], missedMs = [], sinceMs = 0 } = record;
-  const madeUp = new Set(record.triggeredMs);
-  // A record that 0.10.0 has stored has only `missedMs`.
-  const spans = [...outages, ...missedMs.map((ms) => ({ fromMs: ms, toMs: ms }))].filter(
-    ({ fromMs }) => fromMs > sinceMs,
-  );
-  const open = new Set<number>();
-  let lastMs = 0;
-  for (const { fromMs, toMs } of spans) {
-    for (let ms = ticks.after(fromMs - 1); ms <= toMs && open.size <= COUNT_MAX; ms = ticks.after(ms)) {
-      if (!madeUp.has(ms)) open.add(ms);
-      if (open.size % TICKS_PER_YIELD === 0) await yieldToEventLoop();
-    }
-    let newestMs = ticks.newest(fromMs - 1, toMs);
-    while (newestMs !== null && madeUp.has(newestMs)) newestMs = ticks.newest(fromMs - 1, newestMs - 1);
-    lastMs = Math.max(lastMs, newestMs ?? 0);
+  const { times, hasMore } = await listMissed(record, ticks);
+  if (times.length === 0) return undefined;
+  const count = Math.min(times.length, COUNT_MAX);
+  return { count, ...((hasMore || times.length > count) && { hasMore: true }), first: times[0]!, last: times.at(-1)! };
+}
+
+async function listMissed(record: ScheduleRecord, ticks: Cron): Promise<{ times: string[]; hasMore: boolean }> {
+  const { spans, hasMore } = readMissed(record, ticks);
+  const times: string[] = [];
+  for (const ms of ticksIn(spans, ticks)) {
+    times.push(tickTimeText(times.length < COUNT_MAX ? ms : spans.at(-1)!.toMs));
+    if (times.length > COUNT_MAX) break;
+    if (times.length % TICKS_PER_YIELD === 0) await yieldToEventLoop();
   }
-  if (open.size === 0) return undefined;
-  const [first, last] = [tickTimeText(Math.min(...open)), tickTimeText(lastMs)];
-  return { count: Math.min(open.size, COUNT_MAX), ...(open.size > COUNT_MAX && { hasMore: true }), first, last };
+  return { times, hasMore };
 }

@@ -9,6 +9,7 @@ import { Cron } from "../../../tasks/definition/schedules/cron.ts";
 import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.ts";
 import { hasFailed, type MissedRuns, type ScheduleRun, type ScheduleRuns } from "../../../admin/api/schedules.ts";
 import { tickId } from "../../../tasks/records/tick.ts";
+import { withMadeUpTick } from "../../schedules/missed-ticks.ts";
 import { listLastTicks, noteOfTick, RECENT_TICKS } from "../../schedules/recent-ticks.ts";
 import { progressKey } from "../../schedules/schedule-step.ts";
 import { isExtraTick } from "../../schedules/triggered-ticks.ts";
@@ -32,7 +33,6 @@ const FRESH_MS = 3_000;
 const WAIT_MS = 1_500;
 const STALE_MS = 30_000;
 const SEARCH_MS = 10_000;
-const DAY_MS = 86_400_000;
 
 export class RecentRuns {
   readonly #node: NodeWith<"now", "schedules">;
@@ -104,8 +104,7 @@ export class RecentRuns {
       // Release 0.9.0 has not noted when a schedule began. It need not have existed before the first run that is known.
       const isKnown = ({ state, at }: ScheduleRun): boolean => state !== "unknown" || Date.parse(at) === record.lastMs;
       while (record.sinceMs === undefined && runs.length > 0 && !isKnown(runs[0]!)) runs.shift();
-      const isRecent = missed && (isAmongLast(missed.last) || Date.parse(missed.last) > record.throughMs - DAY_MS);
-      return { topic, name: record.name, runs, ...(isRecent && { missed }) };
+      return { topic, name: record.name, runs, ...(missed && { missed }) };
     });
     return Promise.all(found);
   }
@@ -116,19 +115,20 @@ async function withoutStarted({ record, times, missed }: Times, statuses: Status
   const isKnown = (ms: number): boolean => (statuses.get(tickId(record.name, ms))?.state ?? "unknown") !== "unknown";
   const started = times.filter((ms) => noteOfTick(record, ms) === "missed" && isKnown(ms));
   if (started.length === 0) return missed;
-  const triggeredMs = [...(record.triggeredMs ?? []), ...started];
-  return findMissedRuns({ ...record, triggeredMs }, new Cron(record.cron, record.timeZone));
+  const ticks = new Cron(record.cron, record.timeZone);
+  const madeUp = started.reduce((rest, ms) => withMadeUpTick(rest, ticks, ms), record);
+  return findMissedRuns(madeUp, ticks);
 }
 
 /** Returns null for a cron text that only a later release can read. */
 async function listTimes(record: ScheduleRecord, known: Times | undefined): Promise<Times | null> {
-  if (known !== undefined && progressKey(known.record) === progressKey(record)) return { ...known, record };
   const { cron, timeZone, sinceMs = 0, throughMs } = record;
-  const notesOf = ({ missedMs, outages, triggeredMs }: ScheduleRecord): unknown => [missedMs, outages, triggeredMs];
+  const notesOf = (of: ScheduleRecord): unknown => [of.missed, of.missedMs, of.outages, of.triggeredMs];
+  const hasSameNotes = known !== undefined && isDeepStrictEqual(notesOf(known.record), notesOf(record));
+  if (hasSameNotes && known.record.throughMs === throughMs) return { ...known, record };
   try {
     const ticks = new Cron(cron, timeZone);
     const newer = listLastTicks(ticks, known?.record.throughMs ?? sinceMs, throughMs);
-    const hasSameNotes = known !== undefined && isDeepStrictEqual(notesOf(known.record), notesOf(record));
     const missed = hasSameNotes ? known.missed : await findMissedRuns(record, ticks);
     return { record, times: [...(known?.times ?? []), ...newer].slice(-RECENT_TICKS), missed };
   } catch {

@@ -66,6 +66,11 @@ test("a week of missed minutes is counted up to a limit, and its period is exact
   });
 });
 
+test("one missed minute shows, although it is older than the last five runs, and than a day", async () => {
+  const fields = { cron: "* * * * *", sinceMs: day(1), outages: [{ fromMs: day(2), toMs: day(2) }] };
+  expect((await find(fields, {}))!.missed).toMatchObject({ count: 1, last: "2027-01-02T03:00:00Z" });
+});
+
 test("a made-up run that has died stays in view, however old its time is", async () => {
   const fields = { sinceMs: day(1, 0), triggeredMs: [day(2), day(3)] };
   expect(await runsOf(fields, { 2: "dead", 3: "executed" })).toStartWith("02T03 dead, 05T03 unknown");

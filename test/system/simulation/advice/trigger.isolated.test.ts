@@ -107,7 +107,8 @@ test("a missed night runs once, with its own id and timestamp, and the schedule 
     for (const day of [15, 17])
       expect(reports.trigger(day)).toEqual({ code: 0, text: expect.stringContaining("1 done already") });
     // The night that was made up no longer counts as missed.
-    const after = { ...before!, missedMs: before!.missedMs!.slice(1) };
+    const missed = { spans: [{ fromMs: Date.parse(night(16)), toMs: Date.parse(night(16)) }] };
+    const after = { ...before!, missedMs: before!.missedMs!.slice(1), missed };
     expect(decodeTopicList(reports.cell.coordinator.read("topic-list"))!.schedules).toMatchObject([after]);
 
     const at = (time: string): Output => reports.act("trigger", "nightly", "--at", time);

@@ -6,7 +6,7 @@ import {
   type ActionOutcome,
   type ActionProgress,
   type ActionRequest,
-  REPEAT_WARNINGS,
+  repeatWarning,
   TAKEN_BACK_WARNING,
   type TaskActionResult,
 } from "../../../../admin/api/actions.ts";
@@ -194,7 +194,7 @@ export class Tally {
       ([why, tasks]) =>
         `${counted(tasks.count, "task")} ${tasks.count === 1 ? "is" : "are"} left out ${why}: ${namesText(tasks)}`,
     );
-    const noMatch = `no ${leftOut.length > 0 ? "other " : ""}${what} of ${topic} matches`;
+    const noMatch = `no ${leftOut.length > 0 ? "other " : ""}${action === "trigger" ? "missed run" : what} of ${topic} matches`;
     if (this.total === 0) return this.#progress("done", [...leftOut, noMatch, this.advice]);
     const warnings = [...this.#warned].map(([{ ofAll }, tasks]) => `${ofAll}: ${namesText(tasks)}`);
     const notes = [this.activity, this.advice, ...this.cautions, ...leftOut, ...warnings];
@@ -204,7 +204,7 @@ export class Tally {
   failed(why: string): ActionProgress {
     const sent = this.total === 0 ? "" : `${numberText(this.sent)} of ${numberText(this.total)} were sent`;
     // Only the actions that are not safe to repeat have a warning.
-    const warning = REPEAT_WARNINGS[this.#request.action];
+    const warning = repeatWarning(this.#request);
     const advice =
       warning === undefined ? "it is safe to repeat this action" : this.mayHaveStored ? warning : "nothing was changed";
     const texts = [why, sent, this.#counts(), this.mayBeTakenBack ? TAKEN_BACK_WARNING : advice];

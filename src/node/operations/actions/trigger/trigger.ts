@@ -1,5 +1,5 @@
 /**
- * The action `trigger`: sends an extra tick of a schedule, or with `at` the regular tick of a past time (R29a).
+ * The action `trigger`: sends an extra tick of a schedule, the regular tick of a past time, or the missed ones (R29a).
  *
  * A past tick may have run. The dedup window cannot be left to find that out, because it can forget the id while the
  * new record waits. So this action answers for the journal up to its present end, and the leader for the rest (J13).
@@ -15,9 +15,13 @@ import { isClearedByCancel, isOverruledByOperator, putsInDoubt } from "../../../
 import { operatorOf } from "../../../../core/protocol/operator.ts";
 import { DedupClass, JournalOutcome, toDedupClass } from "../../../../core/protocol/outcomes.ts";
 import type { TaskEnd } from "../../../../admin/api/task-end.ts";
+import type { ScheduleRecord } from "../../../../backends/coordinator/coordinator.ts";
+import { Cron } from "../../../../tasks/definition/schedules/cron.ts";
 import { tickId } from "../../../../tasks/records/tick.ts";
 import { findRowsByLowHash } from "../../../journal/journal-scan.ts";
 import { CLOCKS_DIFFER_MS } from "../../../journal/journal-times.ts";
+import { hasTick, readMissed, ticksIn } from "../../../schedules/missed-ticks.ts";
+import type { OwnSchedule } from "../../../schedules/schedule-step.ts";
 import {
   mayBeOfEarlierEpoch,
   OTHER_IDS_WARNING,
@@ -27,6 +31,7 @@ import {
 import { durationText, timeText, operatorText } from "../../../../admin/text/words.ts";
 import { VouchError } from "../../../../util/errors.ts";
 import { parseZonedTime } from "../../../../util/iso-time.ts";
+import { yieldToEventLoop } from "../../../../util/waiting.ts";
 import type { ActionContext } from "../markers/cancel-marker-store.ts";
 import { catchUp } from "../markers/catch-up.ts";
 import type { LocalTopicView } from "../lookup/topic-view.ts";
@@ -34,13 +39,66 @@ import type { RequestOf } from "../progress/tally.ts";
 
 const IN_DOUBT = "an earlier run may have had its effect, so the check or onUnknown decides whether it runs";
 
-export async function runTrigger(context: ActionContext, request: RequestOf<"trigger">): Promise<void> {
+/** One action takes so many missed ticks. */
+const MISSED_MAX = 10_000;
+
+type TriggerRequest = RequestOf<"trigger">;
+interface StoredSchedule {
+  readonly own: OwnSchedule;
+  readonly record: ScheduleRecord | undefined;
+}
+
+export async function runTrigger(context: ActionContext, request: TriggerRequest): Promise<void> {
+  const { tally, view } = context;
+  const stored = await view.node.parts.schedules.read(request.topic, request.schedule);
+  if (request.missed === true) return sendMissed(context, request, stored);
+  if (request.at === undefined) await send(context, request);
+  else tally.advice = (await sendPast(context, request, stored, parseZonedTime(request.at))).join("; ");
+  tally.total = 1;
+}
+
+/** Sends the missed ticks one by one, the oldest first. One that is refused does not stop the others. */
+async function sendMissed(context: ActionContext, request: TriggerRequest, { record }: StoredSchedule): Promise<void> {
+  if (record === undefined) return;
+  const { view, tally, signal } = context;
+  const { topic, schedule, at, until = at } = request;
+  const ticks = new Cron(record.cron, record.timeZone);
+  const { spans, hasMore } = readMissed(record, ticks);
+  const sinceMs = at === undefined ? 0 : parseZonedTime(at);
+  const untilMs = until === undefined ? Infinity : parseZonedTime(until);
+  const asked = spans.map(({ fromMs, toMs }) => ({ fromMs: Math.max(fromMs, sinceMs), toMs: Math.min(toMs, untilMs) }));
+  const times: number[] = [];
+  for (const ms of ticksIn(asked, ticks).take(MISSED_MAX)) if (times.push(ms) % 20 === 0) await yieldToEventLoop();
+  tally.total = times.length;
+  if (times.length === MISSED_MAX) tally.cautions.push("repeat this for the missed runs that are left");
+  if (hasMore && at === undefined) tally.cautions.push("the cell may have forgotten older missed runs");
+  for (const tickMs of times) {
+    signal.throwIfAborted();
+    const id = tickId(schedule, tickMs);
+    // Another operator may have triggered it by now, and even cancelled that run. A second tick would overrule that.
+    const stored = await view.node.parts.schedules.read(topic, schedule);
+    if (stored.record === undefined || !hasTick(readMissed(stored.record, ticks).spans, tickMs)) {
+      tally.count(id, "stale", "somebody has triggered it meanwhile");
+      continue;
+    }
+    try {
+      await sendPast(context, request, stored, tickMs);
+    } catch (error) {
+      if (!(error instanceof VouchError && error.code === "refused")) throw error;
+      tally.count(id, "refused", error.message);
+    }
+  }
+}
+
+/** Returns what the operator should know about this tick. @throws VouchError if it cannot be sent */
+async function sendPast(
+  context: ActionContext,
+  request: TriggerRequest,
+  { own, record }: StoredSchedule,
+  tickMs: number,
+): Promise<string[]> {
   const { view, tally } = context;
   const { parts, core } = view.node;
-  const { own, record } = await parts.schedules.read(request.topic, request.schedule);
-  if (request.at === undefined) return send(context, request);
-
-  const tickMs = parseZonedTime(request.at);
   const refusal = whyNotPastTick(tickMs, own, record);
   if (refusal !== null) throw new VouchError("refused", refusal);
   const id = tickId(request.schedule, tickMs);
@@ -60,25 +118,26 @@ export async function runTrigger(context: ActionContext, request: RequestOf<"tri
     whyIndexMayLackRows(context, storedId, tickMs),
   ]);
   const success = ends.find(({ end }) => toDedupClass(JournalOutcome[end]) === DedupClass.executed);
-  if (success !== undefined) {
-    tally.total = 1;
-    return tally.count(id, "checked", `it does not run again: it was done at ${timeText(success.at)}`);
+  let notes: string[] = [];
+  if (success !== undefined)
+    tally.count(id, "checked", `it does not run again: it was done at ${timeText(success.at)}`);
+  else if (whyUnknown !== null) throw forgotten(id, whyUnknown);
+  // A tick with a row was sent, although the schedule's record has not learnt of it.
+  else if (request.missed === true && ends.length > 0) tally.count(id, "stale", "somebody has triggered it before");
+  else {
+    notes = [
+      `its time was ${durationText(Math.max(0, view.node.cellClock.nowMs() - tickMs))} ago`,
+      ...warnOfOverruling(ends),
+      ...(doubtOffset < Infinity ? [IN_DOUBT] : []),
+      ...(request.dryRun === true ? [OTHER_IDS_WARNING] : []),
+    ];
+    await send(context, request, { tickMs, checkedTo: Math.min(readTo, doubtOffset) });
   }
-  if (whyUnknown !== null) throw forgotten(id, whyUnknown);
-  tally.advice = [
-    `its time was ${durationText(Math.max(0, view.node.cellClock.nowMs() - tickMs))} ago`,
-    ...warnOfOverruling(ends),
-    ...(doubtOffset < Infinity ? [IN_DOUBT] : []),
-    ...(request.dryRun === true ? [OTHER_IDS_WARNING] : []),
-  ].join("; ");
-  return send(context, request, { tickMs, checkedTo: Math.min(readTo, doubtOffset) });
+  if (request.dryRun !== true) await parts.schedules.noteMadeUp(request.topic, request.schedule, tickMs);
+  return notes;
 }
 
-async function send(
-  { view, tally, signal }: ActionContext,
-  request: RequestOf<"trigger">,
-  past?: PastTick,
-): Promise<void> {
+async function send({ view, tally, signal }: ActionContext, request: TriggerRequest, past?: PastTick): Promise<void> {
   const { topic, schedule } = request;
   const { options, parts, cellClock } = view.node;
   signal.throwIfAborted();
@@ -87,11 +146,12 @@ async function send(
     tally.mayHaveStored = true;
     const trigger = { ...operatorOf(request), at: new Date(options.self.wallMs()).toISOString() };
     tally.count(await parts.schedules.trigger(topic, schedule, trigger, past), "triggered");
-    tally.sent = 1;
+    tally.sent++;
   }
-  tally.total = 1;
-  if (parts.pauses.has(topic))
-    tally.activity = `it ${request.dryRun === true ? "would run" : "runs"} when ${topic} is resumed`;
+  if (parts.pauses.has(topic)) {
+    const runs = request.dryRun === true ? "would run" : "runs";
+    tally.activity = `${tally.total > 1 ? "each" : "it"} ${runs} when ${topic} is resumed`;
+  }
 }
 
 /** The advice is not to send the id as a plain task: its handler would get today's timestamp, and do today's work. */
