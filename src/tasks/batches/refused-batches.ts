@@ -15,8 +15,9 @@
  * more. Both are compared with the highest numbers at which other tasks have still succeeded.
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
+import { TaskMemory } from "./task-memory.ts";
 
-/** Bounds the memory. A task that is forgotten counts as never refused. */
+/** Bounds the memory, for all topics together. A task that is forgotten counts as never refused. */
 const TASKS_MAX = 200_000;
 /**
  * Under a rate limit, a task is often refused a few times by chance, and a split then only adds a call that competes
@@ -49,10 +50,11 @@ interface History {
 }
 
 const NO_REFUSAL: History = { refusals: 0, strikes: 0, returnedCalls: -1 };
+const histories = new RecentMap<string, History>(TASKS_MAX);
 
 /** One instance serves one topic. A call has "returned" if the user's function did not throw. */
 export class RefusedBatches {
-  readonly #byTaskId = new RecentMap<string, History>(TASKS_MAX);
+  readonly #byTaskId = new TaskMemory(histories);
   #returnedCalls = 0;
   /** The most strikes after which a task has still succeeded. A rate limit makes this grow; bad tasks do not. */
   #mostStrikesSurvived = 0;
