@@ -14,12 +14,16 @@ const countOf = (child: ChildProcess, pattern: RegExp): number => child.output()
 test("the restart of each broker costs three nodes with a busy thread pool no session", async () => {
   await using kafka = await startKafkaCluster({ brokers: 3, advertisedHost: "localhost" });
   const kafkaBrokers = kafka.brokers.replaceAll("127.0.0.1", "localhost").split(",");
-  await using admin = await adminOf({ kafka });
+  await using admin = await adminOf({ kafka: kafka.servers[0]! });
   await createTaskTopics(admin, [{ topic: "passwords", numPartitions: 3 }]);
   await using stack = new AsyncDisposableStack();
   const nodes = ["a", "b", "c"].map((nodeId) => {
     const ports = { peerListen: "127.0.0.1:0", httpListen: "127.0.0.1:0", advertiseHost: "localhost" };
-    const command = ["node", here("hashing-node.mjs"), JSON.stringify({ nodeId, kafkaBrokers, ...ports })];
+    const command = [
+      "node",
+      here("hashing-node.mjs"),
+      JSON.stringify({ nodeId, kafkaBrokers, kafkaGroupId: "hashing", ...ports }),
+    ];
     // With one thread for each node, the brokers still get some CPU.
     return stack.use(startProcess(nodeId, command, { env: { UV_THREADPOOL_SIZE: "1" } }));
   });
