@@ -58,7 +58,9 @@ function topicOverview(topic: string, census: Census): Omit<TopicOverview, "time
   const shares = answered.flatMap(({ topicStatus }) => topicStatus.filter((share) => share.topic === topic));
   const sum = (field: "backlog" | "running" | "slots"): number => shares.reduce((all, each) => all + each[field], 0);
   const [oldest = null] = shares.flatMap((share) => share.oldest ?? []).sort((a, b) => b.ageMs - a.ageMs);
-  const left = sum("backlog") + unreportedBacklog(topic, census);
+  // A new topic that waits has an alarm, and like a paused one no forecast.
+  const unread = Math.max(0, ...shares.map((share) => share.unread ?? 0));
+  const left = sum("backlog") + unreportedBacklog(topic, census) + unread;
   // The tasks in `<topic>.later` that are due, and wait only for the limits of their keys.
   const keyBacklog = Math.max(0, ...answered.map(({ keyBacklogs }) => ownEntry(keyBacklogs, topic) ?? 0));
   const due = left + keyBacklog;
@@ -84,7 +86,7 @@ function topicOverview(topic: string, census: Census): Omit<TopicOverview, "time
     ...backlog,
     ...(failuresOf.length > 0 && { failuresOf }),
     ...(keyBacklog > 0 && { keyBacklog }),
-    ...(pause !== null && due > 0
+    ...((pause !== null && due > 0) || unread > 0
       ? { doneInMs: null, stuck: false }
       : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
     perMinute: census.ended?.get(topic) ?? 0,

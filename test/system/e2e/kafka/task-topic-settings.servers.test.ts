@@ -1,6 +1,9 @@
 /** A real node and `vouch doctor` meet task topics whose compaction or retention would delete tasks. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import type { TopicOverview } from "../../../../src/admin/api/overview.ts";
+import { censusOfView } from "../../../../src/admin/cell-health/cell-facts.ts";
+import { assessCell } from "../../../../src/admin/cell-health/cell-overview.ts";
 import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/node.ts";
 import type { TaskDefinition } from "../../../../src/tasks/definition/define.ts";
@@ -93,8 +96,16 @@ test.concurrent("a new compacted topic fails doctor, and waits until its definit
 
   const waiting = await cell.start();
   expect(await alarmOf(waiting, "start-at")).toContain(`topic ${cell.name} waits: it is compacted`);
+  const overview = (): readonly TopicOverview[] => {
+    const status = waiting.status()!;
+    const members = [{ nodeId: status.nodeId, url: "", status, error: "" }];
+    return assessCell(censusOfView({ leader: null, members })).topics;
+  };
+  await waitUntil("the count of its records", () => overview()[0]?.left === 1, 20_000);
+  expect(overview()).toMatchObject([{ topic: cell.name, stuck: false }]);
   await waiting.stop();
   expect(cell.ran).toEqual([]);
+  expect((await cell.doctor()).out).not.toContain("has no offsets");
 
   const allowed = await cell.start({ allowCompaction: true });
   await cell.hasRun("first");
