@@ -1,5 +1,5 @@
 /** How the command and a worker end. */
-import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../../util/errors.ts";
+import { codeOf, ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import { ExitCode } from "../../util/exit-code.ts";
 
@@ -16,7 +16,9 @@ export function failureText(error: unknown): string {
   if (error instanceof ConfigurationError) return listed("configuration", error.violations.map(escapeText));
   // The errors of a task module can quote lines of its code.
   if (error instanceof TaskModuleError) return describeError(error).split("\n").map(escapeText).join("\n");
-  return escapeText(describeError(error));
+  // `node --permission` names the flag that is missing, but not the path.
+  const path: unknown = codeOf(error) === "ERR_ACCESS_DENIED" && Object(error).resource;
+  return escapeText(describeError(error) + (typeof path === "string" && path !== "" ? ` (${path})` : ""));
 }
 
 /** A task module may have left timers or connections open. They must not keep the process alive. */
