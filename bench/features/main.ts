@@ -9,7 +9,8 @@
  * fails if an answer is wrong, if a task does not run, if two of one key overlap, or if Vouch runs one twice. The
  * last lines have the geometric mean of the ratios to the best peer, over the rows that each column of Vouch has.
  *
- * Vouch has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
+ * Vouch runs as users install it, with the bundles of `npm pack`.
+ * It has its defaults, a check, and an `effectSettleMs` of 100. Redis writes its log as Kafka does, without waiting
  * for the disk; PostgreSQL waits. graphile-worker fetches and completes jobs in batches, unless they have keys. For
  * delayed tasks, it and Redis look every 10 ms.
  *

@@ -1,9 +1,10 @@
 /** Vouch as a contestant: a cell, its client, its HTTP routes and its command. */
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
 import type { Client } from "../../src/sdk/client/index.ts";
 import { NODEJS_COMMAND } from "../../test/support/nodejs/program.ts";
 import { serverFlags, startCell } from "../harness/cell.ts";
+import { commandIn, installedFrom } from "../harness/installed.ts";
 import { ROOT, untilReady } from "../harness/vouch-process.ts";
 import { type Action, type Contestant, type Driver, expectEqual, type Setting, type View } from "./driver.ts";
 import { topicOf } from "./work.ts";
@@ -27,10 +28,13 @@ export interface VouchDriver extends Driver {
   command(args: readonly string[], variables?: Readonly<Record<string, string>>): Promise<string>;
 }
 
-/** `root`: the folder with the sources of `commit`. */
-export function vouch(commit?: string, root: string = ROOT): Contestant {
+/** By the folder of their sources. */
+const packages = new Map<string, Promise<string>>();
+
+/** `sources`: the folder with the sources of `commit`. */
+export function vouch(commit?: string, sources: string = ROOT): Contestant {
   const at = commit === undefined ? "" : `@${commit}`;
-  return { name: `vouch${at}`, title: `Vouch${at}`, kind: "vouch", open: (...args) => open(root, ...args) };
+  return { name: `vouch${at}`, title: `Vouch${at}`, kind: "vouch", open: (...args) => open(sources, ...args) };
 }
 
 /** Its nodes run in Node.js, through `startNode` of `lib`. Its client and its command are those of `vouch`. */
@@ -42,19 +46,22 @@ export const VOUCH_ON_NODEJS: Contestant = {
 };
 
 async function open(
-  root: string,
+  sources: string,
   setting: Setting,
   stack: AsyncDisposableStack,
-  [executable, script]: readonly string[] = [],
+  [executable, ownScript]: readonly string[] = [],
 ): Promise<VouchDriver> {
   const { stage, job, workers, partitions, coordinator } = setting;
+  const root = await packages.getOrInsertComputed(sources, installedFrom);
   const { createClient } = (await import(join(root, "src/sdk/client/index.ts"))) as typeof import("vouch/client");
   const { enqueue } = (await import(join(root, "src/sdk/postgres/index.ts"))) as typeof import("vouch/postgres");
   await Promise.all(job.topics.map((feature) => stage.admin.createTopic(topicOf(job, feature), partitions)));
   const listeners = await Promise.all(Array.from({ length: workers }, () => stage.network.nodeListeners()));
-  const module = join(import.meta.dir, "tasks.ts");
+  const isOtherCommit = sources !== ROOT;
+  const besidePackage = (file: string): string => (isOtherCommit ? file : join(root, relative(ROOT, file)));
+  const [module, script] = [besidePackage(join(import.meta.dir, "tasks.ts")), ownScript && besidePackage(ownScript)];
   const { crew } = stack.use(
-    startCell(stage, job, { nodes: workers, coordinator, root, module, listeners, executable, script }),
+    startCell(stage, job, { nodes: workers, coordinator, root, isOtherCommit, module, listeners, executable, script }),
   );
   const node = listeners.map(({ url }) => url);
   await Promise.all(node.map(untilReady)).catch((cause: unknown) => {
@@ -121,7 +128,7 @@ async function open(
       for (const { id, payload } of tasks) await enqueue(tx, topicOf(job, "outbox"), payload, { id });
     },
     command: (args, variables = {}) =>
-      Bun.$`${process.execPath} ${join(root, "node.ts")} ${args}`
+      Bun.$`${process.execPath} ${commandIn(root)} ${args}`
         .cwd(stage.folder)
         .env(childEnvironment(variables))
         .text()

@@ -8,6 +8,7 @@ import type { CoordinatorKind } from "./options.ts";
 import { sum } from "./report.ts";
 import { ROOT, statusOf } from "./vouch-process.ts";
 import { Crew } from "./crew.ts";
+import { commandIn } from "./installed.ts";
 import type { Job } from "./job.ts";
 import type { NodeListeners } from "./network.ts";
 import { consumerTeam, type Team } from "./sample.ts";
@@ -20,8 +21,10 @@ export interface CellShape {
   /** Default: ZooKeeper. */
   readonly coordinator?: CoordinatorKind;
   readonly flags?: readonly string[];
-  /** The folder of other sources than these. */
+  /** The folder of other sources than these, or of an installed package. */
   readonly root?: string | undefined;
+  /** Default: whether `root` is another folder. */
+  readonly isOtherCommit?: boolean;
   /** The path of a compiled executable, which runs in place of the sources. */
   readonly executable?: string | undefined;
   /** The script that `executable` runs, if that is a runtime. */
@@ -50,6 +53,7 @@ export interface Cell extends Team {
 
 export function startCell(stage: Stage, job: Job, shape: CellShape): Cell {
   const { nodes, coordinator, flags = [], root = ROOT, executable, script, module } = shape;
+  const { isOtherCommit = root !== ROOT } = shape;
   const { kafka, zookeeper } = stage;
   const common = [
     [...serverFlags(stage, coordinator), "--start-at", "earliest"],
@@ -58,11 +62,11 @@ export function startCell(stage: Stage, job: Job, shape: CellShape): Cell {
     flags,
   ].flat();
   const listeners = shape.listeners ?? Array.from({ length: nodes }, freeListeners);
-  const entry = executable === undefined ? [join(root, "node.ts")] : script === undefined ? [] : [script];
+  const entry = executable === undefined ? [commandIn(root)] : script === undefined ? [] : [script];
   const run = [...entry, "run", module ?? join(import.meta.dir, "tasks.ts")];
   const commands = listeners.map((own, index) => [...run, "--node-id", `n${index + 1}`, ...own.flags, ...common]);
   // The nodes of another commit give themselves their own settings of Bun.
-  const crew = new Crew(stage, job, commands, root === ROOT ? { executable } : { variables: {} });
+  const crew = new Crew(stage, job, commands, isOtherCommit ? { variables: {} } : { executable });
   const team = consumerTeam(stage, crew, { kafka: kafka.pid, zookeeper: zookeeper.pid });
   const traffic = async (): Promise<Traffic> => {
     const statuses = await Promise.all(listeners.map(({ url }) => answerOf(url)));

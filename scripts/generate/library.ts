@@ -27,6 +27,13 @@ const CODE_HEAD = `try {
   globalThis.require ??= process.getBuiltinModule("node:module").createRequire(entry);
 }
 `;
+/**
+ * Put after the code of "vouch". A tracer such as `@vercel/nft` keeps only the files whose paths it can compute. A
+ * `require` would also draw the node into the bundle of an application that only sends tasks.
+ */
+const TRACED_FILES = `// For file tracers: startNode and runWorker load this file.
+void (() => require("node:fs").readFileSync(require("node:path").join(__dirname, "../bundles/nodejs.cjs")));
+`;
 const ENTRY_POINTS = [
   { name: "index", code: "src/outside-bun.ts", types: "src/index.d.ts" },
   { name: "client", code: "src/sdk/client/index.ts", types: "src/sdk/client/index.d.ts" },
@@ -61,7 +68,8 @@ async function code(folder: string): Promise<[string, string][]> {
   for (const { name, code } of ENTRY_POINTS) {
     // Node.js finds the named exports of a CommonJS module by scanning its text, so each needs a line of its own.
     const lines = (await listRuntimeExports(code)).map((key) => `exports.${key} = entry.${key};\n`);
-    files.push([`${name}.cjs`, `const entry = require("./library.cjs").load.${name}();\n${lines.sort().join("")}`]);
+    const text = `const entry = require("./library.cjs").load.${name}();\n${lines.sort().join("")}`;
+    files.push([`${name}.cjs`, name === "index" ? text + TRACED_FILES : text]);
   }
   return files;
 }

@@ -15,11 +15,18 @@ const STAND_INS = join(import.meta.dir, "stand-ins");
 /** The exports of `stand-ins/globals.ts`, and how to recognise a file that needs each. */
 const GLOBALS = { Bun: /\bBun\./, Worker: /new Worker\(/ };
 
+/** Koffi computes the path of its addon, so a tracer such as `@vercel/nft` would leave that file out. Never called. */
+const TRACED_FILES = ["x64", "arm64"]
+  .flatMap((arch) => ["linux", "musl"].map((libc) => `@koromix/koffi-linux-${arch}/${libc}_${arch}/koffi.node`))
+  .map((file) => `void (() => require("${file}"));\n`)
+  .join("");
+
 export const STAND_INS_PLUGIN: BunPlugin = {
   name: "stand-ins",
   setup(build) {
     // `onResolve` cannot return the file itself: it refuses a path with "..", which pnpm's folders have in their names.
     build.onResolve({ filter: /^bun:(ffi|jsc|sqlite)$/ }, ({ path }) => ({ path, namespace: "stand-in" }));
+    build.onResolve({ filter: /^@koromix\// }, ({ path }) => ({ path, external: true }));
     build.onLoad({ filter: /^bun:/, namespace: "stand-in" }, ({ path }) => ({
       contents: `export * from ${JSON.stringify(join(STAND_INS, `${path.slice("bun:".length)}.ts`))};`,
       loader: "js",
@@ -37,7 +44,10 @@ export const STAND_INS_PLUGIN: BunPlugin = {
   },
 };
 
-/** `shared`: files whose exports the bundle takes from the variable `sharedModules`, by their paths in the package. */
+/**
+ * Returns a module that exports one function, which returns the exports of `entry.ts`. `shared`: the files whose exports
+ * the bundle takes from that function's argument, by their paths in the package.
+ */
 export async function bundleNode(shared: readonly string[]): Promise<string> {
   const sharing: BunPlugin = {
     name: "sharing",
@@ -52,9 +62,12 @@ export async function bundleNode(shared: readonly string[]): Promise<string> {
     entrypoints: [join(import.meta.dir, "entry.ts")],
     target: "node",
     format: "cjs",
+    // The bundler would otherwise write this machine's paths and variables into the code.
+    define: { "import.meta.url": "bundlePath", "process.env.NODE_ENV": "process.env.NODE_ENV" },
     plugins: [sharing, STAND_INS_PLUGIN],
   });
-  return outputs[0]!.text();
+  const body = `const bundlePath = __filename, module = { exports: {} };\n${await outputs[0]!.text()}`;
+  return `"use strict";\n${TRACED_FILES}module.exports = (sharedModules) => {\n${body}\nreturn module.exports;\n};\n`;
 }
 
 if (import.meta.main) await Bun.write(Bun.stdout, await bundleNode(process.argv.slice(2)));

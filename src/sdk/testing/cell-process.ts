@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { VouchError } from "../../util/errors.ts";
-import { findBun, findPackageRoot } from "../../util/files/own-package.ts";
+import { findBun, findBundle, findPackageRoot } from "../../util/files/own-package.ts";
 import { Channel } from "./channel.ts";
 import type { NodeCalls, TestCalls, BlockingCalls, FromProcess, ToProcess } from "./messages.ts";
 
@@ -69,8 +69,9 @@ class CellProcess {
   #isReleased = false;
 
   constructor(root: string, folder: string) {
+    const main = findBundle(root, "test-node.cjs") ?? join(root, MAIN);
     // In its own folder and without the test's variables, it reads none of the project's settings.
-    const child = (this.#child = spawn(findBun(root), [join(root, MAIN), folder], {
+    const child = (this.#child = spawn(findBun(root), [main, folder], {
       cwd: folder,
       // Bun keeps transpiled files under HOME, which saves each process a third of its loading time.
       env: { PATH: process.env["PATH"], HOME: process.env["HOME"] },

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Dev } from "../../cli/dev/project.ts";
@@ -17,6 +17,7 @@ const TOOLS = [
   "publint@0.3.25",
   "@arethetypeswrong/cli@0.18.6",
   "@types/node@26.6.13",
+  "@vercel/nft@1.11.36",
 ];
 /** A machine without Bun. */
 const PATH = process.env["PATH"]!.split(":")
@@ -96,6 +97,24 @@ const IMPORTS = [
   ["{ startTestCell }", "vouch/test"],
 ] as const;
 
+/** A worker that sends itself one task, and stops after it. */
+const WORKER = `
+  import { runWorker } from "vouch";
+  import { createClient } from "vouch/client";
+  const [address] = process.argv.slice(2);
+  const execute = ({ id }) => void (console.log("ran", id), process.kill(process.pid, "SIGTERM"));
+  const setup = () => void createClient({ node: "http://" + address, timeoutMs: 60000 }).send("t", 1, { id: "a" });
+  const tasks = { topic: "t", initialPartitions: 1, onUnknown: "park", onError: "retry", setup, execute };
+  await runWorker(tasks, { dataDir: "data-worker", singleNode: true, peerListen: "127.0.0.1:0", httpListen: address });
+`;
+const SAME_CLASSES = `
+  import { defineTasks, VouchError } from "vouch";
+  import { SendError } from "vouch/client";
+  import { writeFileSync } from "node:fs";
+  const execute = () => writeFileSync("effects", [SendError.prototype instanceof VouchError, Bun.main, new Error().stack].join(" "));
+  export default defineTasks({ topic: "t", onUnknown: "park", onError: "retry", execute });
+`;
+
 let top = "";
 let tools: Promise<string> | undefined;
 let tarball = "";
@@ -167,6 +186,37 @@ test("publint and arethetypeswrong find nothing", async () => {
   );
 });
 
+async function runWorkerIn(folder: string, ...flags: readonly string[]): Promise<string> {
+  return done(["node", ...flags, "worker.mjs", `127.0.0.1:${await freePort()}`], folder);
+}
+
+describe("the tarball's bundles", () => {
+  test("have no path of the machine that packed them, and none stays in its clone", () => {
+    const bundles = join(project, "node_modules/vouch/bundles");
+    for (const name of readdirSync(bundles)) expect(readFileSync(join(bundles, name)).includes(top), name).toBe(false);
+    expect(existsSync(join(top, "vouch/bundles"))).toBe(false);
+  });
+
+  test("run the command, with one copy of each class, and with Vouch's functions in a stack", async () => {
+    const folder = mkdtempSync(join(project, "classes"));
+    writeFileSync(join(folder, "tasks.ts"), SAME_CLASSES);
+    expect(await work([join(project, "node_modules/.bin/vouch")], "tasks.ts", folder)).toMatch(
+      /^true \S+\/bundles\/vouch\.cjs .*at #?\w{5,} \(\S+\/bundles\/vouch\.cjs:/s,
+    );
+  });
+
+  test("run a worker on Node.js without Bun and without `eval`, from only the files that @vercel/nft traces", async () => {
+    const folder = await installed("traced", [...NPM_INSTALL, tarball]);
+    writeFileSync(join(folder, "worker.mjs"), WORKER);
+    const files = (await done([await inTools(".bin/nft"), "print", "worker.mjs"], folder)).split("\n");
+    const traced = mkdtempSync(join(top, "only-traced"));
+    for (const file of files.filter((line) => line !== "" && existsSync(join(folder, line))))
+      cpSync(join(folder, file), join(traced, file));
+    expect(["@oven", "vouch/src"].filter((path) => existsSync(join(traced, "node_modules", path)))).toEqual([]);
+    expect(await runWorkerIn(traced, "--disallow-code-generation-from-strings")).toBe("ran a\n");
+  });
+});
+
 const MANAGERS = {
   npm: () => NPM_INSTALL,
   pnpm: async () => [await inTools(".bin/pnpm"), "add"],
@@ -190,6 +240,11 @@ for (const [manager, add] of Object.entries(MANAGERS)) {
       await shortRun({ address, effects: join(folder, "effects"), project: folder }).finally(() => node.kill());
       expect([await node.exited, await node.stdout.text()]).toEqual([0, `${node.pid}\n`]);
       expect(await start([vouch, "no-command"], folder).exited).toBe(2);
+    });
+
+    test("a worker runs on Node.js", async () => {
+      writeFileSync(join(folder, "worker.mjs"), WORKER);
+      expect(await runWorkerIn(folder)).toBe("ran a\n");
     });
 
     test("Node.js loads all entry points by `import` and by `require`, and runs a test cell", async () => {

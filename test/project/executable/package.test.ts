@@ -13,7 +13,8 @@ test("the bundle in lib has only our own code: a library is a dependency, which 
 });
 
 test("an install needs no script: pnpm refuses a package that has one, or depends on one that has", async () => {
-  const atInstall = /^((pre|post)?install|prepare|prepack|prepublish)$/;
+  // pnpm skips the `prepack` of a git URL, because the package's main file is in git.
+  const atInstall = /^((pre|post)?install|prepare|prepublish)$/;
   expect(Object.keys(packageJson.scripts).filter((name) => atInstall.test(name))).toEqual([]);
   const { packages } = await Bun.file(new URL("../../../package-lock.json", import.meta.url)).json();
   expect(Object.keys(packages).filter((name) => packages[name].hasInstallScript && !packages[name].dev)).toEqual([]);

@@ -2,7 +2,6 @@
  * `bun:ffi` for Node.js, for the kill timer and the lock file. It uses koffi's binary for this platform directly,
  * because the package `koffi` has an install script.
  */
-import { createRequire } from "node:module";
 import { ConfigurationError, describeError, TO_DO } from "../../../util/errors.ts";
 
 const PACKAGE = `@koromix/koffi-linux-${process.arch}`;
@@ -14,8 +13,9 @@ interface Koffi {
   load(library: string): { func(name: string, returns: string, args: string[]): unknown };
 }
 
+/** A tracer such as `@vercel/nft` finds only the names that are written out. */
 function loadKoffi(): Koffi {
-  return createRequire(import.meta.url)(PACKAGE) as Koffi;
+  return process.arch === "arm64" ? require("@koromix/koffi-linux-arm64") : require("@koromix/koffi-linux-x64");
 }
 
 /** An incomplete installation must not weaken a guarantee. @throws ConfigurationError */
