@@ -21,7 +21,7 @@ const FORMS: readonly RegExp[] = [
 /** What `toISOString` prints, as in each record of `<topic>.later`. */
 const CANONICAL = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 
-const MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
+export const MONTHS: readonly string[] = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
 const WEEKDAYS = "sun mon tue wed thu fri sat".split(" ");
 
 /** Returns milliseconds since 1970, or NaN if the text is no time or its date does not exist. Without a zone: UTC. */

@@ -1,7 +1,7 @@
 /** Formats numbers, times and payloads for the dashboard, and parses what the user types. */
 import type { TimeRange } from "../api/overview.ts";
 import { durationText } from "../text/words.ts";
-import { parseIsoTime, parseZonedTime } from "../../util/iso-time.ts";
+import { MONTHS, parseIsoTime, parseZonedTime } from "../../util/iso-time.ts";
 
 const TIME_UNITS = { h: 3_600_000, min: 60_000, s: 1_000 };
 const INDENT_MAX = 16;
@@ -100,7 +100,6 @@ export function compactJson(text: string): string {
 
 /** A time as the page writes it: "31 Jan 2027, 03:00:00", "31 Jan 03:00", or "03:00:00" for today. */
 const SHOWN_TIME = /^(?:(\d\d?) ([a-z]{3})[a-z]*(?: (\d{4}))?,? )?(\d\d:\d\d(?::\d\d(?:\.\d{3})?)?)$/i;
-const MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
 
 /**
  * Converts a typed time for a request. One without a zone, such as "2027-01-31 03:00" or a time that the page shows, is
@@ -117,7 +116,7 @@ export function typedTime(typed: string, nowMs: number = Date.now()): string {
 
 /** Rewrites a `SHOWN_TIME`. Without a year, it is of the last twelve months. */
 function withIsoDate(typed: string, now: Date): string {
-  const [, day = now.getDate(), name, year, time] = SHOWN_TIME.exec(typed.replace(/\s+/g, " ")) ?? [];
+  const [, day = now.getDate(), name, year, time] = SHOWN_TIME.exec(typed) ?? [];
   if (time === undefined) return typed;
   const month = name === undefined ? now.getMonth() : MONTHS.indexOf(name.toLowerCase());
   const twoDigits = (number: number | string): string => String(number).padStart(2, "0");

@@ -116,9 +116,10 @@ export class LaterTopics {
   }
 
   get retryErrors(): readonly { readonly topic: string; readonly error: TaskError }[] {
-    return this.#owned().flatMap(([{ topic }, { retrying }]) =>
-      retrying?.error ? { topic, error: retrying.error } : [],
-    );
+    return this.#owned().flatMap(([{ topic }, { retrying }]) => {
+      const error = retrying?.askForError();
+      return error ? { topic, error } : [];
+    });
   }
 
   retryingIn(laterTopic: string): Pick<RetryingWaits, "includes" | "isComplete"> | undefined {

@@ -31,6 +31,7 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   /** One of the records. Its error is for the overview. */
   #example: { readonly offset: number; readonly error: TaskError | null } | null = null;
   #exampleReadAtMs = -Infinity;
+  #isErrorWanted = false;
 
   constructor(delays: RetryDelays) {
     super(COLUMNS);
@@ -52,19 +53,25 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
     if (sinceMs !== null) this.#fill(this.add(record.offset), record, Math.min(sinceMs, nowMs));
   }
 
-  /** The error of one of the tasks, if it is known. */
-  get error(): TaskError | null {
-    return this.#example !== null && this.includes(this.#example.offset) ? this.#example.error : null;
+  /** Returns the error of one of the tasks. If none is known, `readExample` becomes due. */
+  askForError(): TaskError | null {
+    this.#isErrorWanted = !this.#hasExample;
+    return this.#isErrorWanted ? null : this.#example!.error;
+  }
+
+  get #hasExample(): boolean {
+    return this.#example !== null && this.includes(this.#example.offset);
   }
 
   /** Whether `readExample` is due: after the load of a snapshot, or when the example has moved before other tasks. */
   lacksExample(nowMs: number): boolean {
-    if (this.size === 0 || (this.#example !== null && this.includes(this.#example.offset))) return false;
+    if (!this.#isErrorWanted || this.size === 0 || this.#hasExample) return false;
     return Math.abs(nowMs - this.#exampleReadAtMs) >= EXAMPLE_AGAIN_MS;
   }
 
   async readExample(reader: Pick<ScatteredReader, "read">, nowMs: number): Promise<void> {
     this.#exampleReadAtMs = nowMs;
+    this.#isErrorWanted = false;
     const row = this.from(0);
     const [record] = row < 0 ? [] : (await reader.read([this.offsetAt(row)], READ_BYTES_MAX)).records;
     if (record !== undefined) this.#keepExample(record);
@@ -124,7 +131,7 @@ export class RetryingWaits extends OffsetTable<keyof typeof COLUMNS> {
   }
 
   #fill(row: number, record: TaskRecord, sinceMs: number): void {
-    if (this.error === null) this.#keepExample(record);
+    if (!this.#hasExample || this.#example!.error === null) this.#keepExample(record);
     const { columns } = this;
     columns.sinceMs[row] = sinceMs;
     columns.isInBacklog[row] = Number(

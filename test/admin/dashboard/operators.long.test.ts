@@ -107,7 +107,7 @@ test("a refused and a stopped rerun leave the rest ticked, and Back keeps the pl
   await tab.press("Run 30 again", tab.dialog);
   await tab.shows(/\d+ ran/, tab.dialog);
   await tab.press("Stop");
-  await tab.shows(/Stopped\..*At least \d+ of 30 tasks (was|were) sent\. Results so far: \d+ ran/, tab.dialog);
+  await tab.shows(/Stopped\..*At least \d+ of 30 sent, \d+ ran/, tab.dialog);
   expect(await tab.problems()).toEqual([]);
   await tab.picture("stopped");
   await tab.press("Done");

@@ -387,7 +387,7 @@ test("a schedule is triggered for a past time, in the browser's zone, only after
   await ada.dialog.getByLabel("Your name").fill("Ada");
   await ada.dialog.getByLabel("another past time").check();
   await show("2024-02-30 15:00", /expected a time .* got "2024-02-30 15:00"/);
-  await show("2024-02-29 06:00", "or 2024-02-29T06:00:00Z, got 2024-02-28T21:00:00Z");
+  await show("2024-02-29 06:00", "or 29 Feb 2024, 15:00:00, got 29 Feb 2024, 06:00:00");
   await show("2020-02-29T06:00:00Z", "leap-day:2020-02-29T06:00:00Z is the tick of");
   await show("2024-02-29 15:00", /is the tick of 29 Feb 2024, 15:00:00, [\d,]+ days ago/);
   expect(await ada.problems()).toEqual([]);

@@ -97,6 +97,10 @@ test("a snapshot keeps the retrying tasks, and an owner without their table load
   await owner.catchUp();
   expect(owner.mover.retrying!.shares("orders", world.nowMs)).toMatchObject([{ count: 1, oldestMs: 7_000 }]);
   expect(owner.payloadsRead).toBe(0);
+  // The overview asks for an error, and only then is a record read.
+  expect(owner.mover.retrying!.askForError()).toBeNull();
+  await owner.settle();
+  expect(owner.payloadsRead).toBe(1);
   expect(await takeOver(world, WITHOUT_RETRYING)).toMatchObject({ waiting: 101, wholeReads: 0, payloadsRead: 0 });
 });
 

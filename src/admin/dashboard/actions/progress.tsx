@@ -60,12 +60,7 @@ export function TickPreview({ at, result }: { readonly at: string; readonly resu
 export function LastCount({ of: { action, total, sent, outcomes } }: { readonly of: ActionProgress }): VNode | null {
   if (total === 0 || isAboutNodes(action)) return null;
   const counts = countOutcomes(outcomes).map(([outcome, tasks]) => `${numberText(tasks)} ${OUTCOMES[outcome][0]}`);
-  return (
-    <p role="status">
-      At least {numberText(sent)} of {counted(total, "task")} {sent === 1 ? "was" : "were"} sent
-      {counts.length > 0 && `. Results so far: ${counts.join(", ")}`}.
-    </p>
-  );
+  return <p role="status">{[`At least ${numberText(sent)} of ${numberText(total)} sent`, ...counts].join(", ")}</p>;
 }
 
 function countOutcomes(outcomes: ActionProgress["outcomes"]): [ActionOutcome, number][] {
