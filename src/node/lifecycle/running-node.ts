@@ -254,9 +254,9 @@ export class RunningNode implements AsyncDisposable {
   }
 
   /** @internal Ends the node without a drain. For a test cell, whose files are deleted next. */
-  abandon(): Promise<NodeEnd> {
-    void this.#end(false, "abandoned");
-    return this.ended;
+  static abandon(node: RunningNode): Promise<NodeEnd> {
+    void node.#end(false, "abandoned");
+    return node.ended;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
