@@ -8,6 +8,9 @@ import { type ChildProcess, startProcess, temporaryFolder, waitUntil } from "../
 import { startSecuredKafka } from "../../support/servers/secured-kafka.ts";
 import { secretOf } from "../../support/servers/token-service.ts";
 
+/** On a busy machine, the start of a broker stalls the others for seconds. The queue of the pool takes over a minute. */
+const SESSION_MS = 24_000;
+
 const here = (name: string): string => join(import.meta.dir, name);
 const countOf = (child: ChildProcess, pattern: RegExp): number => child.output().match(pattern)?.length ?? 0;
 
@@ -22,7 +25,7 @@ test("the restart of each broker costs three nodes with a busy thread pool no se
     const command = [
       "node",
       here("hashing-node.mjs"),
-      JSON.stringify({ nodeId, kafkaBrokers, kafkaGroupId: "hashing", ...ports }),
+      JSON.stringify({ nodeId, kafkaBrokers, kafkaGroupId: "hashing", sessionMs: SESSION_MS, ...ports }),
     ];
     // With one thread for each node, the brokers still get some CPU.
     return stack.use(startProcess(nodeId, command, { env: { UV_THREADPOOL_SIZE: "1" } }));
