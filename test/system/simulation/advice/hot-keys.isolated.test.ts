@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Problem } from "../../../../src/admin/api/overview.ts";
+import { loadCommands } from "../../../../src/cli/commands.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { BEFORE_NEW, FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
@@ -10,6 +11,7 @@ import type { Simulation } from "../simulation.ts";
 import { overviewOf, startFlow } from "./busy-cell.ts";
 
 beforeAll(loadKeyHash);
+beforeAll(loadCommands); // a module cannot be loaded in virtual time
 
 interface Load {
   readonly definition?: object;
