@@ -12,4 +12,7 @@ exports.batched = entry.batched;
 exports.defineTasks = entry.defineTasks;
 exports.httpTasks = entry.httpTasks;
 exports.parseJson = entry.parseJson;
+exports.runWorker = entry.runWorker;
 exports.startNode = entry.startNode;
+// For file tracers: startNode and runWorker load this file.
+void (() => require("node:fs").readFileSync(require("node:path").join(__dirname, "../bundles/nodejs.cjs")));

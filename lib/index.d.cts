@@ -12,6 +12,7 @@ export {
   defineTasks,
   httpTasks,
   parseJson,
+  runWorker,
   startNode,
   type BatchContext,
   type BatchOptions,

@@ -653,7 +653,7 @@ function codeOf(thrown) {
   const { code } = Object(thrown);
   return typeof code === "string" ? code : "";
 }
-var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TaskLogError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with startNode (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TaskLogError, TopicMissingError, TopicRefusedError, RecordRefusedError, LISTEN_ERROR_TEXTS, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, CAUSE_FIELDS, LIST_CLASSES, IN_NODE = "start the node in Node.js with runWorker (docs/tasks/application.md#a-worker-process)", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_data();
   init_redact();
@@ -792,6 +792,30 @@ var init_retry_after = __esm(() => {
   HTTP_DATE = /^[A-Z][a-z]{2,8},? [\w -]{6,11} \d\d:\d\d:\d\d (?:GMT|\d{4})$/;
 });
 
+// src/tasks/errors/rate-limit-errors.ts
+function readRateLimitMs(error) {
+  const { name, code, message, statusCode, body, retryAfter, parameters } = error;
+  if (code === "slack_webapi_rate_limited_error")
+    return fromSeconds(retryAfter);
+  if (code === "slack_webhook_http_error" && statusCode === 429 && typeof body === "string")
+    return fromSeconds(parseObjectOrEmpty(body)["retry_after"]);
+  if ([code, error.error_code, error.errorCode].includes(429) && parameters?.retry_after !== undefined)
+    return fromSeconds(parameters.retry_after);
+  if (typeof name === "string" && name.startsWith("RateLimitError["))
+    return clampPauseMs(retryAfter) ?? 0;
+  const seconds = typeof message === "string" ? SLACK_MESSAGE.exec(message)?.[1] : undefined;
+  return seconds === undefined ? null : fromSeconds(seconds);
+}
+function fromSeconds(seconds) {
+  return clampPauseMs(Number(seconds) * 1000) ?? 0;
+}
+var SLACK_MESSAGE;
+var init_rate_limit_errors = __esm(() => {
+  init_values();
+  init_retry_after();
+  SLACK_MESSAGE = /^(?:A request error occurred: )?A rate limit was exceeded \(url: \S+, retry-after: (\d+)\)$/;
+});
+
 // src/tasks/errors/ambiguous-errors.ts
 function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
   const status = findHttpStatus(error);
@@ -816,6 +840,8 @@ function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
     return false;
   if (isBroken(error) || labels.some((label) => UNUSABLE.test(label)))
     return true;
+  if (isBadRedirect(error, chain))
+    return true;
   if (error.name === "SyntaxError" && text.includes("JSON"))
     return true;
   if (error.name === "TypeError" && text.includes(".json()"))
@@ -823,6 +849,11 @@ function mayHaveLostResponse(error, chain, refusal, isRejected = false) {
   if (error.name === "TypeError" && NO_NUMBER.test(text))
     return true;
   return [text, ...labels].some(suggestsLostResponse);
+}
+function isBadRedirect(error, chain) {
+  if (!chain.some(({ message, cause }) => message === "fetch failed" && cause === error))
+    return false;
+  return error.code === "ERR_INVALID_URL" || /^(?:URL scheme must|cross origin not)/.test(String(error.message));
 }
 function suggestsLostResponse(text) {
   const words = asWords(text);
@@ -883,7 +914,7 @@ function parseRefusal(error) {
   const responseFields = error.response ?? error.$response ?? error;
   if (wasRedirected(responseFields))
     return null;
-  const retryAfterMs = error.code === SLACK_RATE_LIMITED ? clampPauseMs(Number(error.retryAfter) * 1000) : parseRetryAfter(responseFields.headers ?? error.headers);
+  const retryAfterMs = parseRetryAfter(responseFields.headers ?? error.headers) ?? readRateLimitMs(error);
   return status === 503 && retryAfterMs === null ? null : { status, retryAfterMs: retryAfterMs ?? 0 };
 }
 function wasRedirected({ redirected, redirectUrls, request }) {
@@ -895,9 +926,10 @@ function findHttpStatus(error) {
   const code = found.find((each) => Number.isInteger(each) || typeof each === "string" && /^\d{3}$/.test(each));
   return code === undefined ? statusInCode(error) : Number(code);
 }
-function statusInCode({ code, response }) {
-  if (code === SLACK_RATE_LIMITED)
+function statusInCode(error) {
+  if (readRateLimitMs(error) !== null)
     return 429;
+  const { code, response = error.headers } = error;
   if (typeof response !== "object" || response === null)
     return null;
   return typeof code === "number" && code >= 300 && code < 600 ? code : null;
@@ -936,9 +968,10 @@ function isAmbiguousStatus(status) {
 function anyOf(...patterns) {
   return new RegExp(`^(?:${patterns.map((each) => typeof each === "string" ? each : each.source).join("|")})$`);
 }
-var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, IMPLIES_RESPONSE, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
+var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_RESPONSE, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_AMBIGUOUS_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, IMPLIES_RESPONSE, REFUSAL_IN_WORDS;
 var init_ambiguous_errors = __esm(() => {
   init_values();
+  init_rate_limit_errors();
   init_retry_after();
   SOCKET_CODES = [
     "ECONNRESET",
@@ -952,8 +985,8 @@ var init_ambiguous_errors = __esm(() => {
     "ENETRESET",
     "ENOTCONN"
   ];
-  BROKEN = anyOf(...SOCKET_CODES, /\w*(?:Timeout|TimedOut)(?:Error|Exception)|E(?:SOCKET)?TIMED?OUT|AbortError|ABORT_ERR|ERR_CANCELED/, /ERR_(?:NETWORK|HTTP2_(?:STREAM_|SESSION_)?ERROR|HTTP2_GOAWAY_SESSION|STREAM_PREMATURE_CLOSE|SOCKET_(?:CLOSED|TIMEOUT))/, /ERR_BAD_RESPONSE|HPE_\w+|ERR_SSL_\w*(?:BAD_RECORD_MAC|UNEXPECTED_EOF\w*)/, /UND_ERR_(?:SOCKET|HEADERS_(?:TIMEOUT|OVERFLOW)|BODY_TIMEOUT|ABORTED|DESTROYED|RES_\w+)|HTTPParserError/, /EPROTO|Malformed_HTTP_Response|InvalidHTTPResponse|ZlibError|(?:Brotli|Zstd)DecompressionError|TooManyRedirects/, /ERR_(?:POSTGRES|MYSQL|REDIS)_(?:CONNECTION_CLOSED|\w+_TIMEOUT|INVALID_RESPONSE\w*|UNEXPECTED_(?:MESSAGE|PACKET))/, /0800[0367]|08S01|40003|57P0[12]|70100/, /PROTOCOL_(?:CONNECTION_LOST|SEQUENCE_TIMEOUT)|CONNECTION_(?:CLOSED|ENDED|DESTROYED)|P1008|P1017/, /Mongo(?:Network|ServerSelection|WriteConcern)Error|MaxRetriesPerRequestError/, /KafkaJSConnection(?:Closed)?Error|REQUEST_TIMED_OUT|NETWORK_EXCEPTION|NOT_ENOUGH_REPLICAS_AFTER_APPEND/, /ESOCKET|ECONNECTION|StripeConnectionError|StripeAPIError/);
-  UNUSABLE = anyOf(/Z_(?:DATA|BUF)_ERROR|ERR__ERROR_\w+|ZSTD_error_\w+/, /ERR_BODY_PARSE_FAILURE|invalid-json/, /ERR_(?:FR_)?TOO_MANY_REDIRECTS|UnexpectedRedirect/);
+  BROKEN = anyOf(...SOCKET_CODES, /\w*(?:Timeout|TimedOut)(?:Error|Exception)|E(?:SOCKET)?TIMED?OUT|AbortError|ABORT_ERR|ERR_CANCELED/, /ERR_(?:NETWORK|HTTP2_(?:STREAM_|SESSION_)?ERROR|HTTP2_GOAWAY_SESSION|STREAM_PREMATURE_CLOSE|SOCKET_(?:CLOSED|TIMEOUT))/, /ERR_BAD_RESPONSE|HPE_\w+|ERR_SSL_\w*(?:BAD_RECORD_MAC|UNEXPECTED_EOF\w*)/, /UND_ERR_(?:SOCKET|INFO|HEADERS_(?:TIMEOUT|OVERFLOW)|BODY_TIMEOUT|ABORTED|DESTROYED|RES_\w+)|HTTPParserError/, /EPROTO|Malformed_HTTP_Response|InvalidHTTPResponse|ZlibError|(?:Brotli|Zstd)DecompressionError|TooManyRedirects/, /ERR_(?:POSTGRES|MYSQL|REDIS)_(?:CONNECTION_CLOSED|\w+_TIMEOUT|INVALID_RESPONSE\w*|UNEXPECTED_(?:MESSAGE|PACKET))/, /0800[0367]|08S01|40003|57P0[12]|70100/, /PROTOCOL_(?:CONNECTION_LOST|SEQUENCE_TIMEOUT)|CONNECTION_(?:CLOSED|ENDED|DESTROYED)|P1008|P1017/, /Mongo(?:Network|ServerSelection|WriteConcern)Error|MaxRetriesPerRequestError/, /KafkaJSConnection(?:Closed)?Error|REQUEST_TIMED_OUT|NETWORK_EXCEPTION|NOT_ENOUGH_REPLICAS_AFTER_APPEND/, /ESOCKET|ECONNECTION|StripeConnectionError|StripeAPIError/);
+  UNUSABLE = anyOf(/Z_(?:DATA|BUF)_ERROR|ERR__ERROR_\w+|ZSTD_error_\w+/, /ERR_BODY_PARSE_FAILURE|invalid-json/, /ERR_(?:FR_)?TOO_MANY_REDIRECTS|UnexpectedRedirect/, /ERR_FR_REDIRECTION_FAILURE|RedirectURL(?:Invalid|TooLong)|InvalidRedirectURL|UnsupportedRedirectProtocol/);
   UNREACHED = anyOf(/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ERR_(?:POSTGRES|MYSQL)_CONNECTION_REFUSED/, /ConnectionRefused|FailedToOpenSocket|CONNECT_TIMEOUT|0800[14]|57P03|P1001/);
   REACHED = anyOf(/ECONNRESET|EPIPE|PROTOCOL_CONNECTION_LOST|57P0[12]|08S01/);
   REJECTED = anyOf(/(?:2[1278][0P]|23[05P]|42[05-9PS])[\dA-Z]{2}|(?:0A|26|3D|3F|44|45)000|P000\d/, /25006|25P02|4000[012]|40P01|53[1-4]00|5[45][0P]\d\d|57014/, /SQLITE_(?:CONSTRAINT|BUSY|LOCKED|READONLY|MISMATCH|TOOBIG)\w*/, /P20(?:0\d|1[1-9]|2[0-35]|34)/);
@@ -1574,9 +1607,27 @@ class QuotaDetector {
 var QUOTA_PAUSE_MS_MAX = 120000, STANDSTILL_MS_MAX = 300000, LARGE_CALL_ROWS = 10, RECENT_MS = 180000, DISPROVED_MS = 600000, ROUNDING_MS = 2000;
 var init_quota_detector = () => {};
 
+// src/tasks/batches/task-memory.ts
+class TaskMemory {
+  #shared;
+  #prefix = `${++memoryCount} `;
+  #isUsed = false;
+  constructor(shared) {
+    this.#shared = shared;
+  }
+  get(id) {
+    return this.#isUsed ? this.#shared.get(this.#prefix + id) : undefined;
+  }
+  set(id, value) {
+    this.#isUsed = true;
+    this.#shared.set(this.#prefix + id, value);
+  }
+}
+var memoryCount = 0;
+
 // src/tasks/batches/refused-batches.ts
 class RefusedBatches {
-  #byTaskId = new RecentMap(TASKS_MAX);
+  #byTaskId = new TaskMemory(histories);
   #returnedCalls = 0;
   #mostStrikesSurvived = 0;
   #mostRefusalsSurvived = 0;
@@ -1642,9 +1693,10 @@ class RefusedBatches {
     return this.#byTaskId.get(id) ?? NO_REFUSAL;
   }
 }
-var TASKS_MAX = 200000, REFUSALS_BEFORE_SPLIT = 4, BAD_ALONE_FROM = 3, BAD_TOGETHER_FROM = 4, SCARCE_CALLS = 4, NO_REFUSAL;
+var TASKS_MAX = 200000, REFUSALS_BEFORE_SPLIT = 4, BAD_ALONE_FROM = 3, BAD_TOGETHER_FROM = 4, SCARCE_CALLS = 4, NO_REFUSAL, histories;
 var init_refused_batches = __esm(() => {
   NO_REFUSAL = { refusals: 0, strikes: 0, returnedCalls: -1 };
+  histories = new RecentMap(TASKS_MAX);
 });
 
 // src/core/protocol/settings.ts
@@ -1791,7 +1843,7 @@ class Batcher {
   #waitMs;
   #newRuns = new Queue(() => this.#callNew());
   #returningRuns = new Queue(() => this.#callReturning());
-  #suspects = new RecentMap(SUSPECTS_MAX);
+  #suspects = new TaskMemory(allSuspects);
   #refused = new RefusedBatches;
   #refusedKeys = new RefusedKeys;
   #quota = new QuotaDetector;
@@ -2013,7 +2065,7 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, SUSPECTS_MAX = 200000, allSuspects, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
@@ -2026,6 +2078,7 @@ var init_batched = __esm(() => {
   init_refused_keys();
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
+  allSuspects = new RecentMap(SUSPECTS_MAX);
   RETURN_OUTCOMES = `${BATCH_FAILED}; return one outcome for each task`;
 });
 
@@ -2129,6 +2182,193 @@ var init_json = __esm(() => {
   };
 });
 
+// src/util/waiting.ts
+class WakeUp {
+  #waiting = new Set;
+  #pending = false;
+  wait(durationMs) {
+    return new Promise((resolve) => {
+      const end = (woken) => {
+        clearTimeout(timer);
+        queueMicrotask(() => this.#waiting.delete(end));
+        resolve(woken);
+      };
+      const timer = setTimeout(() => end(false), durationMs);
+      this.#waiting.add(end);
+      if (this.#pending)
+        end(true);
+      this.#pending = false;
+    });
+  }
+  wake() {
+    this.#pending = this.#waiting.size === 0;
+    for (const end of this.#waiting)
+      end(true);
+  }
+}
+function endsWithin(work, timeoutMs) {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), timeoutMs);
+    const ended = () => {
+      clearTimeout(timer);
+      resolve(true);
+    };
+    Promise.resolve(work).then(ended, ended);
+  });
+}
+async function answerWithin(work, timeoutMs) {
+  if (await endsWithin(work, timeoutMs))
+    return work;
+  throw new Error(`no answer within ${timeoutMs} ms`);
+}
+function rejectOnAbort(signal) {
+  const aborted = new Promise((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  aborted.catch(() => {
+    return;
+  });
+  return aborted;
+}
+function yieldToEventLoop() {
+  return new Promise((resolve) => setImmediate(resolve));
+}
+
+// src/util/host-lookup.ts
+function lookup(host, options, callback) {
+  findAddresses(host, options).then((found) => options.all ? callback(null, found) : callback(null, found[0].address, found[0].family), (error) => callback(error, []));
+}
+async function findAddresses(host, options) {
+  const { found, lateAtMs } = pending.get(host) ?? askSystem(host, options);
+  if (await endsWithin(found, Math.max(0, lateAtMs - performance.now())))
+    return found;
+  const own = resolveWithoutPool(host).catch(() => []);
+  return Promise.race([found, own.then((addresses) => addresses.length > 0 ? addresses : found)]);
+}
+function askSystem(host, options) {
+  const found = new Promise((resolve, reject) => import_node_dns.default.lookup(host, { ...options, all: true }, (error, addresses) => error ? reject(error) : resolve(addresses))).finally(() => pending.delete(host));
+  const call = { found, lateAtMs: performance.now() + LATE_MS };
+  pending.set(host, call);
+  return call;
+}
+async function resolveWithoutPool(host, folder = "/etc", resolver = new import_promises.Resolver(QUERY2)) {
+  const listed = readWords(`${folder}/hosts`).filter(([address, ...names]) => import_node_net.isIP(address) !== 0 && names.includes(host.toLowerCase())).map(([address]) => address);
+  if (listed.length > 0)
+    return listed.map(withFamily);
+  for (const name of namesToTry(host, readWords(`${folder}/resolv.conf`))) {
+    const answers = await Promise.allSettled([resolver.resolve4(name), resolver.resolve6(name)]);
+    const addresses = answers.flatMap((answer) => answer.status === "fulfilled" ? answer.value : []);
+    if (addresses.length > 0)
+      return addresses.map(withFamily);
+    for (const answer of answers)
+      if (answer.status === "rejected" && !NO_SUCH_RECORD.includes(codeOf(answer.reason)))
+        throw answer.reason;
+  }
+  return [];
+}
+function namesToTry(host, resolvConf) {
+  if (host.endsWith("."))
+    return [host];
+  const { LOCALDOMAIN, RES_OPTIONS = "" } = process.env;
+  const search = resolvConf.findLast(([keyword]) => keyword === "search" || keyword === "domain")?.slice(1) ?? [];
+  const domains = (LOCALDOMAIN?.split(/\s+/) ?? search).filter((domain) => domain !== "" && domain !== ".");
+  const options = [...resolvConf.filter(([keyword]) => keyword === "options").flat(), ...RES_OPTIONS.split(/\s+/)];
+  const dotsMin = Number(options.findLast((option) => option.startsWith("ndots:"))?.slice("ndots:".length) ?? 1);
+  const inDomains = domains.map((domain) => `${host}.${domain}`);
+  return host.split(".").length > dotsMin ? [host, ...inDomains] : [...inDomains, host];
+}
+function readWords(file) {
+  const lines = import_node_fs.readFileSync(file, "utf8").toLowerCase().split(`
+`);
+  return lines.map((line) => line.replace(/[#;].*/, "").trim()).map((line) => line.split(/\s+/));
+}
+function withFamily(address) {
+  return { address, family: import_node_net.isIP(address) };
+}
+var import_node_dns, import_promises, import_node_fs, import_node_net, LATE_MS = 100, QUERY2, NO_SUCH_RECORD, HOST_LOOKUP, pending;
+var init_host_lookup = __esm(() => {
+  import_node_dns = __toESM(require("node:dns"), 1);
+  import_promises = require("node:dns/promises");
+  import_node_fs = require("node:fs");
+  import_node_net = require("node:net");
+  init_errors();
+  QUERY2 = { timeout: 500, tries: 2 };
+  NO_SUCH_RECORD = ["ENOTFOUND", "ENODATA"];
+  HOST_LOOKUP = process.versions["bun"] ? {} : { lookup };
+  pending = new Map;
+});
+
+// src/util/direct-fetch.ts
+function withUsualHeaders(own) {
+  const headers = new Headers(own);
+  for (const [name, value] of Object.entries(USUAL_HEADERS))
+    if (!headers.has(name))
+      headers.set(name, value);
+  return headers;
+}
+function directFetch(url, init, tls = {}) {
+  if (process.versions["bun"] !== undefined)
+    return fetch(url, init);
+  const { method, signal, keepalive } = init;
+  const [{ request, globalAgent }, own] = url.protocol === "https:" ? [import_node_https.default, agents.https] : [import_node_http.default, agents.http];
+  const agent = init.proxy !== false && Object(globalAgent).options?.proxyEnv ? globalAgent : own;
+  const headers = Object.fromEntries(new Headers(init.headers));
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const sent = request(url, { method, headers, agent: keepalive !== false && agent, ...HOST_LOOKUP, ...tls });
+    let incoming;
+    const abort = () => (incoming ?? sent).destroy(signal.reason);
+    signal?.addEventListener("abort", abort);
+    sent.on("error", reject).on("close", () => {
+      signal?.removeEventListener("abort", abort);
+      if (incoming === undefined)
+        reject(new Error("the connection closed without a response"));
+    });
+    sent.on("response", (response) => {
+      try {
+        resolve(toResponse(incoming = response));
+      } catch (error) {
+        response.destroy();
+        reject(error);
+      }
+    });
+    sent.end(init.body ?? undefined);
+  });
+}
+function toResponse(incoming) {
+  const status = incoming.statusCode;
+  const headers = Object.entries(incoming.headersDistinct).map(([name, all]) => [
+    name,
+    all.join(", ")
+  ]);
+  if (STATUSES_WITHOUT_BODY.includes(status) || incoming.headers["content-length"] === "0") {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const chunks = incoming[Symbol.asyncIterator]();
+  const body = new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done)
+        controller.close();
+      else
+        controller.enqueue(value);
+    },
+    cancel: () => void incoming.destroy()
+  });
+  return new Response(body, { status, headers });
+}
+var import_node_http, import_node_https, KEEP_ALIVE, STATUSES_WITHOUT_BODY, agents, USUAL_HEADERS;
+var init_direct_fetch = __esm(() => {
+  import_node_http = __toESM(require("node:http"), 1);
+  import_node_https = __toESM(require("node:https"), 1);
+  init_host_lookup();
+  KEEP_ALIVE = { keepAlive: true, timeout: 4000 };
+  STATUSES_WITHOUT_BODY = [204, 205, 304];
+  agents = { http: new import_node_http.default.Agent(KEEP_ALIVE), https: new import_node_https.default.Agent(KEEP_ALIVE) };
+  USUAL_HEADERS = { "user-agent": "Vouch", accept: "*/*", "accept-encoding": "identity" };
+});
+
 // src/tasks/definition/trace-context.ts
 function parseTraceParent(header) {
   const [, version, traceId, spanId, flags, more] = TRACEPARENT.exec(header("traceparent")) ?? [];
@@ -2179,10 +2419,9 @@ function headerViolations(where, given) {
   });
 }
 function sharedHeaders(task, context, own, nodeKeys) {
-  const headers = new Headers(own);
+  const headers = withUsualHeaders(own);
   headers.set("vouch-fencing-token", String(context.token));
   headers.set("vouch-run", formatRunHeader(task, context, nodeKeys));
-  headers.set("accept-encoding", "identity");
   const span = headers.has("traceparent") ? null : activeSpan() ?? parseTraceParent((name) => recordHeader(task, name));
   for (const [name, value] of span === null ? [] : formatTraceHeaders(span))
     if (VALUE.test(value))
@@ -2225,6 +2464,7 @@ function recordHeader(task, name) {
 var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NAME2, VALUE, RESERVED;
 var init_headers = __esm(() => {
   import_node_crypto = require("node:crypto");
+  init_direct_fetch();
   init_values();
   init_trace_context();
   NAME2 = /^[\w!#$%&'*+.^`|~-]+$/;
@@ -2464,67 +2704,6 @@ var BYPASSED_MAX = 100, AWAY_STATUSES, PROBING_MS = 60000;
 var init_closing_monitor = __esm(() => {
   init_headers();
   AWAY_STATUSES = new Set([502, 503, 504]);
-});
-
-// src/util/direct-fetch.ts
-function directFetch(url, init, tls = {}) {
-  if (process.versions["bun"] !== undefined)
-    return fetch(url, init);
-  const { method, signal, keepalive } = init;
-  const [{ request }, agent] = url.protocol === "https:" ? [import_node_https.default, agents.https] : [import_node_http.default, agents.http];
-  const headers = Object.fromEntries(new Headers(init.headers));
-  return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
-    const sent = request(url, { method, headers, agent: keepalive !== false && agent, ...tls });
-    let incoming;
-    const abort = () => (incoming ?? sent).destroy(signal.reason);
-    signal?.addEventListener("abort", abort);
-    sent.on("error", reject).on("close", () => {
-      signal?.removeEventListener("abort", abort);
-      if (incoming === undefined)
-        reject(new Error("the connection closed without a response"));
-    });
-    sent.on("response", (response) => {
-      try {
-        resolve(toResponse(incoming = response));
-      } catch (error) {
-        response.destroy();
-        reject(error);
-      }
-    });
-    sent.end(init.body ?? undefined);
-  });
-}
-function toResponse(incoming) {
-  const status = incoming.statusCode;
-  const headers = Object.entries(incoming.headersDistinct).map(([name, all]) => [
-    name,
-    all.join(", ")
-  ]);
-  if (STATUSES_WITHOUT_BODY.includes(status) || incoming.headers["content-length"] === "0") {
-    incoming.resume();
-    return new Response(null, { status, headers });
-  }
-  const chunks = incoming[Symbol.asyncIterator]();
-  const body = new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await chunks.next();
-      if (done)
-        controller.close();
-      else
-        controller.enqueue(value);
-    },
-    cancel: () => void incoming.destroy()
-  });
-  return new Response(body, { status, headers });
-}
-var import_node_http, import_node_https, KEEP_ALIVE, STATUSES_WITHOUT_BODY, agents;
-var init_direct_fetch = __esm(() => {
-  import_node_http = __toESM(require("node:http"), 1);
-  import_node_https = __toESM(require("node:https"), 1);
-  KEEP_ALIVE = { keepAlive: true, timeout: 4000 };
-  STATUSES_WITHOUT_BODY = [204, 205, 304];
-  agents = { http: new import_node_http.default.Agent(KEEP_ALIVE), https: new import_node_https.default.Agent(KEEP_ALIVE) };
 });
 
 // src/tasks/http/lockstep.ts
@@ -2802,231 +2981,6 @@ var init_definitions = __esm(() => {
   init_json();
 });
 
-// src/tasks/sending/send-error.ts
-var exports_send_error = {};
-__export(exports_send_error, {
-  SendError: () => SendError,
-  badInput: () => badInput,
-  checkAll: () => checkAll,
-  checkedBoolean: () => checkedBoolean,
-  knownFields: () => knownFields
-});
-function checkAll(tasks, options, check) {
-  if (!Array.isArray(tasks))
-    throw badInput("tasks", "a list", shown(tasks));
-  const fields = ["payload", ...options];
-  try {
-    return Array.from(tasks, (task, index) => {
-      const { payload, ...given } = knownFields(`tasks[${index}]`, task, fields);
-      return check(payload, given, `tasks[${index}].`);
-    });
-  } catch (error) {
-    if (!(error instanceof SendError))
-      throw error;
-    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
-  }
-}
-function badInput(what, expected, got) {
-  return new SendError("usage", `${what}: expected ${expected}, got ${got}`);
-}
-function knownFields(what, given, known) {
-  if (!isJsonObject(given))
-    throw badInput(what, "an object", shown(given));
-  for (const name of Object.keys(given))
-    if (!known.includes(name))
-      throw badInput(what, `only ${known.join(", ")}`, shown(name));
-  return given;
-}
-function checkedBoolean(what, given = false) {
-  if (typeof given === "boolean")
-    return given;
-  throw badInput(what, "true or false", shown(given));
-}
-var SendError;
-var init_send_error = __esm(() => {
-  init_errors();
-  init_values();
-  SendError = class SendError extends VouchError {
-    ids;
-    id;
-    mayBeStored;
-    unconfirmed;
-    constructor(code, message, facts = {}) {
-      const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
-      super(code, message, { cause });
-      this.name = "SendError";
-      this.ids = ids;
-      this.id = ids[0];
-      this.mayBeStored = mayBeStored;
-      this.unconfirmed = unconfirmed;
-    }
-  };
-});
-
-// src/util/files/own-package.ts
-function findPackageRoot(user) {
-  const own = String(module.filename);
-  const folder = import_node_path.dirname(own.startsWith("file:") ? import_node_url.fileURLToPath(own) : own);
-  const root = [import_node_path.join(folder, ".."), import_node_path.join(folder, "../../..")].find((each) => import_node_fs.existsSync(import_node_path.join(each, THIS_FILE)));
-  if (root !== undefined)
-    return root;
-  const remedy = 'mark "vouch" as external in the bundler';
-  throw new VouchError("usage", `${user} must be loaded from its package, but was bundled into ${folder}; ${remedy}`);
-}
-function findBun(root) {
-  if (process.versions["bun"] !== undefined)
-    return process.execPath;
-  const platform = `${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
-  const names = [`@oven/bun-${platform}/bin/bun`, `@oven/bun-${platform}-musl/bin/bun`];
-  if (import_node_fs.existsSync("/etc/alpine-release"))
-    names.reverse();
-  for (let folder = import_node_fs.realpathSync(root);; folder = import_node_path.dirname(folder)) {
-    const found = [...names, "bun/bin/bun.exe"].map((name) => import_node_path.join(folder, "node_modules", name)).find(import_node_fs.existsSync);
-    if (found !== undefined || folder === import_node_path.dirname(folder))
-      return found ?? "bun";
-  }
-}
-var import_node_fs, import_node_path, import_node_url, THIS_FILE = "src/util/files/own-package.ts";
-var init_own_package = __esm(() => {
-  import_node_fs = require("node:fs");
-  import_node_path = require("node:path");
-  import_node_url = require("node:url");
-  init_errors();
-});
-
-// src/sdk/nodejs/start-node.ts
-async function startNode(options, tasks) {
-  const { node: version } = process.versions;
-  if (Number.parseInt(version) < NODEJS_VERSION_MIN) {
-    const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
-    throw new VouchError("usage", `startNode: ${why}`);
-  }
-  loading ??= loadNode().catch((error) => {
-    loading = undefined;
-    throw error;
-  });
-  return (await loading)(options, tasks);
-}
-async function loadNode() {
-  const root = findPackageRoot("startNode");
-  const script = ["--no-env-file", "--no-install", "src/sdk/nodejs/bundle.ts", ...Object.keys(SHARED_MODULES)];
-  const options = { cwd: root, env: { PATH: process.env["PATH"] }, maxBuffer: Infinity };
-  const { stdout: code } = await import_node_util.promisify(import_node_child_process.execFile)(findBun(root), script, options).catch((cause) => {
-    const why = codeOf(cause) === "ENOENT" ? `is neither in node_modules nor in PATH${TO_DO}install vouch with its optional dependencies` : `has failed: ${describeError(cause)}`;
-    throw new ConfigurationError([`Bun, which prepares the node's code for Node.js, ${why}`]);
-  });
-  const module2 = { exports: {} };
-  const file = import_node_path2.join(root, "node-bundle.cjs");
-  const source = `"use strict";${code}
-//# sourceURL=${encodeURI(file)}`;
-  new Function("require", "module", "sharedModules", source)(import_node_module.createRequire(file), module2, SHARED_MODULES);
-  return module2.exports.loadStartNode();
-}
-var import_node_child_process, import_node_module, import_node_path2, import_node_util, NODEJS_VERSION_MIN = 26, SHARED_MODULES, loading;
-var init_start_node = __esm(() => {
-  import_node_child_process = require("node:child_process");
-  import_node_module = require("node:module");
-  import_node_path2 = require("node:path");
-  import_node_util = require("node:util");
-  init_outcome_errors();
-  init_send_error();
-  init_errors();
-  init_own_package();
-  SHARED_MODULES = {
-    "src/tasks/definition/fencing-token.ts": exports_fencing_token,
-    "src/tasks/errors/outcome-errors.ts": exports_outcome_errors,
-    "src/tasks/sending/send-error.ts": exports_send_error,
-    "src/util/errors.ts": exports_errors
-  };
-});
-
-// src/outside-bun.ts
-var exports_outside_bun = {};
-__export(exports_outside_bun, {
-  ConfigurationError: () => ConfigurationError,
-  FailedForGood: () => FailedForGood,
-  FencingToken: () => FencingToken,
-  NothingHappened: () => NothingHappened,
-  OutcomeUnknown: () => OutcomeUnknown,
-  Snooze: () => Snooze,
-  VouchError: () => VouchError,
-  batched: () => batched,
-  defineTasks: () => defineTasks,
-  httpTasks: () => httpTasks,
-  parseJson: () => parseJson,
-  startNode: () => startNode
-});
-var init_outside_bun = __esm(() => {
-  init_definitions();
-  init_start_node();
-});
-
-// src/backends/task-log/task-log.ts
-function toHeaderList(headers = []) {
-  return Symbol.iterator in headers ? headers : Object.entries(headers);
-}
-var NO_HEADERS, TOPIC_NAME;
-var init_task_log = __esm(() => {
-  NO_HEADERS = Object.freeze({});
-  TOPIC_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
-});
-
-// src/tasks/records/headers.ts
-function memoizeByHeaderNames(compute) {
-  let lastNames;
-  let lastResult;
-  return (record) => {
-    const names = record.headerNames ?? Object.keys(record.headers);
-    if (names !== lastNames)
-      lastResult = compute(lastNames = names);
-    return lastResult;
-  };
-}
-function hasVouchPrefix(name) {
-  return name[VOUCH_PREFIX.length - 1] === "-" && isSameName(name.slice(0, VOUCH_PREFIX.length), VOUCH_PREFIX);
-}
-function isSameName(one, other) {
-  return one.length === other.length && one.toLowerCase() === other.toLowerCase();
-}
-function isPlainRecord(record) {
-  return record.laterHeaders === undefined && !hasSpecialHeader(record);
-}
-function isSentAsUrgent(record) {
-  return hasRunFirst(record) && readHeaderText(record.headers, RUN_FIRST).toLowerCase() === "true";
-}
-function findHeader(headers, name) {
-  if (headers === NO_HEADERS)
-    return;
-  if (Object.hasOwn(headers, name))
-    return headers[name];
-  let found;
-  for (const key in headers)
-    if (isSameName(key, name))
-      found = headers[key];
-  return found;
-}
-function readHeaderText(headers, name) {
-  const bytes = findHeader(headers, name);
-  return bytes === undefined ? "" : toReadableText(bytes);
-}
-function peekHeaderText(record, name) {
-  if (record.asciiHeader === undefined)
-    return readHeaderText(record.headers, name);
-  const index = indexesByLowerCaseName(record).get(name);
-  if (index === undefined)
-    return "";
-  const text = record.headerNames?.[index] === name ? record.asciiHeader(index) : null;
-  return text ?? readHeaderText(record.headers, name);
-}
-var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", RUN_FIRST = "run-first", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, hasRunFirst, indexesByLowerCaseName;
-var init_headers2 = __esm(() => {
-  init_utf8();
-  init_task_log();
-  hasSpecialHeader = memoizeByHeaderNames((names) => names.some((name) => hasVouchPrefix(name) || isSameName(name, RUN_AT)));
-  hasRunFirst = memoizeByHeaderNames((names) => names.some((name) => isSameName(name, RUN_FIRST)));
-  indexesByLowerCaseName = memoizeByHeaderNames((names) => new Map(names.map((name, index) => [name.toLowerCase(), index])));
-});
-
 // src/util/files/text-file.ts
 class TextFileDecoder {
   #named;
@@ -3196,6 +3150,825 @@ var init_followed_file = __esm(() => {
   init_text_file();
   CONTENT = /-----BEGIN |LS0tLS1CRUdJ|\beyJ[\w-]+\.[\w-]+\.|^([\w.-]+:)?[\da-f]{32,}\s*$/;
   FIRST_FOLDER = /^[/\\]*[^/\\]+(?=[/\\])/;
+});
+
+// src/util/removed-options.ts
+function replacedByRetry(instead) {
+  return `was removed; give the task definition ${instead}. The default is 30 attempts in over two hours`;
+}
+var REMOVED_KEYS, REMOVED_OPTIONS;
+var init_removed_options = __esm(() => {
+  REMOVED_KEYS = new Map([
+    ["attemptsMax", replacedByRetry("its attempts, as in retry: { attempts: 5, delaysMs: [1000, 10000] }")],
+    ["retryBackoffMs", replacedByRetry("its waits, as in retry: { delaysMs: [200, 400, 800, 1600] }")],
+    [
+      "retryBackoffMaxMs",
+      replacedByRetry("its waits, of which the last repeats, as in retry: { attempts: 30, delaysMs: [1000, 10000] }")
+    ],
+    ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")],
+    [
+      "checkRetryMs",
+      "was removed; leave it out. A check that throws is asked for as long as the task definition's retry lasts, " + "and in an outage for up to a day"
+    ]
+  ]);
+  REMOVED_OPTIONS = new Map([
+    ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`]),
+    ...["filterCapacity", "filterGenerations"].map((key) => [key, "was removed, and had no effect; leave it out. --remember sets how many task ids a node keeps"])
+  ]);
+});
+
+// src/config/exact-text.ts
+var init_exact_text = __esm(() => {
+  init_utf8();
+});
+
+// src/util/address.ts
+function isLoopback(host) {
+  const plain = host.toLowerCase();
+  return plain === "localhost" || plain === "::1" || import_node_net2.isIP(plain) === 4 && plain.startsWith("127.");
+}
+function formatAddress({ host, port }) {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+var import_node_net2;
+var init_address = __esm(() => {
+  import_node_net2 = require("node:net");
+});
+
+// src/util/iso-time.ts
+function parseIsoTime(text) {
+  return parseWithDefaultZone(text, "Z");
+}
+function parseZonedTime(text) {
+  return parseWithDefaultZone(text, null);
+}
+function parseWithDefaultZone(text, defaultZone) {
+  if (CANONICAL.test(text)) {
+    const date = new Date(text);
+    if (date.getUTCDate() === Number(text.slice(8, 10)))
+      return date.getTime();
+  }
+  let parts;
+  for (const form of FORMS)
+    parts ??= form.exec(text.trim())?.groups;
+  if (parts === undefined)
+    return Number.NaN;
+  const { year, month = "", day = "", weekday, time = "00:00", utc, offset, hours } = parts;
+  const zone = utc ? "Z" : offset ? `${offset.slice(0, 3)}:${offset.slice(-2)}` : hours ? `${hours}:00` : defaultZone;
+  const monthNumber = weekday === undefined ? month : String(MONTHS.indexOf(month.toLowerCase()) + 1);
+  const date = `${year}-${monthNumber.padStart(2, "0")}-${day.padStart(2, "0")}`;
+  const midnight = new Date(`${date}T00:00Z`);
+  if (zone === null || midnight.getUTCDate() !== Number(day))
+    return Number.NaN;
+  if (weekday !== undefined && WEEKDAYS[midnight.getUTCDay()] !== weekday.toLowerCase())
+    return Number.NaN;
+  return Date.parse(`${date}T${time.replace(",", ".")}${zone}`);
+}
+var TIME, ZONE, NAME3, WEEKDAY = "(?<weekday>[a-z]{3})", MONTH = "(?<month>[a-z]{3})", DAY, YEAR, FORMS, CANONICAL, MONTHS, WEEKDAYS;
+var init_iso_time = __esm(() => {
+  TIME = String.raw`(?<time>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
+  ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?:UTC|GMT)?(?<offset>[+-]\d\d:?\d\d)|(?<hours>[+-]\d\d))`;
+  NAME3 = String.raw`(?:\[[\w/+:-]+\]| \([^()]+\)|(?<=[+-]\d{4}) [\w+-]{3,5}(?: m=[+-][\d.]+)?)?`;
+  DAY = String.raw`(?<day>\d\d?)`;
+  YEAR = String.raw`(?<year>\d{4})`;
+  FORMS = [
+    String.raw`(?<year>\d{4}|[+-]\d{6})-(?<month>\d\d)-(?<day>\d\d)(?:[T ]${TIME}(?: ?${ZONE}${NAME3})?)?`,
+    `${WEEKDAY} ${MONTH} +${DAY} ${TIME} ${ZONE} ${YEAR}`,
+    `${WEEKDAY} ${MONTH} ${DAY} ${YEAR} ${TIME} ${ZONE}${NAME3}`,
+    `${WEEKDAY}, ${DAY} ${MONTH} ${YEAR} ${TIME} ${ZONE}`
+  ].map((form) => new RegExp(`^${form}$`, "i"));
+  CANONICAL = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+  MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
+  WEEKDAYS = "sun mon tue wed thu fri sat".split(" ");
+});
+
+// src/config/quantities.ts
+function parseDurationMs(text) {
+  const iso = ISO_DURATION.exec(text);
+  const spelled = iso === null ? text : `${iso[1] ?? ""}${iso[2] ?? ""}`.toLowerCase();
+  let sum = 0;
+  let read = 0;
+  let lastUnitMs = Infinity;
+  for (const [part, amount, unit = ""] of spelled.matchAll(/(\d+(?:\.\d+)?) ?([a-z]+) ?/giy)) {
+    const unitMs = parseUnitMs(unit);
+    if (!(unitMs < lastUnitMs))
+      return Number.NaN;
+    sum += Number(amount) * unitMs;
+    read += part.length;
+    lastUnitMs = unitMs;
+  }
+  return read > 0 && read === spelled.length ? withoutRoundingError(sum) : Number.NaN;
+}
+function parseUnitMs(unit) {
+  if (unit === "M")
+    return Number.NaN;
+  return UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN;
+}
+function withoutRoundingError(value) {
+  return Number(value.toFixed(4));
+}
+var UNITS_MS, ISO_DURATION;
+var init_quantities = __esm(() => {
+  UNITS_MS = [
+    [/^(ms|msecs?|millis|milliseconds?)$/i, 1],
+    [/^(s|secs?|seconds?)$/i, 1000],
+    [/^(m|mins?|minutes?)$/i, 60000],
+    [/^(h|hrs?|hours?)$/i, 3600000],
+    [/^(d|days?)$/i, 86400000],
+    [/^(w|weeks?)$/i, 604800000]
+  ];
+  ISO_DURATION = /^P(?:([\d.]+[DW]))?(?:T((?:[\d.]+[HMS]){1,3}))?$/i;
+});
+
+// src/config/option-types.ts
+function stripQuotes(value) {
+  return value.trim().replace(/^(["'])((?:(?!\1).)*)\1$/s, "$2").trim();
+}
+function keyword(raw) {
+  return typeof raw === "string" ? stripQuotes(raw).toLowerCase() : "";
+}
+function splitItems(raw) {
+  if (Array.isArray(raw))
+    return raw.map((item) => typeof item === "string" ? stripQuotes(item) : "");
+  if (typeof raw !== "string")
+    return [];
+  const list = stripQuotes(raw).replace(/^\[\s*(["'].*)\]$/s, "$1");
+  const items = list.split(/[,;]|(?<=:\d{1,5})\s+(?=[^\s,;])/).map(stripQuotes);
+  return items.at(-1) === "" ? items.slice(0, -1) : items;
+}
+function text(placeholder, pattern = /^/, expected = "a text") {
+  return {
+    placeholder,
+    parse: (raw) => typeof raw === "string" && pattern.test(raw) ? accept(raw) : reject(expected)
+  };
+}
+function name(placeholder, pattern, expected) {
+  const type = text(placeholder, pattern, expected);
+  return { ...type, parse: (raw) => type.parse(typeof raw === "string" ? stripQuotes(raw) : raw) };
+}
+function isWord(raw, word) {
+  return keyword(raw).replaceAll("_", "-") === word.toLowerCase().replaceAll("_", "-");
+}
+function choice(words, synonyms = {}) {
+  const meanings = [...words.map((word) => [word, word]), ...Object.entries(synonyms)];
+  return {
+    placeholder: words.join("|"),
+    parse(raw) {
+      const word = meanings.find(([spelling]) => isWord(raw, spelling))?.[1];
+      return word === undefined ? reject(`one of ${words.join(", ")}`) : accept(word);
+    }
+  };
+}
+function parsePastMoment(text, nowMs) {
+  return parseTimeOrDuration(stripQuotes(text).replace(/(?<=[a-z]) ago$/i, ""), nowMs, -1);
+}
+function parseFutureMoment(text, nowMs) {
+  return parseTimeOrDuration(stripQuotes(text).replace(/^(in |\+)(?=[\d.]+ ?[a-z])/i, ""), nowMs, 1);
+}
+function parseTimeOrDuration(text, nowMs, direction) {
+  if (text.toLowerCase() === "now")
+    return nowMs;
+  if (/^\d{13}$/.test(text))
+    return Number(text);
+  const durationMs = parseDurationMs(text);
+  if (durationMs <= DURATION_MS_MAX)
+    return nowMs + direction * Math.round(durationMs);
+  const ms = /^\w/.test(text) ? parseIsoTime(text) : Number.NaN;
+  return Number.isNaN(ms) ? null : ms;
+}
+function momentType(read) {
+  return {
+    placeholder: "SPAN|TIME",
+    parse(raw) {
+      if (typeof raw === "string" && read(raw, 0) !== null)
+        return accept(raw);
+      const isDate = typeof raw === "string" && /^\d{4}-\d\d-\d\d/.test(raw);
+      if (isDate && /\d (?!UTC|GMT)[A-Z]{2,5}$/i.test(raw))
+        return reject("a time of 24 hours, in UTC or with an offset such as +01:00");
+      return reject(`90s, 15m, 1h or 7d, or a time${isDate ? " that exists," : ""} such as 2026-12-23T21:40 (UTC)`);
+    }
+  };
+}
+function parseAddress(value) {
+  const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^\s:[\]/]+)):(\d{1,5})$/.exec(value);
+  const host = match?.[1] ?? match?.[2];
+  const port = Number(match?.[3]);
+  return host === undefined || port > 65535 ? null : { host, port };
+}
+function isServer(address) {
+  return (parseAddress(address)?.port ?? 0) > 0;
+}
+var import_node_net3, accept = (value) => ({ ok: true, value }), reject = (expected) => ({ ok: false, expected }), filePath, toggle, DURATION_MS_MAX = 100000000000000, moment, futureMoment, hostName, SERVERS = "host:port, with more of them after commas", HOST_ALONE, KAFKA_PORT = 9092, addressList;
+var init_option_types = __esm(() => {
+  import_node_net3 = require("node:net");
+  init_address();
+  init_iso_time();
+  init_quantities();
+  filePath = text("FILE", /\S/, "the path of a file");
+  toggle = {
+    placeholder: "",
+    parse(raw) {
+      if (raw === true || raw === 1 || /^(true|yes|on|1)$/.test(keyword(raw)))
+        return accept(true);
+      if (raw === false || raw === 0 || /^(false|no|off|0)$/.test(keyword(raw)))
+        return accept(false);
+      return reject("true or false");
+    }
+  };
+  moment = momentType(parsePastMoment);
+  futureMoment = momentType(parseFutureMoment);
+  hostName = {
+    placeholder: "HOST",
+    parse(raw) {
+      const host = typeof raw === "string" ? stripQuotes(raw).replace(/^\[(.+)\]$/, "$1") : null;
+      const isValid = host !== null && (/^[\p{L}\d_.-]*$/u.test(host) || import_node_net3.isIP(host) === 6 && !host.includes("%"));
+      return isValid ? accept(host) : reject("one host name or IP address, without a port");
+    }
+  };
+  HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[\dA-Fa-f:.]+\])$/;
+  addressList = {
+    placeholder: "HOST:PORT,…",
+    parse(raw) {
+      if (Array.isArray(raw) && raw.length === 0)
+        return accept([]);
+      const items = splitItems(raw);
+      if (items.some((item) => /^[\w+]*(ssl|sasl|tls)\w*:\/\//i.test(item)))
+        return reject("host:port without SSL:// or SASL_…://, because TLS and SASL have options of their own");
+      const addresses = items.map((item) => item.replace(/^(?:plaintext|kafka|tcp):\/\/(.*?)\/?$/i, "$1")).map((item) => HOST_ALONE.test(item) ? `${item}:${KAFKA_PORT}` : item);
+      return addresses.length > 0 && addresses.every(isServer) ? accept(addresses) : reject(SERVERS);
+    }
+  };
+});
+
+// src/config/option.ts
+function serverOption(environment, type, fallback, description) {
+  return { type, default: fallback, group: "Servers", environment, description };
+}
+function words(key) {
+  return key.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
+}
+function flagName(key, entry) {
+  const name = words(key).join("-");
+  return entry?.secret === true ? `${name}-file` : name;
+}
+var INTEGER_MAX;
+var init_option = __esm(() => {
+  init_option_types();
+  INTEGER_MAX = 2 ** 31 - 1;
+});
+
+// src/config/flags.ts
+function splitArguments(argv, takesValue) {
+  const found = [];
+  for (let index = 0;index < argv.length; index += found.at(-1).words.length) {
+    const [word, next] = [argv[index], argv[index + 1]];
+    const [flag = "", value] = word.split(/=(.*)/s);
+    if (word === "--")
+      found.push({ flag, value, words: argv.slice(index) });
+    else if (!word.startsWith("-") || word === "-")
+      found.push({ flag: "", value: word, words: [word] });
+    else if (value === undefined && takesValue(flag) && next?.startsWith("--") === false)
+      found.push({ flag, value: next, words: [word, next] });
+    else
+      found.push({ flag, value, words: [word] });
+  }
+  return found;
+}
+var ENV_FILE = "--env-file", REMOVED_FLAGS;
+var init_flags = __esm(() => {
+  init_errors();
+  init_followed_file();
+  init_text_file();
+  init_removed_options();
+  init_exact_text();
+  init_option();
+  REMOVED_FLAGS = new Map([...REMOVED_OPTIONS].map(([key, refusal]) => [`--${flagName(key)}`, { key, takesValue: true, refusal }]));
+});
+
+// src/config/env-files.ts
+function loadEnvFiles(argv) {
+  const ofRuntime = namedPaths(process.execArgv).filter(isReadableFile);
+  const [ofBun, ofNodejs] = IS_BUN ? [ofRuntime, []] : [[], ofRuntime];
+  const given = [...ofNodejs, ...namedPaths(argv)];
+  const isLoadedByBun = IS_BUN && !process.execArgv.includes("--no-env-file");
+  const usual = usualPaths(isLoadedByBun);
+  if (usual.length > 0 && isLoadedByBun)
+    return { changed: [], warnings: checkBunsVariables(usual, given) };
+  if (ofBun.length > 0 && given.length === 0)
+    return { changed: [], warnings: checkBunsVariables(ofBun, given) };
+  const before = { ...process.env };
+  const entries = (given.length > 0 ? given : usual).flatMap(readEntries);
+  for (const path of ofNodejs)
+    unloadFromNodejs(path);
+  const lastByName = new Map(entries.map((entry) => [entry.name, entry]));
+  const effective = entries.filter((entry) => lastByName.get(entry.name) === entry && variableOf(entry.name) === undefined);
+  if (effective.length === 0)
+    return { changed: [], warnings: [] };
+  const warnings = [...quoteWarnings(entries), ...given.length > 0 ? [] : overrideWarnings(entries, effective)];
+  const variables = expandValues(effective, ({ path, name }) => warnings.push(`${path}: ${name} loses a part, because a $ in it names no variable; single quotes keep the text`));
+  for (const [name, value] of variables)
+    process.env[name] = value;
+  const changed = [...variables].flatMap(([name, value]) => before[name] === value ? [] : name);
+  return { changed, warnings: [...new Set(warnings)] };
+}
+function namedPaths(argv) {
+  const namesFile = (flag = "") => flag === ENV_FILE || flag === OPTIONAL_ENV_FILE;
+  return splitArguments(argv, namesFile).flatMap(({ flag, value }) => namesFile(flag) ? value ?? [] : []);
+}
+function unloadFromNodejs(path) {
+  for (const [name, text] of Object.entries(import_node_util.parseEnv(import_node_fs4.readFileSync(path, "utf8"))))
+    if (process.env[name] === text)
+      delete process.env[name];
+}
+function variableOf(name) {
+  return Object.hasOwn(process.env, name) ? process.env[name] : undefined;
+}
+function readBunfig() {
+  try {
+    return IS_BUN ? Bun.TOML.parse(import_node_fs4.readFileSync("bunfig.toml", "utf8")) : {};
+  } catch {
+    return {};
+  }
+}
+function usualPaths(isLoadedByBun) {
+  if (IS_BUN && Bun.isStandaloneExecutable || process.execArgv.some((flag) => flag.startsWith(ENV_FILE)))
+    return [];
+  const { env } = readBunfig();
+  if ((typeof env === "object" ? env.file : env) === false)
+    return [];
+  const { BUN_ENV, NODE_ENV } = process.env;
+  const mode = ["production", "test"].find((each) => each === (BUN_ENV ?? NODE_ENV)) ?? "development";
+  const paths = [".env", `.env.${mode}`, ...mode === "test" ? [] : [".env.local"], `.env.${mode}.local`];
+  if (isLoadedByBun)
+    paths.push(".env.development", ".env.local", ".env.development.local");
+  return [...new Set(paths)].filter(isReadableFile);
+}
+function isReadableFile(path) {
+  try {
+    import_node_fs4.accessSync(path, import_node_fs4.constants.R_OK);
+    return import_node_fs4.statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+function checkBunsVariables(usual, given) {
+  const entries = usual.flatMap(readEntries);
+  const damaged = entries.filter(({ isLiteral, name, text }) => isLiteral && text.includes("$") && (process.env[name] ?? text) !== text).map(({ name }) => name);
+  const wide = usual.filter((path) => import_node_fs4.readFileSync(path).includes(0));
+  if (given.length === 0 && damaged.length === 0)
+    return [
+      ...wide.map((path) => `${path}: expected UTF-8, got UTF-16, which Bun misreads`),
+      ...quoteWarnings(entries)
+    ];
+  const harm = given.length > 0 ? `they would override ${ENV_FILE}:` : `has expanded the $ in ${damaged.join(", ")}: write \\$ in double quotes, or`;
+  throw new ConfigurationError([
+    `Bun has loaded the variables of ${usual.join(", ")} by itself, and ${harm} start Bun with --no-env-file`
+  ]);
+}
+function readEntries(path) {
+  try {
+    const content = readSettingsFile(path).replaceAll(/\r\n?/g, `
+`);
+    const quoted = new Map(content.matchAll(QUOTED).map(([, name, quote, rest]) => [name, { quote, rest }]));
+    return Object.entries(import_node_util.parseEnv(content)).map(([name, text = ""]) => {
+      const { quote, rest } = quoted.get(name) ?? { rest: "" };
+      return { path, name, text, isLiteral: quote === "'", isMisquoted: rest === undefined || /^\s*[^\s#]/.test(rest) };
+    });
+  } catch (error) {
+    throw new ConfigurationError([`${path}: ${describeError(error)}`]);
+  }
+}
+function expandValues(entries, onUnset) {
+  const values = new Map;
+  const expand = (text, entry) => text.replaceAll(REFERENCE, (_, bare, braced, fallback) => {
+    const name = bare ?? braced;
+    if (name === undefined)
+      return "$";
+    const value = values.get(name) ?? variableOf(name);
+    if (value === undefined && fallback === undefined)
+      onUnset(entry);
+    return value ?? expand(fallback ?? "", entry);
+  });
+  for (const file of [...Map.groupBy(entries, ({ path }) => path).values()].reverse()) {
+    for (const { name, text } of file)
+      values.set(name, text);
+    for (const entry of file)
+      if (!entry.isLiteral)
+        values.set(entry.name, expand(entry.text, entry));
+  }
+  return values;
+}
+function quoteWarnings(entries) {
+  return entries.filter(({ isMisquoted }) => isMisquoted).map(({ path, name }) => `${path}: the quotes of ${name} do not end where its line does; ${QUOTING_ADVICE}`);
+}
+function overrideWarnings(entries, effective) {
+  const plain = new Map(entries.filter(({ path }) => path === ".env").map(({ name, text }) => [name, text]));
+  const overriding = effective.filter(({ name, text }) => (plain.get(name) ?? text) !== text);
+  return [...Map.groupBy(overriding, ({ path }) => path)].map(([path, own]) => `${path} overrides ${own.map(({ name }) => name).join(", ")} of .env; to load only .env, add ${ENV_FILE} .env`);
+}
+var import_node_fs4, import_node_util, IS_BUN, OPTIONAL_ENV_FILE = "--env-file-if-exists", REFERENCE, QUOTED, QUOTING_ADVICE = "put a value in a kind of quotes that it does not contain, or in none if it ends in a backslash";
+var init_env_files = __esm(() => {
+  import_node_fs4 = require("node:fs");
+  import_node_util = require("node:util");
+  init_errors();
+  init_text_file();
+  init_flags();
+  IS_BUN = process.versions["bun"] !== undefined;
+  REFERENCE = /\\\$|\$(\w+)|\$\{(\w*)(?::-((?:\$\{[^}]*\}|[^}])*))?\}/g;
+  QUOTED = /^[ \t]*(?:export\s+)?([\w.-]+)\s*[=:]\s*(['"`])(?:(?:\\[^]|(?!\2)[^\\])*\2(.*))?/gm;
+});
+
+// src/util/exit-code.ts
+var ExitCode;
+var init_exit_code = __esm(() => {
+  ExitCode = {
+    done: 0,
+    proofFailed: 1,
+    usage: 2,
+    gaveUp: 3,
+    partly: 4
+  };
+});
+
+// src/node/process/ending.ts
+function exitCodeOf(error) {
+  return error instanceof VouchError && USAGE_CODES.has(error.code) ? ExitCode.usage : ExitCode.gaveUp;
+}
+function failureText(error) {
+  if (error instanceof ConfigurationError)
+    return listed("configuration", error.violations.map(escapeText));
+  if (error instanceof TaskModuleError)
+    return describeError(error).split(`
+`).map(escapeText).join(`
+`);
+  const path = codeOf(error) === "ERR_ACCESS_DENIED" && Object(error).resource;
+  return escapeText(describeError(error) + (typeof path === "string" && path !== "" ? ` (${path})` : ""));
+}
+function exitSoon(code) {
+  process.exitCode = code;
+  setTimeout(() => process.exit(), LINGER_MS).unref();
+}
+var USAGE_CODES, LINGER_MS = 1000;
+var init_ending = __esm(() => {
+  init_errors();
+  init_escape();
+  init_exit_code();
+  USAGE_CODES = new Set(["configuration", "data-dir", "task-module", "usage"]);
+});
+
+// src/node/process/stop-signals.ts
+function exitOnStopSignal() {
+  const exit = Object.assign(() => process.exit(), { [EARLY]: true });
+  for (const signal of SIGNALS)
+    process.prependListener(signal, exit);
+}
+var SIGNALS, EARLY;
+var init_stop_signals = __esm(() => {
+  init_errors();
+  init_exit_code();
+  SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"];
+  EARLY = Symbol.for("vouch.earlySignalListener");
+});
+
+// src/node/process/take-over.ts
+function takeOverProcess() {
+  exitOnStopSignal();
+  for (const stream of [process.stdout, process.stderr])
+    stream.on("error", () => {
+      return;
+    });
+  if (process.versions["bun"] !== undefined)
+    sendConsoleThroughStreams();
+}
+function sendConsoleThroughStreams() {
+  Object.assign(console, new import_node_console.Console(process.stdout, process.stderr));
+}
+var import_node_console;
+var init_take_over = __esm(() => {
+  import_node_console = require("node:console");
+  init_stop_signals();
+});
+
+// src/node/process/worker.ts
+async function runAsWorker(tasks, options, loadRunner) {
+  takeOverProcess();
+  try {
+    if (Object(tasks) !== tasks || tasks instanceof URL)
+      throw new VouchError("usage", `runWorker: expected a function, as in ${EXAMPLE}, got ${shownField(tasks)}`);
+    const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
+    const isImported = typeof tasks !== "function" && !("then" in tasks);
+    const late = isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : [];
+    const run = await loadRunner();
+    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, [
+      ...permissionWarnings(),
+      ...warnings,
+      ...late
+    ]));
+  } catch (error) {
+    process.stderr.write(`${failureText(error)}
+`);
+    exitSoon(exitCodeOf(error));
+  }
+}
+function permissionWarnings() {
+  if (process.permission?.has("fs.read", import_node_path.resolve(".env")) !== false)
+    return [];
+  return ["node --permission does not let this worker look for .env; if it has one, add --allow-fs-read=.env"];
+}
+function lateVariablesWarning(names) {
+  return `the tasks were imported before ${names.join(", ")} got ${names.length === 1 ? "its value" : "their values"} from .env, ` + `so code at the top level of a module has read something else; to do: pass a function, as in ${EXAMPLE}`;
+}
+var import_node_path, EXAMPLE = 'runWorker(() => import("./tasks.ts"))';
+var init_worker = __esm(() => {
+  import_node_path = require("node:path");
+  init_env_files();
+  init_errors();
+  init_values();
+  init_ending();
+  init_take_over();
+});
+
+// src/tasks/sending/send-error.ts
+var exports_send_error = {};
+__export(exports_send_error, {
+  SendError: () => SendError,
+  badInput: () => badInput,
+  checkAll: () => checkAll,
+  checkedBoolean: () => checkedBoolean,
+  knownFields: () => knownFields
+});
+function checkAll(tasks, options, check) {
+  if (!Array.isArray(tasks))
+    throw badInput("tasks", "a list", shown(tasks));
+  const fields = ["payload", ...options];
+  try {
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...given } = knownFields(`tasks[${index}]`, task, fields);
+      return check(payload, given, `tasks[${index}].`);
+    });
+  } catch (error) {
+    if (!(error instanceof SendError))
+      throw error;
+    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
+  }
+}
+function badInput(what, expected, got) {
+  return new SendError("usage", `${what}: expected ${expected}, got ${got}`);
+}
+function knownFields(what, given, known) {
+  if (!isJsonObject(given))
+    throw badInput(what, "an object", shown(given));
+  for (const name of Object.keys(given))
+    if (!known.includes(name))
+      throw badInput(what, `only ${known.join(", ")}`, shown(name));
+  return given;
+}
+function checkedBoolean(what, given = false) {
+  if (typeof given === "boolean")
+    return given;
+  throw badInput(what, "true or false", shown(given));
+}
+var SendError;
+var init_send_error = __esm(() => {
+  init_errors();
+  init_values();
+  SendError = class SendError extends VouchError {
+    ids;
+    id;
+    mayBeStored;
+    unconfirmed;
+    constructor(code, message, facts = {}) {
+      const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
+      super(code, message, { cause });
+      this.name = "SendError";
+      this.ids = ids;
+      this.id = ids[0];
+      this.mayBeStored = mayBeStored;
+      this.unconfirmed = unconfirmed;
+    }
+  };
+});
+
+// src/util/files/own-package.ts
+function findPackageRoot(user) {
+  const own = String(module.filename);
+  const folder = import_node_path2.dirname(own.startsWith("file:") ? import_node_url.fileURLToPath(own) : own);
+  const root = [import_node_path2.join(folder, ".."), import_node_path2.join(folder, "../../..")].find((each) => import_node_fs5.existsSync(import_node_path2.join(each, LIBRARY)));
+  if (root !== undefined)
+    return root;
+  const remedy = 'mark "vouch" as external in the bundler';
+  throw new VouchError("usage", `${user} must be loaded from its package, but was bundled into ${folder}; ${remedy}`);
+}
+function findBundle(root, name) {
+  return import_node_fs5.existsSync(import_node_path2.join(root, "scripts/bundle.ts")) ? undefined : [import_node_path2.join(root, "bundles", name)].find(import_node_fs5.existsSync);
+}
+function findBun(root) {
+  if (process.versions["bun"] !== undefined)
+    return process.execPath;
+  const platform = `${process.platform}-${process.arch === "arm64" ? "aarch64" : process.arch}`;
+  const names = [`@oven/bun-${platform}/bin/bun`, `@oven/bun-${platform}-musl/bin/bun`];
+  if (import_node_fs5.existsSync("/etc/alpine-release"))
+    names.reverse();
+  for (let folder = import_node_fs5.realpathSync(root);; folder = import_node_path2.dirname(folder)) {
+    const found = [...names, "bun/bin/bun.exe"].map((name) => import_node_path2.join(folder, "node_modules", name)).find(import_node_fs5.existsSync);
+    if (found !== undefined || folder === import_node_path2.dirname(folder))
+      return found ?? "bun";
+  }
+}
+var import_node_fs5, import_node_path2, import_node_url, LIBRARY = "lib/library.cjs";
+var init_own_package = __esm(() => {
+  import_node_fs5 = require("node:fs");
+  import_node_path2 = require("node:path");
+  import_node_url = require("node:url");
+  init_errors();
+});
+
+// src/sdk/nodejs/permissions.ts
+function assertPermitted({ needsBun }) {
+  const needs = needsBun ? [FOR_BUN, ...NEEDS] : NEEDS;
+  const missing = needs.filter(({ scope, path }) => process.permission?.has(scope, path) === false);
+  if (missing.length > 0)
+    throw new ConfigurationError(missing.map(({ flag, why }) => `node --permission: add ${flag}, because ${why}`));
+}
+var ON_LINUX, FOR_BUN, NEEDS;
+var init_permissions = __esm(() => {
+  init_errors();
+  ON_LINUX = [
+    { scope: "addon", flag: "--allow-addons", why: "the kill timer is an addon" },
+    { scope: "fs.read", path: "/proc/uptime", flag: "--allow-fs-read=/proc", why: "it has the clock and the processes" }
+  ];
+  FOR_BUN = {
+    scope: "child",
+    flag: "--allow-child-process",
+    why: "Bun prepares the node's code in a child process"
+  };
+  NEEDS = [
+    { scope: "worker", flag: "--allow-worker", why: "the watchdog is a thread" },
+    { scope: "net", flag: "--allow-net", why: "a node listens for its peers" },
+    ...process.platform === "linux" ? ON_LINUX : []
+  ];
+});
+
+// src/sdk/nodejs/load-node.ts
+async function loadNode(caller) {
+  const root = findPackageRoot(caller);
+  const file = findBundle(root, "nodejs.cjs");
+  assertPermitted({ needsBun: file === undefined });
+  const bundle = file === undefined ? await bundleNow(root) : import_node_module.createRequire(file)(file);
+  return bundle(SHARED_MODULES).loadProgramNode();
+}
+async function bundleNow(root) {
+  const script = ["--no-env-file", "--no-install", "src/sdk/nodejs/bundle.ts", ...Object.keys(SHARED_MODULES)];
+  const options = { cwd: root, env: { PATH: process.env["PATH"] }, maxBuffer: Infinity };
+  const { stdout: code } = await import_node_util2.promisify(import_node_child_process.execFile)(findBun(root), script, options).catch((cause) => {
+    const isMissing = codeOf(cause) === "ENOENT";
+    throw notPacked(isMissing ? "Bun is neither in node_modules nor in PATH" : describeError(cause));
+  });
+  const module2 = { exports: undefined };
+  const file = import_node_path3.join(root, "node-bundle.cjs");
+  const source = `${code}//# sourceURL=${encodeURI(file)}`;
+  try {
+    new Function("require", "module", "__filename", source)(import_node_module.createRequire(file), module2, file);
+  } catch (cause) {
+    throw notPacked(describeError(cause));
+  }
+  return module2.exports;
+}
+function notPacked(why) {
+  const what = `this vouch has no bundles/nodejs.cjs, and making it with Bun has failed: ${why}`;
+  return new ConfigurationError([`${what}${TO_DO}install the tarball that "npm pack" makes`]);
+}
+var import_node_child_process, import_node_module, import_node_path3, import_node_util2, SHARED_MODULES;
+var init_load_node = __esm(() => {
+  import_node_child_process = require("node:child_process");
+  import_node_module = require("node:module");
+  import_node_path3 = require("node:path");
+  import_node_util2 = require("node:util");
+  init_outcome_errors();
+  init_send_error();
+  init_errors();
+  init_own_package();
+  init_permissions();
+  SHARED_MODULES = {
+    "src/tasks/definition/fencing-token.ts": exports_fencing_token,
+    "src/tasks/errors/outcome-errors.ts": exports_outcome_errors,
+    "src/tasks/sending/send-error.ts": exports_send_error,
+    "src/util/errors.ts": exports_errors
+  };
+});
+
+// src/sdk/nodejs/start-node.ts
+async function startNode(options, tasks) {
+  return (await loadOnce("startNode")).startProgramNode(options, tasks);
+}
+function runWorker(tasks, options = {}) {
+  return runAsWorker(tasks, options, async () => (await loadOnce("runWorker")).runProgramNode);
+}
+function loadOnce(caller) {
+  const { node: version } = process.versions;
+  if (Number.parseInt(version) < NODEJS_VERSION_MIN) {
+    const why = `expected Node.js ${NODEJS_VERSION_MIN} or newer, or Bun, got Node.js ${version}`;
+    throw new VouchError("usage", `${caller}: ${why}`);
+  }
+  loading ??= loadNode(caller).catch((error) => {
+    loading = undefined;
+    throw error;
+  });
+  return loading;
+}
+var NODEJS_VERSION_MIN = 26, loading;
+var init_start_node = __esm(() => {
+  init_worker();
+  init_errors();
+  init_load_node();
+});
+
+// src/outside-bun.ts
+var exports_outside_bun = {};
+__export(exports_outside_bun, {
+  ConfigurationError: () => ConfigurationError,
+  FailedForGood: () => FailedForGood,
+  FencingToken: () => FencingToken,
+  NothingHappened: () => NothingHappened,
+  OutcomeUnknown: () => OutcomeUnknown,
+  Snooze: () => Snooze,
+  VouchError: () => VouchError,
+  batched: () => batched,
+  defineTasks: () => defineTasks,
+  httpTasks: () => httpTasks,
+  parseJson: () => parseJson,
+  runWorker: () => runWorker,
+  startNode: () => startNode
+});
+var init_outside_bun = __esm(() => {
+  init_definitions();
+  init_start_node();
+});
+
+// src/backends/task-log/task-log.ts
+function toHeaderList(headers = []) {
+  return Symbol.iterator in headers ? headers : Object.entries(headers);
+}
+var NO_HEADERS, TOPIC_NAME;
+var init_task_log = __esm(() => {
+  NO_HEADERS = Object.freeze({});
+  TOPIC_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
+});
+
+// src/tasks/records/headers.ts
+function memoizeByHeaderNames(compute) {
+  let lastNames;
+  let lastResult;
+  return (record) => {
+    const names = record.headerNames ?? Object.keys(record.headers);
+    if (names !== lastNames)
+      lastResult = compute(lastNames = names);
+    return lastResult;
+  };
+}
+function hasVouchPrefix(name) {
+  return name[VOUCH_PREFIX.length - 1] === "-" && isSameName(name.slice(0, VOUCH_PREFIX.length), VOUCH_PREFIX);
+}
+function isSameName(one, other) {
+  return one.length === other.length && one.toLowerCase() === other.toLowerCase();
+}
+function isPlainRecord(record) {
+  return record.laterHeaders === undefined && !hasSpecialHeader(record);
+}
+function isSentAsUrgent(record) {
+  return hasRunFirst(record) && readHeaderText(record.headers, RUN_FIRST).toLowerCase() === "true";
+}
+function findHeader(headers, name) {
+  if (headers === NO_HEADERS)
+    return;
+  if (Object.hasOwn(headers, name))
+    return headers[name];
+  let found;
+  for (const key in headers)
+    if (isSameName(key, name))
+      found = headers[key];
+  return found;
+}
+function readHeaderText(headers, name) {
+  const bytes = findHeader(headers, name);
+  return bytes === undefined ? "" : toReadableText(bytes);
+}
+function peekHeaderText(record, name) {
+  if (record.asciiHeader === undefined)
+    return readHeaderText(record.headers, name);
+  const index = indexesByLowerCaseName(record).get(name);
+  if (index === undefined)
+    return "";
+  const text = record.headerNames?.[index] === name ? record.asciiHeader(index) : null;
+  return text ?? readHeaderText(record.headers, name);
+}
+var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", RUN_FIRST = "run-first", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, hasRunFirst, indexesByLowerCaseName;
+var init_headers2 = __esm(() => {
+  init_utf8();
+  init_task_log();
+  hasSpecialHeader = memoizeByHeaderNames((names) => names.some((name) => hasVouchPrefix(name) || isSameName(name, RUN_AT)));
+  hasRunFirst = memoizeByHeaderNames((names) => names.some((name) => isSameName(name, RUN_FIRST)));
+  indexesByLowerCaseName = memoizeByHeaderNames((names) => new Map(names.map((name, index) => [name.toLowerCase(), index])));
 });
 
 // src/util/files/tls-files.ts
@@ -3505,15 +4278,16 @@ async function requestToken(client, inBody, signal) {
 }
 function post({ url, tls }, form, more, signal) {
   const body = String(form);
-  const headers = {
+  const own = {
     ...more,
     accept: "application/json",
     "content-type": "application/x-www-form-urlencoded",
-    "content-length": body.length
+    "content-length": String(body.length)
   };
+  const headers = Object.fromEntries(withUsualHeaders(own));
   const [request, agent] = url.protocol === "https:" ? [import_node_https2.request, new import_node_https2.Agent({ ...tls.options() })] : [import_node_http2.request, new import_node_http2.Agent];
   return new Promise((resolve, reject) => {
-    request(url, { method: "POST", headers, signal, agent }, resolve).on("error", (error) => {
+    request(url, { method: "POST", headers, signal, agent, ...HOST_LOOKUP }, resolve).on("error", (error) => {
       reject(new Error(tlsCause(error, tls) ?? (describeError(error) || error.code)));
     }).end(body);
   });
@@ -3531,8 +4305,10 @@ var import_node_http2, import_node_https2, RESPONSE_BYTES_MAX = 1048576, REFUSAL
 var init_client_credentials = __esm(() => {
   import_node_http2 = require("node:http");
   import_node_https2 = require("node:https");
+  init_direct_fetch();
   init_errors();
   init_tls_cause();
+  init_host_lookup();
   init_token();
   init_values();
   REFUSAL_STATUSES = [400, 401, 403];
@@ -3594,58 +4370,6 @@ var SIZE_BYTES = 4;
 var init_logins = __esm(() => {
   init_token();
 });
-
-// src/util/waiting.ts
-class WakeUp {
-  #waiting = new Set;
-  #pending = false;
-  wait(durationMs) {
-    return new Promise((resolve) => {
-      const end = (woken) => {
-        clearTimeout(timer);
-        queueMicrotask(() => this.#waiting.delete(end));
-        resolve(woken);
-      };
-      const timer = setTimeout(() => end(false), durationMs);
-      this.#waiting.add(end);
-      if (this.#pending)
-        end(true);
-      this.#pending = false;
-    });
-  }
-  wake() {
-    this.#pending = this.#waiting.size === 0;
-    for (const end of this.#waiting)
-      end(true);
-  }
-}
-function endsWithin(work, timeoutMs) {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), timeoutMs);
-    const ended = () => {
-      clearTimeout(timer);
-      resolve(true);
-    };
-    Promise.resolve(work).then(ended, ended);
-  });
-}
-async function answerWithin(work, timeoutMs) {
-  if (await endsWithin(work, timeoutMs))
-    return work;
-  throw new Error(`no answer within ${timeoutMs} ms`);
-}
-function rejectOnAbort(signal) {
-  const aborted = new Promise((_, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-  });
-  aborted.catch(() => {
-    return;
-  });
-  return aborted;
-}
-function yieldToEventLoop() {
-  return new Promise((resolve) => setImmediate(resolve));
-}
 
 // src/backends/task-log/kafka/access/token-cache.ts
 class TokenCache {
@@ -3735,7 +4459,7 @@ var init_token_cache = __esm(() => {
 
 // src/backends/task-log/kafka/access/token-provider.ts
 function providedTokens(given) {
-  const provider = typeof given === "string" ? import_node_path3.resolve(given) : given;
+  const provider = typeof given === "string" ? import_node_path4.resolve(given) : given;
   return async (signal) => {
     const result = await (typeof provider === "string" ? await importProvider(provider) : provider)(signal);
     const { token, expiresAt } = typeof result === "string" ? { token: result } : Object(result);
@@ -3764,9 +4488,9 @@ function describeShape(value) {
     return String(value);
   return typeof value === "object" ? `{ ${Object.keys(value).slice(0, 10).join(", ")} }` : `a ${typeof value}`;
 }
-var import_node_path3, import_node_url2;
+var import_node_path4, import_node_url2;
 var init_token_provider = __esm(() => {
-  import_node_path3 = require("node:path");
+  import_node_path4 = require("node:path");
   import_node_url2 = require("node:url");
   init_errors();
   init_token();
@@ -3811,7 +4535,7 @@ function createLogin(options, files) {
   }
   if (provider !== "") {
     const source = files.option("oauth-provider") + (typeof provider === "string" ? ` ${provider}` : "");
-    if (typeof provider === "string" && !import_node_fs4.existsSync(provider)) {
+    if (typeof provider === "string" && !import_node_fs6.existsSync(provider)) {
       refuseContentAsPath(files.option("oauth-provider"), provider);
       throw new ConfigurationError([`${source}: no such file`]);
     }
@@ -3863,9 +4587,9 @@ function parseSecret(text) {
     throw new Error("expected a secret, got an empty file");
   return secret;
 }
-var import_node_fs4;
+var import_node_fs6;
 var init_kafka_access = __esm(() => {
-  import_node_fs4 = require("node:fs");
+  import_node_fs6 = require("node:fs");
   init_errors();
   init_followed_file();
   init_tls_files();
@@ -3961,53 +4685,6 @@ var init_payload = __esm(() => {
   init_exact_numbers();
   init_values();
   init_send_error();
-});
-
-// src/util/iso-time.ts
-function parseIsoTime(text) {
-  return parseWithDefaultZone(text, "Z");
-}
-function parseZonedTime(text) {
-  return parseWithDefaultZone(text, null);
-}
-function parseWithDefaultZone(text, defaultZone) {
-  if (CANONICAL.test(text)) {
-    const date = new Date(text);
-    if (date.getUTCDate() === Number(text.slice(8, 10)))
-      return date.getTime();
-  }
-  let parts;
-  for (const form of FORMS)
-    parts ??= form.exec(text.trim())?.groups;
-  if (parts === undefined)
-    return Number.NaN;
-  const { year, month = "", day = "", weekday, time = "00:00", utc, offset, hours } = parts;
-  const zone = utc ? "Z" : offset ? `${offset.slice(0, 3)}:${offset.slice(-2)}` : hours ? `${hours}:00` : defaultZone;
-  const monthNumber = weekday === undefined ? month : String(MONTHS.indexOf(month.toLowerCase()) + 1);
-  const date = `${year}-${monthNumber.padStart(2, "0")}-${day.padStart(2, "0")}`;
-  const midnight = new Date(`${date}T00:00Z`);
-  if (zone === null || midnight.getUTCDate() !== Number(day))
-    return Number.NaN;
-  if (weekday !== undefined && WEEKDAYS[midnight.getUTCDay()] !== weekday.toLowerCase())
-    return Number.NaN;
-  return Date.parse(`${date}T${time.replace(",", ".")}${zone}`);
-}
-var TIME, ZONE, NAME3, WEEKDAY = "(?<weekday>[a-z]{3})", MONTH = "(?<month>[a-z]{3})", DAY, YEAR, FORMS, CANONICAL, MONTHS, WEEKDAYS;
-var init_iso_time = __esm(() => {
-  TIME = String.raw`(?<time>\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`;
-  ZONE = String.raw`(?:(?<utc>Z|UTC|GMT)|(?:UTC|GMT)?(?<offset>[+-]\d\d:?\d\d)|(?<hours>[+-]\d\d))`;
-  NAME3 = String.raw`(?:\[[\w/+:-]+\]| \([^()]+\)|(?<=[+-]\d{4}) [\w+-]{3,5}(?: m=[+-][\d.]+)?)?`;
-  DAY = String.raw`(?<day>\d\d?)`;
-  YEAR = String.raw`(?<year>\d{4})`;
-  FORMS = [
-    String.raw`(?<year>\d{4}|[+-]\d{6})-(?<month>\d\d)-(?<day>\d\d)(?:[T ]${TIME}(?: ?${ZONE}${NAME3})?)?`,
-    `${WEEKDAY} ${MONTH} +${DAY} ${TIME} ${ZONE} ${YEAR}`,
-    `${WEEKDAY} ${MONTH} ${DAY} ${YEAR} ${TIME} ${ZONE}${NAME3}`,
-    `${WEEKDAY}, ${DAY} ${MONTH} ${YEAR} ${TIME} ${ZONE}`
-  ].map((form) => new RegExp(`^${form}$`, "i"));
-  CANONICAL = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-  MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
-  WEEKDAYS = "sun mon tue wed thu fri sat".split(" ");
 });
 
 // src/tasks/sending/task-fields.ts
@@ -4550,9 +5227,9 @@ function newCluster(kafka) {
   const create = Reflect.get(kafka, privateKey(kafka, CREATE_CLUSTER));
   return create({ metadataMaxAge: METADATA_MAX_AGE_MS, allowAutoTopicCreation: false });
 }
-var import_errors19, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
+var import_errors27, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
-  import_errors19 = require("kafkajs/src/errors");
+  import_errors27 = require("kafkajs/src/errors");
   import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   init_partition_positions();
   init_broker_health();
@@ -4769,10 +5446,10 @@ function produceRequest({ versions }, topic, id, batches) {
     read: (payload) => decodeResponse(payload, apiVersion)
   };
 }
-async function compressed(batch) {
+function compressed(batch) {
   const writer = new RequestWriter(expectedBytesOf(batch));
   writeRecords(writer, batch, findTimestampRange(batch).baseMs);
-  return { ...batch, gzipped: await import_node_util2.promisify(import_node_zlib.gzip)(writer.written()) };
+  return { ...batch, gzipped: import_node_zlib.gzipSync(writer.written()) };
 }
 function expectedBytesOf({ records, gzipped }) {
   return gzipped?.length ?? records.reduce((sum, record) => sum + estimateRecordBytes(record), 0);
@@ -4827,9 +5504,8 @@ function decodeResponse(payload, version) {
   const clientSideThrottleTime = version >= VERSION.clientThrottles ? payload.readInt32BE(throttleAt) : 0;
   return { byPartition, clientSideThrottleTime };
 }
-var import_node_util2, import_node_zlib, PRODUCE_KEY = 0, VERSION, NO_TRANSACTION = -1, ALL_REPLICAS = -1, REPLICAS_MS = 8000, MAGIC = 2, GZIP = 1, BATCH_BYTES = 96, TIMESTAMP_MAX;
+var import_node_zlib, PRODUCE_KEY = 0, VERSION, NO_TRANSACTION = -1, ALL_REPLICAS = -1, REPLICAS_MS = 8000, MAGIC = 2, GZIP = 1, BATCH_BYTES = 96, TIMESTAMP_MAX;
 var init_produce_request = __esm(() => {
-  import_node_util2 = require("node:util");
   import_node_zlib = require("node:zlib");
   init_crc32c();
   init_split();
@@ -4924,7 +5600,7 @@ class TopicWriter {
           failedAtMs = performance.now();
         if (performance.now() - failedAtMs >= retryForMs(thrown, this.#retryForMs))
           throw thrown;
-        await import_promises.setTimeout(Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** tries));
+        await import_promises2.setTimeout(Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** tries));
       }
     }
   }
@@ -4963,7 +5639,7 @@ class TopicWriter {
         throw result.reason;
   }
   async #produce(leader, id, batches, write) {
-    const sent = write.isCompressed ? await Promise.all(batches.map(compressed)) : batches;
+    const sent = write.isCompressed ? batches.map(compressed) : batches;
     const { byPartition, clientSideThrottleTime } = await exchange2(leader, produceRequest(leader, this.#topic, id, sent));
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, performance.now() + clientSideThrottleTime);
     let failure = 0;
@@ -5020,9 +5696,9 @@ function getOrInitProducerId(session, broker) {
     throw error;
   });
 }
-var import_promises, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
+var import_promises2, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
 var init_topic_writer = __esm(() => {
-  import_promises = require("node:timers/promises");
+  import_promises2 = require("node:timers/promises");
   import_error = require("kafkajs/src/protocol/error");
   init_errors();
   init_split();
@@ -5067,19 +5743,6 @@ var EVERY_MS = 1e4, TEXTS_MAX = 200, TRY, AMOUNT;
 var init_log_throttle = __esm(() => {
   TRY = / \(try \d+[^)]*\)$/;
   AMOUNT = /(?<![\w.:-])\d+(?![\w.:-])/g;
-});
-
-// src/util/address.ts
-function isLoopback(host) {
-  const plain = host.toLowerCase();
-  return plain === "localhost" || plain === "::1" || import_node_net.isIP(plain) === 4 && plain.startsWith("127.");
-}
-function formatAddress({ host, port }) {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-var import_node_net;
-var init_address = __esm(() => {
-  import_node_net = require("node:net");
 });
 
 // src/backends/task-log/kafka/client/connection-cause.ts
@@ -5199,7 +5862,7 @@ class ConnectionLogin {
     if (this.#inFlight > 0)
       await new Promise((resolve) => this.#onIdle = resolve);
     const { socket } = connection;
-    connection.sasl = attempt.sasl;
+    connection.sasl = withoutThreadPool(attempt.sasl);
     this.#networkError = null;
     try {
       await authenticate();
@@ -5216,7 +5879,7 @@ class ConnectionLogin {
       if (RATE_LIMITED.test(describeError(error))) {
         const message = "the broker limits the rate of logins (too many connects)";
         connection.logError(message);
-        throw new import_errors21.KafkaJSConnectionError(message);
+        throw new import_errors29.KafkaJSConnectionError(message);
       }
       throw this.#failure(this.#handshakeCause(error) ?? attempt.refused(describeError(error)), false);
     }
@@ -5242,14 +5905,27 @@ class ConnectionLogin {
     const isOutage = isRetriable || health.hasWorked;
     if (isOutage)
       connection.logError(message);
-    const error = isOutage ? new import_errors21.KafkaJSConnectionError(message) : new import_errors21.KafkaJSSASLAuthenticationError(message);
+    const error = isOutage ? new import_errors29.KafkaJSConnectionError(message) : new import_errors29.KafkaJSSASLAuthenticationError(message);
     loginFailures.add(error);
     return error;
   }
 }
-var import_errors21, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
+function withoutThreadPool(sasl) {
+  if (!sasl.mechanism.startsWith("scram-"))
+    return sasl;
+  const digest = sasl.mechanism === "scram-sha-256" ? import_scram.DIGESTS.SHA256 : import_scram.DIGESTS.SHA512;
+  const authenticationProvider = ({ host, port, logger, saslAuthenticate }) => {
+    const scram = new import_scram.SCRAM(sasl, host, port, logger, saslAuthenticate, digest);
+    scram.saltPassword = async ({ s: salt, i: iterations }) => import_node_crypto6.pbkdf2Sync(scram.encodedPassword(), Buffer.from(salt, "base64"), Number(iterations), digest.length, digest.type);
+    return scram;
+  };
+  return { mechanism: sasl.mechanism, authenticationProvider };
+}
+var import_node_crypto6, import_scram, import_errors29, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
-  import_errors21 = require("kafkajs/src/errors");
+  import_node_crypto6 = require("node:crypto");
+  import_scram = require("kafkajs/src/broker/saslAuthenticator/scram");
+  import_errors29 = require("kafkajs/src/errors");
   init_errors();
   init_tls_files();
   init_kafka_errors();
@@ -5311,7 +5987,7 @@ function patchBroker(broker, access, health) {
       health.recordFailure(address);
       if (error.name === "KafkaJSConnectionError")
         throw error;
-      throw new import_errors23.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
+      throw new import_errors31.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
     }
   };
   return broker;
@@ -5430,7 +6106,7 @@ function enqueue(broker, connection, request, observer) {
     const { clientId, requestQueue } = connection;
     const fail = (error) => queueMicrotask(() => resolve(rethrowAfterDisconnect(broker, observer.failed(error))));
     if (!connection.isConnected())
-      return fail(new import_errors23.KafkaJSConnectionError("Not connected"));
+      return fail(new import_errors31.KafkaJSConnectionError("Not connected"));
     const read = ({ payload }) => {
       try {
         const response = request.read(payload);
@@ -5477,9 +6153,9 @@ function scheduleCheckIfPending() {
     this.checkPendingRequests();
   }, delayMs);
 }
-var import_errors23, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
+var import_errors31, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
-  import_errors23 = require("kafkajs/src/errors");
+  import_errors31 = require("kafkajs/src/errors");
   import_error3 = require("kafkajs/src/protocol/error");
   init_address();
   init_errors();
@@ -5500,8 +6176,8 @@ function createClient(connection, onWarning) {
   const socketFactory = ({ host, port, onConnect }) => {
     if (closed)
       throw new Error(CLOSED2);
-    const serverName = import_node_net2.isIP(host) === 0 ? { servername: host } : {};
-    const socket = connection.tls ? import_node_tls.connect({ host, port, ...serverName, ...connection.tls.options() }, onConnect) : import_node_net2.connect({ host, port }, onConnect);
+    const serverName = import_node_net4.isIP(host) === 0 ? { servername: host } : {};
+    const socket = connection.tls ? import_node_tls.connect({ host, port, ...HOST_LOOKUP, ...serverName, ...connection.tls.options() }, onConnect) : import_node_net4.connect({ host, port, ...HOST_LOOKUP }, onConnect);
     socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true);
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
@@ -5550,11 +6226,12 @@ function withoutRepeats(onWarning) {
       onWarning(message);
   };
 }
-var import_node_net2, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
+var import_node_net4, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
 var init_client = __esm(() => {
-  import_node_net2 = require("node:net");
+  import_node_net4 = require("node:net");
   import_node_tls = require("node:tls");
   import_kafkajs2 = require("kafkajs");
+  init_host_lookup();
   init_log_throttle();
   init_broker_health();
   init_kafkajs_connections();
@@ -5789,6 +6466,9 @@ class KeyIds {
 }
 var REMEMBERED_MAX = 1e4, ID_LENGTH_MAX = 1000;
 
+// src/admin/api/fail-over.ts
+var FAIL_OVER_HEADER = "vouch-fail-over";
+
 // src/admin/api/sent-at.ts
 var SENT_AT_HEADER = "vouch-sent-at";
 
@@ -5801,13 +6481,15 @@ function splitLogin(given) {
 }
 async function fetchFromNode(url, options) {
   const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
-  const headers = new Headers(token === "" ? {} : { authorization: `Bearer ${token}` });
+  const headers = withUsualHeaders(token === "" ? {} : { authorization: `Bearer ${token}` });
   if (body !== undefined) {
     headers.set("content-type", "application/json");
     headers.set(SENT_AT_HEADER, String(Date.now()));
   }
   if (accept !== undefined)
     headers.set("accept", accept);
+  if (options.canFailOver === true)
+    headers.set(FAIL_OVER_HEADER, "true");
   const request = { headers, signal: signal ?? null };
   if (body !== undefined)
     Object.assign(request, { method: "POST", body, redirect: "manual" });
@@ -5819,20 +6501,19 @@ async function fetchFromNode(url, options) {
   }
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, "")))
     request.proxy = false;
-  const send = isDirect ? directFetch : fetch;
   for (;; ) {
-    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : send(url, request));
+    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : directFetch(url, request));
     const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1000 : 0;
     if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt)
       return response;
     await response.body?.cancel();
-    await import_promises2.setTimeout(pauseMs, undefined, { signal });
+    await import_promises3.setTimeout(pauseMs, undefined, { signal });
   }
 }
-var import_node_querystring, import_promises2;
+var import_node_querystring, import_promises3;
 var init_node_request = __esm(() => {
   import_node_querystring = require("node:querystring");
-  import_promises2 = require("node:timers/promises");
+  import_promises3 = require("node:timers/promises");
   init_direct_fetch();
   init_errors();
   init_address();
@@ -5852,12 +6533,12 @@ class NodeTrust {
     const name = serverName || (own === null ? "" : firstName(own));
     const ca = (files.options().ca ?? "") + (targetsOwnNode && own !== null ? own.toString() : "");
     const signed = { rejectUnauthorized: true, ...ca !== "" && { ca, allowPartialTrustChain: true } };
-    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto6.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
+    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto7.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
     const tls = name === "" ? signed : { ...signed, checkServerIdentity };
     try {
       if (process.versions["bun"] === undefined)
         return await directFetch(url, init, { ...tls, agent: this.#agent ??= new import_node_https3.Agent(KEEP_ALIVE) });
-      if (name === "" || import_node_net3.isIP(name) !== 0)
+      if (name === "" || import_node_net5.isIP(name) !== 0)
         return await fetch(url, { ...init, tls });
       return await fetch(url, { ...init, tls: { ...signed, serverName: name } }).catch((error) => Object(error).code === WRONG_NAME ? fetch(url, { ...init, tls }) : Promise.reject(error));
     } catch (error) {
@@ -5881,195 +6562,20 @@ function nameError(certificate, names) {
   return Object.assign(new Error(mismatch), { code: WRONG_NAME, mismatch });
 }
 function isFor(certificate, name) {
-  return (import_node_net3.isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) : certificate.checkIP(name)) !== undefined;
+  return (import_node_net5.isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) : certificate.checkIP(name)) !== undefined;
 }
 function firstName({ subjectAltName = "" }) {
   const names = [...subjectAltName.matchAll(/(?:^|, )(?:DNS|IP Address):([\w*.:-]+)(?=, |$)/g)].map((match) => match[1]);
   const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
   return first.replace(/^\*/, "node");
 }
-var import_node_crypto6, import_node_https3, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
+var import_node_crypto7, import_node_https3, import_node_net5, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
 var init_node_trust = __esm(() => {
-  import_node_crypto6 = require("node:crypto");
+  import_node_crypto7 = require("node:crypto");
   import_node_https3 = require("node:https");
-  import_node_net3 = require("node:net");
+  import_node_net5 = require("node:net");
   init_direct_fetch();
   init_tls_cause();
-});
-
-// src/config/quantities.ts
-function parseDurationMs(text) {
-  const iso = ISO_DURATION.exec(text);
-  const spelled = iso === null ? text : `${iso[1] ?? ""}${iso[2] ?? ""}`.toLowerCase();
-  let sum = 0;
-  let read = 0;
-  let lastUnitMs = Infinity;
-  for (const [part, amount, unit = ""] of spelled.matchAll(/(\d+(?:\.\d+)?) ?([a-z]+) ?/giy)) {
-    const unitMs = parseUnitMs(unit);
-    if (!(unitMs < lastUnitMs))
-      return Number.NaN;
-    sum += Number(amount) * unitMs;
-    read += part.length;
-    lastUnitMs = unitMs;
-  }
-  return read > 0 && read === spelled.length ? withoutRoundingError(sum) : Number.NaN;
-}
-function parseUnitMs(unit) {
-  if (unit === "M")
-    return Number.NaN;
-  return UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN;
-}
-function withoutRoundingError(value) {
-  return Number(value.toFixed(4));
-}
-var UNITS_MS, ISO_DURATION;
-var init_quantities = __esm(() => {
-  UNITS_MS = [
-    [/^(ms|msecs?|millis|milliseconds?)$/i, 1],
-    [/^(s|secs?|seconds?)$/i, 1000],
-    [/^(m|mins?|minutes?)$/i, 60000],
-    [/^(h|hrs?|hours?)$/i, 3600000],
-    [/^(d|days?)$/i, 86400000],
-    [/^(w|weeks?)$/i, 604800000]
-  ];
-  ISO_DURATION = /^P(?:([\d.]+[DW]))?(?:T((?:[\d.]+[HMS]){1,3}))?$/i;
-});
-
-// src/config/option-types.ts
-function stripQuotes(value) {
-  return value.trim().replace(/^(["'])((?:(?!\1).)*)\1$/s, "$2").trim();
-}
-function keyword(raw) {
-  return typeof raw === "string" ? stripQuotes(raw).toLowerCase() : "";
-}
-function splitItems(raw) {
-  if (Array.isArray(raw))
-    return raw.map((item) => typeof item === "string" ? stripQuotes(item) : "");
-  if (typeof raw !== "string")
-    return [];
-  const list = stripQuotes(raw).replace(/^\[\s*(["'].*)\]$/s, "$1");
-  const items = list.split(/[,;]|(?<=:\d{1,5})\s+(?=[^\s,;])/).map(stripQuotes);
-  return items.at(-1) === "" ? items.slice(0, -1) : items;
-}
-function text(placeholder, pattern = /^/, expected = "a text") {
-  return {
-    placeholder,
-    parse: (raw) => typeof raw === "string" && pattern.test(raw) ? accept(raw) : reject(expected)
-  };
-}
-function name(placeholder, pattern, expected) {
-  const type = text(placeholder, pattern, expected);
-  return { ...type, parse: (raw) => type.parse(typeof raw === "string" ? stripQuotes(raw) : raw) };
-}
-function isWord(raw, word) {
-  return keyword(raw).replaceAll("_", "-") === word.toLowerCase().replaceAll("_", "-");
-}
-function choice(words, synonyms = {}) {
-  const meanings = [...words.map((word) => [word, word]), ...Object.entries(synonyms)];
-  return {
-    placeholder: words.join("|"),
-    parse(raw) {
-      const word = meanings.find(([spelling]) => isWord(raw, spelling))?.[1];
-      return word === undefined ? reject(`one of ${words.join(", ")}`) : accept(word);
-    }
-  };
-}
-function parsePastMoment(text, nowMs) {
-  return parseTimeOrDuration(stripQuotes(text).replace(/(?<=[a-z]) ago$/i, ""), nowMs, -1);
-}
-function parseFutureMoment(text, nowMs) {
-  return parseTimeOrDuration(stripQuotes(text).replace(/^(in |\+)(?=[\d.]+ ?[a-z])/i, ""), nowMs, 1);
-}
-function parseTimeOrDuration(text, nowMs, direction) {
-  if (text.toLowerCase() === "now")
-    return nowMs;
-  if (/^\d{13}$/.test(text))
-    return Number(text);
-  const durationMs = parseDurationMs(text);
-  if (durationMs <= DURATION_MS_MAX)
-    return nowMs + direction * Math.round(durationMs);
-  const ms = /^\w/.test(text) ? parseIsoTime(text) : Number.NaN;
-  return Number.isNaN(ms) ? null : ms;
-}
-function momentType(read) {
-  return {
-    placeholder: "SPAN|TIME",
-    parse(raw) {
-      if (typeof raw === "string" && read(raw, 0) !== null)
-        return accept(raw);
-      const isDate = typeof raw === "string" && /^\d{4}-\d\d-\d\d/.test(raw);
-      if (isDate && /\d (?!UTC|GMT)[A-Z]{2,5}$/i.test(raw))
-        return reject("a time of 24 hours, in UTC or with an offset such as +01:00");
-      return reject(`90s, 15m, 1h or 7d, or a time${isDate ? " that exists," : ""} such as 2026-12-23T21:40 (UTC)`);
-    }
-  };
-}
-function parseAddress(value) {
-  const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^\s:[\]/]+)):(\d{1,5})$/.exec(value);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3]);
-  return host === undefined || port > 65535 ? null : { host, port };
-}
-function isServer(address) {
-  return (parseAddress(address)?.port ?? 0) > 0;
-}
-var import_node_net4, accept = (value) => ({ ok: true, value }), reject = (expected) => ({ ok: false, expected }), filePath, toggle, DURATION_MS_MAX = 100000000000000, moment, futureMoment, hostName, SERVERS = "host:port, with more of them after commas", HOST_ALONE, KAFKA_PORT = 9092, addressList;
-var init_option_types = __esm(() => {
-  import_node_net4 = require("node:net");
-  init_address();
-  init_iso_time();
-  init_quantities();
-  filePath = text("FILE", /\S/, "the path of a file");
-  toggle = {
-    placeholder: "",
-    parse(raw) {
-      if (raw === true || raw === 1 || /^(true|yes|on|1)$/.test(keyword(raw)))
-        return accept(true);
-      if (raw === false || raw === 0 || /^(false|no|off|0)$/.test(keyword(raw)))
-        return accept(false);
-      return reject("true or false");
-    }
-  };
-  moment = momentType(parsePastMoment);
-  futureMoment = momentType(parseFutureMoment);
-  hostName = {
-    placeholder: "HOST",
-    parse(raw) {
-      const host = typeof raw === "string" ? stripQuotes(raw).replace(/^\[(.+)\]$/, "$1") : null;
-      const isValid = host !== null && (/^[\p{L}\d_.-]*$/u.test(host) || import_node_net4.isIP(host) === 6 && !host.includes("%"));
-      return isValid ? accept(host) : reject("one host name or IP address, without a port");
-    }
-  };
-  HOST_ALONE = /^(?!\d+$)([\w.-]+|\[[\dA-Fa-f:.]+\])$/;
-  addressList = {
-    placeholder: "HOST:PORT,…",
-    parse(raw) {
-      if (Array.isArray(raw) && raw.length === 0)
-        return accept([]);
-      const items = splitItems(raw);
-      if (items.some((item) => /^[\w+]*(ssl|sasl|tls)\w*:\/\//i.test(item)))
-        return reject("host:port without SSL:// or SASL_…://, because TLS and SASL have options of their own");
-      const addresses = items.map((item) => item.replace(/^(?:plaintext|kafka|tcp):\/\/(.*?)\/?$/i, "$1")).map((item) => HOST_ALONE.test(item) ? `${item}:${KAFKA_PORT}` : item);
-      return addresses.length > 0 && addresses.every(isServer) ? accept(addresses) : reject(SERVERS);
-    }
-  };
-});
-
-// src/config/option.ts
-function serverOption(environment, type, fallback, description) {
-  return { type, default: fallback, group: "Servers", environment, description };
-}
-function words(key) {
-  return key.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
-}
-function flagName(key, entry) {
-  const name = words(key).join("-");
-  return entry?.secret === true ? `${name}-file` : name;
-}
-var INTEGER_MAX;
-var init_option = __esm(() => {
-  init_option_types();
-  INTEGER_MAX = 2 ** 31 - 1;
 });
 
 // src/config/kafka-options.ts
@@ -6294,7 +6800,7 @@ class SendQueue {
       if (queue.failures === 0 || queue.parts.length === 0)
         continue;
       const pauseMs = Math.min(BACKOFF_MAX_MS2, BACKOFF_MIN_MS2 * 2 ** queue.failures) * (0.5 + Math.random() / 2);
-      await import_promises3.setTimeout(pauseMs, undefined, { ref: false });
+      await import_promises4.setTimeout(pauseMs, undefined, { ref: false });
     }
     this.#queues.delete(topic);
   }
@@ -6412,9 +6918,9 @@ function buildSendError(topic, tasks, cause, { mayBeStored, unconfirmed }) {
   const message = `${what}${verb} ${state}: ${cause.message}`;
   return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, unconfirmed, cause });
 }
-var import_promises3, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS2 = 25, BACKOFF_MAX_MS2 = 1000;
+var import_promises4, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS2 = 25, BACKOFF_MAX_MS2 = 1000;
 var init_send_queue = __esm(() => {
-  import_promises3 = require("node:timers/promises");
+  import_promises4 = require("node:timers/promises");
   init_errors();
   init_split();
   init_send_error();
@@ -6517,6 +7023,8 @@ class Nodes {
   #inFlight = new Set;
   #current;
   #hasLostContact = false;
+  #failOvers = 0;
+  #noFailOverUntilMs = -Infinity;
   constructor(settings) {
     const { httpCaFile: caFile, httpServerName: serverName } = settings;
     this.#trust = new NodeTrust({
@@ -6536,7 +7044,7 @@ class Nodes {
         if (!retriable || performance.now() + pauseMs >= deadlineMs)
           throw new VouchError(code, message);
       }
-      await import_promises4.setTimeout(pauseMs);
+      await import_promises5.setTimeout(pauseMs);
     }
   }
   async reconnect() {
@@ -6579,6 +7087,7 @@ class Nodes {
         ...request,
         login,
         trust: this.#trust,
+        canFailOver: performance.now() >= this.#noFailOverUntilMs,
         signal: controller.signal
       });
       const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
@@ -6586,6 +7095,8 @@ class Nodes {
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined)
         throw errorForResponse(url, response.status, fields, node.length > 1);
+      if (!takesAnyStatus)
+        this.#failOvers = 0;
       return answer;
     } catch (thrown) {
       const why = controller.signal.aborted ? controller.signal.reason.message : describeError(thrown);
@@ -6594,13 +7105,21 @@ class Nodes {
         throw error;
       this.#hasLostContact = error !== thrown;
       if (error.retriable && this.#current === index)
-        this.#current = (index + 1) % node.length;
+        this.#failOver();
       throw error;
     } finally {
       clearTimeout(timer);
       clearTimeout(silence);
       this.#inFlight.delete(controller);
     }
+  }
+  #failOver() {
+    const { length } = this.#settings.node;
+    this.#current = (this.#current + 1) % length;
+    if (++this.#failOvers < Math.max(FAIL_OVERS_MIN, length))
+      return;
+    this.#failOvers = 0;
+    this.#noFailOverUntilMs = performance.now() + NO_FAIL_OVER_MS;
   }
   abort() {
     for (const controller of this.#inFlight)
@@ -6655,9 +7174,9 @@ function errorForNoResponse(url, why, thrown) {
   const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
   return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
 }
-var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
+var import_promises5, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, FAIL_OVERS_MIN = 3, NO_FAIL_OVER_MS = 5000, NOT_CONNECTED, CODES;
 var init_nodes = __esm(() => {
-  import_promises4 = require("node:timers/promises");
+  import_promises5 = require("node:timers/promises");
   init_node_request();
   init_node_trust();
   init_errors();
@@ -6731,7 +7250,7 @@ class RequestLimit {
   #waiting = [];
   #requests = 0;
   async run(send) {
-    await (++this.#requests <= REQUESTS_MAX ? import_promises5.setImmediate() : new Promise((resolve) => this.#waiting.push(resolve)));
+    await (++this.#requests <= REQUESTS_MAX ? import_promises6.setImmediate() : new Promise((resolve) => this.#waiting.push(resolve)));
     try {
       return await send();
     } finally {
@@ -6775,7 +7294,7 @@ class Changes {
       if (performance.now() + pauseMs >= deadlineMs)
         throw new VouchError("unavailable", known);
       waits ||= change.action === "cancel" && typeof answer === "string";
-      await import_promises5.setTimeout(pauseMs);
+      await import_promises6.setTimeout(pauseMs);
     }
   }
   async #poll(change, deadlineMs, waitsUntilMs) {
@@ -6863,10 +7382,10 @@ function isForced(change) {
 function timeIsOver() {
   return new VouchError("unavailable", "no answer within timeoutMs");
 }
-var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, UNSETTLED_STATES, NOT_KNOWN;
+var import_node_os, import_promises6, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, FORCE_WAIT_MS = 4000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
   import_node_os = require("node:os");
-  import_promises5 = require("node:timers/promises");
+  import_promises6 = require("node:timers/promises");
   init_errors();
   UNSETTLED_STATES = new Set([
     "in-flight",
@@ -6884,7 +7403,6 @@ var init_task_actions = __esm(() => {
 
 // src/admin/api/actions.ts
 var WHY_LENGTH_MAX = 1000;
-var init_actions = () => {};
 
 // src/admin/api/task-results.ts
 var RESULTS_REQUEST_LIMITS;
@@ -7103,7 +7621,6 @@ function readCancelOptions(options) {
   return { force, closeDead, why };
 }
 var init_questions = __esm(() => {
-  init_actions();
   init_outgoing_task();
   init_send_error();
   init_task_fields();
@@ -7154,7 +7671,7 @@ class StatusCalls {
   async #serve(topic, open) {
     this.#topics.set(topic, open);
     let pauseMs = PAUSE_MIN_MS2;
-    await import_promises6.setImmediate();
+    await import_promises7.setImmediate();
     while (open.calls.size > 0) {
       for (const calls of split([...open.calls], ({ id }) => Buffer.byteLength(JSON.stringify(id)) + 1, LIMITS2)) {
         await this.#request(topic, calls, open);
@@ -7162,7 +7679,7 @@ class StatusCalls {
           break;
       }
       pauseMs = open.error === null ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
-      await (open.error === null ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
+      await (open.error === null ? import_promises7.setImmediate() : import_promises7.setTimeout(pauseMs, undefined, { ref: false }));
     }
     this.#topics.delete(topic);
   }
@@ -7185,9 +7702,9 @@ class StatusCalls {
     }
   }
 }
-var import_promises6, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
+var import_promises7, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
 var init_status_calls = __esm(() => {
-  import_promises6 = require("node:timers/promises");
+  import_promises7 = require("node:timers/promises");
   init_polled_status();
   init_split();
   init_errors();
@@ -7672,6 +8189,33 @@ class WaitQueue {
 var SLICE_MS = 50, REST_FRACTION = 0.1, RESTS_MAX = 40, RESERVE_MS = 1e4, WAIT_MS_MAX = 2000, SAMPLE_MS2 = 250;
 var init_pacer = () => {};
 
+// src/tasks/definition/own-record.ts
+function ownRecord(record, headers = ownHeaders(record)) {
+  const { offset, key, value, timestampMs } = record;
+  return { offset, key: ownBytes(key), value: ownBytes(value), headers, timestampMs };
+}
+function ownBytes(bytes) {
+  if (bytes === null)
+    return null;
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+function ownHeaders(record) {
+  if (record.copyHeaders !== undefined)
+    return record.copyHeaders();
+  const given = record.headers;
+  if (given === NO_HEADERS)
+    return NO_HEADERS;
+  const own = { ...given };
+  for (const name of Object.keys(own))
+    own[name] = Buffer.from(own[name]);
+  return own;
+}
+var init_own_record = __esm(() => {
+  init_task_log();
+});
+
 // src/sdk/http/request.ts
 function parseCall(request, parsed) {
   const isCheck = request.method === "GET";
@@ -7719,8 +8263,8 @@ function buildTaskForCheck(call) {
 }
 async function buildTaskForHandler({ decode }, call, value) {
   try {
-    const record = guardMissingFields({ ...call.position, value: value && Buffer.from(value) });
-    return buildTask(call, { value: value && Buffer.from(value), payload: await decode(record) });
+    const record = guardMissingFields({ ...call.position, value: ownBytes(value) });
+    return buildTask(call, { value: ownBytes(value), payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
       throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
@@ -7786,6 +8330,7 @@ function lostInParser(what) {
 var BODY_BYTES_MAX2, JSON_TYPE, FIELDS2;
 var init_request = __esm(() => {
   init_outcome_errors();
+  init_own_record();
   BODY_BYTES_MAX2 = 128 * 1024 * 1024;
   JSON_TYPE = /^[^;]*[/+]json\s*(;|$)/i;
   FIELDS2 = Object.keys({
@@ -7803,31 +8348,6 @@ var init_request = __esm(() => {
 var START_RELAY;
 var init_relay = __esm(() => {
   START_RELAY = Symbol.for("vouch.start-relay");
-});
-
-// src/util/removed-options.ts
-function replacedByRetry(instead) {
-  return `was removed; give the task definition ${instead}. The default is 30 attempts in over two hours`;
-}
-var REMOVED_KEYS, REMOVED_OPTIONS;
-var init_removed_options = __esm(() => {
-  REMOVED_KEYS = new Map([
-    ["attemptsMax", replacedByRetry("its attempts, as in retry: { attempts: 5, delaysMs: [1000, 10000] }")],
-    ["retryBackoffMs", replacedByRetry("its waits, as in retry: { delaysMs: [200, 400, 800, 1600] }")],
-    [
-      "retryBackoffMaxMs",
-      replacedByRetry("its waits, of which the last repeats, as in retry: { attempts: 30, delaysMs: [1000, 10000] }")
-    ],
-    ["outageMaxMs", replacedByRetry("waits that outlast an outage, as in retry: { attempts: 61, delaysMs: [60000] }")],
-    [
-      "checkRetryMs",
-      "was removed; leave it out. A check that throws is asked for as long as the task definition's retry lasts, " + "and in an outage for up to a day"
-    ]
-  ]);
-  REMOVED_OPTIONS = new Map([
-    ...[...REMOVED_KEYS].map(([key, text]) => [key, `${text}. To change it for --post, use a module with httpTasks`]),
-    ...["filterCapacity", "filterGenerations"].map((key) => [key, "was removed, and had no effect; leave it out. --remember sets how many task ids a node keeps"])
-  ]);
 });
 
 // src/core/protocol/identity.ts
@@ -8144,29 +8664,6 @@ var init_schedules = __esm(() => {
   init_dialects();
   KEYS = ["cron", "timeZone", "payload", "key", "overlap"];
   NAME4 = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
-});
-
-// src/tasks/definition/own-record.ts
-function ownRecord(record, headers = ownHeaders(record)) {
-  const { offset, key, value, timestampMs } = record;
-  return { offset, key: ownBytes(key), value: ownBytes(value), headers, timestampMs };
-}
-function ownBytes(bytes) {
-  return bytes === null ? null : Buffer.from(bytes);
-}
-function ownHeaders(record) {
-  if (record.copyHeaders !== undefined)
-    return record.copyHeaders();
-  const given = record.headers;
-  if (given === NO_HEADERS)
-    return NO_HEADERS;
-  const own = { ...given };
-  for (const name of Object.keys(own))
-    own[name] = Buffer.from(own[name]);
-  return own;
-}
-var init_own_record = __esm(() => {
-  init_task_log();
 });
 
 // src/util/settled.ts
@@ -8674,7 +9171,7 @@ function tickTimeText(tickMs) {
   return new Date(tickMs).toISOString().replace(".000Z", "Z");
 }
 function syntheticOriginal({ name, key, valueBase64 }, tickMs, trigger) {
-  const digest = import_node_crypto7.createHash("sha256").update(tickId(name, tickMs) + (trigger?.at ?? "")).digest();
+  const digest = import_node_crypto8.createHash("sha256").update(tickId(name, tickMs) + (trigger?.at ?? "")).digest();
   return {
     offset: TICK_OFFSETS_FROM + digest.readUIntBE(0, 6) % TICK_OFFSET_COUNT,
     timestampMs: tickMs,
@@ -8708,9 +9205,9 @@ function isTick(record, topic) {
     return true;
   return !isPlainRecord(record) && isTickOffset(parseRedriveHeaders(record.headers, topic)?.origin?.[1] ?? 0);
 }
-var import_node_crypto7, SCHEDULE_HEADER = "vouch-schedule", TICK_OFFSETS_FROM = 900000000000000, TICK_OFFSET_COUNT = 100000000000000;
+var import_node_crypto8, SCHEDULE_HEADER = "vouch-schedule", TICK_OFFSETS_FROM = 900000000000000, TICK_OFFSET_COUNT = 100000000000000;
 var init_tick = __esm(() => {
-  import_node_crypto7 = require("node:crypto");
+  import_node_crypto8 = require("node:crypto");
   init_values();
   init_errors();
   init_settled();
@@ -8870,7 +9367,7 @@ function defaultIdPrefix(topic, identity) {
   return `${topic}@${identity}:`;
 }
 function computeDigest(prefix, bytes) {
-  return prefix + import_node_crypto8.createHash("sha256").update(bytes).digest("hex");
+  return prefix + import_node_crypto9.createHash("sha256").update(bytes).digest("hex");
 }
 function fromText(text, where, findDamage) {
   const wrong = text.length <= NO_ID_LENGTH_MAX && NO_IDS.has(text) ? "names no task" : findDamage(text);
@@ -8933,9 +9430,9 @@ function fromFunction(rule, record) {
     return new TaskIdProblem(`taskId threw: ${describeError(thrown)}`);
   }
 }
-var import_node_crypto8, TASK_ID_BYTES_MAX = 256, DEFAULT_HEADER = "task-id", BYTES_DIGEST = "sha256:", UNITS_DIGEST = "sha256-utf16:", DIGEST, encoder, NO_ID_WARNING, NO_KEY_WARNING, LACKING_ID_WARNING, NO_IDS, NO_ID_LENGTH_MAX;
+var import_node_crypto9, TASK_ID_BYTES_MAX = 256, DEFAULT_HEADER = "task-id", BYTES_DIGEST = "sha256:", UNITS_DIGEST = "sha256-utf16:", DIGEST, encoder, NO_ID_WARNING, NO_KEY_WARNING, LACKING_ID_WARNING, NO_IDS, NO_ID_LENGTH_MAX;
 var init_task_id = __esm(() => {
-  import_node_crypto8 = require("node:crypto");
+  import_node_crypto9 = require("node:crypto");
   init_errors();
   init_utf8();
   init_damaged_id();
@@ -9551,7 +10048,7 @@ class TaskServer {
   #log;
   #contextLog;
   #underWay = new Set;
-  #id = import_node_crypto9.randomUUID();
+  #id = import_node_crypto10.randomUUID();
   #isClosed = false;
   #lastPostAt = -Infinity;
   constructor(tasks, { secret, logger = console } = {}) {
@@ -9588,7 +10085,7 @@ class TaskServer {
       if (waitMs <= 0)
         return;
       leftMs -= waitMs;
-      await import_promises7.setTimeout(waitMs);
+      await import_promises8.setTimeout(waitMs);
       await yieldToEventLoop();
     }
   }
@@ -9619,7 +10116,7 @@ class TaskServer {
   }
   #checkAuthAndMethod({ method, headers }) {
     const given = /^bearer +(\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
-    if (!import_node_crypto9.timingSafeEqual(sha2562(given), this.#secretHash)) {
+    if (!import_node_crypto10.timingSafeEqual(sha2562(given), this.#secretHash)) {
       const text = `expected the header "Authorization: Bearer SECRET", got ${given === "" ? "none" : "another secret"}`;
       return { status: 401, text, headers: { "www-authenticate": "Bearer" } };
     }
@@ -9725,12 +10222,12 @@ function bareError(thrown) {
   return Object.assign(error, { stack: formatStack(thrown) || String(error) });
 }
 function sha2562(text) {
-  return import_node_crypto9.createHash("sha256").update(text).digest();
+  return import_node_crypto10.createHash("sha256").update(text).digest();
 }
-var import_node_crypto9, import_promises7, STILL_RUNS, NOT_OPEN, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND, NO_PROGRESS, running, overtaken, pacer;
+var import_node_crypto10, import_promises8, STILL_RUNS, NOT_OPEN, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND, NO_PROGRESS, running, overtaken, pacer;
 var init_http = __esm(() => {
-  import_node_crypto9 = require("node:crypto");
-  import_promises7 = require("node:timers/promises");
+  import_node_crypto10 = require("node:crypto");
+  import_promises8 = require("node:timers/promises");
   init_apps();
   init_responses();
   init_headers();
@@ -10990,7 +11487,7 @@ class Relay {
       const { position, topic, error } = firstRefused;
       problems.push(["refused rows", `${OUTBOX} has ${what}; position ${position}, for ${shown(topic)}: ${error}`]);
     }
-    if (oldest !== null && oldest.ageMs >= LATE_MS) {
+    if (oldest !== null && oldest.ageMs >= LATE_MS2) {
       const what = `a row of ${OUTBOX} for ${shown(oldest.topic)} has waited for ${Math.round(oldest.ageMs / 1000)} s`;
       const isForeign = this.#foreignTopics(this.#node.types()).includes(oldest.topic);
       const advice = isForeign ? "; only a relay whose node reads that topic can send it" : this.#table.indexAdvice;
@@ -11133,7 +11630,7 @@ class Relay {
       throw error;
     } finally {
       const tookMs = performance.now() - startedAtMs;
-      this.#censusDueAtMs = performance.now() + Math.min(LATE_MS, Math.max(CENSUS_MS, tookMs / CENSUS_SHARE));
+      this.#censusDueAtMs = performance.now() + Math.min(LATE_MS2, Math.max(CENSUS_MS, tookMs / CENSUS_SHARE));
     }
   }
 }
@@ -11146,7 +11643,7 @@ function describeFailure(error) {
     return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }
-var PAUSE_PER_NODE_MS, BUSY_MS = 1e4, PAUSE_MIN_MS5 = 10, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
+var PAUSE_PER_NODE_MS, BUSY_MS = 1e4, PAUSE_MIN_MS5 = 10, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS2 = 60000;
 var init_relay2 = __esm(() => {
   init_errors();
   init_values();
@@ -11394,31 +11891,43 @@ var init_channel = __esm(() => {
 });
 
 // src/sdk/testing/cell-process.ts
+async function openCellNode(test) {
+  const root = findPackageRoot("vouch/test");
+  for (const spare of spares) {
+    spares.delete(spare);
+    if (await spare.isAlive())
+      return spare.begin(test, makeFolder());
+  }
+  const folder = makeFolder();
+  return new CellProcess(root, folder).begin(test, folder);
+}
+function makeFolder() {
+  return import_node_fs7.mkdtempSync(import_node_path5.join(import_node_os2.tmpdir(), "vouch-test-"));
+}
+
 class CellProcess {
-  #folder;
   #child;
-  #channel;
   #ended;
+  #cell;
+  #onAnswer;
+  #hasEnded = false;
   #calls = 0;
   #isReleased = false;
-  constructor(test) {
-    const root = findPackageRoot("vouch/test");
-    this.#folder = import_node_fs5.mkdtempSync(import_node_path4.join(import_node_os2.tmpdir(), "vouch-test-"));
-    const child = this.#child = import_node_child_process2.spawn(findBun(root), [import_node_path4.join(root, MAIN), this.#folder], {
-      cwd: this.#folder,
+  constructor(root, folder) {
+    const main = findBundle(root, "test-node.cjs") ?? import_node_path5.join(root, MAIN);
+    const child = this.#child = import_node_child_process2.spawn(findBun(root), [main, folder], {
+      cwd: folder,
       env: { PATH: process.env["PATH"], HOME: process.env["HOME"] },
       stdio: ["pipe", "pipe", "pipe", "ipc"],
       serialization: "json"
     });
-    const ignore = () => {
-      return;
-    };
-    this.#channel = new Channel(test, (message) => void child.send(message, ignore));
-    child.on("message", (message) => this.#channel.receive(message));
-    child.stdin.on("error", ignore);
+    child.on("message", (message) => this.#receive(message));
+    child.stdin.on("error", ignore2);
     import_node_readline.createInterface({ input: child.stdout }).on("line", (line) => {
       const [name, ...given] = JSON.parse(line);
-      child.stdin.write(`${JSON.stringify(Reflect.apply(test[name], test, given))}
+      const test = this.#cell?.test;
+      if (test !== undefined)
+        child.stdin.write(`${JSON.stringify(Reflect.apply(test[name], test, given))}
 `);
     });
     let stderrTail = "";
@@ -11427,15 +11936,57 @@ class CellProcess {
       child.on("error", ({ message }) => resolve(`could not start: ${message}`));
       child.on("exit", (code, signal) => resolve(`has ended (${signal ?? `exit code ${code}`}) ${stderrTail}`.trim()));
     }).then((why) => {
-      this.#channel.close(new VouchError("closed", `the node of the test cell ${why}`));
-      import_node_fs5.rmSync(this.#folder, { recursive: true, force: true });
+      this.#hasEnded = true;
+      spares.delete(this);
+      this.#cell?.channel.close(new VouchError("closed", `the node of the test cell ${why}`));
+      this.#removeCell();
+      this.#onAnswer?.(false);
     });
   }
-  call = (name, ...given) => this.#keepAliveDuring(this.#channel.call(name, ...given));
-  close() {
-    this.#channel.close(new VouchError("closed", "the test cell is closed"));
-    this.#child.kill("SIGKILL");
-    return this.#keepAliveDuring(this.#ended);
+  isAlive() {
+    return this.#ask("ping");
+  }
+  begin(test, folder) {
+    const channel = new Channel(test, (message) => this.#send(message));
+    this.#cell = { test, folder, channel };
+    this.#send({ folder });
+    let closed;
+    return {
+      call: (name, ...given) => closed ? channel.call(name, ...given) : this.#keepAliveDuring(channel.call(name, ...given)),
+      close: () => closed ??= this.#end(channel)
+    };
+  }
+  async #end(channel) {
+    channel.close(new VouchError("closed", "the test cell is closed"));
+    if (this.#calls > 0)
+      this.#child.kill("SIGKILL");
+    if (this.#calls > 0 || !await this.#ask("end"))
+      return this.#keepAliveDuring(this.#ended);
+    this.#removeCell();
+    spares.add(this);
+  }
+  #removeCell() {
+    if (this.#cell !== undefined)
+      import_node_fs7.rmSync(this.#cell.folder, { recursive: true, force: true });
+    this.#cell = undefined;
+  }
+  async #ask(request) {
+    if (this.#hasEnded)
+      return false;
+    this.#send(request);
+    const isAlive = await this.#keepAliveDuring(new Promise((resolve) => this.#onAnswer = resolve));
+    return isAlive && !this.#hasEnded;
+  }
+  #send(message) {
+    this.#child.send(message, ignore2);
+  }
+  #receive(message) {
+    if (message === "done")
+      this.#onAnswer?.(true);
+    else if (message !== "unused")
+      this.#cell?.channel.receive(message);
+    else if (spares.delete(this))
+      this.#child.kill("SIGKILL");
   }
   async #keepAliveDuring(work) {
     const child = this.#child;
@@ -11453,16 +12004,19 @@ class CellProcess {
     }
   }
 }
-var import_node_child_process2, import_node_fs5, import_node_os2, import_node_path4, import_node_readline, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000;
+var import_node_child_process2, import_node_fs7, import_node_os2, import_node_path5, import_node_readline, MAIN = "src/sdk/testing/node/main.ts", STDERR_TAIL_LENGTH_MAX = 2000, spares, ignore2 = () => {
+  return;
+};
 var init_cell_process = __esm(() => {
   import_node_child_process2 = require("node:child_process");
-  import_node_fs5 = require("node:fs");
+  import_node_fs7 = require("node:fs");
   import_node_os2 = require("node:os");
-  import_node_path4 = require("node:path");
+  import_node_path5 = require("node:path");
   import_node_readline = require("node:readline");
   init_errors();
   init_own_package();
   init_channel();
+  spares = new Set;
 });
 
 // src/node/handlers/activity.ts
@@ -11729,7 +12283,7 @@ var init_task_maker = __esm(() => {
   ORDERED_RUN_AT = `it has a key and the header ${RUN_AT}, but its topic has order: "key", where a task cannot wait for a time; ` + "send it without one of them, or rerun it when its time has come";
 });
 
-// src/sdk/testing/inspector.ts
+// src/util/inspector.ts
 function isInspected() {
   if (import_node_inspector.url() !== undefined)
     return true;
@@ -11740,15 +12294,15 @@ function isInspected() {
 }
 function readCommandLine() {
   try {
-    return import_node_fs6.readFileSync("/proc/self/cmdline", "utf8");
+    return import_node_fs8.readFileSync("/proc/self/cmdline", "utf8");
   } catch {
     return import_node_child_process3.spawnSync("ps", ["-ww", "-o", "args=", "-p", String(process.pid)], { encoding: "utf8" }).stdout ?? "";
   }
 }
-var import_node_child_process3, import_node_fs6, import_node_inspector, INSPECT_FLAG;
+var import_node_child_process3, import_node_fs8, import_node_inspector, INSPECT_FLAG;
 var init_inspector = __esm(() => {
   import_node_child_process3 = require("node:child_process");
-  import_node_fs6 = require("node:fs");
+  import_node_fs8 = require("node:fs");
   import_node_inspector = require("node:inspector");
   INSPECT_FLAG = /^--inspect(-wait|-brk)?(=|$)/;
 });
@@ -11760,7 +12314,7 @@ function toRecordData({ offset, timestampMs, key, value, headers }) {
   return { offset, timestampMs, key: key && text(key), value: value && text(value), headers: list };
 }
 function fromRecordData({ offset, timestampMs, key, value, headers }) {
-  const bytes = (text) => Buffer.from(text, "base64");
+  const bytes = (text) => ownBytes(Buffer.from(text, "base64"));
   return {
     offset,
     timestampMs,
@@ -11770,6 +12324,9 @@ function fromRecordData({ offset, timestampMs, key, value, headers }) {
   };
 }
 var ANSWER_LOST = "the test cell has lost the answer";
+var init_messages = __esm(() => {
+  init_own_record();
+});
 
 // src/sdk/testing/handlers.ts
 class Handlers {
@@ -11781,6 +12338,7 @@ class Handlers {
   #running = new Map;
   #payloads = new Map;
   #decoded = 0;
+  #isReporting = false;
   #onIdle;
   constructor(types, logger, node) {
     this.#types = new Map(types.map((type) => [type.topic, type]));
@@ -11899,7 +12457,7 @@ class Handlers {
       isLastAttempt,
       token: FencingToken.parse(token),
       log: boundedLogger(this.#logger),
-      progress: (fraction, text) => this.#running.get(call.number)?.activity.setProgress(fraction, text),
+      progress: (fraction, text) => this.#report(call.number, fraction, text),
       yieldTurn: () => this.#node.call("roundTrip").finally(() => signal.throwIfAborted()),
       send,
       hasCheck: check !== null,
@@ -11913,6 +12471,14 @@ class Handlers {
         return;
       })
     };
+  }
+  #report(call, fraction, text) {
+    const running = this.#running.get(call);
+    running?.activity.setProgress(fraction, text);
+    if (running === undefined || this.#isReporting)
+      return;
+    this.#isReporting = true;
+    Promise.allSettled([this.#node.call("noteProgress")]).then(() => this.#isReporting = false);
   }
   async #send(call, topic, payload, options) {
     if (call.losesAnswer)
@@ -11978,6 +12544,7 @@ var init_handlers = __esm(() => {
   init_headers2();
   init_task_maker();
   init_inspector();
+  init_messages();
   ANSWERS = ["executed", "not-executed", "unknown"];
 });
 
@@ -12000,7 +12567,7 @@ async function startTestCell(tasks, options = {}) {
   if (types.some(({ relays }) => relays !== undefined))
     logger.warn("startTestCell: outboxRelay does not run in a test cell, so enqueued tasks stay in their table");
   const handlers = new Handlers(types, logger, { call: (name, ...given) => cell.call(name, ...given) });
-  const cell = new CellProcess(handlers);
+  const cell = await openCellNode(handlers);
   const closeErrors = [];
   let closeApps;
   const close = async () => {
@@ -12016,8 +12583,8 @@ async function startTestCell(tasks, options = {}) {
   try {
     closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
     const { typeData, isDebugged } = handlers;
-    const timeoutMsMax = options.timeoutMs ?? TIMEOUT_MS_MAX;
-    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs, timeoutMsMax });
+    const isTimeoutGiven = options.timeoutMs !== undefined;
+    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs, isTimeoutGiven });
   } catch (error) {
     await close().catch(() => {
       return;
@@ -12084,7 +12651,7 @@ function newTask(type, payload, given = {}, at = "") {
   const task = outgoingTask(payload, options, at, type.topic);
   return { id: idByRule(task, type), record: toRecordData(asRecord(task)), lose };
 }
-var OPTIONS3, TASK_OPTIONS, TIMEOUT_MS = 4000, TIMEOUT_MS_MAX = 60000, SILENT;
+var OPTIONS3, TASK_OPTIONS, TIMEOUT_MS = 4000, SILENT;
 var init_test_cell = __esm(() => {
   init_questions();
   init_outgoing_task();
@@ -12098,6 +12665,7 @@ var init_test_cell = __esm(() => {
   init_resolve();
   init_cell_process();
   init_handlers();
+  init_messages();
   OPTIONS3 = ["timeoutMs", "skipWaits", "shiftRunAt", "logger", "checkAttemptsMax", "checkBackoffMs", "unknownMax"];
   TASK_OPTIONS = [...SEND_OPTIONS, "lose"];
   SILENT = { info: () => {

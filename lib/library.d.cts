@@ -46,6 +46,8 @@ export declare type AnyTasks = AnyDefinition | readonly AnyDefinition[];
 
 export declare interface AskedEnd extends TaskEnd {
     readonly asked: boolean;
+    /** As in `TaskRecordReport`. */
+    readonly origin?: string;
 }
 
 /**
@@ -73,14 +75,15 @@ export declare interface BatchContext<App = unknown> {
  * @throws VouchError "task-module" if an argument is not usable
  * @example
  * ```ts
- * import { sql } from "bun";
  * import { batched, defineTasks } from "vouch";
+ *
+ * declare function insertReadings(rows: object[]): Promise<void>;
  *
  * export default defineTasks<{ degrees: number }>({
  *   topic: "readings",
  *   execute: batched(async (tasks) => {
  *     const rows = tasks.map(({ reference, payload }) => ({ reference, degrees: payload.degrees }));
- *     await sql`insert into readings ${sql(rows)}`;
+ *     await insertReadings(rows);
  *   }),
  *   onError: "unknown",
  *   onUnknown: "park",
@@ -914,7 +917,7 @@ export declare interface LongWait {
 /** The missed runs that nobody has triggered since. The times are as `vouch trigger --at` takes them. */
 export declare interface MissedRuns {
     readonly count: number;
-    /** Set if the count has stopped at its limit. */
+    /** Set if `count` is a lower bound: it has stopped at its limit, or the cell has forgotten the oldest runs. */
     readonly hasMore?: true;
     readonly first: string;
     readonly last: string;
@@ -1934,6 +1937,8 @@ export declare interface Problem {
     readonly code?: "backlog" | "parked" | undefined;
     /** Only if the problem is that tasks fail: their topics. */
     readonly failing?: readonly string[];
+    /** Only if several topics fail: the same problem for each of them alone. */
+    readonly parts?: readonly Problem[];
     /** Only if the problem is one task that is retrying: its topic. */
     readonly retryingIn?: string | undefined;
 }
@@ -2104,6 +2109,19 @@ export declare interface Runs {
     readonly afterUnknown?: number;
 }
 
+/**
+ * Makes this process a worker, on Node.js 26 or newer, or on Bun. It does what `vouch run` does: it loads the `.env`
+ * files, takes missing options from the variables, drains on a signal, and handles uncaught errors.
+ *
+ *     await runWorker(() => import("./payments.ts"));
+ *
+ * Never rejects. It resolves when the node has stopped or could not start. The process then ends within a second, with
+ * the exit code of `vouch run`.
+ *
+ * @param tasks a function that imports the task module, so that the module sees the variables of `.env`
+ */
+export declare function runWorker(tasks: WorkerTasks, options?: StartNodeOptions): Promise<void>;
+
 export declare interface ScheduleDefinition {
     /**
      * Minute, hour, day of the month, month and day of the week, such as "0 3 * * *". A sixth field in front is the
@@ -2156,7 +2174,7 @@ export declare interface ScheduleStatus {
     readonly skippedTotal?: number;
     /** Only in the overview: up to five regular runs and five triggered ones, the newest last. Missing while unknown. */
     readonly runs?: readonly ScheduleRun[];
-    /** Only in the overview, and while the last of them is among the last five regular runs, or a day old at most. */
+    /** Only in the overview. */
     readonly missed?: MissedRuns;
 }
 
@@ -2281,6 +2299,8 @@ export declare interface StandardSchema<Output = unknown> {
  * Starts a node in this process, on Node.js 26 or newer, or on Bun. Resolves when the node is registered at its coordinator. While a server does not
  * answer, the node waits. Stop the node with `stop()`, `await using` or the signal.
  *
+ * For a process that only runs tasks, use `runWorker`, which does the last three of these for you.
+ *
  * - **The node can end your process.** It gets SIGKILL if a handler blocks the event loop beyond its time limit, or
  *   runs on while the node is cut off. Any other handler that hangs only keeps its slot, until the node stops.
  * - **You handle the signals.** On SIGTERM, call `stop()` and wait for it before you end the process.
@@ -2301,7 +2321,8 @@ export declare interface StartNodeOptions extends NodeOptions {
     /** Receives the node's log lines, for example `console`. Default: standard error, as JSON or for a terminal. */
     readonly logger?: TaskLogger;
     /**
-     * Pass `process.env` to read missing options from `KAFKA_BROKERS`, `VOUCH_CELL` and so on. By default none is read.
+     * The variables for missing options: `KAFKA_BROKERS`, `VOUCH_CELL` and so on. Default: `process.env` for `runWorker`,
+     * and none for `startNode`.
      */
     readonly environment?: Readonly<Record<string, string | undefined>>;
 }
@@ -2613,6 +2634,8 @@ export declare interface TaskEnd {
     readonly reranAfterUnknown?: true;
     /** Only if the run did not call the handler: `postgresTasks` found the task's row, or `onFailed` was skipped. */
     readonly handlerSkipped?: true;
+    /** Only if the task is parked although its check has answered "executed" (alarm `check-follow-ups`). */
+    readonly checkFound?: true;
     /** Only for a duplicate by `coalesce`: `first` is a task with another id, whose run stands for this one. */
     readonly coalesced?: true;
     readonly tookMs: number | null;
@@ -2760,6 +2783,8 @@ export declare interface TaskRecordReport {
     readonly topic: string;
     readonly partition: number;
     readonly offset: number;
+    /** Only for a record of `<topic>.later`: the position of the record that was sent. See `sends.ts`. */
+    readonly origin?: string;
     readonly taskId: string | null;
     readonly asked: boolean;
     readonly state: TaskState;
@@ -2888,8 +2913,8 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
 
 export declare interface TestCellOptions extends NodeSettings {
     /**
-     * How long a call of the cell waits, in real time, before it fails. Default: 4000, which starts anew whenever a task has
-     * used an attempt, for a minute at most.
+     * How long a call of the cell waits, in real time, before it fails. Default: 4000, which starts anew whenever a task
+     * begins an attempt, reports progress or ends, as long as the tasks get fewer each minute.
      */
     readonly timeoutMs?: number;
     /** false: `run` and `settle` wait for delays, back-offs and `effectSettleMs` in real time. Default: true. */
@@ -2971,6 +2996,17 @@ export declare interface TopicStatus {
         readonly id: string;
         readonly waitsFor: string;
     };
+    /**
+     * Only if handlers run, and none has succeeded for 10 s. A batch is one of the `calls`. `agesMs` has the three oldest,
+     * after the oldest quarter, which may be long jobs.
+     */
+    readonly longRuns?: {
+        readonly calls: number;
+        readonly agesMs: readonly number[];
+        readonly sinceSuccessMs: number;
+    };
+    /** Only while the topic is new, and waits (alarm `start-at`): the records that it would run. Each node counts all. */
+    readonly unread?: number;
     /** Set if few tasks end, and each in `backlog` runs, or waits for one of the topic's `limits` or for a snooze. */
     readonly waitsAsPlanned?: true;
     /** The time from a record's timestamp, or its due time, to its first start, in the buckets of `WAIT_BOUNDS_MS`. */
@@ -3024,5 +3060,10 @@ export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" |
 };
 
 export declare type WithTopic<Definition, Topic> = Definition extends AnyDefinition ? Topic extends Definition["topic"] ? Definition : never : never;
+
+/** A function that imports a task module or returns its definitions, or else the definitions. */
+export declare type WorkerTasks = Tasks | (() => Tasks | Promise<Tasks | {
+    readonly default: unknown;
+}>);
 
 export { }
