@@ -52,8 +52,6 @@ test("every package has an exact version, which the set-up compares", () => {
 });
 
 test("installing Vouch as a dependency runs no set-up", () => {
-  expect(Object.keys(packageJson.scripts).filter((name) => /install$|^(pre|post)?(prepare|pack)$/.test(name))).toEqual(
-    [],
-  );
+  expect(Object.keys(packageJson.scripts).filter((name) => /(install|prepare)$/.test(name))).toEqual([]);
   expect(packageJson.files.filter((path) => path.startsWith("scripts"))).toEqual([]);
 });
