@@ -13,7 +13,8 @@ export interface Program {
 
 const JAVA_VERSION_MIN = 25;
 const MAC_BROWSERS = ["Chromium", "Google Chrome"];
-const BROWSERS = ["chromium", "chromium-browser", "google-chrome", ...MAC_BROWSERS];
+/** The headless shell comes first, because it needs about half the CPU. */
+const BROWSERS = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", ...MAC_BROWSERS];
 /** PATH, and the folders of the browsers on macOS. A search for a browser looks nowhere else, so a test can hide it. */
 export const SEARCH_PATH: string = [
   process.env["PATH"] ?? "",
@@ -41,7 +42,7 @@ export const PROGRAMS: readonly Program[] = [
   {
     name: "Chromium",
     isInstalled: (path) => findChromium(path) !== null,
-    apt: ["chromium-browser", "chromium"],
+    apt: ["chromium-headless-shell", "chromium-browser", "chromium"],
     homebrew: "google-chrome", // macOS refuses to open the unsigned builds of Chromium itself
   },
   { name: "Python 3", isInstalled: inPath("python3"), apt: ["python3"], homebrew: "python" },
