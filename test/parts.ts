@@ -59,10 +59,12 @@ const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
   ),
 );
 
-function having(text: string): string[] {
-  return [...e2e, ...servers, ...processes, ...isolated, ...plain].filter((file) =>
-    readFileSync(file, "utf8").includes(text),
-  );
+/** The files of the gate that have one of the texts. */
+function having(...texts: readonly string[]): string[] {
+  return [...e2e, ...servers, ...processes, ...isolated, ...plain].filter((file) => {
+    const source = readFileSync(file, "utf8");
+    return texts.some((text) => source.includes(text));
+  });
 }
 
 /** `test:long` runs the tests that have this tag in their titles, and the gate runs all others. */
@@ -205,7 +207,7 @@ export const LONG: Suite = [
       {
         name: "tagged-tests",
         argv: FEW_AT_ONCE,
-        files: having(TAG),
+        files: having(TAG, "support/first-in-gate.ts"),
         titles: TAGGED,
         tuning: GATE_TUNING,
         limitMinutes: 90,

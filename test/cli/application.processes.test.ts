@@ -112,22 +112,25 @@ test("the package gives the variables of .env to a preloaded script [long]", asy
   expect((await run([join(ROOT, "bin/vouch"), ...RUN], { ...files, ...saying("a") })).said).toEqual(["a$b"]);
 });
 
-test.each(PROGRAMS)("--env-file loads only its files, also for a child process, under %s", async (_, program) => {
-  for (const command of [RUN, REHEARSE]) {
-    const { said, log } = await run(
-      [...(await program()), ...command, "--env-file", ".env", "--env-file=more.env"],
-      ENV_FILES,
-      { GIVEN: "a" },
-    );
-    expect(said).toEqual(["pa$sword1 db://u:pa$sword1@h production $3 a - pa$sword1"]);
-    expect(log).toContain("no database");
-    expect(log).not.toContain("overrides");
-  }
-  expect(await run([...(await program()), ...RUN, "--env-file", "lost"], {})).toMatchObject({
-    code: 2,
-    log: expect.stringContaining("lost: ENOENT"),
-  });
-});
+test.each(PROGRAMS)(
+  "--env-file loads only its files, also for a child process, under %s [long]",
+  async (_, program) => {
+    for (const command of [RUN, REHEARSE]) {
+      const { said, log } = await run(
+        [...(await program()), ...command, "--env-file", ".env", "--env-file=more.env"],
+        ENV_FILES,
+        { GIVEN: "a" },
+      );
+      expect(said).toEqual(["pa$sword1 db://u:pa$sword1@h production $3 a - pa$sword1"]);
+      expect(log).toContain("no database");
+      expect(log).not.toContain("overrides");
+    }
+    expect(await run([...(await program()), ...RUN, "--env-file", "lost"], {})).toMatchObject({
+      code: 2,
+      log: expect.stringContaining("lost: ENOENT"),
+    });
+  },
+);
 
 const DECORATORS = {
   "base.json": '{ "compilerOptions": { "experimentalDecorators": true, "useDefineForClassFields": false } }',

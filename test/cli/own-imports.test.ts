@@ -1,8 +1,9 @@
 /** A task module outside of a project imports from Vouch, and the registry has another package of that name. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { join } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import { ROOT } from "../support/cluster-node.ts";
+import { firstInGate } from "../support/first-in-gate.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 
 const ENTRY_POINTS = Object.keys(packageJson.exports)
@@ -24,7 +25,7 @@ async function serveNamesake(): Promise<Bun.Server<undefined>> {
   });
 }
 
-test.each([
+firstInGate([
   ["vouch/outbox", `expected one of Vouch's entry points (${ENTRY_POINTS.join(", ")}), got vouch/outbox`],
   ["vouch/http", "docs/start/getting-started.md#installing"],
   ["vouch/client", "docs/start/getting-started.md#installing"],

@@ -54,7 +54,7 @@ test("R26: after an election, a task that holds its key does not wait for ever f
   expectAllDone(cell);
 });
 
-test("R11: after a rebalance, tried tasks that are not read again give their ids to doubts that pause the fetch", () => {
+test("R11: after a rebalance, tried tasks that are not read again give their ids to doubts that pause the fetch [long]", () => {
   const { cell, owner } = ownedByMember({ topic: SLOW_RETRIES, settings: { doubtfulMax: 2 } });
   const far = 6_003;
   cell.handler = ({ offset, attempt }) => ({

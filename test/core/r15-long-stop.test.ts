@@ -6,6 +6,7 @@ import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { NO_ROWS } from "../../src/core/protocol/rows.ts";
 import { type Cell, type CellOptions, MANY_GRANTS } from "../support/cell.ts";
+import { firstInGate } from "../support/first-in-gate.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, partitionReportOf, runningCell, watermarkOf } from "./support.ts";
@@ -74,7 +75,7 @@ test("R15f: 200 tasks run after the long stop of a single node", () => {
 });
 
 for (const leaderAt of [0, 1, 2])
-  test.each([0, 600, 45_000])(
+  firstInGate([0, 600, 45_000])(
     `R15f: a backlog runs after the nodes have stopped %d ms apart, the leader as number ${leaderAt + 1}`,
     (gapMs) => {
       const cell = usedCell({ handlerMs: 1_000, settings: { concurrency: 2, limits: MANY_GRANTS } });

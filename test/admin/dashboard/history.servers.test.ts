@@ -158,7 +158,7 @@ test("a finger selects on a topic's page, and without a check there is no comman
   expect(await tab.problems()).toEqual([]);
 });
 
-test("after a kill, the chart has all tasks, and its failed attempts do not look exact", async () => {
+test("after a kill, the chart has all tasks, and its failed attempts do not look exact [long]", async () => {
   await tab.go("");
   await tab.shows(/^\d+ tasks ended/, tab.page.locator(".legend"));
   const before = Number(await tab.page.locator(".legend .ended b").innerText());
@@ -179,7 +179,7 @@ test("after a kill, the chart has all tasks, and its failed attempts do not look
   expect(await run(await command().innerText())).toMatchObject({ code: 0, err: "" });
 });
 
-test("a bad release without a check is killed: the page offers its last row, and no mail goes out twice", async () => {
+test("a bad release without a check is killed: the page offers its last row, and no mail goes out twice [long]", async () => {
   const [unsent, sent] = [tasks("unsent", 388), tasks("sent", 259)];
   const node = cell.nodes[0]!;
   await tab.page.goto("about:blank");

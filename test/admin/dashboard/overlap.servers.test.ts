@@ -7,7 +7,7 @@ import { gateFile } from "../../system/e2e/harness/tasks.ts";
 import { openBrowser, Tab, WIDE } from "./browser.ts";
 import { openShop, send, tasksOf } from "./shop.ts";
 
-test("the chart's advice pays all 60 tasks, also those that the bad node ran after the good one had started", async () => {
+test("the chart's advice pays all 60 tasks, also those that the bad node ran after the good one had started [long]", async () => {
   const modules = [join(import.meta.dir, "deploy-module.ts")];
   const options = { minInSync: 1, effectSettleMs: 0 };
   await using cell = await openShop({ embedded: true, nodes: 0, topics: ["payments"], modules, options });

@@ -50,7 +50,7 @@ test("a long reason of a pause is below the headline", async () => {
   await vouch("resume", "webhooks");
 });
 
-test("if every payment fails, and only one node has had enough for its alarm, all pages say so, and why", async () => {
+test("if every payment fails, and only one node has had enough for its alarm, all pages say so, and why [long]", async () => {
   const payload = JSON.stringify({ error: "the bank's certificate has expired", fails: "for now" });
   const tasks = Array.from({ length: 40 }, (_, index) => {
     return { id: `fails-${index}`, key: null, partition: index < 30 ? 0 : 1 + (index % 2), value: payload };

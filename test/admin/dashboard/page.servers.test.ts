@@ -285,7 +285,7 @@ test("a search by key that finds nothing shows how the topic's keys look", async
   await tab.shows(`Keys of ${payments} look like: `);
 });
 
-test("an export's progress is watched from another node; it is aborted, and runs again from its start", async () => {
+test("an export's progress is watched from another node; it is aborted, and runs again from its start [long]", async () => {
   const id = "export-17";
   await send(cell, webhooks, [{ id, key: "acme", report: { pages: 40, waitsAfter: [10, 30] } }]);
   await cell.waitFor("the export's start", () => cell.starts(id).length === 1);
@@ -374,7 +374,7 @@ test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.shows(/triggered by .+ \("<img src=x> the bank asks"\)/);
 });
 
-test("a schedule is triggered for a past time, in the browser's zone, only after the dialog has shown that tick", async () => {
+test("a schedule is triggered for a past time, in the browser's zone, only after the dialog has shown that tick [long]", async () => {
   await using tokyo = await browser.newContext({ viewport: WIDE, timezoneId: "Asia/Tokyo" });
   await using ada = await Tab.open(tokyo, `${cell.nodes[0]!.url}/#/topic?name=${payments}`);
   const id = "leap-day:2024-02-29T06:00:00Z";

@@ -111,7 +111,7 @@ test("one tenant's key is wrong: no node is blamed, and the link lists only that
   expect(await tab.page.locator("main").innerText()).not.toContain("acme");
 });
 
-test("a node is killed, and one card was declined: the node is the headline", async () => {
+test("a node is killed, and one card was declined: the node is the headline [long]", async () => {
   await using cell = await openShop({ embedded: true });
   const [first, , victim] = cell.nodes;
   await send(cell, cell.topics[0]!, [{ id: "declined", error: "the card was declined" }]);
@@ -123,7 +123,7 @@ test("a node is killed, and one card was declined: the node is the headline", as
   expect(await vouch(first!.url, "status")).toStartWith(`${victim!.name} left without a clean stop`);
 });
 
-test("when many topics fail, the first problems are shown, and the others are folded", async () => {
+test("when many topics fail, the first problems are shown, and the others are folded [long]", async () => {
   const topics = Array.from({ length: 8 }, (_, i) => `queue-${i}`);
   await using cell = await openShop({ embedded: true, topics });
   for (const topic of cell.topics) await send(cell, topic, [{ id: "declined", error: "the card was declined" }]);

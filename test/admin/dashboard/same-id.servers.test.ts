@@ -96,11 +96,8 @@ test("a record that arrives while the dialog is open is not run, and the answer 
   expect(cell.effectsOf("inv-8")).toHaveLength(1);
 });
 
-test.each([
-  [45_000, ""],
-  [450, " [long]"],
-])(
-  "the page of an id begins with the record that is due first, and then with the one that has run: %d%s",
+test.each([45_000, 450])(
+  "the page of an id begins with the record that is due first, and then with the one that has run: %d [long]",
   async (cents) => {
     const id = `inv-9-${cents}`;
     const payload = tab.page.locator("section.card").first();

@@ -92,7 +92,7 @@ beforeAll(async () => {
 afterEach(() => expect([...tab.faults.splice(0), ...tab.failedLoads.splice(0)]).toEqual([]));
 afterAll(() => opened.disposeAsync());
 
-test("a task that waits for its next attempt is retrying, and nothing else", async () => {
+test("a task that waits for its next attempt is retrying, and nothing else [long]", async () => {
   await open(LONG_ID, "later", /^retrying after 1 failed attempt: it goes on by itself at [^U]+\.$/);
   await tab.shows("HTTP 401", tab.page.locator(".timeline"));
   expect(await tab.page.innerText("main")).not.toMatch(OTHER_STATES);

@@ -32,12 +32,12 @@ async function expectPasses(suite: SuiteOrder["suite"], filter: string, testsMin
 }
 
 test.concurrent.each([
-  ["the embedded task log", 40],
-  ["Kafka's task log", 40],
-  ["the embedded coordinator", 25],
-  ["ZooKeeper's coordinator", 25],
-  ["Kafka's coordinator", 20],
-] as const)("in Node.js, %s passes the shared suite", (suite, testsMin) =>
+  ["the embedded task log", " [long]", 40],
+  ["Kafka's task log", "", 40],
+  ["the embedded coordinator", " [long]", 25],
+  ["ZooKeeper's coordinator", "", 25],
+  ["Kafka's coordinator", " [long]", 20],
+] as const)("in Node.js, %s passes the shared suite%s", (suite, _, testsMin) =>
   expectPasses(suite, `--test-skip-pattern=${LONG}`, testsMin),
 );
 

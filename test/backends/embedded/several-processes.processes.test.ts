@@ -49,7 +49,7 @@ function integrityOf(directory: string): string[] {
   });
 }
 
-test("four processes that write at once store every record once", async () => {
+test("four processes that write at once store every record once [long]", async () => {
   await using folder = await temporaryFolder("vouch-writers");
   const writers = ["a", "b", "c", "d"].map((name, index) => startWriter(folder.path, name, 1 + index * 20, 2_440));
   await Promise.all(writers.map((writer) => writer.waitForOutput(/^done$/m, WAIT_MS)));

@@ -87,7 +87,7 @@ test("a demo that finds no moment for its kill says so, and does not fail [long]
   expect(code).toBe(0);
 });
 
-test("a node that ends unplanned is replaced, so that its tasks do not count as lost", async () => {
+test("a node that ends unplanned is replaced, so that its tasks do not count as lost [long]", async () => {
   const finished = demo("unplanned", "--tasks", "50", "--nodes", "2", "--no-faults");
   let nodes: string[] = [];
   await until(() => (nodes = processesOf(join(folder, "unplanned"))).length > 0);

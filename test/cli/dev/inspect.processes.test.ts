@@ -105,9 +105,9 @@ test.concurrent(
 
 test.concurrent.each([
   ["a Unix socket", (folder: string) => `ws+unix://${folder}/debug.sock`],
-  ["a port [long]", () => `ws://${ANY_PORT}/vouch`],
+  ["a port", () => `ws://${ANY_PORT}/vouch`],
 ])(
-  "BUN_INSPECT reaches only the node, and a save at a breakpoint restarts it at the same address: %s",
+  "BUN_INSPECT reaches only the node, and a save at a breakpoint restarts it at the same address: %s [long]",
   async (_, addressIn) => {
     await using project = newProject(INSTALLED);
     project.environment["BUN_INSPECT"] = `${addressIn(project.folder)}?wait=1`;

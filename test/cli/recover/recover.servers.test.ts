@@ -4,7 +4,7 @@ import { endedTasks } from "./ended-tasks.ts";
 import { lostRecords, recreatedTopic } from "./stories.ts";
 
 test.concurrent(
-  "a topic is created again: its new tasks and the old delayed ones run once, and all ids stay known",
+  "a topic is created again: its new tasks and the old delayed ones run once, and all ids stay known [long]",
   () => recreatedTopic("kafka"),
 );
 

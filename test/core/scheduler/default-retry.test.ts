@@ -64,7 +64,7 @@ test.each([
   expect([healed!.starts.length, failing!.end, failing!.starts.length > 1]).toEqual([1, "", true]);
 });
 
-test("1,000 tasks meet a quota of 10 a second, without `limits`: none is dead", () => {
+test("1,000 tasks meet a quota of 10 a second, without `limits`: none is dead [long]", () => {
   const node = nodeWith();
   node.tickMs = 1_000;
   const random = new Random(1);

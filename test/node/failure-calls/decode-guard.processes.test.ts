@@ -23,7 +23,7 @@ async function runUntilCalled(id: string, names: readonly string[]) {
   return { deaths, payloads: new Map(cell.paid().map((call) => [call.id, call.name])) };
 }
 
-test("a payload whose decode kills the process kills one more, and only its own call lacks the payload", async () => {
+test("a payload whose decode kills the process kills one more, and only its own call lacks the payload [long]", async () => {
   const healthy = Array.from({ length: 8 }, (_, i) => `order-${i}`);
   const { deaths, payloads } = await runUntilCalled("pill", ["pill", "pill", ...healthy]);
   expect(deaths).toBe(2);

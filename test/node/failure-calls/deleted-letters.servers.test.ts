@@ -27,7 +27,7 @@ async function expectOnlyWarning(cell: PaymentCell, text: string): Promise<void>
   expect(cell.output()).not.toMatch(/--dedup-epoch|offsets-lost|foreign-commit|out-of-range/);
 }
 
-test("later failures get their calls after .dead is created again, and after the retention has deleted calls", async () => {
+test("later failures get their calls after .dead is created again, and after the retention has deleted calls [long]", async () => {
   await using cell = await openRefundCell();
   await startReady(cell, ["n1"], ALONE);
   await refund(cell, "old", 10);

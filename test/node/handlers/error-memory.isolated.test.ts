@@ -1,13 +1,14 @@
 import { heapStats } from "bun:jsc";
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { FailureLog } from "../../../src/node/handlers/failure-log.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 
 function heapMb(): number {
   Bun.gc(true);
   return heapStats().heapSize / 1e6;
 }
 
-test.each<[string, (body: string) => Error]>([
+firstInGate<[string, (body: string) => Error]>([
   ["is the message", (body) => new Error(body)],
   ["is cut for the message", (body) => new Error(body.slice(0, 300))],
   ["is cut for a cause", (body) => new Error("w".repeat(600), { cause: new Error(body.slice(0, 300)) })],

@@ -73,7 +73,7 @@ test("J12: a starting node turns to the snapshot instead of reading on through l
   expect(reads.bytes).toBeLessThan(largeBytes / 2);
 });
 
-test("R4: a leader that still reads the journal says so, and yields to a node that has read it", async () => {
+test("R4: a leader that still reads the journal says so, and yields to a node that has read it [long]", async () => {
   await using cell = await OldCell.open(5_000);
   const config = { singleNode: false, minInSync: 1, httpListen: LOCAL };
   const slow = new Reads();

@@ -46,7 +46,7 @@ function growsText(why: string): string {
   return `trimming: topic tasks grows beyond its keeping time of 60 s: ${why}`;
 }
 
-test("finished records go within ten minutes after their seven days, up to the first younger one", () => {
+test("finished records go within ten minutes after their seven days, up to the first younger one [long]", () => {
   inMarkedCell({ keepsMs: WEEK_MS }, (cell) => {
     const nowMs = cell.kafka.settings.wallMs(cell.now);
     send(cell, 0, 10, nowMs - WEEK_MS);

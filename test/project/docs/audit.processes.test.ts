@@ -107,30 +107,33 @@ withJq.test("the export has a line for each payment of ids that came again after
   expect(await exportedIds(cell)).toEqual(paid.sort());
 });
 
-withJq.test("the export has a line for each payment of closed ids that came again after the window", async () => {
-  await using cell = await EmbeddedCell.open();
-  const paid: string[] = [];
-  let lostAnswers = new Set(["closed-twice", "closed-first"]);
-  const execute = ({ id }: Task): void => {
-    paid.push(id);
-    if (lostAnswers.has(id)) throw new OutcomeUnknown("the answer is lost");
-  };
-  await cell.start(tasksOf({ topic: "payouts", execute }), { remember: 100, effectSettleMs: 0, httpListen: LOCAL });
-  async function payAndClose(): Promise<void> {
-    await send(cell, ["closed-twice", "closed-first"]);
-    const close = ["close", "payouts", ...lostAnswers, "--happened", "--data-dir", cell.path];
-    await until(async () => (await vouch([...close, "--dry-run"])).code === 0);
-    expect((await vouch(close)).code).toBe(0);
-  }
-  await payAndClose();
-  await send(cell, idsOf("between", 1_000));
-  await until(() => isCommitted(cell));
-  lostAnswers = new Set(["closed-twice"]);
-  await payAndClose();
-  await until(() => isCommitted(cell));
-  expect(paid).toHaveLength(1_004);
-  expect(await exportedIds(cell)).toEqual(paid.sort());
-});
+withJq.test(
+  "the export has a line for each payment of closed ids that came again after the window [long]",
+  async () => {
+    await using cell = await EmbeddedCell.open();
+    const paid: string[] = [];
+    let lostAnswers = new Set(["closed-twice", "closed-first"]);
+    const execute = ({ id }: Task): void => {
+      paid.push(id);
+      if (lostAnswers.has(id)) throw new OutcomeUnknown("the answer is lost");
+    };
+    await cell.start(tasksOf({ topic: "payouts", execute }), { remember: 100, effectSettleMs: 0, httpListen: LOCAL });
+    async function payAndClose(): Promise<void> {
+      await send(cell, ["closed-twice", "closed-first"]);
+      const close = ["close", "payouts", ...lostAnswers, "--happened", "--data-dir", cell.path];
+      await until(async () => (await vouch([...close, "--dry-run"])).code === 0);
+      expect((await vouch(close)).code).toBe(0);
+    }
+    await payAndClose();
+    await send(cell, idsOf("between", 1_000));
+    await until(() => isCommitted(cell));
+    lostAnswers = new Set(["closed-twice"]);
+    await payAndClose();
+    await until(() => isCommitted(cell));
+    expect(paid).toHaveLength(1_004);
+    expect(await exportedIds(cell)).toEqual(paid.sort());
+  },
+);
 
 withJq.test("the export has one line for each payment after `vouch replay`, with and without ids", async () => {
   await using cell = await EmbeddedCell.open();

@@ -151,7 +151,7 @@ test.concurrent(
 );
 
 test.concurrent(
-  "an attempt that outlasts the call makes it too late, and the task keeps its next attempt",
+  "an attempt that outlasts the call makes it too late, and the task keeps its next attempt [long]",
   async () => {
     const node = await startTask("outlasts");
     const argv = ["cancel", "outlasts", "t", "--dry-run", "--json", "--node", node];

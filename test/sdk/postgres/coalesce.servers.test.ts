@@ -77,7 +77,7 @@ test("enqueue loses no edit, and makes twenty equal payments that have ids or co
   expect(JSON.stringify(printed)).toContain(`sync: coalesced among the executed tasks: ${60 - count("doc")}`);
 });
 
-test("the retry of httpTasks, whose Idempotency-Key the service knows, covers no later edit", async () => {
+test("the retry of httpTasks, whose Idempotency-Key the service knows, covers no later edit [long]", async () => {
   const seen = new Set<string | null>();
   const refused = new Set<string | null>();
   let version = 1;

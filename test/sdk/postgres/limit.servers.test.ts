@@ -63,7 +63,7 @@ test("over HTTP, each open request counts", async () => {
   expect(service.most).toBe(3);
 });
 
-test("under postgresTasks, a task that waits for the limit has no connection", async () => {
+test("under postgresTasks, a task that waits for the limit has no connection [long]", async () => {
   const service = new Service();
   const pool = stack.adopt(new Pool({ connectionString: await startPostgres(stack) }), (each) => each.end());
   await pool.query(TABLE_SQL);

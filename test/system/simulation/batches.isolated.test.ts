@@ -1,6 +1,7 @@
 /** The real `batched` on a whole node, in virtual time. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import type { Run, SimulationSettings } from "./observer.ts";
 import { act, oneNode } from "./one-node.ts";
 import type { Simulation } from "./simulation.ts";
@@ -62,7 +63,7 @@ const TOPICS: Partial<SimulationSettings>[] = [
   { partitions: 6, cellLimits: [{ concurrency: 50 }] },
 ];
 
-test.each(TOPICS)("after one task's Retry-After of an hour, 200 others start within 10 s: %j", (topic) => {
+firstInGate(TOPICS)("after one task's Retry-After of an hour, 200 others start within 10 s: %j", (topic) => {
   const cell = batchedTopic(topic);
   cell.within(() => {
     const refused = refuseOne(cell);
@@ -101,7 +102,7 @@ test("the refused task keeps its time, although a probe has ended the pause [lon
   });
 });
 
-test.each(TOPICS)("a service that refuses every call gets one task every 5 s: %j", (topic) => {
+firstInGate(TOPICS)("a service that refuses every call gets one task every 5 s: %j", (topic) => {
   const cell = batchedTopic(topic);
   cell.within(() => {
     refuseOne(cell);

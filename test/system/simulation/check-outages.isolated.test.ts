@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import type { Task, TaskContext } from "../../../src/tasks/definition/define.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { DEFAULT_RETRY, readLetters } from "./receivers/default-cell.ts";
 import { idsOf, inShop, type Shop, type ShopPlan } from "./replays/shop.ts";
@@ -29,21 +30,21 @@ function outageAlarms({ cell }: Shop): string[] {
   return messages;
 }
 
-test.each([
-  ['"drop"', "drop"],
-  ['"park" [long]', "park"],
-])("after an outage of 70 minutes, tasks are paid that have 30 attempts and %s", (_, onUnknown) => {
-  let isDown = true;
-  const definition = withProvider(() => isDown, { onUnknown, retry: DEFAULT_RETRY, effectSettleMs: 30_000 });
-  inShop({ definition }, async (shop) => {
-    await shop.send(idsOf("pay", 5));
-    await Bun.sleep(70 * MINUTE_MS);
-    expect(outageAlarms(shop)).toEqual([expect.stringMatching(/about pay-\d and 4 more, and no task/)]);
-    isDown = false;
-    await Bun.sleep(MINUTE_MS);
-    expect([shop.paid, await shop.failed(), outageAlarms(shop)]).toEqual([idsOf("pay", 5), [], []]);
-  });
-});
+test.each(["drop", "park"])(
+  "after an outage of 70 minutes, tasks are paid that have 30 attempts and %j [long]",
+  (onUnknown) => {
+    let isDown = true;
+    const definition = withProvider(() => isDown, { onUnknown, retry: DEFAULT_RETRY, effectSettleMs: 30_000 });
+    inShop({ definition }, async (shop) => {
+      await shop.send(idsOf("pay", 5));
+      await Bun.sleep(70 * MINUTE_MS);
+      expect(outageAlarms(shop)).toEqual([expect.stringMatching(/about pay-\d and 4 more, and no task/)]);
+      isDown = false;
+      await Bun.sleep(MINUTE_MS);
+      expect([shop.paid, await shop.failed(), outageAlarms(shop)]).toEqual([idsOf("pay", 5), [], []]);
+    });
+  },
+);
 
 test("in an ordered topic with two attempts, a bad record holds up 2,021 tasks of other keys for a minute or two", () => {
   const READ_AHEAD = 20_000;
@@ -59,7 +60,7 @@ test("in an ordered topic with two attempts, a bad record holds up 2,021 tasks o
   });
 });
 
-test.each([
+firstInGate([
   ["with an id", "pay"],
   ["without an id", null],
 ])("a success on another node, %s, shows that there is no outage", (_, id) => {

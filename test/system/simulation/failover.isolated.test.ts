@@ -43,8 +43,8 @@ describe.each([
     expect(longestWaitMs((loaded) => (freeze(loaded, loaded.leader), loaded.work(5_500)))).toBeLessThan(5_000);
   });
 
-  test.each(HANDLER_TIMES)(
-    "R22: within 0.3 s while a member stops and joins, with handlers of %d ms%s",
+  test.each([10, 300])(
+    "R22: within 0.3 s while a member stops and joins, with handlers of %d ms [long]",
     (handlerMs) => {
       expect(longestWaitMs((loaded) => deploy(loaded, loaded.member), { handlerMs })).toBeLessThan(300);
     },
@@ -58,7 +58,7 @@ describe.each([
   );
 });
 
-test("R16: the log says who was suspected, why, and what was done", () => {
+test("R16: the log says who was suspected, why, and what was done [long]", () => {
   underLoad({}, (loaded) => {
     const { member } = loaded;
     kill(loaded, member);
@@ -167,7 +167,7 @@ test.each([
   });
 });
 
-test("R4: the doubts of a frozen leader are checked within 23.5 s, but not before its quarantine is over", () => {
+test("R4: the doubts of a frozen leader are checked within 23.5 s, but not before its quarantine is over [long]", () => {
   underLoad({}, (loaded) => {
     const { cell } = loaded;
     const since = cell.now;
@@ -180,7 +180,7 @@ test("R4: the doubts of a frozen leader are checked within 23.5 s, but not befor
   });
 });
 
-test("R4: the log says who suspected the leader, why, and who took over", () => {
+test("R4: the log says who suspected the leader, why, and who took over [long]", () => {
   underLoad({}, (loaded) => {
     const { leader } = loaded;
     kill(loaded, leader);
@@ -197,7 +197,7 @@ test("R4: the log says who suspected the leader, why, and who took over", () => 
   });
 });
 
-test("R4: a node whose link to the leader is cut causes no election", () => {
+test("R4: a node whose link to the leader is cut causes no election [long]", () => {
   underLoad({}, (loaded) => {
     const { cell, leader, member } = loaded;
     const { epoch } = cell;
@@ -214,10 +214,10 @@ test("R4: a node whose link to the leader is cut causes no election", () => {
 
 test.each([
   ["at once", 0, true, [false]],
-  ["at once, in a topic with a check [long]", 0, true, [true]],
-  ["after 600 ms [long]", 600, false, [true, false]],
+  ["at once, in a topic with a check", 0, true, [true]],
+  ["after 600 ms", 600, false, [true, false]],
 ])(
-  "R4: a proxy resets all links every 3 s, and they can be opened again %s: no check, nothing parked",
+  "R4: a proxy resets all links every 3 s, and they can be opened again %s: no check, nothing parked [long]",
   (_, downMs, keepsLeader, checks) => {
     for (const hasCheck of checks)
       underLoad({ hasUnnamedTasks: true, settings: { hasCheck } }, (loaded) => {
@@ -240,7 +240,7 @@ test.each([
   },
 );
 
-test("R17: a replaced leader that reaches only Kafka goes on for a lease: the limits hold, and every task runs once", () => {
+test("R17: a replaced leader that reaches only Kafka goes on for a lease: the limits hold, and every task runs once [long]", () => {
   underLoad({ handlerMs: 1_500, settings: { cellLimits: [{ concurrency: 90, perSecond: 50 }] } }, (loaded) => {
     const { cell, leader } = loaded;
     const { core } = cell.nodes.get(leader)!;
@@ -274,7 +274,7 @@ describe.each([...COORDINATORS])("R4: with %s as the coordinator, the first task
     });
   }
 
-  test(`within 4 s after all nodes were stopped${tag}`, () => {
+  test("within 4 s after all nodes were stopped [long]", () => {
     expect(firstStartMs(({ cell }, name) => (cell.fault("drain", name), cell.drain(name)))).toBeLessThan(4_000);
   });
 

@@ -1,6 +1,7 @@
 /** All nodes drain at about the same time (R22). */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { underLoad } from "./failover.ts";
 import { oneNode } from "./one-node.ts";
 import { DEFAULTS } from "./swarm.ts";
@@ -41,7 +42,7 @@ test.each([
 });
 
 // On a busy machine, signals that are sent within 30 ms are handled further apart.
-test.each([
+firstInGate([
   [30, "leader"],
   [80, "leader"],
   [150, "member"],

@@ -1,6 +1,7 @@
 /** What a kill without a restart costs the tasks that did not run at that moment. The options are the defaults. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { underLoad } from "./failover.ts";
 import { parkedByKill, type Work } from "./traffic.ts";
 
@@ -10,7 +11,7 @@ const VICTIMS = ["member", "leader"] as const;
 
 for (const coordinator of ["zookeeper", "kafka"] as const)
   for (const others of [0, 10])
-    test.each([...VICTIMS])(
+    firstInGate([...VICTIMS])(
       `R13: a key goes on within 1 s if its %s is killed 50 ms after its task; ${coordinator}, ${others} others run${others > 0 === (coordinator === "kafka") ? " [long]" : ""}`,
       (victim) => {
         underLoad({ coordinator, settings: { isOrdered: true } }, (loaded) => {

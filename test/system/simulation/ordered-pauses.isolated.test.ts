@@ -5,6 +5,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { formatMetadata, METADATA_BYTES_MAX, parseMetadata } from "../../../src/core/member/partition/metadata.ts";
 import { metadataOf } from "../../core/one-member.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { oneNode } from "./one-node.ts";
 
 beforeAll(loadKeyHash);
@@ -15,7 +16,7 @@ const PLANS = {
   Snooze: { outcome: "failure", snoozeMs: PAUSE_MS },
 } as const;
 
-test.each([
+firstInGate([
   ["Retry-After", "drain", false],
   ["Retry-After", "kill", true],
   ["Snooze", "drain", false],

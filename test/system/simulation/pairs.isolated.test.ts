@@ -1,6 +1,7 @@
 /** Two nodes with `--min-in-sync 1` and otherwise the default options, under load and in virtual time. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { cutFromPeers, deploy, freeze, kill, type LoadedCell, underLoad } from "./failover.ts";
 import { PAIR } from "./pairs.ts";
 
@@ -17,7 +18,7 @@ function expectEachEffectOnce(loaded: LoadedCell): void {
 describe.each(["zookeeper", "kafka"] as const)("two nodes with %s as the coordinator", (coordinator) => {
   const tag = coordinator === "kafka" ? " [long]" : "";
 
-  test.each([...ROLES])(`R4: every new task starts within 1 s after the %s is killed${tag}`, (role) => {
+  firstInGate([...ROLES])(`R4: every new task starts within 1 s after the %s is killed${tag}`, (role) => {
     underLoad({ coordinator, settings: PAIR }, (loaded) => {
       const since = loaded.cell.now;
       kill(loaded, loaded[role]);
@@ -38,20 +39,27 @@ describe.each(["zookeeper", "kafka"] as const)("two nodes with %s as the coordin
   });
 
   test.each([
-    ["closed", 1_000, " [long]"],
-    ["silent", 4_000, tag],
-  ] as const)("R4: their link is %s for 60 s: the leader goes on within %d ms, with no election%s", (how, limitMs) => {
-    underLoad({ coordinator, settings: UNCHECKED }, (loaded) => {
-      const { cell } = loaded;
-      const { now, epoch, groupGeneration } = cell;
-      cutFromPeers(loaded, loaded.member, how);
-      loaded.work(5_000);
-      cell.advance(55_000);
-      expectEachEffectOnce(loaded);
-      expect([cell.epoch, cell.groupGeneration, loaded.events("set-aside")]).toEqual([epoch, groupGeneration + 1, []]);
-      expect(loaded.longestWaitMs(now)).toBeLessThan(limitMs);
-    });
-  });
+    ["closed", 1_000],
+    ["silent", 4_000],
+  ] as const)(
+    "R4: their link is %s for 60 s: the leader goes on within %d ms, with no election [long]",
+    (how, limitMs) => {
+      underLoad({ coordinator, settings: UNCHECKED }, (loaded) => {
+        const { cell } = loaded;
+        const { now, epoch, groupGeneration } = cell;
+        cutFromPeers(loaded, loaded.member, how);
+        loaded.work(5_000);
+        cell.advance(55_000);
+        expectEachEffectOnce(loaded);
+        expect([cell.epoch, cell.groupGeneration, loaded.events("set-aside")]).toEqual([
+          epoch,
+          groupGeneration + 1,
+          [],
+        ]);
+        expect(loaded.longestWaitMs(now)).toBeLessThan(limitMs);
+      });
+    },
+  );
 
   test(`R15: the survivor dies too, and the first node returns alone: every task has its effect once${tag}`, () => {
     underLoad({ coordinator, hasUnnamedTasks: true, settings: PAIR }, (loaded) => {
@@ -100,7 +108,7 @@ test("R15: the leader dies after it has evicted the other node, which lives: eve
   });
 });
 
-test.each([...ROLES])("R19: the %s returns with minInSync 2, and stays out while the other works", (role) => {
+firstInGate([...ROLES])("R19: the %s returns with minInSync 2, and stays out while the other works", (role) => {
   underLoad({ perSecond: 10, settings: PAIR }, (loaded) => {
     const { cell, [role]: name } = loaded;
     kill(loaded, name);

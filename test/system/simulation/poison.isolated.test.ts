@@ -5,6 +5,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { parseMetadata } from "../../../src/core/member/partition/metadata.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { checkers } from "./checkers/index.ts";
 import { DEATHS_MAX, onlyKillersArePoison } from "./checkers/poison.ts";
 import type { Behaviour } from "./handlers.ts";
@@ -124,7 +125,7 @@ const cases: Record<string, Case> = {
   "beside 80 tasks of 20 s [long]": { ...killers(8_000), healthy: 80, healthyMs: 20_000 },
 };
 
-test.each(Object.entries(cases))("R23g: only the task is parked that kills its process %s", (_, given) => {
+firstInGate(Object.entries(cases))("R23g: only the task is parked that kills its process %s", (_, given) => {
   inCell(given, (cell) => {
     const { partitions, headerIds } = cell.settings;
     const produce = (count: number, payload: number): string[] =>

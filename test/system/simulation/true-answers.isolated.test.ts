@@ -5,6 +5,7 @@ import { heldTasks } from "../../../src/node/inspect/held-tasks.ts";
 import { cellText } from "../../../src/admin/text/status-text.ts";
 import { statusOfRecord } from "../../../src/admin/task-state/task-status.ts";
 import { statusWord } from "../../../src/admin/text/story-events.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import type { RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { act } from "./one-node.ts";
@@ -137,7 +138,7 @@ test("70 tasks that wait for a quarantine are named at once, although their node
 
 describe("all is well", () => {
   const patient = { retryDelaysMs: [HOUR_MS] };
-  test.each<[string, Settings, Plan, Plan]>([
+  firstInGate<[string, Settings, Plan, Plan]>([
     ["a user's back-off of an hour", { ...UNCHECKED, ...patient }, { outcome: "failure" }, {}],
     ["that back-off after a refused connection", { ...UNCHECKED, ...patient }, REFUSED, {}],
     ["that back-off and a check", { ...ALONE, ...patient }, REFUSED, {}],
@@ -270,7 +271,7 @@ describe("vouch_topic_runnable", () => {
     });
   }
 
-  test.each<[Settings]>([
+  firstInGate<[Settings]>([
     [{ cellLimits: [{ perSecond: 40 }] }],
     [{ cellLimits: [{ concurrency: 2 }] }],
     [{ perKey: { perSecond: 10 } }],

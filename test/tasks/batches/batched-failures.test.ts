@@ -11,6 +11,7 @@ import {
 } from "../../../src/definitions.ts";
 import { startTestCell } from "../../../src/sdk/testing/index.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 
 const QUICK = { effectSettleMs: 50, retry: { attempts: 5, delaysMs: [20] } };
@@ -125,7 +126,7 @@ test("without a check, one refusal that is returned for all tasks pauses the top
   expect(refusals).toBeGreaterThanOrEqual(2);
 });
 
-test.each([
+firstInGate([
   ["FailedForGood", () => new FailedForGood("no such account"), {}],
   ["NothingHappened", () => new NothingHappened("locked"), {}],
   ["Snooze", () => new Snooze(100), {}],

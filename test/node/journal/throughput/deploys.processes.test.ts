@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { openShop, send, tasksOf } from "../../../admin/dashboard/shop.ts";
 import { dayOf, expectExactThroughDeploys, hasStarts, totalsOf } from "./deploys.ts";
 
-test("the day's counts are exact through a rolling deploy and a stop of all nodes", () =>
+test("the day's counts are exact through a rolling deploy and a stop of all nodes [long]", () =>
   expectExactThroughDeploys(true));
 
 /** Returns false if a full minute came between the work and the kill, so that a tally may have covered the work. */

@@ -5,7 +5,7 @@ import { LOCAL } from "../../../support/embedded-cell.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 import { vouch } from "./billing.ts";
 
-test("a slow count shows how far it is in the journal, and a program that asks the route still gets plain JSON", async () => {
+test("a slow count shows how far it is in the journal, and a program that asks the route still gets plain JSON [long]", async () => {
   await using cell = await OldCell.open(5_000);
   const reads = new Reads();
   await using node = await cell.start(reads, { httpListen: LOCAL });

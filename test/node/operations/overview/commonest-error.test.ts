@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Overview } from "../../../../src/admin/api/overview.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 import { readJson } from "../../../support/typed.ts";
 
@@ -13,7 +14,7 @@ function refuse(message: string): never {
   throw new Error(message);
 }
 
-test.each<[string, (order: Order) => unknown]>([
+firstInGate<[string, (order: Order) => unknown]>([
   [
     "Error: the provider answered 429 for order <n>",
     ({ number }) => refuse(`the provider answered 429 for order ${number}`),

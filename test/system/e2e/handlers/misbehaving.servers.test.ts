@@ -213,7 +213,7 @@ test("R12: an effect takes place 500 ms after its node was killed, and the check
   await cell.ready();
 });
 
-test("R20: checks throw or answer nonsense: they are asked again, and only their valid answers count", async () => {
+test("R20: checks throw or answer nonsense: they are asked again, and only their valid answers count [long]", async () => {
   const texts: Partial<Record<CheckTrick, string>> = {
     throws: '"error":"the provider is down"',
     "throws-nothing": "a non-error was thrown: undefined",

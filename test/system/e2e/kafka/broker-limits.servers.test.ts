@@ -48,27 +48,30 @@ test.concurrent(
   },
 );
 
-test.concurrent("a node reaches its fetch quota: it waits, its status names the quota, and all tasks run", async () => {
-  await javaClient(servers.kafka.brokers, ["quota", "vouch-limited", "102400"]);
-  await withCell({ servers, nodes: 0, partitions: 2 }, async (cell) => {
-    const value = JSON.stringify({ filler: "x".repeat(2_000) });
-    const ids = Array.from({ length: 400 }, (_, index) => `task-${index}`);
-    for (let from = 0; from < ids.length; from += 10)
-      await cell.produce(ids.slice(from, from + 10).map((id, index) => ({ partition: index % 2, id, value })));
-    const node = await cell.addNode({ options: { singleNode: true }, identity: { nodeId: "limited" } });
-    const alarms = new Set<string>();
-    const isDone = async (): Promise<boolean> => {
-      for (const { message } of (await node.status())?.raised ?? []) alarms.add(message);
-      return cell.executed().length >= ids.length;
-    };
-    await cell.waitFor("every task", isDone, 150_000);
-    expect(cell.executed().toSorted()).toEqual(ids.toSorted());
-    expect([...alarms].filter((alarm) => /quota|journal|later/.test(alarm))).toEqual([
-      "Kafka makes this node wait: client vouch-limited has reached its quota (consumer_byte_rate or request_percentage)",
-    ]);
-    expect(cell.output()).not.toMatch(/"alarm":"(journal|later)"|cannot be read|must wait/);
-  });
-});
+test.concurrent(
+  "a node reaches its fetch quota: it waits, its status names the quota, and all tasks run [long]",
+  async () => {
+    await javaClient(servers.kafka.brokers, ["quota", "vouch-limited", "102400"]);
+    await withCell({ servers, nodes: 0, partitions: 2 }, async (cell) => {
+      const value = JSON.stringify({ filler: "x".repeat(2_000) });
+      const ids = Array.from({ length: 400 }, (_, index) => `task-${index}`);
+      for (let from = 0; from < ids.length; from += 10)
+        await cell.produce(ids.slice(from, from + 10).map((id, index) => ({ partition: index % 2, id, value })));
+      const node = await cell.addNode({ options: { singleNode: true }, identity: { nodeId: "limited" } });
+      const alarms = new Set<string>();
+      const isDone = async (): Promise<boolean> => {
+        for (const { message } of (await node.status())?.raised ?? []) alarms.add(message);
+        return cell.executed().length >= ids.length;
+      };
+      await cell.waitFor("every task", isDone, 150_000);
+      expect(cell.executed().toSorted()).toEqual(ids.toSorted());
+      expect([...alarms].filter((alarm) => /quota|journal|later/.test(alarm))).toEqual([
+        "Kafka makes this node wait: client vouch-limited has reached its quota (consumer_byte_rate or request_percentage)",
+      ]);
+      expect(cell.output()).not.toMatch(/"alarm":"(journal|later)"|cannot be read|must wait/);
+    });
+  },
+);
 
 test.concurrent(
   "a program with group.protocol=consumer and a cell never share a group, whichever came first [long]",

@@ -87,32 +87,35 @@ async function alarmOf(node: RunningNode, name: string): Promise<string> {
   return messagesOf(node, name).join();
 }
 
-test.concurrent("a new compacted topic fails doctor, and waits until its definition has allowCompaction", async () => {
-  await using cell = await openCell("compacted-new");
-  await cell.configure("cleanup.policy", "compact");
-  await cell.send("first");
-  expect(await cell.doctor()).toMatchObject({ code: 1, out: expect.stringMatching(/^PROBLEM .* is compacted/m) });
-  expect(await cell.doctor('allowCompaction: true, startAt: "earliest"')).toMatchObject({ code: 0 });
+test.concurrent(
+  "a new compacted topic fails doctor, and waits until its definition has allowCompaction [long]",
+  async () => {
+    await using cell = await openCell("compacted-new");
+    await cell.configure("cleanup.policy", "compact");
+    await cell.send("first");
+    expect(await cell.doctor()).toMatchObject({ code: 1, out: expect.stringMatching(/^PROBLEM .* is compacted/m) });
+    expect(await cell.doctor('allowCompaction: true, startAt: "earliest"')).toMatchObject({ code: 0 });
 
-  const waiting = await cell.start();
-  expect(await alarmOf(waiting, "start-at")).toContain(`topic ${cell.name} waits: it is compacted`);
-  const overview = (): readonly TopicOverview[] => {
-    const status = waiting.status()!;
-    const members = [{ nodeId: status.nodeId, url: "", status, error: "" }];
-    return assessCell(censusOfView({ leader: null, members })).topics;
-  };
-  await waitUntil("the count of its records", () => overview()[0]?.left === 1, 20_000);
-  expect(overview()).toMatchObject([{ topic: cell.name, stuck: false }]);
-  await waiting.stop();
-  expect(cell.ran).toEqual([]);
-  expect((await cell.doctor()).out).not.toContain("has no offsets");
+    const waiting = await cell.start();
+    expect(await alarmOf(waiting, "start-at")).toContain(`topic ${cell.name} waits: it is compacted`);
+    const overview = (): readonly TopicOverview[] => {
+      const status = waiting.status()!;
+      const members = [{ nodeId: status.nodeId, url: "", status, error: "" }];
+      return assessCell(censusOfView({ leader: null, members })).topics;
+    };
+    await waitUntil("the count of its records", () => overview()[0]?.left === 1, 20_000);
+    expect(overview()).toMatchObject([{ topic: cell.name, stuck: false }]);
+    await waiting.stop();
+    expect(cell.ran).toEqual([]);
+    expect((await cell.doctor()).out).not.toContain("has no offsets");
 
-  const allowed = await cell.start({ allowCompaction: true });
-  await cell.hasRun("first");
-  expect([...messagesOf(allowed, "start-at"), ...messagesOf(allowed, "topic-settings")]).toEqual([]);
-});
+    const allowed = await cell.start({ allowCompaction: true });
+    await cell.hasRun("first");
+    expect([...messagesOf(allowed, "start-at"), ...messagesOf(allowed, "topic-settings")]).toEqual([]);
+  },
+);
 
-test.concurrent("a compacted topic that the cell already reads raises an alarm, and its tasks run", async () => {
+test.concurrent("a compacted topic that the cell already reads raises an alarm, and its tasks run [long]", async () => {
   await using cell = await openCell("compacted-old");
   await (await cell.start()).stop();
   await cell.configure("cleanup.policy", "compact");
@@ -123,7 +126,7 @@ test.concurrent("a compacted topic that the cell already reads raises an alarm, 
 });
 
 test.concurrent(
-  "a task that has used half of the retention raises an alarm, also in a topic without a handler",
+  "a task that has used half of the retention raises an alarm, also in a topic without a handler [long]",
   async () => {
     await using cell = await openCell("retention");
     const unhandled = `${cell.name}-unhandled`;
@@ -198,17 +201,20 @@ test.concurrent(
   },
 );
 
-test.concurrent("doctor asks for a startAt if a new topic has records, until the cell has begun with it", async () => {
-  await using cell = await openCell("older");
-  expect(await cell.doctor()).toMatchObject({ code: 0 });
-  await cell.send("older");
-  const { code, out } = await cell.doctor();
-  expect(out).toMatch(/^PROBLEM .* would wait: it has 1 record from before this cell.*set startAt/m);
-  expect(code).toBe(1);
-  expect(await cell.doctor('startAt: "latest"')).toMatchObject({ code: 0 });
-  await (await cell.start()).stop();
-  expect(await cell.doctor()).toMatchObject({ code: 0 });
-});
+test.concurrent(
+  "doctor asks for a startAt if a new topic has records, until the cell has begun with it [long]",
+  async () => {
+    await using cell = await openCell("older");
+    expect(await cell.doctor()).toMatchObject({ code: 0 });
+    await cell.send("older");
+    const { code, out } = await cell.doctor();
+    expect(out).toMatch(/^PROBLEM .* would wait: it has 1 record from before this cell.*set startAt/m);
+    expect(code).toBe(1);
+    expect(await cell.doctor('startAt: "latest"')).toMatchObject({ code: 0 });
+    await (await cell.start()).stop();
+    expect(await cell.doctor()).toMatchObject({ code: 0 });
+  },
+);
 
 test.concurrent("a topic that appears with a retention while the node runs waits too", async () => {
   await using cell = await openCell("appears", true);
@@ -238,7 +244,7 @@ test.concurrent(
 );
 
 test.concurrent(
-  "tasks that were deleted during a stop raise an alarm, although the topic is mended since",
+  "tasks that were deleted during a stop raise an alarm, although the topic is mended since [long]",
   async () => {
     await using cell = await openCell("lost");
     const first = await cell.start();

@@ -8,6 +8,7 @@ import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.
 import type { TaskAdmin, TaskLog, TopicDurability } from "../../../../src/backends/task-log/task-log.ts";
 import { runHere } from "../../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../../support/embedded-cell.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { adminOf, configure, createTaskTopics, createTopics } from "../../../support/foreign-client.ts";
 import { compilePlugin } from "../../../support/servers/kafka-plugin.ts";
 import { type KafkaServer, startKafka } from "../../../support/servers/kafka.ts";
@@ -123,7 +124,7 @@ async function openCell(name: string) {
   };
 }
 
-test.each([
+firstInGate([
   ["terse-days45", { retentionMs: 45 * DAY_MS, partitions: 12 }],
   ["days3", { retentionMs: 7 * DAY_MS }], // the broker's default is accepted, and is longer
   ["size500", { retentionMs: -1, retentionBytes: -1 }],
@@ -134,7 +135,7 @@ test.each([
   expect(await describeTopic(topic)).toMatchObject(expected);
 });
 
-test("the doctor gives no number of partitions until all task topics exist, and then the number that a start makes", async () => {
+test("the doctor gives no number of partitions until all task topics exist, and then the number that a start makes [long]", async () => {
   await using cell = await openCell("counted");
   const module = join(cell.here.path, "tasks.ts");
   const definitions = ["counted", "counted-late"].map(
@@ -181,7 +182,7 @@ test("with 90 days, 2 partitions and segments from 50 MiB, a cell runs a delayed
   expect(await cell.doctor()).toMatch(/^warning .*\.cell: it has one replica/m);
 });
 
-test("under a cap on the retention, a topic that the node creates waits for allowExpiry, as doctor foretells", async () => {
+test("under a cap on the retention, a topic that the node creates waits for allowExpiry, as doctor foretells [long]", async () => {
   const topic = "uncompacted-days90-initial";
   await using cell = await openCell("capped");
   const module = join(cell.here.path, "tasks.ts");

@@ -82,6 +82,15 @@ async function restartAll(cell: LiveCell): Promise<void> {
   }
 }
 
+type Faults = (cell: LiveCell, first: TestNode, second: TestNode) => Promise<void>;
+
+const allFaults: Faults = async (cell, first, second) => {
+  await kill(cell, first);
+  await freeze(cell, second);
+  await partition(cell, first);
+  await restartAll(cell);
+};
+
 needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repeat nothing", () => {
   let secured: SecuredKafka;
   let zookeeper: ZooKeeperServer;
@@ -95,7 +104,7 @@ needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repe
   });
   afterAll(() => Promise.all([secured?.[Symbol.asyncDispose](), zookeeper?.stop()]));
 
-  async function survivesFaults(own: Partial<NodeConfig>, environment: Record<string, string>): Promise<void> {
+  async function survives(faults: Faults, own: Partial<NodeConfig>, environment: Record<string, string>) {
     const servers = { kafka: secured.kafka, zookeeper: { ...zookeeper, address: zookeeper.tlsAddress } };
     const options = { ...own, kafkaCaFile: secured.authority.certFile, handlerTimeoutMs: 120_000 };
     const tasks = { ignoresSignal: true };
@@ -106,10 +115,7 @@ needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repe
         const [first, second] = await cell.start(2, { identity, vouch: NODEJS_COMMAND });
         await cell.startNode({ identity });
         cell.feed(20, () => ({ ms: 200 }));
-        await kill(cell, first!);
-        await freeze(cell, second!);
-        await partition(cell, first!);
-        await restartAll(cell);
+        await faults(cell, first!, second!);
         await cell.ready();
         await cell.stopFeeding();
         await cell.settled();
@@ -122,15 +128,20 @@ needs(PID_NAMESPACE).describe("two nodes on Node.js and one on Bun lose and repe
 
   const FAULTS = "under kill -9, a freeze, a partition and a rolling restart";
 
-  test.concurrent(`${FAULTS}, with ZooKeeper and SCRAM`, () =>
-    survivesFaults(
+  test.concurrent.each<[string, Faults]>([
+    ["under a freeze", freeze],
+    [`${FAULTS} [long]`, allFaults],
+  ])("%s, with ZooKeeper and SCRAM", (_, faults) =>
+    survives(
+      faults,
       { kafkaSaslMechanism: "scram-sha-512", kafkaSaslUsername: USER, zookeeperCaFile: secured.authority.certFile },
       { KAFKA_SASL_PASSWORD: secretOf(USER), ZOOKEEPER_AUTH: `${USER}:${secretOf(USER)}` },
     ),
   );
 
   test.concurrent(`${FAULTS}, with Kafka alone and OAuth [long]`, () =>
-    survivesFaults(
+    survives(
+      allFaults,
       {
         coordinator: "kafka",
         kafkaSaslMechanism: "oauthbearer",

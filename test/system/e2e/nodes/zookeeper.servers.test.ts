@@ -87,7 +87,7 @@ test("R12, R17: ZooKeeper ends the sessions of all nodes one by one, and their r
   });
 });
 
-test("ZooKeeper's data is wiped: every node stops and says what to do, and that works", async () => {
+test("ZooKeeper's data is wiped: every node stops and says what to do, and that works [long]", async () => {
   const { kafka } = await sharedServers();
   const options = { ...PATIENT, drainTimeoutMs: 3_000 };
   await withCell({ ...SETTING, servers: { kafka, zookeeper }, options }, async (cell) => {

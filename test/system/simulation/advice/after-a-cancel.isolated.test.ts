@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { createClient } from "../../../../src/sdk/client/client.ts";
 import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
@@ -33,7 +34,7 @@ describe("ten dead tasks that a slow rerun has not reached are stopped by force"
   const uuids = THIRTY.map((_, i) => `ff000000-0000-4000-8000-${String(i).padStart(12, "0")}`);
   const binary = { taskId: ({ key }: { key: Buffer }) => Buffer.from(key.toString().replaceAll("-", ""), "hex") };
 
-  test.each([
+  firstInGate([
     ["with hashed ids", { hashes: "always" }],
     ["with dead letters from before the ids were hashed", { hashes: "later" }],
     ["with such dead letters, named by their hashes", { hashes: "later", name: hashedTaskId }],

@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { createClient } from "../../../../src/sdk/client/client.ts";
 import { NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -104,7 +105,7 @@ test.each(["not-executed", "executed"] as const)(
   },
 );
 
-test.each([
+firstInGate([
   [{ key: "acme" }, "--waiting --key KEY"],
   [{}, "--waiting"],
   [{}, `${ID} --force`],

@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { NothingHappened, OutcomeUnknown } from "../../../../src/tasks/errors/outcome-errors.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import { readLetters } from "../receivers/default-cell.ts";
@@ -22,7 +23,7 @@ describe("ten retries in doubt", () => {
     ["with limits per key", { limits: { perKey: { concurrency: 1 } } }, ["checked", "cancelled"]],
   ] as const;
 
-  test.each(cases)("%s are stopped by force, and their neighbour runs", (name, options, ends) => {
+  firstInGate(cases)("%s are stopped by force, and their neighbour runs", (name, options, ends) => {
     withBank(options, (cell, bank) => {
       bank.isCheckDown = name !== "in a pause";
       send(cell, [...TEN, "neighbour"]);
@@ -155,7 +156,7 @@ test.each([
 describe("a mistaken rerun", () => {
   const ALL = idsOf("pay", 54);
 
-  test.each([
+  firstInGate([
     ["with a check", { onFailed: () => undefined }],
     ["without a check", NO_CHECK],
     ["with an order", { order: "key" }],

@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Problem } from "../../../../src/admin/api/overview.ts";
 import { loadCommands } from "../../../../src/cli/commands.ts";
 import { runHere } from "../../../cli/run-here.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { BEFORE_NEW, FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, ORDERED } from "../receivers/default-cell.ts";
@@ -165,7 +166,7 @@ test("vouch status prints the hot partition and the advice", () => {
   });
 });
 
-test.each<[string, Load, number]>([
+firstInGate<[string, Load, number]>([
   ["as it is", {}, 12],
   ["on twice the nodes", { nodes: 6 }, 12],
   ["with three times the concurrency", { definition: { concurrency: 6 } }, 36],

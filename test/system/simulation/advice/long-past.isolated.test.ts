@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../../src/tasks/errors/outcome-errors.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
@@ -73,7 +74,7 @@ const PASTS: Readonly<Record<string, readonly (readonly [Step, (() => unknown)?]
 };
 
 for (const [name, past] of Object.entries(PASTS))
-  test.each(["cancel", "reschedule"])(`after ${name}, a %s works, and the check is asked`, (action) => {
+  firstInGate(["cancel", "reschedule"])(`after ${name}, a %s works, and the check is asked`, (action) => {
     let work: (() => unknown) | undefined;
     const trouble: Trouble = { work: () => work!(), check: () => (work === loseAnswer ? "unknown" : "not-executed") };
     inIncident(trouble, true, (cell, service) => {

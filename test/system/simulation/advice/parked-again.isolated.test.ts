@@ -69,7 +69,7 @@ test("so do tasks whose ids were sent again before the rerun, with hashed ids", 
     expect(listFailed(cell)).toEqual(before);
   }));
 
-test("a rerun that has waited in .later for a check that is down keeps the error too", () => {
+test("a rerun that has waited in .later for a check that is down keeps the error too [long]", () => {
   let isDown = false;
   const check = (): string => {
     if (isDown) throw new Error("HTTP 503");

@@ -1,6 +1,7 @@
 /** The times that commands print and read. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
 import { type Bank, idsOf, NO_CHECK, say, withBank } from "./bank.ts";
@@ -61,7 +62,7 @@ test("the times that `vouch task` prints for the ends of the first and the last 
     expect(bank.paid.size).toBe(40);
   }));
 
-test.each<[string, (ms: number) => string]>([
+firstInGate<[string, (ms: number) => string]>([
   ["a span", () => "15m"],
   ["a span with ago", () => "15 min ago"],
   ["a time without a zone", (ms) => new Date(ms).toISOString().slice(0, 16)],

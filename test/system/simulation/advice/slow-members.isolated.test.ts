@@ -78,8 +78,8 @@ test("a member whose event loop keeps blocking is named", () => {
 
 test.each<[string, (scene: Scene) => void]>([
   ["recovers", ({ cell }) => cell.network.healAll()],
-  ["is stopped [long]", ({ cell, member }) => cell.drain(member)],
-])("the leader is not blamed for a slow member, also after that member %s", (_, repair) => {
+  ["is stopped", ({ cell, member }) => cell.drain(member)],
+])("the leader is not blamed for a slow member, also after that member %s [long]", (_, repair) => {
   atWork(3, 5, (scene) => {
     delay(scene.cell, scene.member, 1_000);
     scene.cell.advance(10_000);
@@ -100,7 +100,7 @@ test.each<[string, (scene: Scene) => readonly string[]]>([
   });
 });
 
-test("no member is blamed for one pause, or for its restart", () => {
+test("no member is blamed for one pause, or for its restart [long]", () => {
   atWork(3, 5, (scene) => {
     const { cell, member, leader } = scene;
     freeze(cell, member, 900);

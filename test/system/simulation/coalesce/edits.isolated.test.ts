@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { batched, FailedForGood, NothingHappened, Snooze, type Task } from "../../../../src/definitions.ts";
 import { generateId } from "../../../../src/tasks/records/generated-id.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { act } from "../lives/live.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { type Documents, withDocuments } from "./documents.ts";
@@ -39,7 +40,7 @@ async function editTwice(documents: Documents, between: () => unknown = () => {}
 /** The key's rate holds the second task back until the retry, which has the lower offset, is due. */
 const RETRY_FIRST = { limits: { perKey: { perSecond: 0.1 } } };
 
-test.each<[string, object, () => Error]>([
+firstInGate<[string, object, () => Error]>([
   ["a failure", {}, () => new NothingHappened("no")],
   ["a failure with `retry`", { retry: { attempts: 5, delaysMs: [2_000] } }, () => new NothingHappened("no")],
   ["a failure that uses no attempt", {}, () => REFUSED],
@@ -52,7 +53,7 @@ test.each<[string, object, () => Error]>([
 });
 
 // The first attempts fail 1,000 ms after their sends, and so about 500 ms after the second edits.
-test.each([
+firstInGate([
   ["drain", 0],
   ["drain", 490],
   ["drain", 1_000],
@@ -185,10 +186,10 @@ test.each([{}, { retry: { attempts: 5, delaysMs: [1_000] } }])("a debounce index
 });
 
 test.each<[string, object]>([
-  ["a long delay [long]", { retry: { attempts: 5, delaysMs: [20_000] } }],
+  ["a long delay", { retry: { attempts: 5, delaysMs: [20_000] } }],
   ["a short delay", { retry: { attempts: 5, delaysMs: [4_000] } }],
 ])(
-  "after a restart, no retry covers a later edit, although no commit could list them all: %s",
+  "after a restart, no retry covers a later edit, although no commit could list them all: %s [long]",
   (_, more) => {
     withDocuments({ definition: () => more }, async (documents) => {
       const { cell, versions, indexed } = documents;

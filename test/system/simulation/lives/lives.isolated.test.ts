@@ -16,8 +16,8 @@ import {
 
 beforeAll(loadKeyHash);
 
-/** A cell with a check, outages and late effects, and a calm one in which the remedies find more to act on. */
-const QUICK_SEEDS = [29, 11];
+/** A calm cell, in which the remedies find much to act on. */
+const QUICK_SEEDS = [11];
 const FIRST_SEED = Number(process.env["TEST_FIRST_SEED"] ?? 1);
 const LONG_SEEDS = Array.from({ length: 2_000 / LIVES_PER_CELL }, (_, index) => FIRST_SEED + index);
 const SHRINKS_MS = 60_000;

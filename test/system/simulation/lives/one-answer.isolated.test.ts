@@ -147,7 +147,7 @@ test("a call goes on waiting for another record when two look-ups fail, minutes 
   });
 });
 
-test("a call waits for a snoozed record for an hour, and that uses no attempt", () => {
+test("a call waits for a snoozed record for an hour, and that uses no attempt [long]", () => {
   const expectCallsAfter = (ms: number, calls: string[]) => async (shop: Shop) => {
     await Bun.sleep(ms);
     expect(shop.calls).toEqual(calls);

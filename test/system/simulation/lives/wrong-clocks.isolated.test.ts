@@ -36,22 +36,22 @@ for (const aheadMs of [2_000, -2_000, HOUR_MS])
     const clocksMs = [0, 0, 0].with(node, aheadMs);
     const setting = `clocks ${clocksMs.join()}${aheadMs === 2_000 && node === 1 ? "" : " [long]"}`;
 
-    test.each([
-      [5, ""],
-      [9, " [long]"],
-    ])(`30 tasks use up %d attempts, 1 s apart, and are dead: ${setting}%s`, (attempts) => {
-      const calls = new Set<string>();
-      const options = {
-        retry: { attempts, delaysMs: [1_000] },
-        onFailed: ({ id }: { id: string }) => void calls.add(id),
-      };
-      const answers = play(clocksMs, options, async (client, id) => {
-        await client.send(TOPIC, 1, { id });
-        await Bun.sleep(attempts * 4_000);
-        return ask(client, id);
-      });
-      expect([answers, calls.size]).toEqual([["dead dead dead"], IDS.length]);
-    });
+    test.each([5, 9])(
+      `30 tasks use up %d attempts, 1 s apart, and are dead: clocks ${clocksMs.join()} [long]`,
+      (attempts) => {
+        const calls = new Set<string>();
+        const options = {
+          retry: { attempts, delaysMs: [1_000] },
+          onFailed: ({ id }: { id: string }) => void calls.add(id),
+        };
+        const answers = play(clocksMs, options, async (client, id) => {
+          await client.send(TOPIC, 1, { id });
+          await Bun.sleep(attempts * 4_000);
+          return ask(client, id);
+        });
+        expect([answers, calls.size]).toEqual([["dead dead dead"], IDS.length]);
+      },
+    );
 
     test(`quick reschedules, a cancel and a new send show at once: ${setting}`, () => {
       const answers = play(clocksMs, {}, async (client, id) => {

@@ -6,6 +6,7 @@ import type { Task, TaskContext } from "../../../../src/tasks/definition/define.
 import { FailedForGood, NothingHappened, Snooze } from "../../../../src/tasks/errors/outcome-errors.ts";
 import type { ActionProgress } from "../../../../src/admin/api/actions.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
@@ -178,7 +179,7 @@ test.each(["t", null])('a handler hangs and ends within the wait: "aborted", als
   });
 });
 
-test.each([
+firstInGate([
   ["ends at once", 4_005],
   ["ends later", 12_000],
   ["is killed with its node", 600_000],

@@ -4,6 +4,7 @@ import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { reportRejection } from "../../../../src/node/lifecycle/rejections.ts";
 import { batched } from "../../../../src/tasks/batches/batched.ts";
 import { SENDS_BEFORE_EFFECT } from "../../../../src/tasks/loading/resolve.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { vouch } from "../advice/terminal.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
@@ -107,7 +108,7 @@ function play({ definition = {}, shop: own = {}, ...plan }, use) {
 const BLIND = { shop: { isBlind: true } };
 
 describe('a check that always says "not-executed"', () => {
-  test.each([
+  firstInGate([
     ["one node", { nodes: 1 }],
     ["three nodes", {}],
     ["three nodes, with Kafka as the coordinator", { coordinator: "kafka" }],
@@ -127,7 +128,7 @@ describe('a check that always says "not-executed"', () => {
     }),
   );
 
-  test.each([
+  firstInGate([
     ["three nodes", {}, undefined],
     ["three nodes, of which only the killed one has run tasks", {}, 0],
     ["the only node", { nodes: 1 }, 0],
@@ -349,7 +350,7 @@ describe("a right check", () => {
     });
   });
 
-  test.each([
+  firstInGate([
     ["the cell's rate", { perSecond: 0.2 }, 4_900],
     ["its key's rate", { perKey: { perSecond: 0.2 } }, 4_800],
     ["the cell's concurrency", { concurrency: 1 }, 10],
@@ -413,7 +414,7 @@ describe("a check that does not send the handler's follow-up", () => {
     }),
   );
 
-  test.each([
+  firstInGate([
     ["at once", 0],
     ["only after the task has waited in .later", 20_000],
   ])("parks no task that has sent before its effect, if the check finds it %s", (_, lagMs) =>

@@ -5,6 +5,7 @@ import type { Task, TaskFailure } from "../../../../src/tasks/definition/define.
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { JournalOutcome } from "../../../../src/core/protocol/outcomes.ts";
 import { hashedTaskId } from "../../../../src/tasks/records/task-id.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, type Shop, type ShopPlan } from "../replays/shop.ts";
 import { PARTITIONS } from "./default-cell.ts";
@@ -209,7 +210,7 @@ test("a death behind a slow task is closed while that task still runs", () =>
     expect([closed(shop), shop.refunds, shop.paid]).toEqual([["a"], ["a"], []]);
   }));
 
-test.each(["a", null])("a death that a kill puts in doubt is not closed while its check is down; id: %p", (id) => {
+firstInGate(["a", null])("a death that a kill puts in doubt is not closed while its check is down; id: %p", (id) => {
   let isDown = true;
   const check = () => (isDown ? Promise.reject(new Error("down")) : "unknown");
   inClosingShop({ definition: () => ({ check }) }, async (shop) => {

@@ -29,7 +29,7 @@ class Provider {
   }
 }
 
-test("two minutes of 500s kill none of 200 payments with a check", () => {
+test("two minutes of 500s kill none of 200 payments with a check [long]", () => {
   const provider = new Provider();
   inDefaultCell({ definitions: provider.define() }, (cell) => {
     for (let i = 0; i < 200; i++) {

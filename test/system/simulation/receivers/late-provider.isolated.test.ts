@@ -5,6 +5,7 @@ import { createClient } from "../../../../src/sdk/client/client.ts";
 import type { Task, TaskContext } from "../../../../src/tasks/definition/define.ts";
 import { FailedForGood, NothingHappened } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { rejectOnAbort } from "../../../../src/util/waiting.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -156,7 +157,7 @@ describe.each([
       [afterMs, First.isLost, "cancelled", 0] as const,
     ]);
 
-    test.each(cases)("of an operator after %d ms outwaits the provider (%d): %s", (afterMs, first, outcome, count) =>
+    firstInGate(cases)("of an operator after %d ms outwaits the provider (%d): %s", (afterMs, first, outcome, count) =>
       play(options, {}, ({ cell, runs, paid }) => {
         cell.produce(0, "t", first, { key: "k" });
         cell.advance(afterMs);
@@ -168,7 +169,7 @@ describe.each([
       }),
     );
 
-    test.each(cases)("of a client after %d ms outwaits the provider (%d): %s", (afterMs, first, outcome, count) =>
+    firstInGate(cases)("of a client after %d ms outwaits the provider (%d): %s", (afterMs, first, outcome, count) =>
       play(options, { hasHttp: true, nodes: 1 }, ({ cell, runs, paid }) => {
         cell.produce(0, "t", first, { key: "k" });
         cell.advance(afterMs);

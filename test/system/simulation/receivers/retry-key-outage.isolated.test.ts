@@ -33,12 +33,12 @@ function inCell(own: object, nodes: number, use: (cell: Simulation) => void): vo
 }
 
 // After 200 s of refusals, all tasks wait for five minutes, and no node hears of the key meanwhile.
-for (const [refusedMs, othersAtMs, handlerTimeoutMs, tag] of [
+for (const [refusedMs, othersAtMs, handlerTimeoutMs, how] of [
   [90_000, 150_000, 60_000, ""],
-  [90_000, 150_000, 29_900, ", also by handlerTimeoutMs [long]"],
-  [200_000, 450_000, 60_000, " [long]"],
+  [90_000, 150_000, 29_900, ", also by handlerTimeoutMs"],
+  [200_000, 450_000, 60_000, ""],
 ] as const)
-  test(`a key whose 200 tasks are refused for ${refusedMs} ms, and then time out, takes half the slots${tag}`, () => {
+  test(`a key whose 200 tasks are refused for ${refusedMs} ms, and then time out, takes half the slots${how} [long]`, () => {
     const receiver = new Receiver();
     let simulation: Simulation;
     let isRefusing = true;

@@ -1,6 +1,7 @@
 /** R28: while starts are scarce, a small customer waits about one start for each busy key. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "./default-cell.ts";
@@ -18,7 +19,7 @@ const FIVE: Tenants = {
   smallAtMs: [15_000, 37_000],
 };
 
-test.each<[string, Partial<Tenants>]>([
+firstInGate<[string, Partial<Tenants>]>([
   ["a topic's limit of 10", {}],
   ["handlers that end one by one", { isUneven: true }],
   ["a topic's rate", { options: { limits: { perSecond: 1, perKey } }, handlerMs: 50 }],

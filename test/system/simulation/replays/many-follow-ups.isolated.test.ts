@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import { FailedForGood, Snooze, type Task, type TaskContext } from "../../../../src/definitions.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { NEW_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, type Shop } from "./shop.ts";
 
@@ -62,7 +63,7 @@ async function chargeDelayed(shop: Shop, { ids }: Billing) {
   await Bun.sleep(10_000);
 }
 
-test.each([
+firstInGate([
   ["5,000 at once", 5_000, {}, {}],
   ["200 with hashed ids of their own, one by one", 200, { hasIds: true, isSerial: true }, { journalIds: "hashed" }],
 ] as const)(
@@ -78,7 +79,7 @@ test.each([
   },
 );
 
-test.each([500, 5_000])("if the cell has forgotten %d follow-ups, the answer says how many it held back", (count) => {
+firstInGate([500, 5_000])("if the cell has forgotten %d follow-ups, the answer says how many it held back", (count) => {
   const billing = new Billing();
   inShop({ receipts: billing.invoices, config: { remember: count + 100 } }, async (shop) => {
     await billing.run(shop, count);
@@ -142,7 +143,7 @@ test("a cancelled follow-up is not revived although the index has evicted the ro
   });
 });
 
-test.each(["are delayed", "wait in a pause", "were omitted"])(
+firstInGate(["are delayed", "wait in a pause", "were omitted"])(
   "a replay that awaits each send takes about as long as a first run, if 300 follow-ups %s",
   (how) => {
     inShop({}, async (shop) => {

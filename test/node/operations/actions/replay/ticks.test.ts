@@ -92,8 +92,8 @@ test("a failed replay of a run blocks the others until it is closed, and a wrong
 
 test.each([
   ["a forced cancel of the run", [ID, "--force"]],
-  ["cancel --reruns [long]", ["--reruns"]],
-])("a replay that waits blocks the others, and %s stops it", async (_, cancel) => {
+  ["cancel --reruns", ["--reruns"]],
+])("a replay that waits blocks the others, and %s stops it [long]", async (_, cancel) => {
   await using cell = await EmbeddedCell.open();
   const { vouch, billed } = await afterBadRun(cell);
   await vouch("pause", "--why", "to look");
