@@ -48,6 +48,7 @@ export interface AdminOptions {
   readonly coordinator: Coordinator;
   readonly taskLog: TaskLog;
   readonly consumer: Omit<ConsumerOptions, "topics">;
+  readonly singleNode: boolean;
   readonly minInSync: number;
   readonly recordBytesMax: number;
   readonly journalIds: "readable" | "hashed";

@@ -67,6 +67,18 @@ test("trigger runs the tick of a chosen time once, and again only if it has died
   expect(await cell.settle()).toHaveLength(5);
 });
 
+test("trigger and wait get their answers right after a jump of the clock", async () => {
+  const billing = await startBilling();
+  await using cell = billing.cell;
+  for (const month of [1, 2, 3, 4, 5]) {
+    const { id } = await cell.trigger("billing", "monthly", `2024-0${month}-01T03:00+0${month < 4 ? 1 : 2}:00`);
+    await cell.skip(60_000);
+    expect((await cell.wait("billing", id)).outcome).toBe("executed");
+    await cell.skip(60_000);
+  }
+  expect(billing.billed).toHaveLength(5);
+});
+
 test("trigger refuses what the command refuses, and knows the ticks that skip has run", async () => {
   const billing = await startBilling();
   await using cell = billing.cell;

@@ -13,7 +13,7 @@ import { escapedJson } from "../../../util/escape.ts";
 import type { NodeWith } from "../node-handle.ts";
 
 interface RouteContext {
-  readonly node: NodeWith<"names", "journal">;
+  readonly node: NodeWith<"names" | "options", "journal">;
   readonly act: ActionRunner;
 }
 
