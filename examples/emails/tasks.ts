@@ -22,6 +22,7 @@ export default defineTasks<Email>({
       body: JSON.stringify(task.payload),
       redirect: "manual", // the error of a second request says nothing about the first
       headers: { connection: "close" }, // a reused connection that the server has just closed would park the mail
+      keepalive: false, // Bun would still take a connection that other code has left open
       signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
     }).catch((error) => {
       const { syscall } = error.cause?.errors?.[0] ?? error.cause ?? error; // Node.js wraps the error of each address

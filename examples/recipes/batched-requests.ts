@@ -7,7 +7,8 @@ export default defineTasks<{ url: string; body: string }>({
   onUnknown: "park",
   execute: batched((tasks, context) => {
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(10_000)]);
-    const options = { method: "POST", headers: { connection: "close" }, redirect: "manual", signal } as const;
+    const headers = { connection: "close" };
+    const options = { method: "POST", headers, keepalive: false, redirect: "manual", signal } as const;
     return Promise.allSettled(tasks.map(({ payload: { url, body } }) => fetch(url, { ...options, body })));
   }),
 });

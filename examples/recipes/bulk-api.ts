@@ -11,6 +11,7 @@ export default defineTasks<{ email: string }>({
       method: "POST",
       body,
       headers: { connection: "close" },
+      keepalive: false,
       redirect: "manual",
       signal,
     }).catch((error) => {

@@ -15,6 +15,7 @@ export default defineTasks<{ to: string; text: string }>({
       method: "POST",
       body: JSON.stringify(payload),
       headers: { connection: "close" }, // a reused connection that the mailer has just closed would park the mail
+      keepalive: false, // Bun would still take a connection that other code has left open
       redirect: "manual", // the error of a second request says nothing about the first
       signal,
     }).catch((error) => {

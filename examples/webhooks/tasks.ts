@@ -41,8 +41,8 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
   signal.throwIfAborted();
   const response = await fetch(task.payload.url, {
     method: "POST",
-    // The id is the same in every attempt. A reused connection may be closing, which would put the event in doubt.
-    headers: { "webhook-id": task.id, connection: "close" },
+    headers: { "webhook-id": task.id, connection: "close" }, // the id is the same in every attempt
+    keepalive: false, // Bun needs this too: a reused connection may be closing, which would put the event in doubt
     body: JSON.stringify(task.payload.event),
     redirect: "manual", // the answer to a second request says nothing about the first
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),

@@ -51,7 +51,8 @@ test("each module that has an effect is in a trial", () => {
 test("no example, and no task module of the manual, uses what only Bun has", () => {
   const examples = filesIn(["examples/**/*.{ts,js}"]).filter((file) => !/node_modules|\/dist\//.test(file));
   const usesBun = (code: string): boolean =>
-    /\bBun\.\w|["/]bun[":]|import\.meta\.(dir|path|file)\b|\b(keepalive|timeout): false/.test(code);
+    /\bBun\.\w|["/]bun[":]|import\.meta\.(dir|path|file)\b|\btimeout: false/.test(code) ||
+    (code.includes("keepalive: false") && !code.includes('connection: "close"')); // Node.js ignores the first
   expect(examples.filter((file) => usesBun(read(file)))).toEqual([]);
   expect(filesIn(FILES).filter((file) => modulesIn(file).some(usesBun))).toEqual([]);
 });

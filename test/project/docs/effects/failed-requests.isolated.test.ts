@@ -98,6 +98,8 @@ describe.each(PARKING)("%s:", (name) => {
         request.on("data", (chunk) => (bodies += chunk)).on("end", () => response.end("done"));
       }),
     );
+    // Other code leaves a connection too. The `fetch` of Node.js has no option that avoids it.
+    if (process.versions["bun"] !== undefined) await (await fetch(service.url)).text();
     expect(await outcomesOf(name, service.url, 59)).toEqual(Array(59).fill(success));
     expect(bodies.match(/sent-twice/g)).toHaveLength(59);
   });
