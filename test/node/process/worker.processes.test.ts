@@ -77,6 +77,11 @@ test.concurrent.each([
   expect(ended).toEqual({ code: 2, said: [], log: expect.stringContaining(text) });
 });
 
+test.concurrent("a worker warns of a variable in .env that its runtime reads only at the start", async () => {
+  const { log } = await run(WORKER, { files: { ...READER, ".env": "NODE_EXTRA_CA_CERTS=ca.pem\nNODE_ENV=staging" } });
+  expect(log.match(/\w+ in .env comes too late/g)).toEqual(["NODE_EXTRA_CA_CERTS in .env comes too late"]);
+});
+
 test.concurrent("a worker that is given a path says what to write", async () => {
   const files = { "worker.mjs": 'import { runWorker } from "vouch"; await runWorker("./payments.ts");' };
   expect(await run(WORKER, { files })).toMatchObject({ code: 2, log: expect.stringContaining("() => import(") });
@@ -134,4 +139,21 @@ test.concurrent.each([
   node.kill("SIGTERM");
   expect(await node.exited).toBe(0);
   expect(await node.left()).toEqual({ committed: 4, parked: "" });
+});
+
+test.concurrent("a second call of runWorker is refused, and the node of the first one drains", async () => {
+  const files = {
+    ...moduleWith('async execute() { say("begin"); await until("go"); }'),
+    "worker.mjs": `import { runWorker } from "vouch";
+      process.on("SIGUSR2", () => void runWorker(() => import("./payments.ts")));
+      await runWorker(() => import("./payments.ts"));`,
+  };
+  await using node = await startApplication(WORKER, { files, tasks: 10 });
+  await node.waitFor("said", "begin", 10);
+  node.kill("SIGUSR2");
+  await node.waitFor("log", "SIGTERM: draining");
+  await node.write("go");
+  expect(await node.exited).toBe(2);
+  expect(node.read("log")).toContain("runWorker: expected one call in a process");
+  expect(await node.left()).toEqual({ committed: 10, parked: "" });
 });
