@@ -170,13 +170,13 @@ export class CheckTester {
   judgeNotExecuted(record: TaskRecord): Distrust | undefined {
     const { misses, possibleMisses } = this.#missTest;
     const distrust = this.#judge(misses, possibleMisses);
-    if (distrust === undefined || readReplay(record, this.type.topic) === null) {
+    const replay = distrust === undefined ? null : readReplay(record, this.type.topic);
+    if (replay === null) {
       this.#hasRefused ||= distrust === "wrong";
       return distrust;
     }
     const ofReplay = this.#judge(misses.filter(isConclusive), possibleMisses.filter(isConclusive));
-    if (ofReplay === undefined) this.#missTest.beginReplay(this.#options.now());
-    return ofReplay;
+    return ofReplay ?? (this.#missTest.admitsReplay(replay.id, this.#options.now()) ? undefined : "untested");
   }
 
   #judge(misses: readonly SampledTask[], possibleMisses: readonly SampledTask[]): Distrust | undefined {

@@ -9,7 +9,8 @@
  * A run that has left an uncaught error proves less. If an analytics call has failed, the check is blind. If the payment
  * itself was not awaited and has failed, the check is right, and the task needs a replay. Only an operator can tell
  * which. So such a miss counts against every answer but that for a replay. The replay then puts the operator's word to
- * the test: its runs are samples, and their misses count in full, so a blind check stops it after three.
+ * the test: its runs are samples, and their misses count in full. Three tasks go first, and the others wait for what
+ * these show. So a blind check repeats three effects on a node, however many slots the topic has.
  */
 import type { SampledTask } from "../../backends/coordinator/check-findings.ts";
 import type { Evidence } from "./evidence.ts";
@@ -30,6 +31,9 @@ export class MissTest {
   readonly #stored = new Set<Sample>();
   /** When a replay first relied on the check in spite of misses, by the node's monotonic clock. */
   #replayedAt = Infinity;
+  /** The last tasks of replays that were let through since then, and when the newest was. */
+  #trials: readonly string[] = [];
+  #trialAt = -Infinity;
   /** Called at a hit, after which this test needs no open sample any more. */
   readonly #onHit: () => void;
 
@@ -90,6 +94,7 @@ export class MissTest {
     this.#hitAtMs = atMs;
     this.#budget = this.#lastMiss = null;
     this.#replayedAt = Infinity;
+    this.#trials = [];
     this.#stored.clear();
     this.#onHit();
     this.#evidence.change(addHit(atMs));
@@ -112,11 +117,20 @@ export class MissTest {
     return run.hasStrayError && endedAt < this.#replayedAt ? { ...name, hasStrayError: true } : name;
   }
 
-  /** Call this when a replay relies on a "not-executed" that would not be believed for another task. */
-  beginReplay(now: number): void {
-    if (!this.isOpen || this.#replayedAt !== Infinity) return;
-    this.#replayedAt = now;
-    this.#budget = new SampleBudget();
+  /**
+   * Whether a replay may rely on a "not-executed" that would not be believed for another task. A run that fails gives no
+   * sample, so after the first three, one more may each minute.
+   */
+  admitsReplay(taskId: string, now: number): boolean {
+    if (!this.isOpen || this.#trials.includes(taskId)) return true;
+    if (this.#trials.length >= MISSES_MAX && now < this.#trialAt + SAMPLE_INTERVAL_MS) return false;
+    if (this.#trials.length === 0) {
+      this.#replayedAt = now;
+      this.#budget = new SampleBudget();
+    }
+    this.#trials = [...this.#trials, taskId].slice(-MISSES_MAX);
+    this.#trialAt = now;
+    return true;
   }
 
   /**

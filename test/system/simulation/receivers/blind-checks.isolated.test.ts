@@ -262,7 +262,7 @@ describe("a handler that always leaves an uncaught error", () => {
     }));
 
   test("has its replay stopped after three tasks, if the check is blind after all", () =>
-    play({ shop: ANALYTICS, nodes: 1, definition: { concurrency: 1 } }, ({ cell, send, paidTwice, parked }) => {
+    play({ shop: ANALYTICS, nodes: 1 }, ({ cell, send, paidTwice, parked }) => {
       const ids = send(Meets.success, 10);
       cell.advance(40_000);
       act(cell, cell.names[0], { action: "replay", ids });
