@@ -11,13 +11,15 @@
  */
 import type { ScheduleRecord } from "../../backends/coordinator/coordinator.ts";
 import type { Cron } from "../../tasks/definition/schedules/cron.ts";
-import { isInOutage, OUTAGES_MAX, RECENT_TICKS, withUnsentTicks } from "./recent-ticks.ts";
+import { isExtraTick, isInOutage, OUTAGES_MAX, RECENT_TICKS, withUnsentTicks } from "./recent-ticks.ts";
 
 type Missed = NonNullable<ScheduleRecord["missed"]>;
 type Span = Missed["spans"][number];
 
 /** All schedules of a cell share so many spans, because the topic list must fit into one ZooKeeper node. */
 const CELL_SPANS_MAX = 2_000;
+/** Likewise the made-up ticks in `triggeredMs`, of which one `trigger --missed` leaves 1,000. */
+const CELL_MADE_UP_MAX = 10_000;
 
 /** Leaves out the ticks of an earlier cron text: nobody can trigger them. */
 export function readMissed(record: ScheduleRecord, ticks: Cron): Missed {
@@ -78,12 +80,19 @@ export function withMadeUpTick(record: ScheduleRecord, ticks: Cron, tickMs: numb
   return { ...record, missed: { ...known, spans, sendingMs, hasMore: known.hasMore && spans.length > 0 } };
 }
 
-/** Forgets the oldest spans beyond the record's share, in a cell with so many `schedules`. */
+/** Forgets the oldest spans and made-up ticks beyond the record's share, in a cell with so many `schedules`. */
 export function withinShare(record: ScheduleRecord, schedules: number): ScheduleRecord {
-  const { missed } = record;
-  const spansMax = Math.max(OUTAGES_MAX, Math.floor(CELL_SPANS_MAX / Math.max(1, schedules)));
-  if (missed === undefined || missed.spans.length <= spansMax) return record;
-  return { ...record, missed: { ...missed, spans: missed.spans.slice(-spansMax), hasMore: true } };
+  const { missed, triggeredMs = [] } = record;
+  if (missed === undefined) return record;
+  const shareOf = (cellMax: number): number => Math.max(OUTAGES_MAX, Math.floor(cellMax / Math.max(1, schedules)));
+  const spans = missed.spans.slice(-shareOf(CELL_SPANS_MAX));
+  const madeUp = triggeredMs.filter((ms) => !isExtraTick(ms) && ms <= missed.throughMs && !hasTick(missed.spans, ms));
+  const oldest = new Set(madeUp.slice(0, -shareOf(CELL_MADE_UP_MAX)));
+  return {
+    ...record,
+    missed: { ...missed, spans, hasMore: missed.hasMore || spans.length < missed.spans.length },
+    ...(oldest.size > 0 && { triggeredMs: triggeredMs.filter((ms) => !oldest.has(ms)) }),
+  };
 }
 
 function withoutTick(spans: readonly Span[], tickMs: number, ticks: Cron): Span[] {

@@ -34,6 +34,11 @@ export function withUnsentTicks(
   return { ...record, [kind]: times.slice(-RECENT_TICKS) };
 }
 
+/** See `extraTickMs`. */
+export function isExtraTick(tickMs: number): boolean {
+  return tickMs % 2 === 1;
+}
+
 export function isInOutage({ outages = [] }: ScheduleRecord, tickMs: number): boolean {
   return outages.some(({ fromMs, toMs }) => fromMs <= tickMs && tickMs <= toMs);
 }

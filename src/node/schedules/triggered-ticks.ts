@@ -47,10 +47,6 @@ export function extraTickMs(record: ScheduleRecord | undefined, nowMs: number): 
   return ms + 1 - (ms % 2);
 }
 
-export function isExtraTick(tickMs: number): boolean {
-  return tickMs % 2 === 1;
-}
-
 /** The triggered ticks that the next one replaces, unless one of them is unfinished. */
 export function oldTriggeredTicks(record: ScheduleRecord | undefined): readonly number[] {
   return record?.triggeredMs?.slice(0, 1 - TRIGGERED_MIN) ?? [];

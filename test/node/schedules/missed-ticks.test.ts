@@ -55,6 +55,15 @@ test("1,200 runs that were made up stay so, although the record keeps 1,000 trig
   expect(listed(record)).toBe("1 1202");
 });
 
+test("100 schedules that have made up 1,000 runs each still fit into one ZooKeeper node", () => {
+  const triggeredMs = Array.from({ length: 1_000 }, (_, minute) => at(minute + 1));
+  const missed = { spans: [], throughMs: at(1_000), sendingMs: [], hasMore: false };
+  const outages = [{ fromMs: at(1), toMs: at(1_000) }];
+  const record = withinShare({ ...BEGUN, throughMs: at(1_001), outages, missed, triggeredMs }, 100);
+  expect(100 * JSON.stringify(record).length).toBeLessThan(500_000);
+  expect([listed(record), record.triggeredMs!.at(-1)]).toEqual(["", at(1_000)]);
+});
+
 test("the outages and triggers of 0.11.0 count, and it makes no run get lost", () => {
   const mixed = [50, 60].reduce(missInOldRelease, [10, 20, 30, 40].reduce(miss, BEGUN));
   const triggered = [11, 50].reduce((record, minute) => withTriggeredTick(record, at(minute), []), mixed);

@@ -10,9 +10,8 @@ import type { ScheduleRecord } from "../../../backends/coordinator/coordinator.t
 import { hasFailed, type MissedRuns, type ScheduleRun, type ScheduleRuns } from "../../../admin/api/schedules.ts";
 import { tickId } from "../../../tasks/records/tick.ts";
 import { withMadeUpTick } from "../../schedules/missed-ticks.ts";
-import { listLastTicks, noteOfTick, RECENT_TICKS } from "../../schedules/recent-ticks.ts";
+import { isExtraTick, listLastTicks, noteOfTick, RECENT_TICKS } from "../../schedules/recent-ticks.ts";
 import { progressKey } from "../../schedules/schedule-step.ts";
-import { isExtraTick } from "../../schedules/triggered-ticks.ts";
 import { endsWithin, yieldToEventLoop } from "../../../util/waiting.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { findMissedRuns } from "./missed-runs.ts";
