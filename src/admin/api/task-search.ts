@@ -51,6 +51,11 @@ export interface SearchPage extends Omit<ListPage, "tasks"> {
   readonly sampleKeys?: readonly SampleKey[];
 }
 
+export const END_FORGOTTEN: TaskStatus = {
+  state: "unknown",
+  text: "unknown: it waits no more, but its id has other records, and the cell has forgotten how this one ended",
+};
+
 /**
  * Adds a page to the pages before it, and keeps the newest task first. Two pages can have the same task, if it was
  * found through its copies in side topics.
@@ -63,8 +68,24 @@ export function mergePages(before: SearchPage | null, { sampleKeys, ...page }: S
   return {
     ...page,
     ...(earlier && sampleKeys && { sampleKeys: [...earlier, ...sampleKeys.filter(isOfNewTopic)] }),
-    tasks: [...tasks.values()].sort((a, b) => sentMs(b) - sentMs(a)),
+    tasks: withEachSuccessOnce([...tasks.values()].sort((a, b) => sentMs(b) - sentMs(a))),
     records: (before?.records ?? 0) + page.records,
     troubles: [...new Set([...(before?.troubles ?? []), ...page.troubles])],
   };
+}
+
+/**
+ * Once a record of `<topic>.later` is gone, the journal knows its send only by the payload. So several sends with equal
+ * payloads can claim one success, which would read as two payments. So do all sends of an id on a node of 0.11.0. The
+ * record that has run keeps the success, or else the newest. `tasks` begins with the newest.
+ */
+function withEachSuccessOnce(tasks: readonly FoundTask[]): FoundTask[] {
+  const successes = new Set(tasks.map(({ place }) => place));
+  return tasks.map((task) => {
+    const { outcome, statusFrom, ...rest } = task;
+    if (statusFrom === undefined || (outcome !== "executed" && outcome !== "checked")) return task;
+    if (successes.has(statusFrom)) return { ...rest, ...END_FORGOTTEN };
+    successes.add(statusFrom);
+    return task;
+  });
 }

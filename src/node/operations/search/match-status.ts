@@ -2,7 +2,7 @@
 import { originOf } from "../../../admin/api/sends.ts";
 import type { TaskRecordReport, TaskReport } from "../../../admin/api/task-answer.ts";
 import { positionText, type TaskEnd } from "../../../admin/api/task-end.ts";
-import type { FoundTask } from "../../../admin/api/task-search.ts";
+import { END_FORGOTTEN, type FoundTask } from "../../../admin/api/task-search.ts";
 import type { TaskStatus } from "../../../admin/api/task-story.ts";
 import { deriveIdState } from "../../../admin/task-state/id-state.ts";
 import { currentRecord, rowsOfNodes } from "../../../admin/task-state/task-merge.ts";
@@ -29,15 +29,11 @@ interface KnownId {
   readonly report: TaskReport;
   readonly records: readonly TaskRecordReport[];
   readonly rows: readonly TaskEnd[];
-  /** Only the position of the match has found anything. */
+  /** The dedup window has forgotten the id since the match had its row. The id may have succeeded anew since. */
   readonly isForgotten: boolean;
 }
 
 const ERROR_LENGTH_MAX = 200;
-const END_FORGOTTEN: TaskStatus = {
-  state: "unknown",
-  text: "unknown: it waits no more, but its id has so many records that the cell has forgotten how this one ended",
-};
 
 export async function statusOfMatch(match: KeyMatch, sources: StatusSources): Promise<MatchStatus> {
   const place = positionText(match);
@@ -96,11 +92,15 @@ async function lookUpId(match: KeyMatch, sources: StatusSources): Promise<KnownI
     ? null
     : await sources.lookUp.report({ topic, id: `${topic}@any:${partition}:${offset}` });
   const records = new Map([...byId, ...(byPlace?.records ?? [])].map((record) => [positionText(record), record]));
+  const rows = rowsOfNodes([...report.nodes, ...(byPlace?.nodes ?? [])]).filter(isOfTask);
+  // The dedup index keeps the first rows of an id for as long as it knows the id.
+  const ownMs = Date.parse(records.get(place)?.end?.at ?? "");
+  const isBeforeAll = byId.every(({ end }) => end === null || Date.parse(end.at) > ownMs);
   return {
     report,
     records: await withOrigins([...records.values()], sources),
-    rows: rowsOfNodes([...report.nodes, ...(byPlace?.nodes ?? [])]).filter(isOfTask),
-    isForgotten: byId.length === 0,
+    rows,
+    isForgotten: byId.length === 0 || (isBeforeAll && deriveIdState(rows).state === "executed"),
   };
 }
 

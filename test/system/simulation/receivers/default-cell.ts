@@ -37,7 +37,7 @@ export interface CellPlan {
   readonly coordinator?: CoordinatorKind;
   readonly laterSnapshots?: SimulationSettings["laterSnapshots"];
   /** Replaces settings of the simulated world. */
-  readonly world?: Partial<Pick<SimulationSettings, "spanMax" | "oneHost">>;
+  readonly world?: Partial<Pick<SimulationSettings, "spanMax" | "oneHost" | "remember">>;
   /** Decides the moments of the world's events. */
   readonly seed?: number | undefined;
   /** Called before the nodes start. */
