@@ -12,6 +12,8 @@ export interface SeenRecord {
   /** Only for a dead or parked task: its `asOf`, and whether it was marked as `cancelled`. */
   readonly asOf?: number | undefined;
   readonly isCancelled?: boolean | undefined;
+  /** Only for a delayed task: its due time. A reschedule does not replace another time that somebody has set since. */
+  readonly dueAt?: string | undefined;
 }
 
 /** With `only`, an action by id leaves the id's other records alone. */

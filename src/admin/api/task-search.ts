@@ -27,6 +27,8 @@ export interface FoundTask extends TaskStatus {
   readonly statusFrom?: string;
   /** The original record's timestamp, in ISO 8601; null if it has none. */
   readonly sentAt: string | null;
+  /** Only for a delayed task, if it is known. */
+  readonly dueAt?: string;
   /** Only for a call of `onFailed`: the task that it is about. */
   readonly failedTask?: RelatedTask;
   /** Only if it was sent as urgent. */

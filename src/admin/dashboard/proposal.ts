@@ -7,7 +7,7 @@ import type { OperatorLimit } from "../api/topic-status.ts";
 export function selectTasks(tasks: readonly NamedTask[]): { readonly ids: string[]; readonly only: SeenRecord[] } {
   return {
     ids: [...new Set(tasks.map(({ id }) => id))],
-    only: tasks.map(({ origin, asOf, isCancelled }) => ({ origin, asOf, isCancelled })),
+    only: tasks.map(({ origin, asOf, isCancelled, dueAt }) => ({ origin, asOf, isCancelled, dueAt })),
   };
 }
 

@@ -117,3 +117,27 @@ test.each([45_000, 450])(
     expect(/"cents": (\d+)/.exec(await payload.innerText())![1]).toBe(String(cents));
   },
 );
+
+test("Run now on a task's page or row does not overrule a colleague who has put the task off since [long]", async () => {
+  const putOff = async (runAt: string): Promise<string> => {
+    const body = JSON.stringify({ action: "reschedule", topic: "invoices", ids: ["inv-10"], runAt, by: "bob" });
+    const headers = { "content-type": "application/json" };
+    return (await fetch(`${cell.nodes[0]!.url}/actions`, { method: "POST", headers, body })).text();
+  };
+  const isRefused = async (year: number): Promise<void> => {
+    await putOff(`${year}-01-01T00:00:00Z`);
+    await tab.confirm("Run it now");
+    await tab.shows("somebody has rescheduled it meanwhile", tab.dialog.locator(".results"));
+    await tab.press("Done");
+  };
+  await cell.waitFor("no entry", async () => (await delayed()) === 0);
+  await sendDelayed("inv-10", 10);
+  await tab.go("task", { id: "inv-10" });
+  await tab.press("Run now");
+  await isRefused(2100);
+  await tab.go("list", { state: "delayed" });
+  await rowOf(10).getByRole("checkbox").check();
+  await tab.press("Run 1 now");
+  await isRefused(2101);
+  expect(cell.effectsOf("inv-10")).toEqual([]);
+});

@@ -17,6 +17,8 @@ export interface Row extends Pick<
   readonly state?: { readonly word: string; readonly tone: Tone } | undefined;
   readonly canCancel?: boolean;
   readonly canReschedule?: boolean;
+  /** Only in the search by key, where `at` is the time of the send. */
+  readonly dueAt?: string | null;
 }
 
 export function failureRow(task: FailedTask): Row {
@@ -58,8 +60,9 @@ export function isSelectable({ origin, failure, canCancel = false }: Row): boole
 }
 
 /** Only for a row that is selectable. */
-export function toNamedTask({ id, origin, preview = null, failure }: Row): NamedTask {
-  return { id, origin: origin!, preview, ...(failure && { asOf: failure.asOf, isCancelled: "cancelled" in failure }) };
+export function toNamedTask({ id, origin, preview = null, failure, canReschedule, at, dueAt = at }: Row): NamedTask {
+  const seen = failure && { asOf: failure.asOf, isCancelled: "cancelled" in failure };
+  return { id, origin: origin!, preview, ...seen, ...(canReschedule && dueAt !== null && { dueAt }) };
 }
 
 /** Rows with one target are ticked together, so that nobody acts on one record of an id and overlooks the other. */

@@ -156,6 +156,6 @@ async function requestPage(body: object, signal: AbortSignal): Promise<SearchPag
 }
 
 function toRow(task: FoundTask): Row {
-  const { place: origin, sentAt: at, state, failedTask } = task;
-  return taskRow({ ...task, origin, at, canReschedule: state === "delayed" }, failedTask !== undefined);
+  const { place: origin, sentAt: at, dueAt = null, state, failedTask } = task;
+  return taskRow({ ...task, origin, at, dueAt, canReschedule: state === "delayed" }, failedTask !== undefined);
 }

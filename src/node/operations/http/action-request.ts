@@ -48,7 +48,7 @@ const limitedAt: Field = {
 const reruns: Field = { expected: '"also" or "only"', accepts: (value) => value === "also" || value === "only" };
 const asOf: Field = { expected: "the asOf of a group or task, an integer", accepts: Number.isSafeInteger };
 const only: Field = {
-  expected: `a list of 1 to ${IDS_MAX} records like {"origin":"mails:0:17"}, which may also have asOf and isCancelled`,
+  expected: `a list of 1 to ${IDS_MAX} records like {"origin":"mails:0:17"}, which may also have asOf, isCancelled and dueAt`,
   accepts: (value) => Array.isArray(value) && value.length >= 1 && value.length <= IDS_MAX && value.every(isSeenRecord),
 };
 
@@ -221,7 +221,8 @@ function isId(value: unknown): value is string {
 
 function isSeenRecord(value: unknown): boolean {
   if (!isObject(value)) return false;
-  const { origin, asOf: offset = 0, isCancelled = false, ...unknown } = value;
+  const { origin, asOf: offset = 0, isCancelled = false, dueAt, ...unknown } = value;
+  if (dueAt !== undefined && (typeof dueAt !== "string" || Number.isNaN(Date.parse(dueAt)))) return false;
   const isPosition = typeof origin === "string" && /^[\w.-]+:\d+:\d+$/.test(origin);
   return isPosition && asOf.accepts(offset) && flag.accepts(isCancelled) && Object.keys(unknown).length === 0;
 }

@@ -23,7 +23,7 @@ export interface StatusSources extends OriginSource {
   readonly nowMs: number;
 }
 
-type MatchStatus = TaskStatus & Pick<FoundTask, "statusFrom" | "failure">;
+type MatchStatus = TaskStatus & Pick<FoundTask, "statusFrom" | "failure" | "dueAt">;
 
 interface KnownId {
   readonly report: TaskReport;
@@ -64,17 +64,18 @@ export async function statusOfMatch(match: KeyMatch, sources: StatusSources): Pr
     status.state === "delayed" && (hasOtherSends || status.isRetrying) ? await findDelayed(match, sources) : undefined;
   if (stored === null) return END_FORGOTTEN;
   if (stored?.stop) return { state: "delayed", text: `waits for its end; ${stoppedText(stored.stop)}`, ...from };
+  const dueAt = live === null ? end?.moved?.dueAt : null;
+  const marks = { ...from, ...(dueAt && status.state === "delayed" && { dueAt }) };
   if (status.isRetrying && status.state !== "running") {
     const lastRun = collectDetails(known.report).runs.findLast(({ kind }) => kind === "run");
     const error = ((stored ?? lastRun)?.error ?? "").slice(0, ERROR_LENGTH_MAX).toWellFormed();
-    const dueAt = live === null ? end?.moved?.dueAt : null;
     const next =
       dueAt && retryText({ attempts: end!.attempts, attemptsMax: sources.attemptsMaxOf(match.topic) }, dueAt);
     const text = dueAt ? `waits for ${next || `a retry at ${timeText(dueAt)}`}` : status.text;
-    return { ...status, ...from, text: error === "" ? text : `${text}, after ${error}` };
+    return { ...status, ...marks, text: error === "" ? text : `${text}, after ${error}` };
   }
   const isPlainWait = isUnread || (current === own && end?.moved === undefined && (live ?? end)?.attempts === 0);
-  return { ...(isPlainWait ? withDueTime(status, match, sources.nowMs) : status), ...from };
+  return { ...(isPlainWait ? withDueTime(status, match, sources.nowMs) : status), ...marks };
 }
 
 async function lookUpId(match: KeyMatch, sources: StatusSources): Promise<KnownId> {
@@ -132,7 +133,8 @@ async function findDelayed(
 }
 
 /** No row says when a plain delay ends, but the record does. */
-function withDueTime(status: TaskStatus, { runAtMs }: KeyMatch, nowMs: number): TaskStatus {
+function withDueTime(status: TaskStatus, { runAtMs }: KeyMatch, nowMs: number): MatchStatus {
   const waits = (status.state === "waiting" || status.state === "delayed") && runAtMs > nowMs;
-  return waits ? { state: "delayed", text: `waits for its time, ${timeText(runAtMs)}` } : status;
+  if (!waits) return status;
+  return { state: "delayed", text: `waits for its time, ${timeText(runAtMs)}`, dueAt: new Date(runAtMs).toJSON() };
 }

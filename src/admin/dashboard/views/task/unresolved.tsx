@@ -26,12 +26,13 @@ export function UnresolvedButtons({ story, task }: Props): VNode {
   const cancelled = task.cancelled === undefined ? 0 : 1;
   const named = { id, origin, preview: task.record?.value ?? null };
   const tasks = [{ ...named, asOf, isCancelled: cancelled > 0 }];
+  const delayed = [{ ...named, dueAt: task.dueAt ?? undefined }];
   const selection = { ...selectTasks(tasks), group, asOf };
   return (
     <div class="buttons">
       {kind === "delayed" ? (
         <>
-          {!waitsForKey && <ActionButton proposal={{ action: "run-now", topic, tasks: [named] }} label="Run now" />}
+          {!waitsForKey && <ActionButton proposal={{ action: "run-now", topic, tasks: delayed }} label="Run now" />}
           <ActionButton
             proposal={{ action: "cancel", topic, tasks: listCancellable(story, topic, id, origin) }}
             label="Cancel task"

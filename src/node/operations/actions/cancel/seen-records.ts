@@ -23,6 +23,8 @@ export class SeenRecords {
   /** The operator's ids, by stored id. Other ids pass, such as those of the replays that a forced cancel stops. */
   readonly #ids: ReadonlyMap<string, string>;
   readonly #origins: Set<string>;
+  /** The due times that the operator has seen, by origin. */
+  readonly #dueTimes: ReadonlyMap<string, number>;
   /** The records that were left out, by origin. */
   readonly #inBacklog = new Map<string, FoundRecord>();
   readonly #inLater = new Map<string, LaterRecord>();
@@ -31,6 +33,14 @@ export class SeenRecords {
     this.#view = view;
     this.#ids = view.lazyIndex.index.byStoredId(only === undefined ? [] : ids);
     this.#origins = new Set(only?.map(({ origin }) => origin));
+    this.#dueTimes = new Map(only?.flatMap(({ origin, dueAt }) => (dueAt ? [[origin, Date.parse(dueAt)]] : [])));
+  }
+
+  /** Whether the task waits for a time that a reschedule has set, and that the operator has not seen. */
+  hasUnseenTime({ task, due }: LaterRecord): boolean {
+    if (task?.isRescheduled !== true || due !== null) return false;
+    const seenMs = this.#dueTimes.get(this.#view.positionText([task.origin.partition, task.origin.offset]));
+    return seenMs !== undefined && seenMs !== task.dueAtMs;
   }
 
   ofBacklog(found: readonly FoundRecord[]): FoundRecord[] {
