@@ -3651,41 +3651,57 @@ var init_take_over = __esm(() => {
 
 // src/node/process/worker.ts
 async function runAsWorker(tasks, options, loadRunner) {
+  if (isWorker)
+    return refuseSecondCall();
+  isWorker = true;
   takeOverProcess();
   try {
     if (Object(tasks) !== tasks || tasks instanceof URL)
       throw new VouchError("usage", `runWorker: expected a function, as in ${EXAMPLE}, got ${shownField(tasks)}`);
     const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
     const isImported = typeof tasks !== "function" && !("then" in tasks);
-    const late = isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : [];
-    const run = await loadRunner();
-    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, [
+    const allWarnings = [
       ...permissionWarnings(),
       ...warnings,
-      ...late
-    ]));
+      ...changed.filter((name) => READ_AT_START.test(name)).map(startVariableWarning),
+      ...isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : []
+    ];
+    const run = await loadRunner();
+    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, allWarnings));
   } catch (error) {
     process.stderr.write(`${failureText(error)}
 `);
     exitSoon(exitCodeOf(error));
   }
 }
+function refuseSecondCall() {
+  process.stderr.write(`runWorker: expected one call in a process, got a second; give the first a list of all definitions
+`);
+  process.once("exit", () => process.exitCode = ExitCode.usage);
+  process.kill(process.pid, "SIGTERM");
+  return new Promise(() => {});
+}
 function permissionWarnings() {
   if (process.permission?.has("fs.read", import_node_path.resolve(".env")) !== false)
     return [];
   return ["node --permission does not let this worker look for .env; if it has one, add --allow-fs-read=.env"];
 }
+function startVariableWarning(name) {
+  return `${name} in .env comes too late for this worker, whose runtime has started; to do: set it where you start the process`;
+}
 function lateVariablesWarning(names) {
   return `the tasks were imported before ${names.join(", ")} got ${names.length === 1 ? "its value" : "their values"} from .env, ` + `so code at the top level of a module has read something else; to do: pass a function, as in ${EXAMPLE}`;
 }
-var import_node_path, EXAMPLE = 'runWorker(() => import("./tasks.ts"))';
+var import_node_path, EXAMPLE = 'runWorker(() => import("./tasks.ts"))', READ_AT_START, isWorker = false;
 var init_worker = __esm(() => {
   import_node_path = require("node:path");
   init_env_files();
   init_errors();
+  init_exit_code();
   init_values();
   init_ending();
   init_take_over();
+  READ_AT_START = /^(NODE_(EXTRA_CA_CERTS|OPTIONS|USE_ENV_PROXY|USE_SYSTEM_CA)|UV_THREADPOOL_SIZE)$/;
 });
 
 // src/tasks/sending/send-error.ts

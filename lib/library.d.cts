@@ -2113,12 +2113,14 @@ export declare interface Runs {
  * Makes this process a worker, on Node.js 26 or newer, or on Bun. It does what `vouch run` does: it loads the `.env`
  * files, takes missing options from the variables, drains on a signal, and handles uncaught errors.
  *
- *     await runWorker(() => import("./payments.ts"));
- *
  * Never rejects. It resolves when the node has stopped or could not start. The process then ends within a second, with
  * the exit code of `vouch run`.
  *
  * @param tasks a function that imports the task module, so that the module sees the variables of `.env`
+ * @example
+ * ```js
+ * await runWorker(() => import("./payments.ts"));
+ * ```
  */
 export declare function runWorker(tasks: WorkerTasks, options?: StartNodeOptions): Promise<void>;
 
@@ -2296,8 +2298,8 @@ export declare interface StandardSchema<Output = unknown> {
 }
 
 /**
- * Starts a node in this process, on Node.js 26 or newer, or on Bun. Resolves when the node is registered at its coordinator. While a server does not
- * answer, the node waits. Stop the node with `stop()`, `await using` or the signal.
+ * Starts a node in this process, on Node.js 26 or newer, or on Bun. Resolves when the node is registered at its
+ * coordinator. While a server does not answer, the node waits. Stop the node with `stop()`, `await using` or the signal.
  *
  * For a process that only runs tasks, use `runWorker`, which does the last three of these for you.
  *
@@ -2783,7 +2785,7 @@ export declare interface TaskRecordReport {
     readonly topic: string;
     readonly partition: number;
     readonly offset: number;
-    /** Only for a record of `<topic>.later`: the position of the record that was sent. See `sends.ts`. */
+    /** Only for a record of `<topic>.later`: the position of the record that was sent. */
     readonly origin?: string;
     readonly taskId: string | null;
     readonly asked: boolean;
