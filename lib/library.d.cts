@@ -3006,6 +3006,7 @@ export declare interface TopicStatus {
         readonly calls: number;
         readonly agesMs: readonly number[];
         readonly sinceSuccessMs: number;
+        readonly timeoutMs: number;
     };
     /** Only while the topic is new, and waits (alarm `start-at`): the records that it would run. Each node counts all. */
     readonly unread?: number;

@@ -6,8 +6,11 @@
  *
  * A healthy topic can look alike, so all of this must hold:
  * - Several handlers are slow, and not one long task.
- * - The topic had a usual time before they began, which a young cell lacks. Long jobs of the last hour are part of it.
+ * - They take five times the topic's usual time before they began. Long jobs of the last hour are part of that.
  * - No task has succeeded since they became overdue. If long jobs gradually fill the slots, short ones end beside them.
+ *
+ * After a deploy, and in a quiet topic, no usual time is known. Then the handlers must have used a third of their time
+ * limit, and it is only a notice, because they may always take that long.
  */
 import { RUN_BOUNDS_MS } from "../../core/histogram.ts";
 import type { TopicOverview } from "../api/overview.ts";
@@ -23,6 +26,7 @@ const SLOW_FACTOR = 5;
 /** So many must run, unless the topic has fewer slots. */
 const CALLS_MIN = 5;
 const USUAL_RUNS_MIN = 20;
+const SLOW_SHARE_OF_TIMEOUT = 1 / 3;
 /** A result can wait this long for the event loop. */
 const LATE_MS = 100;
 
@@ -34,19 +38,31 @@ export function slowHandlersProblem({ topic, slots }: TopicOverview, census: Cen
   const ageMs = agesMs[SLOW_RUNS_MIN - 1];
   // A hidden node may be at work.
   if (ageMs === undefined || calls < Math.min(CALLS_MIN, slots) || absent.some(({ kind }) => kind === "hidden")) return;
-  const usualMs = findUsualMs(histories, topic, agesMs[0]!);
+  const knownMs = findUsualMs(histories, topic, agesMs[0]!);
+  const timeoutMs = Math.max(...nodes.map((each) => each.timeoutMs));
+  const usualMs = knownMs ?? (timeoutMs * SLOW_SHARE_OF_TIMEOUT) / SLOW_FACTOR;
   const slowMs = Math.max(SLOW_MS_MIN, SLOW_FACTOR * usualMs);
   if (ageMs < slowMs || nodes.some((each) => each.agesMs[0]! - each.sinceSuccessMs > usualMs + LATE_MS)) return;
   if (histories.some((each) => recentSamples(each, topic, slowMs).some(({ executed }) => executed > 0))) return;
-  const text =
-    `The handlers of ${topic} take far longer than usual: ${counted(calls, "call")} in flight, the oldest for over ` +
-    `${durationText(agesMs[0]!)}`;
-  const advice = `They usually end within ${measuredText(usualMs)}. Look at the service that they call. To see the tasks: vouch list ${topic} --state running`;
-  return { ...problem("warning", text, advice), tasks: calls };
+  const inFlight = `${counted(calls, "call")} in flight, the oldest for over ${durationText(agesMs[0]!)}`;
+  const look = `at the service that they call. To see the tasks: vouch list ${topic} --state running`;
+  const found =
+    knownMs === undefined
+      ? problem(
+          "notice",
+          `The handlers of ${topic} do not end: ${inFlight}`,
+          `If they usually end sooner, look ${look}`,
+        )
+      : problem(
+          "warning",
+          `The handlers of ${topic} take far longer than usual: ${inFlight}`,
+          `They usually end within ${measuredText(knownMs)}. Look ${look}`,
+        );
+  return { ...found, tasks: calls };
 }
 
-/** The time within which the successful runs of the last hour have ended. Infinity if few had ended `agoMs` ago. */
-function findUsualMs(histories: readonly NodeHistory[], topic: string, agoMs: number): number {
+/** The time within which the successful runs of the last hour have ended. Undefined if few had ended `agoMs` ago. */
+function findUsualMs(histories: readonly NodeHistory[], topic: string, agoMs: number): number | undefined {
   const counts = new Float64Array(RUN_BOUNDS_MS.length + 1);
   let earlier = 0;
   for (const { uptimeMs, samples } of histories)
@@ -62,5 +78,5 @@ function findUsualMs(histories: readonly NodeHistory[], topic: string, agoMs: nu
     }
   let longer = 0;
   const bucket = counts.findLastIndex((count) => (longer += count) >= SLOW_RUNS_MIN);
-  return earlier < USUAL_RUNS_MIN ? Infinity : (RUN_BOUNDS_MS[bucket] ?? Infinity);
+  return earlier < USUAL_RUNS_MIN ? undefined : (RUN_BOUNDS_MS[bucket] ?? Infinity);
 }

@@ -7,7 +7,8 @@ import type { SimulationSettings } from "./observer.ts";
 import { act } from "./one-node.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "./partition-numbers.ts";
 import { SimulatedProducer } from "./task-log/producer.ts";
-import { HOUR_MS, watch, type WatchedCell } from "./watched-cell.ts";
+import { createSettings } from "./traffic.ts";
+import { HOUR_MS, watch, type WatchedCell, WORK } from "./watched-cell.ts";
 
 beforeAll(loadKeyHash);
 
@@ -220,6 +221,20 @@ describe("handlers that take far longer than usual", () => {
       expect(send(times(9, 67_000), 20_000)).toStartWith(SLOW);
       expect(send([], 45_000)).toStartWith(SLOW);
       expect(send([], 5_000)).toBe("All well");
+    }),
+  );
+
+  test.each([0, 5])("get a notice at a third of their time limit if only %d tasks have ended since a deploy", (ended) =>
+    watch({ ...ONE_NODE, timing: { ...createSettings(WORK).timing, handlerTimeoutMs: 60_000 } }, {}, (watched) => {
+      const send = sender(watched);
+      send(times(ended, 40), 10_000);
+      send(times(9, 55_000), 15_000);
+      expect(watched.problems).toEqual([]);
+      send([], 10_000);
+      const text = expect.stringContaining(`The handlers of ${FIRST_TOPIC} do not end: 9 calls in flight`);
+      expect(watched.problems).toMatchObject([{ level: "notice", text }]);
+      send([], 40_000);
+      expect(watched.problems).toEqual([]);
     }),
   );
 

@@ -62,14 +62,15 @@ export class TopicSampler {
       const waitTimes = times.waiting.snapshot();
       const runTimes = times.running.snapshot();
       const schedules = sources.schedules?.statusOf(topic.topic) ?? [];
-      const failuresOf = sources.tasks?.find((type) => type.topic === topic.topic)?.failuresOf;
+      const type = sources.tasks?.find((each) => each.topic === topic.topic);
+      const { failuresOf, handlerTimeoutMs: timeoutMs = Number.MAX_SAFE_INTEGER } = type ?? {};
       const defined = { ...(schedules.length > 0 && { schedules }), ...(failuresOf && { failuresOf }) };
       // A node without a success counts from its start.
       const sinceSuccessMs = Math.round(now - Math.max(0, succeededAt));
       const runs = sinceSuccessMs >= SLOW_MS_MIN ? sources.runner.attempts.inTopic(number) : [];
       const unread = sources.unreadRecords?.get(topic.topic);
       const waits = {
-        ...(runs.length > 0 && { longRuns: { ...describeCalls(runs, now), sinceSuccessMs } }),
+        ...(runs.length > 0 && { longRuns: { ...describeCalls(runs, now), sinceSuccessMs, timeoutMs } }),
         ...(unread !== undefined && { unread }),
       };
       return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...defined, ...waits };
