@@ -8839,7 +8839,7 @@ var init_redrive = __esm(() => {
 });
 
 // src/core/protocol/outcomes.ts
-var JournalOutcome, DedupClass, CLASSES, CLASS_OF, MOVES;
+var JournalOutcome, DedupClass, CLASSES, CLASS_OF, NAMES, MOVES;
 var init_outcomes = __esm(() => {
   JournalOutcome = {
     executed: 1,
@@ -8913,6 +8913,7 @@ var init_outcomes = __esm(() => {
   CLASS_OF = new Uint8Array(256);
   for (const [name, outcomeClass] of Object.entries(CLASSES))
     CLASS_OF[JournalOutcome[name]] = outcomeClass;
+  NAMES = new Map(Object.entries(JournalOutcome).map(([name, end]) => [end, name]));
   MOVES = {
     [JournalOutcome.dead]: { to: "dead" },
     [JournalOutcome.deadUnclear]: { to: "dead" },

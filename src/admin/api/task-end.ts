@@ -4,7 +4,7 @@
  */
 import { formatPartition } from "../../core/protocol/identity.ts";
 import type { DecisionAction } from "../../core/protocol/decisions.ts";
-import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { EndName } from "../../core/protocol/outcomes.ts";
 import type { MoveReason, Runs } from "../../core/protocol/runs.ts";
 import type { Operator, Trigger } from "../../core/protocol/operator.ts";
 
@@ -24,8 +24,6 @@ export const DISPLAY_OUTCOMES = [
   "decided",
 ] as const;
 export type DisplayOutcome = (typeof DISPLAY_OUTCOMES)[number];
-
-type EndName = keyof typeof JournalOutcome;
 
 export interface TaskEnd {
   readonly topic: string;
@@ -125,13 +123,6 @@ const DISPLAY_OUTCOME_BY_END: Readonly<Record<EndName, DisplayOutcome>> = {
   rescheduled: "later",
   doubtKept: "decided",
 };
-
-const NAMES = new Map<number, EndName>(Object.entries(JournalOutcome).map(([name, end]) => [end, name as EndName]));
-
-/** Returns the name of a `JournalOutcome`. A number that only a later version knows counts as an unknown outcome. */
-export function endName(end: number): EndName {
-  return NAMES.get(end) ?? "unclearElsewhere";
-}
 
 export function toDisplayOutcome(end: EndName): DisplayOutcome {
   return DISPLAY_OUTCOME_BY_END[end];

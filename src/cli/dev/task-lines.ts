@@ -6,7 +6,7 @@
  * row that the core asks to write, so the terminal and the journal agree. `dev-node.ts` installs it.
  */
 import { isUserDefined, type TaskType } from "../../tasks/definition/task-type.ts";
-import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { endName, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { findFirstRunOfRow, type JournalRows } from "../../core/protocol/rows.ts";
 import type { CoreEffect } from "../../core/protocol/effects.ts";
 import { type CoreEvent, type DeliveredBatch, AttemptResult } from "../../core/protocol/events.ts";
@@ -20,7 +20,7 @@ import {
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { operatorOf } from "../../core/protocol/operator.ts";
 import { FOLLOW_UP_MISSING } from "../../util/stored-texts.ts";
-import { endName, toDisplayOutcome, type TaskEnd } from "../../admin/api/task-end.ts";
+import { toDisplayOutcome, type TaskEnd } from "../../admin/api/task-end.ts";
 import { endText } from "../../admin/text/task-end-text.ts";
 import type { NodeHandle } from "../../node/operations/node-handle.ts";
 import { ageText } from "../../admin/text/words.ts";

@@ -102,6 +102,15 @@ export function dedupClassAt(ends: Uint8Array, i: number): DedupClass {
   return ends.length === 0 ? DedupClass.executed : toDedupClass(ends[i]!);
 }
 
+export type EndName = keyof typeof JournalOutcome;
+
+const NAMES = new Map<number, EndName>(Object.entries(JournalOutcome).map(([name, end]) => [end, name as EndName]));
+
+/** Returns the name of a `JournalOutcome`. A number that only a later version knows counts as an unknown outcome. */
+export function endName(end: number): EndName {
+  return NAMES.get(end) ?? "unclearElsewhere";
+}
+
 /** A side topic: `<topic>.dead`, `<topic>.parked` or `<topic>.later`. */
 export type SideTopicKind = "dead" | "parked" | "later";
 

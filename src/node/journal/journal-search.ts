@@ -13,6 +13,7 @@
  * But `topic.ends()` returns the first and the end offset of the log.
  */
 import {
+  endName,
   JournalOutcome,
   isDeadOrParked,
   sideTopicForOutcome,
@@ -32,7 +33,6 @@ import {
 } from "../../admin/api/history.ts";
 import {
   type NamedPosition,
-  endName,
   isSecondHand,
   type DisplayOutcome,
   toDisplayOutcome,

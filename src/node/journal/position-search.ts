@@ -13,8 +13,8 @@
  * Invariant: these steps only save reads. If they miss the row of a finished task, everything that can have it is read.
  * If that takes over two seconds, the search fails, and does not say that there is no row.
  */
-import { JournalOutcome } from "../../core/protocol/outcomes.ts";
-import { endName, isSecondHand, type NamedPosition } from "../../admin/api/task-end.ts";
+import { endName, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { isSecondHand, type NamedPosition } from "../../admin/api/task-end.ts";
 import { closeIn, type Sample } from "../../util/close-in.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { NamedRows } from "./format/journal-columns.ts";

@@ -6,7 +6,7 @@
  * `vouch-checked` is a journal offset: the leader looks for earlier runs of the task only from there on. A conflict is
  * a record with a known task id and another payload. The reason "later-unclear" means that the task may have run.
  */
-import { JournalOutcome, sideTopicForOutcome } from "../../core/protocol/outcomes.ts";
+import { endName, JournalOutcome, sideTopicForOutcome } from "../../core/protocol/outcomes.ts";
 import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 import type { LetterBatch } from "../../core/protocol/runs.ts";
@@ -16,7 +16,6 @@ import { peekHeaderText } from "../../tasks/records/headers.ts";
 import { parseDueTime, WAITING_PARTITION } from "../../tasks/records/later.ts";
 import { listHeaders, DeadLetterHeader, MOVED_HEADER } from "../../tasks/records/dead-letter.ts";
 import { type CellScope, reasonMeansMayHaveRun } from "../../tasks/records/redrive.ts";
-import { endName } from "../../admin/api/task-end.ts";
 import type { OutgoingHeader, OutgoingRecord, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { type EntryKind, KEEPS_CHECKED, SETTLED, TOO_LATE, UNKNOWN } from "./entry-table.ts";
 

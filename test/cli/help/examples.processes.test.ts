@@ -41,7 +41,7 @@ const FILES = { "tasks.ts": `${PAYMENTS}export default payments;`, paid: "" };
 
 const tried = new Set<string>();
 
-test.concurrent("the examples of demo prove what they say [long]", async () => {
+test.concurrent("the examples of demo prove what they say", async () => {
   await using shell = new Shell({}, tried);
   await Promise.all([shell.example("demo 1", /2,?000/), shell.example("demo 2", "200")]);
 });
@@ -54,7 +54,7 @@ test.concurrent.each(["dev 1", "dev 2"])("the example %s runs the module", async
   expect(await dev.stop()).toBe(0);
 });
 
-test.concurrent("the examples of rehearse find nothing wrong with a right check [long]", async () => {
+test.concurrent("the examples of rehearse find nothing wrong with a right check", async () => {
   await using shell = new Shell({ ...FILES, "samples.jsonl": '{"value":{"order":"{{id}}"}}\n' }, tried);
   const asking = await shell.startExample("rehearse 1");
   await asking.prints(/Go on\?/);

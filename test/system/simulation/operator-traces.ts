@@ -1,10 +1,9 @@
 /** Turns what an operator's actions have stored in the coordinator and in the journal into history events. */
 import type { PausesRecord } from "../../../src/backends/coordinator/pauses-record.ts";
 import { findDecidedRecord, isDecisionRow } from "../../../src/core/protocol/decisions.ts";
-import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { endName, JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import { isLater, toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { offsetAt } from "../../../src/core/protocol/offsets.ts";
-import { endName } from "../../../src/admin/api/task-end.ts";
 import { decodeJournal } from "../../../src/node/journal/format/journal-record.ts";
 import { keyOf, type RecordPosition } from "./checkers/checker.ts";
 import type { HistoryEvent } from "./history.ts";

@@ -7,9 +7,9 @@
  * second. A write that was repeated also leaves two. Such rows follow each other within seconds, so it is enough to
  * remember the newest ends.
  */
-import { toDisplayOutcome, endName } from "../../../admin/api/task-end.ts";
+import { toDisplayOutcome } from "../../../admin/api/task-end.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
-import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { endName, JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { NamedRows } from "../format/journal-columns.ts";
 import { noteAt } from "../format/journal-notes.ts";
 import type { JournalHead } from "../format/journal-record.ts";

@@ -4,9 +4,8 @@
  *
  * A group has the dead or parked tasks with the same reason, the same pattern of error, and the same need for a rerun.
  */
-import { sideTopicForOutcome, reasonForOutcome } from "../../../core/protocol/outcomes.ts";
+import { endName, sideTopicForOutcome, reasonForOutcome } from "../../../core/protocol/outcomes.ts";
 import type { FailureGroup } from "../../../admin/api/failures.ts";
-import { endName } from "../../../admin/api/task-end.ts";
 import { rerunNeeds as needsOfEnd } from "../../../tasks/records/decision.ts";
 
 export type GroupIdentity = Pick<FailureGroup, "key" | "topic" | "kind" | "reason" | "error" | "rerunNeeds">;

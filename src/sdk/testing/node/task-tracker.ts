@@ -5,11 +5,11 @@
  * task topic has one partition. So offsets are known by counting, and an offset identifies a task.
  */
 import { isUserDefined, type TaskType } from "../../../tasks/definition/task-type.ts";
-import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { endName, sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../../core/protocol/outcomes.ts";
 import type { JournalRows } from "../../../core/protocol/rows.ts";
 import { formatPartition, LATER_FROM } from "../../../core/protocol/identity.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
-import { endName, toDisplayOutcome } from "../../../admin/api/task-end.ts";
+import { toDisplayOutcome } from "../../../admin/api/task-end.ts";
 import { toHeaderList, type OutgoingRecord, type TaskProducer } from "../../../backends/task-log/task-log.ts";
 import { roundUpToMoveTime, WAITING_PARTITION } from "../../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
