@@ -154,7 +154,11 @@ test.each([
     cell.advance(10_000);
     for (let i = 0; i < 300; i++) cell.produce(1, `task-${i}`, 1, { key: "acme" });
     cell.advance(20_000);
-    expect(overviewOf(cell).problems).toMatchObject([{ advice: expect.stringContaining(advice) }]);
+    expect(overviewOf(cell).problems).toMatchObject([
+      { advice: expect.stringContaining(advice) },
+      // No handler of that topic has ended yet, so its usual time is not known.
+      { level: "notice", text: expect.stringContaining(`The handlers of ${NEW_TOPIC} do not end`) },
+    ]);
   });
 });
 
