@@ -31,7 +31,7 @@ describe.each([
     expect(longestWaitMs((loaded) => (kill(loaded, loaded.member), loaded.work(2_000)))).toBeLessThan(1_000);
   });
 
-  test("R16: within 3.5 s after a member has frozen", () => {
+  test("R16: within 3.5 s after a member has frozen [long]", () => {
     expect(longestWaitMs((loaded) => (freeze(loaded, loaded.member), loaded.work(4_000)))).toBeLessThan(3_500);
   });
 
@@ -106,7 +106,7 @@ test("R16: links that are reset every few seconds cause no rebalance, and park n
   });
 });
 
-test("R16: a node that cannot reach Kafka costs one rebalance", () => {
+test("R16: a node that cannot reach Kafka costs one rebalance [long]", () => {
   underLoad({}, (loaded) => {
     const { cell } = loaded;
     const { groupGeneration } = cell;

@@ -6,6 +6,7 @@ import type { TaskContext } from "../../../src/tasks/definition/define.ts";
 import { NothingHappened } from "../../../src/tasks/errors/outcome-errors.ts";
 import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import type { Limit, TopicLimits } from "../../../src/core/protocol/settings.ts";
+import { firstInGate } from "../../support/first-in-gate.ts";
 import { act } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { inDefaultCell, PARTITIONS, readLetters } from "./receivers/default-cell.ts";
@@ -90,7 +91,7 @@ test("handlers that run go on, and nothing starts until fewer run than the new l
   });
 });
 
-test.each(["a member", "the leader"])(
+firstInGate(["a member", "the leader"])(
   "the handlers of %s that is cut off before the limit count until they are aborted",
   (who) => {
     inScene(undefined, ({ cell, leader, members, send, limit, watch }) => {

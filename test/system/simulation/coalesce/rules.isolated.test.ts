@@ -199,7 +199,7 @@ test.each([5_000, 60_000])("a task that gathers for %d ms can be cancelled and r
   });
 });
 
-test("after a crash, the time that a task would gather is no proof that it has not run", () => {
+test("after a crash, the time that a task would gather is no proof that it has not run [long]", () => {
   const definition = () => ({ coalesce: { gatherMs: 3_600_000 }, onUnknown: "park" });
   withDocuments({ definition }, async (documents) => {
     const { cell } = documents;

@@ -1,14 +1,15 @@
 /** The look-up before a call of `onFailed` takes a round trip for each busy partition, which can add up to seconds. */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect } from "bun:test";
 import { loadKeyHash } from "../../../../native-ish/key-hash.ts";
 import type { Task, TaskFailure } from "../../../../src/tasks/definition/define.ts";
 import { FailedForGood, Snooze } from "../../../../src/tasks/errors/outcome-errors.ts";
+import { firstInGate } from "../../../support/first-in-gate.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "../receivers/default-cell.ts";
 
 beforeAll(loadKeyHash);
 
-test.each([
+firstInGate([
   [48, 40],
   [2, 300],
 ])(
