@@ -42,7 +42,7 @@ export interface ListedTask {
   readonly attempts: number;
   /** The task has failed or is in doubt, and goes on by itself. */
   readonly isRetrying?: true;
-  /** Only for an unfinished task that was sent as urgent, and whose first attempt has not failed. */
+  /** Only for an unfinished task that was sent as urgent. */
   readonly isUrgent?: true;
   /** Only for a task that waits in `<topic>.later` until it is due. */
   readonly canReschedule?: true;

@@ -91,10 +91,41 @@ test.each([{ perSecond: 10 }, { concurrency: 1 }])(
   },
 );
 
-test("R32: the retry of an urgent task waits among the retries, and an urgent task waits for its time and for a pause", () => {
+/** Hundreds of retries are due, and wait beside a backlog. */
+function behindRetries(topic: Partial<TopicSettings>, retry: object): { node: BusyNode; others: Task[] } {
+  const node = new BusyNode([{ retryDelaysMs: [500], ...topic }]);
+  const others = [...node.send(300, handler, { ...KEY, ...retry }), ...node.send(100, handler, KEY)];
+  run(node, 1_030);
+  return { node, others };
+}
+
+test.each(LIMITS)(
+  "an urgent task's retry passes the retries that wait for %s, in place and when it is due",
+  (_, topic) => {
+    const { node, others } = behindRetries(topic, { isDue: true, attempts: 1 });
+    let runs = 0;
+    const [inPlace] = node.send(1, () => (runs++ === 0 ? { outcome: "failure" } : handler()), URGENT);
+    run(node, 1_500);
+    expect([inPlace!.end, inPlace!.starts.length, inPlace!.moves]).toEqual(["executed", 2, 0]);
+    const dueAt = node.now;
+    const [due] = node.send(1, handler, { ...URGENT, isDue: true, attempts: 1 });
+    run(node, 500);
+    expect(due!.end).toBe("executed");
+    expect(startsIn(others, dueAt, due!.starts[0]!)).toBeLessThanOrEqual(1);
+  },
+);
+
+test.each(LIMITS)("an urgent task's check passes the checks that wait for %s", (_, topic) => {
+  const { node, others } = behindRetries({ ...topic, hasCheck: true }, { isDue: true, isSuspect: true });
+  const dueAt = node.now;
+  const [due] = node.send(1, handler, { ...URGENT, isDue: true, isSuspect: true });
+  run(node, 1_500);
+  expect([due!.end, due!.checks]).toEqual(["executed", 1]);
+  expect(startsIn(others, dueAt, due!.starts[0]!)).toBeLessThanOrEqual(10);
+});
+
+test("R32: an urgent task waits for its time and for a pause", () => {
   const node = new BusyNode([{ concurrency: 2 }]);
-  const [retry] = node.send(1, handler, { isDue: true, attempts: 1, isUrgent: true });
-  expect(node.state.partitions.get(retry!.partitionId)!.waits.laneFor(retry!.offset)).toBe("retries");
   node.send(500, handler);
   const dueAt = node.now + 1_500;
   const [delayed] = node.send(1, handler, { inMs: 1_500, isUrgent: true });

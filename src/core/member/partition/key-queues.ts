@@ -63,7 +63,7 @@ export interface GateListener {
 }
 
 /** Whether a task could enter a lane now, and as what. */
-export type Readiness = "not-ready" | "untried" | "urgent" | "retry";
+export type Readiness = "not-ready" | "untried" | "retry";
 
 const Standing = { none: 0, ungated: 1, idle: 2, queued: 3, admitted: 4, started: 5 } as const;
 type Standing = (typeof Standing)[keyof typeof Standing];
@@ -210,7 +210,7 @@ export class KeyQueues {
   }
 
   /** Returns whether the task may enter its lane. If it is ready and not admitted, it joins the queue of its key. */
-  lineUp(offset: number, readiness: Readiness): boolean {
+  lineUp(offset: number, readiness: Readiness, isUrgent: boolean): boolean {
     const standing = this.#standing(offset);
     if (standing <= Standing.ungated) return true;
     if (readiness === "not-ready") {
@@ -225,8 +225,7 @@ export class KeyQueues {
       this.#flags[offset & this.#mask]! |= IS_RETRY;
       queue.retries++;
     }
-    if (readiness === "urgent") (queue.urgent ??= new Set()).add(offset);
-    else queue.urgent?.delete(offset);
+    if (isUrgent) (queue.urgent ??= new Set()).add(offset);
     if (this.isOrdered ? this.#holdsKey(offset) : this.#listener?.goesFirst(offset) === true) {
       (queue.priority ??= new Set()).add(offset);
       this.#markChanged(key);

@@ -17,21 +17,47 @@ import { probeIndex } from "../circuit-breaker.ts";
 export const LANES = ["untried", "retries", "checks", "urgent"] as const;
 export type Lane = (typeof LANES)[number];
 
+/** Whether the lane's tasks start like first attempts, beyond the share of retries and checks. Urgent retries do. */
 export function isFirstAttempt(lane: Lane): boolean {
   return lane === "untried" || lane === "urgent";
+}
+
+/** The tasks of a lane in the order in which they became due. Those that go first pass all others. */
+class Line {
+  readonly #front = new Set<number>();
+  readonly #rest = new Set<number>();
+
+  get size(): number {
+    return this.#front.size + this.#rest.size;
+  }
+
+  has(offset: number): boolean {
+    return this.#rest.has(offset) || this.#front.has(offset);
+  }
+
+  add(offset: number, goesFirst: boolean): void {
+    (goesFirst ? this.#front : this.#rest).add(offset);
+  }
+
+  delete(offset: number): boolean {
+    return this.#rest.delete(offset) || this.#front.delete(offset);
+  }
+
+  [Symbol.iterator](): IteratorObject<number> {
+    if (this.#front.size === 0) return this.#rest.values();
+    return [this.#front, this.#rest].values().flatMap((offsets) => offsets);
+  }
 }
 
 export class Lanes {
   /** How many tasks were never tried. They start in the order of their offsets. */
   untried = 0;
-  /** Granted tasks whose next attempt is due, in the order in which they became due. */
-  readonly #retries = new Set<number>();
-  /** The retries that go before those, because an operator has rescheduled them. */
-  readonly #firstRetries = new Set<number>();
-  /** Granted urgent tasks and ticks that were never tried. Among `untried`, they would wait for all lower offsets. */
+  /** Granted tasks whose next attempt is due. */
+  readonly retries = new Line();
+  /** Granted urgent tasks, and ticks that were never tried. Among `untried`, they would wait for all lower offsets. */
   readonly urgent = new Set<number>();
-  /** Tasks in doubt that this node has adopted, and whose check is due, in the order in which they became due. */
-  readonly checks = new Set<number>();
+  /** Tasks in doubt that this node has adopted, and whose check is due. */
+  readonly checks = new Line();
   /** The offsets of the tasks that wait for their time, by that time. */
   readonly timed = new PriorityQueue<number>();
   #isUntried: Uint8Array; // a ring buffer with one byte per offset, like the columns of `PartitionState`
@@ -46,19 +72,16 @@ export class Lanes {
 
   /** How many tasks could start now. */
   get size(): number {
-    return this.untried + this.#retries.size + this.#firstRetries.size + this.checks.size + this.urgent.size;
+    return this.untried + this.retries.size + this.checks.size + this.urgent.size;
   }
 
   sizeOf(lane: Lane): number {
-    if (lane === "retries") return this.#retries.size + this.#firstRetries.size;
     return lane === "untried" ? this.untried : this[lane].size;
   }
 
   /** The tasks of the lane, in the order in which they start. The caller may take tasks out meanwhile. */
   inOrder(lane: Exclude<Lane, "untried">): IteratorObject<number> {
-    if (lane !== "retries") return this[lane].values();
-    if (this.#firstRetries.size === 0) return this.#retries.values();
-    return [this.#firstRetries, this.#retries].values().flatMap((retries) => retries);
+    return this[lane][Symbol.iterator]();
   }
 
   grow(move: Move): void {
@@ -105,26 +128,17 @@ export class Lanes {
 
   /** Whether the task is in a lane. The offset must lie in the fetched range. */
   has(offset: number): boolean {
-    return this.isUntried(offset) || this.hasRetry(offset) || this.checks.has(offset) || this.urgent.has(offset);
+    return this.isUntried(offset) || this.retries.has(offset) || this.checks.has(offset) || this.urgent.has(offset);
   }
 
-  hasRetry(offset: number): boolean {
-    return this.#retries.has(offset) || this.#firstRetries.has(offset);
-  }
-
-  /** The task must be in no lane. */
-  add(offset: number, lane: Lane): void {
+  /** The task must be in no lane. `goesFirst`: a retry or a check passes the others of its lane. */
+  add(offset: number, lane: Lane, goesFirst = false): void {
     if (lane !== "untried") {
-      (lane === "retries" ? this.#retries : this[lane]).add(offset);
+      this[lane].add(offset, goesFirst);
       return;
     }
     this.#isUntried[offset & (this.#isUntried.length - 1)] = 1;
     if (this.untried++ === 0 || offset < this.#first) this.#first = offset;
-  }
-
-  /** Like `add`, but the retry goes before all that `add` has put into the lane. */
-  addFirstRetry(offset: number): void {
-    this.#firstRetries.add(offset);
   }
 
   /** The task leaves its lane until `at`. */
@@ -139,8 +153,8 @@ export class Lanes {
       this.untried--;
       return;
     }
-    if (this.#retries.delete(offset) || this.checks.delete(offset) || this.urgent.delete(offset)) return;
-    if (!this.#firstRetries.delete(offset)) this.timed.delete(offset);
+    if (this.retries.delete(offset) || this.checks.delete(offset) || this.urgent.delete(offset)) return;
+    this.timed.delete(offset);
   }
 
   /** `base` and `end` bound the partition's fetched range. Only tests and the simulation call this. */
@@ -152,7 +166,7 @@ export class Lanes {
       assert(offset >= this.#first, "no untried task lies below the first one");
     }
     assert(this.untried === untried, "`untried` counts the tasks of that lane");
-    const others = [...this.inOrder("retries"), ...this.urgent, ...this.checks, ...this.timed.keys()];
+    const others = [...this.retries, ...this.urgent, ...this.checks, ...this.timed.keys()];
     const isInOneLane = new Set(others).size === others.length && !others.some((offset) => this.isUntried(offset));
     assert(isInOneLane, "a task is in at most one lane, or waits for its time");
     assert(

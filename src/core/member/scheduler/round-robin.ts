@@ -28,8 +28,8 @@ const UNTRIED_COST = NINE_TO_ONE * URGENT_COST;
 
 /**
  * What one start costs in a lane. With few `slots` each start takes long, so retries and checks wait for fewer of them.
- * Urgent tasks can come faster than the probes of a circuit breaker, which must search the whole backlog: they get
- * every third.
+ * Urgent tasks get every third probe. They can come faster than those of a circuit breaker, which must search the whole
+ * backlog, and the retry of one may itself be what a service refuses.
  */
 export function startCost(lane: Lane, slots: number, isProbe = false): number {
   if (lane === "untried") return UNTRIED_COST;

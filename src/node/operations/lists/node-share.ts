@@ -134,7 +134,7 @@ export class NodeShare {
     const isDecided = record instanceof DueRecord && record.decision !== null;
     if (isUntried && !isDecided && this.#question.state !== "running" && this.#viewOf(topic).isExecuted(id)) return;
     const isOrdered = this.#node.options.tasks.some((type) => type.topic === topic && type.order !== undefined);
-    const goesFirst = isUntried && record !== null && isUrgent(record, isOrdered);
+    const goesFirst = record !== null && isUrgent(record, isOrdered);
     this.#rows.push({ ...stop, task: goesFirst ? { ...task, text: `${text}; urgent`, isUrgent: true } : task });
   }
 

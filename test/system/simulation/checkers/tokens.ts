@@ -305,7 +305,7 @@ export function tableNamesHolders(world: World): Observer {
     if (!isGranted && state !== LocalTaskState.executing) return;
     const { lanes } = partitionState;
     // The node consults the table before such a task starts.
-    if (lanes.timed.has(offset) || lanes.hasRetry(offset) || lanes.urgent.has(offset)) return;
+    if (lanes.timed.has(offset) || lanes.retries.has(offset) || lanes.urgent.has(offset)) return;
     const partition = partitionOf(partitionState.partitionId);
     const runs = world.runsByTask.get(world.taskIdOf(partition, offset)) ?? [];
     // A process that was stopped for longer than the quarantine may report its own run. The table takes this report,

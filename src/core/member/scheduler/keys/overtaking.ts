@@ -38,11 +38,13 @@ export function yieldToUntried(state: SharedState, limits: LimitCondition, gate:
  * With `perKey: { concurrency: 1 }` in a busy topic, the admitted task can wait long for a slot, and the urgent one
  * would wait with it. But the task that has got the tenth turn after nine urgent ones keeps it.
  */
-export function yieldToUrgent(limits: LimitCondition, gate: KeyGate): Place | null {
+export function yieldToUrgent({ slots }: SharedState, limits: LimitCondition, gate: KeyGate): Place | null {
   if (gate.owesOrdinaryStart) return null;
   for (const partition of gate.partitions) {
     const offset = gate.firstUrgent(partition);
     if (offset === NO_OFFSET || limits.whyWaits(gate, partition, offset, gate.count("admitted") - 1) !== null) continue;
+    // A check without a slot would have to yield in its turn.
+    if (slots.roomIn(slots.of(partition.partitionId), partition.waits.laneFor(offset)) === 0) continue;
     return gate.partitions.some((each) => revokeLastUntried(gate, each)) ? { partition, offset } : null;
   }
   return null;
