@@ -9,6 +9,8 @@ const AS_ROOT = process.getuid?.() === 0 ? [] : ["--map-root-user"];
 const UNSHARE = ["unshare", ...AS_ROOT, "--pid", "--fork", "--kill-child", "--mount-proc"];
 /** The `exit` keeps the shell from replacing itself with the program. */
 const INIT = ["sh", "-c", '"$@"; exit $?', "init"];
+/** Goes before a command. A SIGKILL of the resulting process ends the program too. */
+export const IN_CONTAINER: readonly string[] = [...UNSHARE, ...INIT];
 const START_MS = 30_000;
 
 export class Container {
@@ -25,7 +27,7 @@ export class Container {
     const given = options.env ?? {};
     const unset = Object.keys(process.env).flatMap((key) => (key in kept || key in given ? [] : ["-u", key]));
     this.name = name;
-    this.#command = ["env", ...unset, ...UNSHARE, ...INIT, ...command];
+    this.#command = ["env", ...unset, ...IN_CONTAINER, ...command];
     this.#options = options;
   }
 

@@ -5,6 +5,7 @@ import { bunVariables } from "../../src/config/bun-variables.ts";
 import { type ChildProcess, startProcess } from "../../test/support/servers/processes.ts";
 import { sum } from "./report.ts";
 import { ROOT } from "./vouch-process.ts";
+import { IN_CONTAINER } from "./container.ts";
 import { type Job, JOB_VARIABLE } from "./job.ts";
 import { Meter } from "./meter.ts";
 import type { Stage } from "./stage.ts";
@@ -23,6 +24,7 @@ export class Crew implements AsyncDisposable {
   readonly meters: Meter[] = [];
   readonly #starters: (() => ChildProcess)[] = [];
   readonly #children: ChildProcess[];
+  readonly #killed = new Set<ChildProcess>();
   readonly #isProfiled: boolean;
 
   /** `commands`: the arguments for each process. */
@@ -46,7 +48,8 @@ export class Crew implements AsyncDisposable {
       const env = { ...variables, [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
       const options = { cwd: ROOT, env, logFile: join(folder, `${name}.log`) };
       const program = executable === undefined ? [process.execPath, ...profile] : [executable];
-      this.#starters.push(() => startProcess(name, ["env", ...unset, ...program, ...command], options));
+      const wrapper = ["env", ...unset, ...(job.isContained === true ? IN_CONTAINER : [])];
+      this.#starters.push(() => startProcess(name, [...wrapper, ...program, ...command], options));
     }
     this.#children = this.#starters.map((start) => start());
   }
@@ -57,6 +60,13 @@ export class Crew implements AsyncDisposable {
     child.kill("SIGTERM");
     await child.exited;
     this.#children[index] = this.#starters[index]!();
+  }
+
+  /** Kills a process, which stays away. */
+  kill(index: number): void {
+    const child = this.#children[index]!;
+    this.#killed.add(child);
+    child.kill("SIGKILL");
   }
 
   /** Stops all processes as a deploy does. */
@@ -94,7 +104,7 @@ export class Crew implements AsyncDisposable {
     let handled = this.handled;
     let since = performance.now();
     while (!(await condition())) {
-      const ended = this.#children.filter((child) => !child.alive());
+      const ended = this.#children.filter((child) => !child.alive() && !this.#killed.has(child));
       if (ended.length > 0) throw this.#failure(`a process ended before ${what}`, ended);
       if (this.handled > handled) [handled, since] = [this.handled, performance.now()];
       if (performance.now() > since + STALL_MS) throw this.#failure(`waited in vain for ${what}`, this.#children);

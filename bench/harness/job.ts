@@ -20,6 +20,8 @@ export interface Job {
   /** The handler returns no promise. Only for `handlerMs` 0. */
   readonly isSync?: boolean;
   readonly hasCheck?: boolean;
+  /** Each process runs as in a container, so that no other can see it die. Its CPU time and memory are not known. */
+  readonly isContained?: boolean;
   readonly brokers?: string;
   readonly redisPort?: number;
   readonly postgresUrl?: string;

@@ -8,9 +8,10 @@ import { assertEachRanOnce } from "../../harness/meter.ts";
 import { numberText, say, sum } from "../../harness/report.ts";
 import { takeSample } from "../../harness/sample.ts";
 import type { Stage } from "../../harness/stage.ts";
-import { type Contestant, CONTESTANTS, type TaskQueue } from "./contestants.ts";
+import { type Contestant, CONTESTANTS, type TaskQueue } from "../queues/contestants.ts";
 import { NODES, type SlowSample, workOf } from "./results.ts";
 
+export const PARTITIONS = 12;
 export const SLOW_HANDLERS = { slots: 5, handlerMs: 1_000 } as const;
 /** All delayed tasks must reach `<topic>.later`. One that its node reads less than 2 s before its time waits in place. */
 const DELAY_MS = 10_000;
@@ -31,8 +32,6 @@ const KINDS: readonly Kind[] = [
   { name: "fresh", share: 1, submit: (queue, payloads) => queue.send(payloads) },
   { name: "delayed", share: 1, submit: (queue, payloads) => queue.send(payloads, { runAt: Date.now() + DELAY_MS }) },
   { name: "rerun", share: 1, submit: failAndRerun },
-  // A single node runs these. All tasks would take it as long as the other kinds together.
-  { name: "with one key", share: 0.3, submit: (queue, payloads) => queue.send(payloads, { key: "hot" }) },
 ];
 
 async function failAndRerun(queue: TaskQueue, payloads: readonly Payload[], folder: string): Promise<void> {
@@ -53,7 +52,11 @@ export async function measureRound(stage: Stage, tasks: number): Promise<SlowSam
   const start = (contestant: Contestant, nodes: number) =>
     takeSample(`${contestant.name}-${nodes}`, async (name) => {
       const job = { ...SLOW_HANDLERS, name, topic: name, tasks: sum(counts), isPaced: true, isTimed: true };
-      return { contestant: contestant.name, nodes, queue: await contestant.start(stage, job, nodes, stack) };
+      return {
+        contestant: contestant.name,
+        nodes,
+        queue: await contestant.start(stage, job, { nodes, partitions: PARTITIONS }, stack),
+      };
     });
   const entries = await Promise.all(
     CONTESTANTS.flatMap((contestant) => NODES.map((nodes) => start(contestant, nodes))),

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { limitsOf } from "../../../bench/scale/limits.ts";
 import { judgeMemory, type MemoryRun, memoryText } from "../../../bench/scale/memory.ts";
+import { figuresTable } from "../../../bench/scale/scenes/play.ts";
+import { assertWithinRate, drawUnevenArrivals } from "../../../bench/scale/scenes/scenes.ts";
 import { slowTable, workOf } from "../../../bench/scale/slow/results.ts";
 
 test("the lowest limit says how many cells a million tasks per second need", () => {
@@ -64,4 +66,23 @@ test("the table of slow tasks divides the medians, and shows a round with idle n
   expect(slowTable(samples).replace(/ +/g, " ")).toEndWith(
     "| 6 rerun | Vouch | 20.0 (19.0 to 29.0) | 3 | 11.0 (10.0 to 30.0) | 2 to 6 | 0.55 |",
   );
+});
+
+test("the uneven tasks arrive alike in each run, and fill 60 % of three slots", () => {
+  const arrivals = drawUnevenArrivals(160);
+  expect(drawUnevenArrivals(160)).toEqual(arrivals);
+  const workMs = arrivals.reduce((sum, { ms }) => sum + ms!, 0);
+  expect(workMs / (3 * arrivals.at(-1)!.atMs)).toBeCloseTo(0.6, 1);
+});
+
+test("a burst beyond the limit fails its scene, although the mean rate holds", () => {
+  const even = Array.from({ length: 500 }, (_, index) => 20 * index);
+  expect(() => assertWithinRate(even)).not.toThrow();
+  expect(() => assertWithinRate(even.map((at) => at - (at % 2_000)))).toThrow("got 45 in 0 ms");
+});
+
+test("a scene's target is a time, or a multiple of BullMQ's", () => {
+  const figure = { scene: "uneven", text: "wait", vouch: 2, bullmq: 1.5 };
+  const table = figuresTable([{ seconds: 1 }, { timesBullmq: 1.5 }].map((target) => ({ ...figure, target })));
+  expect(table.match(/at most .*(met|missed)/g)).toEqual(["at most 1 s: missed", "at most 1.5 × BullMQ: met"]);
 });

@@ -7,20 +7,30 @@ import { createClient } from "../../../src/sdk/client/index.ts";
 import { startRedis } from "../../compare/redis.ts";
 import { startCell } from "../../harness/cell.ts";
 import { Crew } from "../../harness/crew.ts";
-import type { Job, Payload } from "../../harness/job.ts";
+import type { Job } from "../../harness/job.ts";
 import type { Team } from "../../harness/sample.ts";
 import type { Stage } from "../../harness/stage.ts";
 import { statusOf, untilReady, VouchProcesses } from "../../harness/vouch-process.ts";
+import type { SlowPayload } from "./work.ts";
 
-export const PARTITIONS = 12;
+/** BullMQ's limiter counts starts in windows. With a short one, an urgent job soon gets its turn. */
+const LIMITER_MS = 100;
 
-export interface SlowPayload extends Payload {
-  /** While this file is missing, the task fails for good before it does any work. */
-  readonly needsFile?: string;
+export interface Layout {
+  readonly nodes: number;
+  readonly partitions: number;
+}
+
+interface SendOptions {
+  readonly runAt?: number;
+  readonly key?: string;
 }
 
 export interface TaskQueue extends Team {
-  send(payloads: readonly SlowPayload[], options?: { readonly runAt?: number; readonly key?: string }): Promise<void>;
+  send(payloads: readonly SlowPayload[], options?: SendOptions): Promise<void>;
+  sendUrgent(payload: SlowPayload): Promise<void>;
+  /** Limits the starts of all nodes together. Null lifts the limit. */
+  limit(perSecond: number | null): Promise<void>;
   countFailed(): Promise<number>;
   rerunAll(): Promise<void>;
 }
@@ -28,20 +38,21 @@ export interface TaskQueue extends Team {
 export interface Contestant {
   readonly name: string;
   /** What it starts ends with `stack`. */
-  start(stage: Stage, job: Job, nodes: number, stack: AsyncDisposableStack): Promise<TaskQueue>;
+  start(stage: Stage, job: Job, layout: Layout, stack: AsyncDisposableStack): Promise<TaskQueue>;
 }
 
 const vouch: Contestant = {
   name: "Vouch",
-  async start(stage, job, nodes, stack) {
-    const { topic } = job;
-    await stage.admin.createTopic(topic, PARTITIONS);
+  async start(stage, job, { nodes, partitions }, stack) {
+    const { name, topic } = job;
+    await stage.admin.createTopic(topic, partitions);
     const listeners = Array.from({ length: nodes }, freeListeners);
     const urls = listeners.map(({ url }) => url);
     const cell = stack.use(
       startCell(stage, job, { nodes, listeners, module: join(import.meta.dir, "vouch-tasks.ts") }),
     );
     const client = stack.adopt(createClient({ kafkaBrokers: [stage.brokers] }), (own) => own.close());
+    const throughNode = stack.adopt(createClient({ node: urls }), (own) => own.close());
     const commands = new VouchProcesses(mkdtempSync(join(stage.folder, "commands-")));
     return {
       ...cell,
@@ -49,8 +60,22 @@ const vouch: Contestant = {
         await cell.begin();
         await Promise.all(urls.map(untilReady));
       },
+      async isSettled() {
+        const [own, later] = await Promise.all(
+          [topic, `${topic}.later`].map((each) => stage.admin.groupOffsets(name, each)),
+        );
+        // Nobody commits in the first partition of `.later`.
+        return [...own!, ...later!.slice(1)].every(({ committed, logEnd }) => (committed ?? 0) === logEnd);
+      },
       async send(payloads, options) {
         await Promise.all(payloads.map((each) => client.send(topic, each, { ...options, id: crypto.randomUUID() })));
+      },
+      async sendUrgent(payload) {
+        await throughNode.send(topic, payload, { id: crypto.randomUUID(), urgent: true });
+      },
+      limit(perSecond) {
+        const how = perSecond === null ? ["--clear"] : ["--per-second", String(perSecond)];
+        return commands.run(["limit", topic, ...how, "--node", urls[0]!]);
       },
       async countFailed() {
         const statuses = await Promise.all(urls.map(statusOf));
@@ -64,7 +89,7 @@ const vouch: Contestant = {
 /** All workers take from one queue. A job has no key. */
 const bullmq: Contestant = {
   name: "BullMQ",
-  async start(stage, job, nodes, stack) {
+  async start(stage, job, { nodes }, stack) {
     const { pid, port } = await startRedis(stack);
     const queue = stack.adopt(new Queue(job.name, { connection: { host: "127.0.0.1", port } }), (own) => own.close());
     const commands = Array.from({ length: nodes }, () => [join(import.meta.dir, "bullmq-process.ts")]);
@@ -80,6 +105,14 @@ const bullmq: Contestant = {
         await queue.addBulk(
           payloads.map((data) => ({ name: "task", data, opts: { ...times, jobId: crypto.randomUUID() } })),
         );
+      },
+      async sendUrgent(data) {
+        // A job without a priority goes before all that have one, so only `lifo` can pass the backlog.
+        await queue.add("task", data, { jobId: crypto.randomUUID(), lifo: true });
+      },
+      async limit(perSecond) {
+        if (perSecond === null) await queue.removeGlobalRateLimit();
+        else await queue.setGlobalRateLimit((perSecond * LIMITER_MS) / 1_000, LIMITER_MS);
       },
       countFailed: () => queue.getFailedCount(),
       rerunAll: () => queue.retryJobs({ state: "failed" }),
