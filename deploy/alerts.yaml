@@ -120,7 +120,7 @@ groups:
           severity: critical
         annotations:
           summary: "A task of {{ $labels.topic }} in the cell {{ $labels.cell }} has been unfinished for {{ $value | humanizeDuration }}."
-          action: "Run `vouch status`. It says where the tasks wait, and for what. More nodes help only if the backlog is in more partitions than there are nodes."
+          action: "Run `vouch status`. It says where the tasks wait, for what, and whether more nodes would help."
           docs: "docs/operate/sizing.md#throughput"
 
       - alert: VouchTopicFailing

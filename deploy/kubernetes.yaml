@@ -36,7 +36,7 @@ spec:
   serviceName: vouch
   # CHANGE: with KEDA or an HPA, delete the next line, or each `kubectl apply` resets their number of pods.
   # If the cell runs already, first read "Autoscaling" in docs/operate/kubernetes.md.
-  # An autoscaler also adds pods for the backlog of a hot key, which only one pod can run.
+  # Give each <topic>.later two partitions more than the most pods, or added pods stay idle.
   replicas: 3
   # No node is ready until two run. With OrderedReady, the first pod would wait for the second for ever.
   podManagementPolicy: Parallel

@@ -3,7 +3,7 @@
  * topic of 12 partitions, there are 14:
  *
  *     0        the tasks that wait
- *     1 to 12  the tasks that are due, and reruns: as many nodes can run them as can run new tasks
+ *     1 to 12  the tasks that are due, those that move to an idle node, and reruns: so up to 12 nodes can run them
  *     13       the other decisions, such as cancels, so that they get through while tasks wait for slots
  */
 

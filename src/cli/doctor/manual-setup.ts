@@ -2,6 +2,7 @@
  * Plans the topics of a cell for `vouch doctor --print`, for operators who create them by hand. It asks Kafka
  * for partition counts and settings, and falls back to guesses if Kafka cannot be reached. `script.ts` prints the plan.
  */
+import { METADATA_BYTES_MAX } from "../../core/member/partition/metadata.ts";
 import { describeError } from "../../util/errors.ts";
 import { FileMonitor } from "../../util/files/file-monitor.ts";
 import { type AllowedSettings, settingsByHand } from "../../backends/task-log/kafka/durable-topics.ts";
@@ -39,7 +40,7 @@ export interface ManualSetup {
 export function planManualSetup(target: DoctorTarget): Promise<ManualSetup> {
   const nodeAcls = listRequiredAcls("node", listResourceNames(target));
   return planWithKafka(target, nodeAcls).catch((error: unknown) => {
-    const planned = plannedTopics(target, () => 0);
+    const planned = plannedTopics(target, () => 0, 0);
     const topics = planned.map((each) => ({ ...each, settings: settingsByHand(each.durable), changes: "" }));
     return { topics, brokers: 0, unseen: describeError(error), lacksAcls: false, nodeAcls };
   });
@@ -50,8 +51,11 @@ async function planWithKafka(target: DoctorTarget, acls: readonly Acl[]): Promis
   using kafka = await inspectKafka(target, buildKafkaConnection(target, new FileMonitor(() => undefined)));
   if (kafka.size === 0) throw new Error(kafka.brokers.map(({ address, cause }) => `${address}: ${cause}`).join("; "));
   const reports = await kafka.topics(listResourceNames(target).tasks);
+  // A user who may not describe the group gets the sizes for three nodes.
+  const group = await kafka.group(target.config.kafkaGroupId, METADATA_BYTES_MAX).catch(() => null);
+  const partitionsOf = (name: string): number => reports.get(name)?.partitions ?? 0;
   const topics = await Promise.all(
-    plannedTopics(target, (name) => reports.get(name)?.partitions ?? 0).map(async (each) => {
+    plannedTopics(target, partitionsOf, group?.subscriptions.length ?? 0).map(async (each) => {
       return { ...each, ...(await kafka.settingsByHand(each.name, each.partitions, each.durable)) };
     }),
   );
@@ -65,14 +69,16 @@ async function planWithKafka(target: DoctorTarget, acls: readonly Acl[]): Promis
 function plannedTopics(
   target: DoctorTarget,
   partitionsOf: (topic: string) => number,
+  nodes: number,
 ): readonly (Omit<OwnTopic, "needs"> & Pick<NewTopic, "partitionRule">)[] {
   const initial = planInitialTopics(target).filter(({ name }) => partitionsOf(name) === 0);
   // Plan a second time as if each unseen task topic had infinitely many partitions. A count that differs is a guess.
   const withUnboundedSources = planOwnTopics(
     target,
     (name) => partitionsOf(name) || initialPartitionsOf(target, name) || Infinity,
+    nodes,
   );
-  const own = planOwnTopics(target, partitionsOf).map((topic, at) => {
+  const own = planOwnTopics(target, partitionsOf, nodes).map((topic, at) => {
     if (topic.partitions === withUnboundedSources[at]!.partitions) return { ...topic, partitionRule: "" };
     const { sources } = topic.needs;
     const source = `${sources.length > 1 ? "the largest of " : ""}${sources.join(", ")}`;

@@ -39,8 +39,11 @@ export interface JournalNeeds {
 /** The journal writes records of up to 700 kB. The rest is room for what Kafka adds. */
 const JOURNAL_RECORD_BYTES = 800_000;
 
-/** `partitions` is 0 for a topic that is missing. */
-export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly SideTopic[] {
+/** `partitions` is 0 for a topic that is missing. `nodes`: how many the cell is known to have. */
+export function listSideTopics(
+  found: readonly Pick<OpenedTopic, "task" | "partitions">[],
+  nodes: number = 0,
+): readonly SideTopic[] {
   const opened = found.map(({ task, partitions }) => ({
     task,
     partitions: partitions || (task.initialPartitions ?? 0),
@@ -50,7 +53,7 @@ export function listSideTopics(found: readonly Pick<OpenedTopic, "task" | "parti
     name: task.laterTopic,
     namedBy: describeNaming("laterTopic", task),
     sources: sourcesOf(task),
-    partitions: laterPartitionsFor(task, partitions),
+    partitions: laterPartitionsFor(task, partitions, nodes),
     isCompacted: true,
   }));
   const others = [...names].map((name) => {

@@ -184,7 +184,7 @@ tests:
           - exp_labels: { severity: critical, cell: shop, group_id: vouch, job: vouch, topic: orders }
             exp_annotations:
               summary: "A task of orders in the cell shop has been unfinished for 25m 0s."
-              action: "Run `vouch status`. It says where the tasks wait, and for what. More nodes help only if the backlog is in more partitions than there are nodes."
+              action: "Run `vouch status`. It says where the tasks wait, for what, and whether more nodes would help."
               docs: "docs/operate/sizing.md#throughput"
 
   - name: a topic fires if most of its attempts fail in the whole cell; an idle topic does not

@@ -104,7 +104,7 @@ test("every panel has data from a real cell, and every alert detects its fault",
   await until(
     'sum(vouch_topic_run_seconds_sum{topic="orders"}) / sum(vouch_topic_run_seconds_count{topic="orders"}) > 0.09',
   );
-  await until(`(${AUTOSCALING_QUERY}) == 3`); // the backlog asks for more nodes than there are partitions
+  await until(`(${AUTOSCALING_QUERY}) > 3`); // the backlog asks for more nodes than there are partitions
 
   for (const { title, expr } of PANEL_QUERIES) {
     await until(filled(expr));
