@@ -57,6 +57,7 @@ const LISTS: Readonly<Partial<Record<PeerMessage["kind"], string>>> = {
   answer: "items",
   nudge: "partitionIds",
   shares: "shares",
+  matches: "matches",
 };
 
 /** Splits a message into several of the same kind if its list is too long for one frame. */

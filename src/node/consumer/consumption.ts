@@ -117,6 +117,8 @@ export class Consumption {
   readonly #unreadable: UnreadablePartitions;
   readonly #keyAt = (partitionId: PartitionId, offset: number): number =>
     this.#options.hasher.hashKey(this.record(partitionId, offset)?.key ?? null);
+  readonly #payloadBytesAt = (partitionId: PartitionId, offset: number): number =>
+    this.record(partitionId, offset)?.value?.length ?? 0;
   /** The consumer's last warning since the last assignment; "" if there is none. */
   lastWarning = "";
 
@@ -431,6 +433,7 @@ export class Consumption {
           nextPosition: next,
           ...hashed,
           keyAt: this.#keyAt,
+          payloadBytesAt: this.#payloadBytesAt,
           findCover: coalescing?.appliesTo(partitionId) ? coalescing.findCover : undefined,
           repeatsLastRun: coalescing?.repeatsLastRun,
           logEpoch,

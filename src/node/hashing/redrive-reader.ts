@@ -11,7 +11,7 @@ import { carriesTask } from "../../core/protocol/decisions.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { parseCheckedHeader } from "../../tasks/records/checked-header.ts";
 import type { TaskType, TaskIdFound } from "../../tasks/definition/task-type.ts";
-import { DueRecord } from "../../tasks/records/later.ts";
+import { DueRecord, parseWaitingSince } from "../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
 import {
   type CellScope,
@@ -84,7 +84,8 @@ export class RedriveReader {
       const checkedTo = parseCheckedHeader(laterHeaders, cell.dedupEpoch);
       const first = record instanceof DueRecord ? record.originalPosition(this.#topic) : null;
       const original: PositionInTopic = first ?? [origin.partition, origin.offset];
-      const dueRecord = { origin: original, checkedTo };
+      const isMoved = decision === null && parseWaitingSince(laterHeaders) !== null;
+      const dueRecord = { origin: original, checkedTo, ...(isMoved && { isMoved }) };
       if (decision === null) return { id, secondId, earlier, decided, dueRecord };
       if (checkedTo !== null && typeof id === "string")
         return { id, secondId, earlier, decided, dueRecord: { origin: original, checkedTo, decision } };

@@ -1,5 +1,6 @@
 /** Derives what the core must know of a topic, from the cell's topic list and this node's definitions. */
 import type { CellTopic } from "../../backends/coordinator/coordinator.ts";
+import { spreadOf } from "../../backends/task-log/later-layout.ts";
 import type { TopicSettings } from "../../core/protocol/settings.ts";
 import type { TaskType } from "../../tasks/definition/task-type.ts";
 
@@ -22,6 +23,7 @@ export function topicSettings(topic: CellTopic, tasks: readonly TaskType[]): Top
   if (task === undefined) return { ...shared, effectSettleMs, onConflict, ...NO_HANDLER };
   return {
     ...shared,
+    dueTaskPartitions: spreadOf(laterPartitions),
     onUnknown: task.onUnknown,
     hasCheck: task.check !== null,
     onConflict: task.onConflict,

@@ -50,7 +50,7 @@ export const DeadLetterHeader = {
   uncountedRetries: "vouch-excuses", // the number of uncounted retries: failures that used no attempt (R23i)
   uncountedSince: "vouch-excused-since", // the time of the first of them
   runs: "vouch-runs", // numbers with commas between them; see `formatRuns`
-  turn: "vouch-turn", // chooses the due partition of a task with uncounted retries; each requeue adds 1
+  turn: "vouch-turn", // chooses the due partition of a task that has failed, or moves to an idle node
   checked: "vouch-checked", // dedupEpoch:offset; no row of the journal below this offset forbids a run (J13)
   cancelling: "vouch-cancelling", // a cancel was announced, so `vouch-checked` must not advance past its row (J14)
   trigger: "vouch-trigger", // in the records of a tick that an operator has triggered: a `Trigger`, as JSON
@@ -68,6 +68,8 @@ export const RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
 export const RETRYING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-retrying-since`;
 /** Only in `<topic>.later`: see `WaitingState.journalEnd`. It has the prefix for the same reason. */
 export const MOVED_HEADER = `${CONNECT_PREFIX}vouch-moved`;
+/** Only in `<topic>.later`: see `WaitingState.waitingSinceMs`. It has the prefix for the same reason. */
+export const WAITING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-waiting-since`;
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(DeadLetterHeader));
 

@@ -100,7 +100,7 @@ export function buildCommitContent(
       mayRun.add(at, at + 1, false);
   }
   carryOverLastCommit(state, partition, { position, finals, mayRun, attempts });
-  // Tasks that wait for their key move to `<topic>.later` without a commit that lists them (R28).
+  // Tasks that wait for their key or for a slot move to `<topic>.later` without a commit that lists them (R28, R35).
   const mayMove = partition.keys?.isLimited === true || partition.commits.announcesMoves;
   // Merged ranges can reserve an unlisted task, and then it may start on this commit.
   const reservesUnlisted = unlisted.some((offset) => covers(mayRun.ranges, offset));

@@ -40,8 +40,8 @@ export class CommitProgress {
    */
   countsRuns = false;
   /**
-   * Whether commits say that tasks move to the backlogs of their keys without being listed (J6). Once that is set, all
-   * commits of this assignment say so.
+   * Whether commits say that tasks move to the backlogs of their keys, or to idle nodes, without being listed (J6). Once
+   * that is set, all commits of this assignment say so.
    */
   announcesMoves = false;
   /** One of those commits is acknowledged. */
