@@ -140,9 +140,11 @@ test("R7: nothing runs again when the group's offset goes back", () => {
   const cell = runningCell();
   cell.produceMany(0, 100);
   cell.drain();
-  cell.advance(4_000); // until the pre-reservation is released: a last commit would undo the change
+  cell.advance(4_000);
+  const before = cell.metadata[0];
   cell.rebalance();
-  cell.advance(1);
+  // The last commit takes back the pre-reservation, and would undo the change.
+  cell.until("the last commit", () => cell.metadata[0] !== before);
   cell.committed[0] = 20;
   cell.produceMany(0, 30);
   cell.advance(500);

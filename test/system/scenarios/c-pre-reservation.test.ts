@@ -33,6 +33,12 @@ function steady(options: StageOptions = {}): Cell {
   return cell;
 }
 
+function quiet(options: StageOptions = {}): Cell {
+  const cell = steady(options);
+  cell.advance(4_000);
+  return cell;
+}
+
 function restartAll(cell: Cell): void {
   for (const name of cell.nodes.keys()) crashProven(cell, name, { effect: true });
   for (const name of cell.nodes.keys()) cell.start(name);
@@ -58,7 +64,6 @@ test.each([
 );
 
 test.each<[string, number, (cell: Cell) => void]>([
-  ["no task comes", 4_000, () => {}],
   ["all nodes drain", 200, (cell) => cell.nodes.keys().forEach((name) => cell.drainNode(name))],
   [
     "the topic is paused",
@@ -72,14 +77,30 @@ test.each<[string, number, (cell: Cell) => void]>([
       }),
   ],
 ])("rule C3: the pre-reservation is taken back when %s, and no commit follows", (_, withinMs, act) => {
-  const cell = steady();
-  act(cell);
-  cell.advance(withinMs);
-  expect(isReserved(cell, END)).toBe(false);
-  const { counters } = cell.node("owner").core.ctx;
-  const { commits } = counters;
+  for (const cell of [steady(), quiet()]) {
+    act(cell);
+    cell.advance(withinMs);
+    expect(isReserved(cell, END)).toBe(false);
+    const { counters } = cell.node("owner").core.ctx;
+    const { commits } = counters;
+    cell.advance(5_000);
+    expect(counters.commits).toBe(commits);
+  }
+});
+
+test("rule C3: a quiet partition keeps one offset without any further work, and its next task needs no commit", () => {
+  const cell = quiet();
+  expect([isReserved(cell, END), isReserved(cell, END + 1)]).toEqual([true, false]);
+  const { scheduler } = cell.node("owner").core.member.state;
+  const plan = scheduler.plan.bind(scheduler);
+  let plans = 0;
+  scheduler.plan = () => (plans++, plan());
   cell.advance(5_000);
-  expect(counters.commits).toBe(commits);
+  expect(plans).toBe(0);
+  cell.commitOutcome = () => "lost";
+  cell.produce(0);
+  cell.advance(50);
+  expect(cell.runsOf(0, END)).toHaveLength(1);
 });
 
 test.each([

@@ -57,20 +57,24 @@ export function isIdle(partition: PartitionState): boolean {
     return false;
   // `reserved` counts the tasks that the last commit allows to start, and that have not started.
   if (commits.hasChanges || reservedOffsets.reserved > 0) return false;
-  if (partition.preReservation.size > 0 ? !commitCanWait(partition) : partition.committable > partition.committed)
+  if (!commitCanWait(partition) && (partition.committable > partition.committed || needsRenewal(partition)))
     return false;
   // The take-over is complete: this owner has committed, the leader has responded, and the ownership is certain.
   return assignment.anchored && assignment.hasLeaderInfo && assignment.confirmed;
 }
 
 /**
- * Whether the partition's next commit may be deferred (rule C3): more than half of the offsets that it has pre-reserved
- * for coming records are left, and nothing has happened but that new tasks were executed.
+ * Whether a busy partition's next commit may be deferred (rule C3): its pre-reservation lasts, and nothing has happened
+ * but that new tasks were executed.
  */
 export function commitCanWait(partition: PartitionState): boolean {
-  const { preReservation, commits, reservedOffsets, log, doubts, waits, fetching } = partition;
-  // `startsAt` has the tasks with a start time of their own, such as a back-off. `reservedOffsets.end - log.end` is
-  // what is left of the pre-reservation.
-  if (preReservation.size === 0 || commits.hasChanges || doubts.size > 0 || waits.startsAt.size > 0) return false;
-  return !fetching.paused && 2 * (reservedOffsets.end - log.end) > preReservation.size;
+  const { preReservation, commits, doubts, waits, fetching } = partition;
+  // `startsAt` has the tasks with a start time of their own, such as a back-off.
+  if (!preReservation.isBusy || commits.hasChanges || doubts.size > 0 || waits.startsAt.size > 0) return false;
+  return !fetching.paused && !needsRenewal(partition);
+}
+
+/** Whether at most half of the offsets that the partition has pre-reserved for coming records are left. */
+export function needsRenewal({ preReservation: { size }, reservedOffsets, log }: PartitionState): boolean {
+  return size > 0 && 2 * (reservedOffsets.end - log.end) <= size;
 }

@@ -17,6 +17,7 @@
  */
 import { assert } from "../../assert.ts";
 import { covers, intersect, NO_RANGES, type Ranges, countOffsets } from "../../collections/ranges.ts";
+import { RESERVED_RANGES_MAX } from "./metadata.ts";
 
 export class ReservedOffsets {
   /** How many of the tasks that the last commit reserved have not started. */
@@ -69,16 +70,28 @@ export class ReservedOffsets {
   }
 
   /**
-   * Lets the tasks from `offset` on wait for the next commit, although earlier ones reserve them. Those commits lack
-   * something that a later owner needs: that this task may have a record in `.dead`, `.parked` or `.later` (J6), or
-   * that its record was read at all (rule C1). The tasks after it wait too, so that the ranges stay few.
+   * Lets a task wait for the next commit, although earlier ones reserve it, and returns whether any did. Those commits
+   * lack something that a later owner needs: that this task may have a record in `.dead`, `.parked` or `.later` (J6),
+   * or that its record was read at all (rules C1 and C3). Once there are many ranges, the tasks after it wait too.
    */
+  withhold(offset: number): boolean {
+    const readable = [this.#acknowledged, this.#sent ?? NO_RANGES, this.#lost ?? NO_RANGES];
+    if (!readable.some((ranges) => covers(ranges, offset))) return false;
+    if (readable.some((ranges) => ranges.length > 2 * RESERVED_RANGES_MAX)) this.withholdFrom(offset);
+    else this.#keepOnly([0, offset, offset + 1, Infinity]);
+    return true;
+  }
+
+  /** Like `withhold`, for all tasks from `offset` on. */
   withholdFrom(offset: number): void {
-    const below = (ranges: Ranges): Ranges => ((ranges.at(-1) ?? 0) > offset ? intersect(ranges, [0, offset]) : ranges);
-    this.#acknowledged = below(this.#acknowledged);
-    this.#sent &&= below(this.#sent);
-    this.#lost &&= below(this.#lost);
-    this.#startable = below(this.#startable);
+    this.#keepOnly([0, offset]);
+  }
+
+  #keepOnly(ranges: Ranges): void {
+    this.#acknowledged = intersect(this.#acknowledged, ranges);
+    this.#sent &&= intersect(this.#sent, ranges);
+    this.#lost &&= intersect(this.#lost, ranges);
+    this.#update();
   }
 
   /** A commit is sent that reserves these ranges. `count`: how many unstarted tasks the scheduler has put into them. */
