@@ -18,6 +18,7 @@ import type {
   StateChunkMessage,
   VerdictBatch,
 } from "../../src/core/protocol/messages.ts";
+import type { WantedTopic } from "../../src/core/protocol/moves.ts";
 import { NO_ROWS } from "../../src/core/protocol/rows.ts";
 import { givesTask, ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import { type FullCommitMetadata, formatMetadata, parseMetadata } from "../../src/core/member/partition/metadata.ts";
@@ -30,6 +31,8 @@ export class OneMember extends OneCore {
   connection = 1;
   epoch = 1;
   group = 0;
+  /** What the leader's responses say about moves (R35). */
+  wanted: readonly WantedTopic[] | undefined;
   #acknowledged = 0;
   #grantNumber = 0;
 
@@ -85,7 +88,7 @@ export class OneMember extends OneCore {
   acknowledge(leaseMs = 3_000): void {
     for (const report of this.reports.filter(({ number }) => number > this.#acknowledged)) {
       this.#acknowledged = Math.max(this.#acknowledged, report.number);
-      this.say({ kind: "ack", epoch: this.epoch, number: report.number, leaseMs });
+      this.say({ kind: "ack", epoch: this.epoch, number: report.number, leaseMs, wanted: this.wanted });
     }
   }
 

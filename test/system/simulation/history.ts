@@ -135,6 +135,7 @@ export type HistoryEvent = At &
         readonly kind: "dead" | "parked" | "later";
         readonly dueAt: number; // when a task in `<topic>.later` is due; otherwise 0
         readonly reschedule?: number; // the offset of the reschedule from which this record descends
+        readonly isMove?: boolean; // the record says that its task moves to an idle node (R35)
         readonly reason: string;
         readonly taskId: string;
       } & Where &

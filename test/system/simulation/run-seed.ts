@@ -36,6 +36,7 @@ import { withLateEffects } from "./late-effects.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { SimulatedOperator } from "./operator.ts";
 import { isPair, withPair } from "./pairs.ts";
+import { withOneSlot } from "./moves/worlds.ts";
 import { Random } from "./random.ts";
 import { withOtherDelays } from "./retry-policies.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
@@ -99,7 +100,7 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
 
 /** The world of a seeded bug has none of these, unless the bug asks for it. */
 function withExtras(random: Random, swarm: SimulationSettings): SimulationSettings {
-  const trimmed = withTrimming(random.split("trimming"), swarm);
+  const trimmed = withTrimming(random.split("trimming"), withOneSlot(random.split("one slot"), swarm));
   const settings = withPair(random.split("pair"), withBatches(random.split("batches"), trimmed));
   return withLateEffects(random.split("late effects"), withOtherDelays(random.split("retry"), settings));
 }

@@ -10,7 +10,7 @@ import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { toIncarnation, LATER_FROM, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { CANCELLABLE_HEADER, RUN_AT, RUN_FIRST, readHeaderText } from "../../../src/tasks/records/headers.ts";
-import { DeadLetterHeader } from "../../../src/tasks/records/dead-letter.ts";
+import { DeadLetterHeader, WAITING_SINCE_HEADER } from "../../../src/tasks/records/dead-letter.ts";
 import {
   LATER_BEFORE_NEW,
   laterTopicPartitionOf,
@@ -227,6 +227,7 @@ export class Simulation implements World {
         kind,
         dueAt: kind === "later" ? this.now + kafka.dueInMs(letter) : 0,
         ...(rescheduled !== "" && { reschedule: Number(rescheduled.split(":").at(-1)) }),
+        ...(readHeaderText(letter.headers, WAITING_SINCE_HEADER) !== "" && { isMove: true }),
         partition,
         offset,
         reason,

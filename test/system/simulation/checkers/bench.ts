@@ -326,6 +326,17 @@ export class Bench implements World {
     this.emit({ type: "set-aside", dueAt, kind, reason, ...this.#onFirstNode(offset) });
   }
 
+  moveToIdleNode(offset = 0): void {
+    this.emit({
+      type: "set-aside",
+      dueAt: this.now,
+      kind: "later",
+      reason: "later",
+      isMove: true,
+      ...this.#onFirstNode(offset),
+    });
+  }
+
   drop(offset: number, reason: string): void {
     this.emit({ type: "dropped", reason, ...this.#onFirstNode(offset) });
   }

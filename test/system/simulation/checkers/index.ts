@@ -60,6 +60,7 @@ import {
   nothingStartsInAPause,
   pausesCountOnce,
 } from "./operator.ts";
+import { onlyUntriedTasksMove } from "./moves.ts";
 import { keysKeepTheirOrder } from "./order.ts";
 import { snapshotsAreCompared } from "./snapshots.ts";
 import { conflictsAreNotDropped } from "./conflicts.ts";
@@ -201,6 +202,11 @@ export const invariants: readonly Row[] = [
   ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
   ["R33", "a check is tested on the successes of its own process, one at a time", samplesFollowSuccesses],
   ["R34", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
+  [
+    "R35",
+    "no tick, no task whose run has died, and none whose key has rules moves to an idle node",
+    onlyUntriedTasksMove,
+  ],
 ];
 
 export const checkers: ReadonlySet<ObserverFactory> = new Set(invariants.flatMap(([, , ...each]) => each));

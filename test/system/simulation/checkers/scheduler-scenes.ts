@@ -239,6 +239,25 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.emit({ type: "produced", partition: BEFORE_NEW, offset: 0, ...task });
     bench.lookAfter(20_000);
   },
+  "V6: a task waits for the work of another node, and has not moved there": (bench, isBad) => {
+    owner(bench);
+    bench.produce("", "");
+    if (!isBad) bench.moveToIdleNode(0);
+    bench.run(bench.nodes.get("b")!, 1);
+    bench.lookAfter(6_000);
+  },
+  "R35: a task moves to an idle node after its run has died": (bench, isBad) => {
+    bench.configure({ isOrdered: false, perKey: null });
+    const a = owner(bench);
+    bench.produce("", "");
+    bench.finish(bench.run(a, 0), "died");
+    bench.moveToIdleNode(isBad ? 0 : 1);
+  },
+  "R35: a task of a topic with limits per key moves to an idle node": (bench, isBad) => {
+    bench.configure({ isOrdered: false, perKey: isBad ? { concurrency: 1 } : null });
+    bench.produce("");
+    bench.moveToIdleNode();
+  },
   "V6: a delayed task does not start when its time has come": (bench, isBad) => {
     owner(bench);
     bench.produceOne({ runAt: 20_000 });

@@ -25,6 +25,8 @@ const REGROUP_MS_MAX = 2_000;
 
 interface Waiting {
   readonly record: HistoryEventOf<"produced">;
+  /** Kafka has stored its move to an idle node (R35). */
+  hasMoved?: boolean;
   /** From this time on, nothing but other work explains the wait. */
   since: number;
 }
@@ -69,6 +71,11 @@ export function healthyTasksStart(world: World): Observer {
     Math.max(joinedAt.get(number) ?? startedAt, startedAt - REGROUP_MS_MAX);
   let calmFrom = world.settings.timing.sessionMs;
 
+  const isInLater = ({ record, hasMoved = false }: Waiting): boolean => record.runAt > 0 || hasMoved;
+  /** Any node may get a task from `<topic>.later`. */
+  const mayRunOn = (task: Waiting, node: string): boolean =>
+    isInLater(task) || node === world.owner[task.record.partition];
+
   /** Returns for how long the run explains the wait, as the time of one slot. */
   const workOf = (run: Run, { record, since }: Waiting, overheadMs: number): number => {
     const isOwnTopic = topicOf(run.partition, world.settings) === topicOf(record.partition, world.settings);
@@ -102,31 +109,29 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   /** R21, R23d: with so few slots that checks cannot have their own, they take every second start of a failing topic. */
-  const checksMs = ({ record, since }: Waiting): number => {
+  const checksMs = (task: Waiting): number => {
+    const { record, since } = task;
     if (slotsOf(world.settings) >= 1) return 0;
     const isCompeting = ({ node, partition }: { readonly node: string; readonly partition: number }): boolean =>
-      topicOf(partition, world.settings) === topicOf(record.partition, world.settings) &&
-      (record.runAt > 0 || node === world.owner[record.partition]);
+      topicOf(partition, world.settings) === topicOf(record.partition, world.settings) && mayRunOn(task, node);
     const checks = [...pacedChecks.withoutHandler].filter((check) => check.at >= since && isCompeting(check));
     const runs = world.runs.filter((run) => run.startedAt >= since && run.startedAt < Infinity && isCompeting(run));
     return Math.min(checks.length, runs.length + 1) * FAILING_PACE_MS;
   };
 
   const boundOf = (task: Waiting): number => {
-    const { partition, runAt } = task.record;
     const overheadMs = startOverheadMs(world.settings);
     let workMs = 0;
     let longestMs = 0;
     for (const run of world.runs) {
-      // Any node may get a delayed task.
-      if (runAt === 0 && run.node !== world.owner[partition]) continue;
+      if (!mayRunOn(task, run.node)) continue;
       if (run.endedAt + FAILING_PACE_MS < task.since || run.startedAt === Infinity) continue;
       workMs += Math.max(0, workOf(run, task, overheadMs));
       longestMs = Math.max(longestMs, Math.min(run.endedAt, world.now) - run.startedAt);
     }
     return (
       START_MS +
-      (runAt > 0 ? LATER_MS : 0) +
+      (isInLater(task) ? LATER_MS : 0) +
       turnsMs(task, overheadMs) +
       checksMs(task) +
       longestMs +
@@ -171,6 +176,8 @@ export function healthyTasksStart(world: World): Observer {
 
   const recordEvent = (event: HistoryEvent): void => {
     if (event.type === "handler-start") joinedAt.set(event.run, past.joinedAt.get(event.taskId) ?? event.at);
+    if (event.type === "set-aside" && event.isMove === true && waiting.has(event.taskId))
+      waiting.get(event.taskId)!.hasMoved = true;
     if (event.type === "produced") {
       // Records with the same task id wait for each other (J5).
       if (event.isTroubled || past.recordsOf(event.taskId).length > 1) waiting.delete(event.taskId);

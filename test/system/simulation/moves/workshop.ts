@@ -2,7 +2,7 @@
 import { WAITING_PARTITION, parseWaitingSince } from "../../../../src/tasks/records/later.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { type CellPlan, inDefaultCell } from "../receivers/default-cell.ts";
-import type { RecordExtras, Simulation } from "../simulation.ts";
+import type { Simulation } from "../simulation.ts";
 
 export interface WorkshopPlan extends Omit<CellPlan, "definitions"> {
   /** The `concurrency` of each node. */
@@ -10,6 +10,13 @@ export interface WorkshopPlan extends Omit<CellPlan, "definitions"> {
   readonly hasCheck?: boolean;
   /** Further fields of the definition. */
   readonly definition?: object;
+}
+
+interface Extras {
+  readonly key?: string;
+  /** Without an id, Vouch knows the task only by its position. */
+  readonly hasId?: boolean;
+  readonly bytes?: number;
 }
 
 interface Start {
@@ -24,12 +31,12 @@ export class Workshop {
   readonly starts: Start[] = [];
   /** By task, in the order of sending. */
   readonly sentAt = new Map<string, number>();
-  readonly #ended = new Set<string>();
+  readonly ended = new Set<string>();
 
   static run<T>({ slots, hasCheck = false, definition, ...plan }: WorkshopPlan, use: (shop: Workshop) => T): T {
     const shop = new Workshop();
-    const check = ({ payload }): string => (shop.#ended.has(payload.split(" ")[1]) ? "executed" : "not-executed");
-    const execute = ({ payload }) => shop.#execute(payload);
+    const check = ({ payload }): string => (shop.ended.has(payload.split(" ")[1]) ? "executed" : "not-executed");
+    const execute = ({ payload }, { signal }) => shop.#execute(payload, signal);
     const prepare = (cell: Simulation): void => {
       shop.cell = cell;
       for (const name of cell.names) cell.configure(name, { concurrency: slots });
@@ -41,32 +48,29 @@ export class Workshop {
     return inDefaultCell({ nodes: 3, ...plan, definitions, prepare }, () => use(shop));
   }
 
-  async #execute(payload: string): Promise<void> {
+  async #execute(payload: string, signal: AbortSignal): Promise<void> {
     const { cell } = this;
     const [ms, id] = payload.split(" ");
     const start: Start = { id: id!, node: cell.time.current!.name, at: cell.now };
     this.starts.push(start);
     await Bun.sleep(Math.abs(Number(ms)));
     if (Number(ms) < 0) return cell.kill(start.node);
+    signal.throwIfAborted(); // the process may have been frozen for longer than its quarantine
     start.endedAt = cell.now;
-    this.#ended.add(start.id);
+    this.ended.add(start.id);
   }
 
-  /** Without `hasId`, Vouch knows the task only by its position. */
-  send(
-    partition: number,
-    ms: number,
-    { key, hasId = true }: Pick<RecordExtras, "key"> & { hasId?: boolean } = {},
-  ): string {
+  send(partition: number, ms: number, { key, hasId = true, bytes = 0 }: Extras = {}): string {
     const id = `task-${this.sentAt.size}`;
     this.sentAt.set(id, this.cell.now);
-    this.cell.append(partition, { key: key ?? null, value: `${ms} ${id}`, headers: hasId ? { "task-id": id } : {} });
+    const value = `${ms} ${id} `.padEnd(bytes, "x");
+    this.cell.append(partition, { key: key ?? null, value, headers: hasId ? { "task-id": id } : {} });
     return id;
   }
 
   /** Returns the time from the first sending to the last end. */
   finish(): number {
-    if (!this.cell.until(() => this.#ended.size === this.sentAt.size, 600_000)) throw new Error("tasks are left");
+    if (!this.cell.until(() => this.ended.size === this.sentAt.size, 600_000)) throw new Error("tasks are left");
     return Math.max(...this.starts.map(({ endedAt = 0 }) => endedAt)) - this.sentAt.get("task-0")!;
   }
 
