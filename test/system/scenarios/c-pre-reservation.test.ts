@@ -103,6 +103,15 @@ test("rule C3: a quiet partition keeps one offset without any further work, and 
   expect(cell.runsOf(0, END)).toHaveLength(1);
 });
 
+test("rule C3: a pre-reservation is renewed at once when it is used up, also right after another commit", () => {
+  const cell = quiet();
+  for (let offset = END; offset < END + 12; offset++) {
+    expect(isReserved(cell, offset)).toBe(true);
+    cell.produce(0);
+    cell.advance(20);
+  }
+});
+
 test.each([
   ["back", "lives", 4],
   ["back", "dies", 4],

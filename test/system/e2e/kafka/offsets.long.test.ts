@@ -65,21 +65,21 @@ async function reservesOnlyHead(cell: LiveCell): Promise<boolean> {
   return Bun.deepEquals(reserved.slice(0, ALL.length), [[], [], [20, 21]]);
 }
 
-test.each(["drop", "park"] as const)(
+test.each([
+  ["drop", "throws"],
+  ["park", "none"],
+] as const)(
   "R7, R14: another client commits backwards and forwards while the cell works, and nothing runs twice (%s)",
-  async (onUnknown) => {
-    await withCell(
-      { ...SETTING, tasks: { check: "throws", onUnknown }, options: { handlerTimeoutMs: 60_000 } },
-      async (cell) => {
-        await runAllButOne(cell);
-        // Until then the nodes have more to commit, and would overwrite the other client's offsets.
-        await cell.waitFor("the last commits", () => reservesOnlyHead(cell));
-        await commitBackAndAhead(cell);
-        expect((await cell.offsets()).map(({ committed }) => committed)).toEqual([4, 20, 25]);
-        await expectEachOnceAfterRebalance(cell);
-        expect(cell.output()).toMatch(/\/0: committed offset 4 was not written by this cell \(watermark 20\)/);
-      },
-    );
+  async (onUnknown, check) => {
+    await withCell({ ...SETTING, tasks: { check, onUnknown }, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+      await runAllButOne(cell);
+      // Until then the nodes have more to commit, and would overwrite the other client's offsets.
+      await cell.waitFor("the last commits", () => reservesOnlyHead(cell));
+      await commitBackAndAhead(cell);
+      expect((await cell.offsets()).map(({ committed }) => committed)).toEqual([4, 20, 25]);
+      await expectEachOnceAfterRebalance(cell);
+      expect(cell.output()).toMatch(/\/0: committed offset 4 was not written by this cell \(watermark 20\)/);
+    });
   },
 );
 
