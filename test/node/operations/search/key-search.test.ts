@@ -1,10 +1,11 @@
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, spyOn, test } from "bun:test";
 import { ExitCode } from "../../../../src/util/exit-code.ts";
 import type { FailedPage } from "../../../../src/admin/api/failures.ts";
 import type { ListPage } from "../../../../src/admin/api/task-list.ts";
 import type { FoundTask, SearchPage } from "../../../../src/admin/api/task-search.ts";
 import { FailedForGood, OutcomeUnknown } from "../../../../src/index.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/node.ts";
+import { BackwardScan } from "../../../../src/node/operations/search/backward-scan.ts";
 import type { OutgoingRecord } from "../../../../src/backends/task-log/task-log.ts";
 import { keyText } from "../../../../src/admin/text/key-text.ts";
 import { statusWord } from "../../../../src/admin/text/story-events.ts";
@@ -124,6 +125,23 @@ afterAll(async () => {
 
 test("pages of one task, from changing nodes, have each task of the key once, the newest first", async () => {
   expect(statesOf(await search(INES, 1))).toEqual(STATES);
+});
+
+test("a slow first page ends with its first task, and the command goes on from there", async () => {
+  const { prototype } = BackwardScan;
+  const read = Reflect.get(prototype, "read");
+  async function readSlowly(this: typeof prototype, ...position: Parameters<typeof read>): Promise<void> {
+    await Bun.sleep(110);
+    return read.apply(this, position);
+  }
+  using reads = spyOn(prototype, "read");
+  reads.mockImplementationOnce(readSlowly);
+  const first = (await (await post({ key: INES })).json()) as SearchPage;
+  expect([first.tasks.length, first.next]).toEqual([1, expect.any(String)]);
+  expect(first.searched).not.toContain("all that");
+
+  reads.mockImplementationOnce(readSlowly);
+  expect((await vouch("list", "mails", "--key", INES)).err).toMatch(/5 tasks in \d+ records; searched all that Kafka/);
 });
 
 test("the command lists a key's tasks with what became of each, and says how far back it has looked", async () => {

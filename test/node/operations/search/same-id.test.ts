@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { listCancellable } from "../../../../src/admin/api/named-tasks.ts";
 import type { ListPage } from "../../../../src/admin/api/task-list.ts";
-import type { FoundTask, SearchPage } from "../../../../src/admin/api/task-search.ts";
+import { type FoundTask, mergePages, type SearchPage } from "../../../../src/admin/api/task-search.ts";
 import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
 import { statusWord } from "../../../../src/admin/text/story-events.ts";
 import { FailedForGood, NothingHappened } from "../../../../src/index.ts";
@@ -60,7 +60,12 @@ function send(id: string, payout: Payout, headers = {}, topic = "payouts"): Prom
 
 /** A node serves only a few searches at once. */
 function search(key: string): Promise<SearchPage> {
-  return (lastSearch = lastSearch.then(() => ask<SearchPage>("/tasks/search", { key, previews: true })));
+  const readOn = async (before: SearchPage | null): Promise<SearchPage> => {
+    const page = await ask<SearchPage>("/tasks/search", { key, from: before?.next ?? "", previews: true });
+    const all = mergePages(before, page);
+    return all.next === null ? all : readOn(all);
+  };
+  return (lastSearch = lastSearch.then(() => readOn(null)));
 }
 
 /** Waits until the search has these rows, which are given in the order of their sends. */
