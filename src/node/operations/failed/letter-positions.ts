@@ -3,6 +3,8 @@ import { backgroundReader, type NamedLog } from "../../../backends/task-log/part
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 
 const PARTITIONS_MAX = 65_536;
+/** The first reads of so many partitions go out together. Each response stays in memory until its turn. */
+const PARTITIONS_AT_ONCE = 8;
 /** Looking for expired dead letters costs a request for each partition, so not every update of the index does it. */
 const EXPIRY_CHECK_MS = 30_000;
 
@@ -39,11 +41,15 @@ export class LetterPositions {
   ): AsyncGenerator<readonly [Item, TaskRecord | null]> {
     const rising = items.toSorted((a, b) => a.packedPosition - b.packedPosition);
     const byPartition = Map.groupBy(rising, ({ packedPosition }) => this.#partitions[packedPosition % PARTITIONS_MAX]!);
-    for (const [{ log, partition }, some] of byPartition) {
-      const offsets = some.map(({ packedPosition }) => Math.floor(packedPosition / PARTITIONS_MAX));
-      let i = 0;
-      for await (const found of backgroundReader(log, partition).readOffsets(offsets))
-        for (const [, record] of found) yield [some[i++]!, record];
+    for (const waiting = [...byPartition]; waiting.length > 0;) {
+      const begun = waiting.splice(0, PARTITIONS_AT_ONCE).map(async ([{ log, partition }, some]) => {
+        const offsets = some.map(({ packedPosition }) => Math.floor(packedPosition / PARTITIONS_MAX));
+        const reads = backgroundReader(log, partition).readOffsets(offsets);
+        return { some, reads, first: await reads.next() };
+      });
+      for (const { some, reads, first } of await Promise.all(begun))
+        for (let read = first, i = 0; read.done !== true; read = await reads.next())
+          for (const [, record] of read.value) yield [some[i++]!, record];
     }
   }
 
