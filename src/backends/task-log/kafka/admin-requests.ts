@@ -106,7 +106,7 @@ function topicsRequest<T>(ask: AskBroker<T>): TopicsRequest<T> {
     requestUntilTopicsKnown(cluster, [...new Set(lists.flat())], ask),
   );
   return async (cluster, names) => {
-    if (names.length === 0) return new Map(); // an empty list would ask for every topic
+    if (names.length === 0) return new Map();
     const responses = await send(cluster, names);
     return new Map(names.map((name) => [name, responseFor(name, responses)]));
   };

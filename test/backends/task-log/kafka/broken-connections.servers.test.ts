@@ -26,6 +26,7 @@ const NAMES = [
   "REPLICAS",
   "CREATED",
   "SUBSCRIBED",
+  "BROKERS",
 ] as const;
 const SUBSCRIBED = Array.from({ length: 40 }, (_, index) => `subscribed-${index}`);
 const MISSING = SUBSCRIBED.filter((_, index) => index % 2 === 0);
@@ -303,6 +304,18 @@ test.concurrent("a write that gets no response does not hold up a write to anoth
   expect(await Promise.race([stuck, send("free")])).toBe("free");
   producer.abort!();
   expect(await stuck.catch((error: unknown) => error)).toMatchObject({ code: "closed" });
+});
+
+test.concurrent("an admin that needs the brokers' addresses does not ask for the metadata of all topics", async () => {
+  const relay = relays["BROKERS"]!;
+  const topicCounts: number[] = [];
+  relay.onRequest = (request) => {
+    const afterClientId = 14 + request.readInt16BE(12);
+    if (request.readInt16BE(4) === API.metadata) topicCounts.push(request.readInt32BE(afterClientId));
+  };
+  await using log = open([relay.brokers]);
+  await log.admin().groupCommits("any");
+  expect(new Set(topicCounts)).toEqual(new Set([0])); // -1 would mean all
 });
 
 test.concurrent("a consumer that stops while its first join waits for the others leaves the group", async () => {

@@ -25,10 +25,24 @@ const OFFSET_FOR_LEADER_EPOCH = { apiKey: 23, apiVersion: 3, apiName: "OffsetFor
 const ID_BYTES = 16;
 const NO_ID = "0".repeat(2 * ID_BYTES);
 
-/** In kafkajs's version. Each topic has its own error code. */
+/**
+ * In kafkajs's version. Each topic has its own error code. Without topics, it returns only the brokers. kafkajs would
+ * then ask for all topics of the cluster, which can be megabytes.
+ */
 export function requestMetadata(broker: Broker, topics: readonly string[]): Promise<MetadataResponse> {
-  return sendRequest(broker, API_KEY.metadata, metadataRequests, { topics, allowAutoTopicCreation: false });
+  const definition = topics.length > 0 ? metadataRequests : BROKERS_ONLY;
+  return sendRequest(broker, API_KEY.metadata, definition, { topics, allowAutoTopicCreation: false });
 }
+
+const BROKERS_ONLY: typeof metadataRequests = {
+  ...metadataRequests,
+  protocol: (version) => (fields) => {
+    const protocol = metadataRequests.protocol(version)(fields);
+    const [noTopics, createsTopics] = [0, 0];
+    const encode = async (): Promise<Encoder> => new Encoder().writeInt32(noTopics).writeInt8(createsTopics);
+    return { ...protocol, request: { ...protocol.request, encode } };
+  },
+};
 
 /** Returns null if the broker has no topic ids (before Kafka 2.8). Topics that do not exist are left out. */
 export async function requestTopicMetadata(
