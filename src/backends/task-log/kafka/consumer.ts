@@ -177,10 +177,7 @@ export class KafkaConsumer implements TaskConsumer {
   /** Opens the session and waits for its end. Returns the error that ended it, or null if `stop` was called. */
   async #runSession(session: GroupSession, underWay: () => void): Promise<Error | null> {
     const stopped = this.#stopRequested.promise.then(() => null);
-    const notAllowed = this.#mustCheckOwner ? await Promise.race([this.#checkOwner(), stopped]) : null;
-    if (this.#stopping !== null) return null;
-    if (notAllowed !== null) return notAllowed;
-    const opened = session.open().then(() => null, toError);
+    const opened = session.open(this.#mustCheckOwner ? this.#checkOwner() : undefined).then(() => null, toError);
     const failedToOpen = await Promise.race([opened, stopped]);
     if (this.#stopping !== null) return null;
     if (failedToOpen === null || failedToOpen instanceof MissingTopics) underWay();
@@ -188,14 +185,13 @@ export class KafkaConsumer implements TaskConsumer {
     return Promise.race([session.ended, stopped]);
   }
 
-  async #checkOwner(): Promise<Error | null> {
+  async #checkOwner(): Promise<void> {
     try {
       await this.#options.checkOwner?.();
-      return null;
     } catch (error) {
-      return error instanceof ConfigurationError
+      throw error instanceof ConfigurationError
         ? new HandlerFailure(error.violations.join("; "), { cause: error })
-        : toError(error);
+        : error;
     }
   }
 

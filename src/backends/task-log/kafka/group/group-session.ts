@@ -49,7 +49,7 @@ import type { FetchSink } from "../fetch/fetch-sink.ts";
 import { type Members, removeMembers } from "./remove-members.ts";
 import { type Ownership, toOwnership, stickyAssigner } from "./sticky-assigner.ts";
 import { LeaderlessPartitionMonitor } from "./leaderless-partition-monitor.ts";
-import { subscribeAll } from "./subscription.ts";
+import { subscribeAll, type Subscription } from "./subscription.ts";
 
 const CLOSE_MS = 5_000;
 const LEAVE_MS = 2_000;
@@ -183,10 +183,14 @@ export class GroupSession implements GroupHooks {
     return { memberId, ownership: this.#ownership };
   }
 
-  async open(): Promise<void> {
-    await this.#consumer.connect();
+  /** @param allowed the session connects meanwhile, but changes nothing in the group until this has resolved */
+  async open(allowed?: Promise<void>): Promise<void> {
+    const subscribed = this.#subscribe();
+    subscribed.catch(() => undefined); // it is awaited below, because a refusal must be reported first
+    await allowed;
+    const { missing, cause } = await subscribed;
     if (this.#previousMemberId === null) await this.#removePredecessor();
-    const { missing, cause } = await subscribeAll(this.#consumer, await this.#cluster.promise, this.#options.topics);
+    if (this.#suspended) return;
     if (missing.length === this.#options.topics.length) throw new MissingTopics(missing, cause);
     this.#handlers.onMissing(missing);
     if (missing.length > 0) void this.#pollForTopics(missing);
@@ -200,12 +204,19 @@ export class GroupSession implements GroupHooks {
       .catch((error: unknown) => this.endWith(toError(error)));
   }
 
+  async #subscribe(): Promise<Subscription> {
+    await this.#consumer.connect();
+    return subscribeAll(this.#consumer, await this.#cluster.promise, this.#options.topics);
+  }
+
   /**
    * Without the removal, the join waits until the predecessor's session expires. So while the group's coordinator
    * moves, this session fails, and the next one tries again. A broker that never allows the removal is only slower.
    */
   async #removePredecessor(): Promise<void> {
-    await this.#remove(this.#namesakes).catch((error: unknown) => {
+    if (this.#namesakes === null) return;
+    // No join blocks the consumer's connection yet.
+    await removeMembers(await this.#cluster.promise, this.#options.groupId, this.#namesakes).catch((error: unknown) => {
       if (isTransient(error)) throw error;
     });
   }

@@ -33,8 +33,26 @@ const originalJoin = ConsumerGroup.prototype.joinAndSync;
 ConsumerGroup.prototype.joinAndSync = function (): Promise<void> {
   const hooks = hooksByCluster.get(this.cluster);
   if (hooks === undefined) return originalJoin.call(this);
-  return hooks.join(this, () => originalJoin.call(this));
+  return hooks.join(this, () => joinPromptly(this));
 };
+
+/**
+ * If another member joins between this member's join and its sync, kafkajs pauses for 100 ms before it joins again, and
+ * the whole group waits. That is usual when nodes start together, so this joins again at once. A member that was
+ * removed keeps the pause: it may just have left, and a new join would leave a dead member in the group.
+ */
+function joinPromptly(group: ConsumerGroup): Promise<void> {
+  const { retrier } = group;
+  group.retrier = (attempt) =>
+    retrier((bail) =>
+      attempt(bail).catch((error: unknown) => (group.memberId ? attempt(bail) : Promise.reject(error))),
+    );
+  try {
+    return originalJoin.call(group);
+  } finally {
+    group.retrier = retrier;
+  }
+}
 
 const originalFetch = ConsumerGroup.prototype.fetch;
 ConsumerGroup.prototype.fetch = async function (nodeId: string): Promise<readonly never[]> {
