@@ -8,7 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fetchFromNode, splitLogin } from "../../admin/requests/node-request.ts";
 import { NO_HANDSHAKE, NodeTrust } from "../../admin/requests/node-trust.ts";
-import { describeError, type ErrorCode, VouchError } from "../../util/errors.ts";
+import { codeOf, describeError, type ErrorCode, VouchError } from "../../util/errors.ts";
 import { TlsFiles } from "../../util/files/tls-files.ts";
 import { parseObjectOrEmpty } from "../../util/values.ts";
 import { endsWithin } from "../../util/waiting.ts";
@@ -26,7 +26,7 @@ const PAUSE_MAX_MS = 1_000;
 /** Behind one URL there can be several nodes, of which each connection gets any. */
 const FAIL_OVERS_MIN = 3;
 const NO_FAIL_OVER_MS = 5_000;
-const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
+const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/;
 const CODES: Readonly<Record<number, ErrorCode>> = {
   400: "usage",
   401: "refused",
@@ -240,10 +240,10 @@ function errorForResponse(
   });
 }
 
-/** Returns the error for a request without a response. Node.js has the code in the cause, and Bun in the error. */
+/** Returns the error for a request without a response. */
 function errorForNoResponse(url: URL, why: string, thrown: unknown): SendError {
-  const { code, cause } = thrown as { readonly code?: unknown; readonly cause?: { readonly code?: unknown } };
-  const found = [code, cause?.code].map(String).find((each) => NOT_CONNECTED.test(each));
-  const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
-  return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
+  const code = codeOf(thrown);
+  const isUnsent = NOT_CONNECTED.test(code);
+  const message = isUnsent ? `no connection to ${url.host} (${code})` : `${url.host}: ${why}`;
+  return new SendError("unavailable", message, { mayBeStored: !isUnsent && code !== NO_HANDSHAKE });
 }
