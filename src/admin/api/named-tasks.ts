@@ -1,6 +1,7 @@
 /** Names the records of a task's story for an action. */
 import type { SeenRecord } from "./actions.ts";
-import { originOf, positionOf } from "./sends.ts";
+import { originOf } from "./sends.ts";
+import { positionText } from "./task-end.ts";
 import type { TaskRecordReport } from "./task-answer.ts";
 import type { ListedTask } from "./task-list.ts";
 import type { TaskStory } from "./task-story.ts";
@@ -33,10 +34,10 @@ export function listCancellable(story: TaskStory, topic: string, id: string, ori
 
 /** An abort is about one run, so it names the present position of the record. */
 export function nameRun(story: TaskStory, record: TaskRecordReport, id: string): NamedTask {
-  return { ...nameRecord(story, record, id), origin: positionOf(record) };
+  return { ...nameRecord(story, record, id), origin: positionText(record) };
 }
 
 function nameRecord({ sent = [] }: TaskStory, record: TaskRecordReport, id: string): NamedTask {
-  const origin = originOf(record) ?? positionOf(record);
+  const origin = originOf(record) ?? positionText(record);
   return { id, origin, preview: sent.find(({ place }) => place === origin)?.record?.value ?? null };
 }

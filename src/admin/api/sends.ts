@@ -7,10 +7,10 @@
  *
  * Invariant: whoever shows an outcome beside a payload, or names a record for an action, takes both from one origin.
  */
-import { formatPartition, LATER_FROM } from "../../core/protocol/identity.ts";
+import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { OpenTask } from "./failures.ts";
 import type { TaskRecordReport, TaskReport, TaskState } from "./task-answer.ts";
-import type { NamedPosition } from "./task-end.ts";
+import { positionText } from "./task-end.ts";
 import type { SentRecord, TaskStory } from "./task-story.ts";
 
 /** If no node tells the story, there is only the report. */
@@ -30,7 +30,7 @@ export interface MainSend {
 
 /** Undefined for a record of `<topic>.later` that is gone, if the journal does not tell either. */
 export function originOf(record: TaskRecordReport): string | undefined {
-  return record.partition < LATER_FROM ? positionOf(record) : record.origin;
+  return record.partition < LATER_FROM ? positionText(record) : record.origin;
 }
 
 export function findMainSend(story: ToldTask, topic: string): MainSend {
@@ -72,9 +72,4 @@ function pickEntry(open: readonly OpenTask[]): OpenTask | undefined {
     (main, each) => (Date.parse(each.dueAt ?? "") < Date.parse(main.dueAt ?? "") ? each : main),
     newest,
   );
-}
-
-/** As `positionText`, whose module would bring the journal's tables into the page's script. */
-export function positionOf({ topic, partition, offset }: NamedPosition): string {
-  return `${formatPartition(topic, partition)}:${offset}`;
 }
