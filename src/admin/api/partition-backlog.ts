@@ -12,4 +12,6 @@ export interface PartitionBacklog {
   readonly bottleneck: Bottleneck;
   /** Other topics have most of the node's slots, and leave this one fewer than its own concurrency. */
   readonly isCrowdedOut?: boolean;
+  /** Only if its tasks can move to nodes with free slots: to how many. Each needs a due partition of `<topic>.later`. */
+  readonly takersMax?: number | undefined;
 }

@@ -24,7 +24,7 @@ export function backlogProblems(overview: TopicOverview, census: Census): Proble
   const { topic, stuck, oldest, waits } = overview;
   if (!stuck && (oldest?.ageMs ?? 0) < NOTICE_AFTER_MS) return [];
   const shape = findBacklogShape(topic, census);
-  const { spread, busy, bottleneck } = shape;
+  const { spread, busy, bottleneck, takers } = shape;
   const slow = slowMemberIds(census);
   const slowStart = slowStartText(topic, census);
   const remedy = slowStart === null ? backlogAdvice(overview, shape) : SLOW_START_ADVICE;
@@ -42,7 +42,7 @@ export function backlogProblems(overview: TopicOverview, census: Census): Proble
   // Tasks that wait for a limit do what the user has asked for.
   const isUnplanned = bottleneck === "concurrency" || bottleneck === "order";
   const leavesNodesOut = spread !== "wide" && new Set(busy.map(({ owner }) => owner)).size < census.answered.length;
-  if (!isUnplanned || !leavesNodesOut || waiting < NOTICE_TASKS_MIN) return [];
+  if (!isUnplanned || !leavesNodesOut || takers === "all" || waiting < NOTICE_TASKS_MIN) return [];
   const text = `The backlog of ${topic} is uneven: ${counted(waiting, "task")} wait in ${placeText(shape)}`;
   return [notice(text)];
 }
@@ -79,13 +79,15 @@ function backlogAdvice(overview: TopicOverview, shape: BacklogShape): string {
   }
   if (limit !== undefined) return limitAdvice(topic, limit);
   if (spread === "wide") return concurrencyAdvice(shape);
-  const keys = spread === "hot" ? "If one key has most of the tasks, use finer keys. " : "";
+  const keys = spread === "hot" && shape.takers === "none" ? "If one key has most of the tasks, use finer keys. " : "";
   return `${keys}To see what the tasks wait for: vouch list ${topic} --state waiting`;
 }
 
-function concurrencyAdvice({ spread, busy, kafkaTopic, sharesNode, mayHaveGrown }: BacklogShape): string {
-  if (spread === "wide") return "If all handlers are busy, raise the concurrency or add nodes.";
-  const now = "One node runs all tasks of a partition, so raise the concurrency.";
+function concurrencyAdvice({ spread, busy, kafkaTopic, takers, sharesNode, mayHaveGrown }: BacklogShape): string {
+  if (takers === "few")
+    return `Some nodes can take none of these tasks, because ${busy[0]!.topic}.later has too few partitions. Add some, as vouch doctor says, or raise the concurrency.`;
+  if (takers === "all" || spread === "wide") return "If all handlers are busy, raise the concurrency or add nodes.";
+  const now = "These tasks cannot move to other nodes (docs/operate/sizing.md), so raise the concurrency.";
   const isLater = kafkaTopic !== busy[0]!.topic;
   if (spread === "few-partitions") {
     const how = isLater ? " (see vouch doctor, or docs/operate/sizing.md)" : "";

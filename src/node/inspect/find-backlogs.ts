@@ -1,5 +1,6 @@
 /** Finds where tasks pile up on this node, and which setting holds them back. The overview's advice depends on both. */
 import type { PartitionState } from "../../core/member/partition/partition-state.ts";
+import { canMove } from "../../core/member/scheduler/moves/load.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { formatPartition, partitionOf } from "../../core/protocol/identity.ts";
 import type { Bottleneck, PartitionBacklog } from "../../admin/api/partition-backlog.ts";
@@ -28,13 +29,14 @@ export function findBacklogs({ ctx, member: { state } }: NodeCore, now: number):
   return [...state.partitions.values()].flatMap((partition) => {
     const waiting = countBacklog(partition) - partition.running;
     if (waiting <= 0) return [];
-    const topic = ctx.topic(partition.partitionId).name;
+    const { name: topic, dueTaskPartitions } = ctx.topic(partition.partitionId);
     const name = formatPartition(topic, partitionOf(partition.partitionId), "/");
     const own = state.slots.of(partition.partitionId);
     const { concurrency } = ctx.settings;
     const leftByOthers = concurrency - (state.slots.running - own.running);
     const isCrowdedOut = leftByOthers < Math.min(own.slotsMax, concurrency / 2);
-    return { topic, name, waiting, bottleneck: findBottleneck(finder, partition), isCrowdedOut };
+    const takersMax = canMove(state, own) ? dueTaskPartitions : undefined;
+    return { topic, name, waiting, bottleneck: findBottleneck(finder, partition), isCrowdedOut, takersMax };
   });
 }
 

@@ -18,6 +18,7 @@ interface Load {
   readonly definition?: object;
   readonly nodes?: number;
   readonly partitions?: number;
+  readonly laterPartitions?: number;
   /** The partitions that get the tasks. Each has one key, unless `hasFineKeys`. */
   readonly to?: readonly number[];
   readonly hasFineKeys?: boolean;
@@ -28,9 +29,11 @@ interface Load {
 const ALL = [0, 1, 2, 3, 4, 5];
 const STUCK_MS = 135_000;
 const NO_NODES = "More nodes do not help";
+/** With any limit per key, tasks stay on their node. */
+const STAYING = { limits: { perKey: { concurrency: 50 } } };
 
 function underLoad<T>(load: Load, use: (cell: Simulation, sendMore: (number: number) => void) => T): T {
-  const { nodes = 3, partitions = 6, to = [1], tasks = 600, hasFineKeys, delayMs } = load;
+  const { nodes = 3, partitions = 6, to = [1], tasks = 600, hasFineKeys, delayMs, laterPartitions } = load;
   const definition = {
     topic: TOPIC,
     onUnknown: "park",
@@ -39,7 +42,10 @@ function underLoad<T>(load: Load, use: (cell: Simulation, sendMore: (number: num
     execute: () => Bun.sleep(5_000),
     ...load.definition,
   };
-  return inDefaultCell({ definitions: [definition], nodes, partitions, hasHttp: true }, (cell) => {
+  const prepare = ({ kafka }: Simulation): void => {
+    if (laterPartitions !== undefined) kafka.brokers.topics.create(`${TOPIC}.later`, laterPartitions);
+  };
+  return inDefaultCell({ definitions: [definition], nodes, partitions, hasHttp: true, prepare }, (cell) => {
     const send = (number: number): void => {
       const partition = to[number % to.length]!;
       cell.produce(partition, `task-${number}`, 1, { key: `key-${hasFineKeys ? number : partition}`, delayMs });
@@ -74,18 +80,29 @@ describe("a backlog that does not fall", () => {
       "of one key",
       { tasks: 3_000 },
       /partition tasks\/1 on \w$/,
+      /^If all handlers are busy, raise the concurrency or add nodes\.$/,
+    ],
+    [
+      "of one key whose tasks stay [long]",
+      { tasks: 3_000, definition: STAYING },
+      /partition tasks\/1 on \w$/,
       /raise the concurrency\. More nodes do not help.*finer keys, or no key/,
     ],
-    ["of two keys [long]", { to: [1, 2] }, /partitions tasks\/1 and tasks\/2 on/, /raise the concurrency.*finer keys/],
+    [
+      "of two keys [long]",
+      { to: [1, 2], definition: STAYING },
+      /partitions tasks\/1 and tasks\/2 on/,
+      /raise the concurrency.*finer keys/,
+    ],
     [
       "of one key's delayed tasks [long]",
       { delayMs: 35_000 },
       /partition tasks\.later\/\d on \w$/,
-      /raise the concurrency.*finer keys/,
+      /raise the concurrency or add nodes\.$/,
     ],
     [
       "in fewer partitions than nodes [long]",
-      { partitions: 2, to: [0, 1], hasFineKeys: true },
+      { partitions: 2, to: [0, 1], hasFineKeys: true, definition: STAYING },
       /left$/,
       /add partitions to tasks\.$/,
     ],
@@ -112,15 +129,16 @@ describe("a backlog that does not fall", () => {
   });
 });
 
-test("a burst of 3,000 tasks gets a notice only if it is in one partition", () => {
-  const problemsOf = (to: number[]) =>
-    underLoad({ tasks: 3_000, to }, (cell) => {
+test("a burst of 3,000 tasks gets a notice only if it leaves nodes without work", () => {
+  const problemsOf = (load: Load) =>
+    underLoad({ tasks: 3_000, ...load }, (cell) => {
       cell.advance(20_000);
       return overviewOf(cell).problems;
     });
-  const text = expect.stringMatching(/uneven: 2,99\d tasks wait in partition tasks\/1 on \w$/);
-  expect(problemsOf([1])).toMatchObject([{ level: "notice", text, advice: expect.stringContaining(NO_NODES) }]);
-  expect(problemsOf(ALL)).toEqual([]);
+  const text = expect.stringMatching(/uneven: 2,9\d\d tasks wait in partition tasks\/1 on \w$/);
+  const advice = expect.stringContaining("tasks.later has too few partitions");
+  expect(problemsOf({ laterPartitions: 2 })).toMatchObject([{ level: "notice", text, advice }]);
+  expect(problemsOf({})).toEqual([]);
 });
 
 test.each([
@@ -128,7 +146,7 @@ test.each([
   [[0, 2], false],
   [[0], false],
 ])("a backlog in the partitions %j may be older than the other partitions: %p", (to, isSaid) => {
-  underLoad({ to, hasFineKeys: true, tasks: 200 }, (cell) => {
+  underLoad({ to, hasFineKeys: true, tasks: 200, definition: STAYING }, (cell) => {
     cell.advance(20_000);
     expect(overviewOf(cell).problems[0]!.advice.includes("If you have just added partitions to tasks,")).toBe(isSaid);
   });
@@ -137,9 +155,9 @@ test.each([
 test.each([
   [10, NO_NODES],
   [99, "Or add nodes"],
-])("beside %i handlers of another topic on each node, a hot key gets the advice %j", (others, advice) => {
+])("beside %i handlers of another topic on each node, a hot key that stays gets the advice %j", (others, advice) => {
   const definitions = [
-    { topic: TOPIC, onUnknown: "park", onError: "retry", concurrency: 4, execute: () => Bun.sleep(1_000) },
+    { topic: TOPIC, onUnknown: "park", onError: "retry", ...STAYING, concurrency: 4, execute: () => Bun.sleep(1_000) },
     {
       topic: NEW_TOPIC,
       onUnknown: "park",
@@ -163,18 +181,22 @@ test.each([
 });
 
 test("vouch status prints the hot partition and the advice", () => {
-  underLoad({}, (cell) => {
+  underLoad({ definition: STAYING }, (cell) => {
     cell.advance(20_000);
     const { out } = runApplication(cell, () => runHere(["status", "--node", nodeUrls(cell)[0]!]));
-    expect(out.replace(/\s+/g, " ")).toMatch(/wait in partition tasks\/1 on \w One node runs .* finer keys/);
+    expect(out.replace(/\s+/g, " ")).toMatch(/wait in partition tasks\/1 on \w These tasks cannot move .* finer keys/);
   });
 });
 
 firstInGate<[string, Load, number]>([
-  ["as it is", {}, 12],
-  ["on twice the nodes", { nodes: 6 }, 12],
-  ["with three times the concurrency", { definition: { concurrency: 6 } }, 36],
-  ["with finer keys", { to: ALL, hasFineKeys: true }, 36],
+  ["as it is", {}, 36],
+  ["on twice the nodes", { nodes: 6 }, 72],
+  ["on twice the nodes, with one partition", { nodes: 6, partitions: 1, to: [0] }, 72],
+  ["with twice the concurrency", { definition: { concurrency: 4 } }, 72],
+  ["staying", { definition: STAYING }, 12],
+  ["staying, on twice the nodes", { definition: STAYING, nodes: 6 }, 12],
+  ["staying, with three times the concurrency", { definition: { ...STAYING, concurrency: 6 } }, 36],
+  ["staying, with finer keys", { definition: STAYING, to: ALL, hasFineKeys: true }, 36],
   ["ordered, with three times the concurrency", { definition: { ...ORDERED, concurrency: 6 } }, 6],
   ["ordered, with finer keys", { definition: ORDERED, to: ALL, hasFineKeys: true }, 36],
 ])("the work of a hot key goes at the pace that the advice promises: %s", (_, load, ended) => {
