@@ -83,6 +83,8 @@ export interface OpenTask extends Omit<FailedTask, "kind" | "key" | "preview"> {
   readonly stack: string;
   /** The task runs when the limit of its key allows it, and not at `dueAt`. */
   readonly waitsForKey?: true;
+  /** The task is on its way from a full node to an idle one, since `dueAt`. It waits for no time. */
+  readonly isMoving?: true;
   /** How many attempts the task gets in all. Only if the asked node has its definition. */
   readonly attemptsMax?: number | undefined;
   /** Only for a delayed task that an operator has triggered. */

@@ -19,8 +19,9 @@ export function stateOfEntries(
   return task === undefined ? null : { state: task.kind === "delayed" ? "later" : task.kind, text: entryText(task) };
 }
 
-function entryText({ kind, origin, dueAt, waitsForKey }: OpenTask): string {
+function entryText({ kind, origin, dueAt, waitsForKey, isMoving }: OpenTask): string {
   if (kind !== "delayed") return storedRecordText({ state: kind, position: origin });
+  if (isMoving) return `waiting: its record from ${origin} is on its way to an idle node`;
   const until = waitsForKey || dueAt === null ? "for its key" : `until ${timeText(dueAt)}`;
   return `later: its record from ${origin} waits ${until}`;
 }

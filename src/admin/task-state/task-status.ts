@@ -20,6 +20,7 @@ function stateAndText({ state, text, live, end, stopped }: TaskRecordReport): Ta
     return { state: "waiting", text: live.waitsFor === "" ? text : `waits for ${live.waitsFor}` };
   }
   if (end === null || state === "unknown") return { state: state === "finished" ? state : "unknown", text };
+  if (state === "later" && end.moved?.reason === "slot" && !stopped) return { state: "waiting", text: endText(end) };
   if (state === "later") return { state: "delayed", text: stopped ? text : endText(end) };
   // An operator's decision has been announced, and has no result yet.
   if (end.end === "decided" || end.end === "cancelling") return { state: "waiting", text: endText(end) };

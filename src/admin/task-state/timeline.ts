@@ -50,11 +50,11 @@ export function buildTimeline(
   );
   const present = records.flatMap((record) => presentEvent(record, nowMs) ?? []);
   const future = open.flatMap((task): TaskEvent[] => {
-    const { topic, dueAt, waitsForKey } = task;
+    const { topic, dueAt, waitsForKey, isMoving } = task;
     const stopped = records.find((record) => record.topic === topic)?.stopped;
     if (stopped && dueAt !== null)
       return [{ at: dueAt, topic, kind: "decision", text: `${stoppedText(stopped)}, and ends at this time` }];
-    if (dueAt === null || waitsForKey) return [];
+    if (dueAt === null || waitsForKey || isMoving) return [];
     const text = Date.parse(dueAt) > nowMs ? retryText(task, dueAt) || "due" : "was due";
     return [{ at: dueAt, topic, kind: "waiting", text }];
   });

@@ -105,13 +105,14 @@ export function operatorText(by: string | undefined, why: string | undefined): s
 
 /**
  * The texts in JSON begin with the outcome "later" for every task that has moved to `<topic>.later`. People read
- * "retrying", "hanging" or "delayed". It works on the text, because that can come from another node.
+ * "retrying", "hanging", "moved" or "delayed". It works on the text, because that can come from another node.
  */
 export function plainOutcome(text: string): string {
   // The text of a record has the time of its row before the outcome.
   return text
     .replace(/(?<=^|^[^"]+ ago\): )later(?=, (?!after a reschedule))/, "retrying")
     .replace(/(?<=^|^[^"]+ ago\): )later(?=: its handler on \S+ did not end)/, "hanging")
+    .replace(/(?<=^|^[^"]+ ago\): )later(?=: \S+ had no free slot)/, "moved")
     .replace(/(?<=^|^[^"]+ ago\): )later(?=[,:])/, "delayed")
     .replace(/^delayed \(later(-unclear)?\)$/, "moved to its .later topic");
 }

@@ -83,13 +83,13 @@ export function failedTaskLine(task: FailedTask): string {
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand, isStopped: boolean = false): string {
   const task: OpenTask = shown.deadLetterGone ? { ...shown, error: DEAD_LETTER_GONE } : shown;
   const { topic, kind, attempts, error, stack, dueAt } = task;
-  const waiting = isStopped ? "stopped" : isRetrying(task) ? "retrying" : "delayed";
+  const waiting = isStopped ? "stopped" : isRetrying(task) ? "retrying" : task.isMoving ? "waiting" : "delayed";
   const reason = wasInterrupted(task) ? "interrupted" : reasonWord(task);
   const state = dueAt === null ? `${kind} in ${topic} (${reason})` : `${waiting} in ${topic}`;
   const retry = dueAt === null || task.waitsForKey || isStopped ? "" : retryText(task, dueAt);
   const time =
     dueAt === null ? `since ${timeText(task.at)}` : `${retry || `due at ${timeText(dueAt)}`} (${dueText(dueAt)})`;
-  const when = task.waitsForKey ? "due when its key has room" : time;
+  const when = task.waitsForKey ? "due when its key has room" : task.isMoving ? "on its way to an idle node" : time;
   const head = wrap(
     `${state}, ${when}${attempts === 0 || retry !== "" ? "" : `, after ${counted(attempts, "attempt")}`}`,
   );

@@ -4,7 +4,7 @@ import { decodeUtf8Strictly } from "../../../util/utf8.ts";
 import { isUserDefined, type TaskType } from "../../../tasks/definition/task-type.ts";
 import { isFailureCall, readFailedTask } from "../../../tasks/records/failure-call.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
-import { DueRecord, isInBacklog } from "../../../tasks/records/later.ts";
+import { DueRecord, isInBacklog, parseWaitingSince } from "../../../tasks/records/later.ts";
 import {
   listHeaders,
   isBookkeepingHeader,
@@ -73,6 +73,7 @@ export function toOpenTask(
     stack: readHeaderText(loaded.errorHeaders ?? deadLetter?.headers ?? NO_HEADERS, STACK_HEADER),
     // The task was moved to `<topic>.later` because its key is at its limit.
     ...(isInBacklog(unresolved.record.headers) && { waitsForKey: true }),
+    ...(parseWaitingSince(unresolved.record.headers) !== null && { isMoving: true }),
     ...(trigger && { trigger }),
     dueAt: unresolved.dueAtMs === null ? null : new Date(unresolved.dueAtMs).toISOString(),
     record: withRecord && record !== null ? shownRecord(record) : null,

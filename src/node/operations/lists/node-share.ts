@@ -24,7 +24,14 @@ import { parseEntry, type UnresolvedEntry } from "../../unresolved/entry-records
 import { backgroundReader, type PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
-import { DueRecord, isInBacklog, isUrgent, readySinceMs, WAITING_PARTITION } from "../../../tasks/records/later.ts";
+import {
+  DueRecord,
+  isInBacklog,
+  isUrgent,
+  parseWaitingSince,
+  readySinceMs,
+  WAITING_PARTITION,
+} from "../../../tasks/records/later.ts";
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { isBareDecision } from "../../../tasks/records/bare-decision.ts";
 import { parseRetryingSince } from "../../../tasks/records/retrying.ts";
@@ -103,7 +110,7 @@ export class NodeShare {
     // away.
     const held = core.heldTasks(state, now()).filter(({ partitionId }) => isAsked(names.topicOf(partitionId)));
     // The topics whose partition 0 of `<topic>.later` this node owns.
-    const hasDelayed = state === "delayed" || state === "retrying";
+    const hasDelayed = state === "delayed" || state === "retrying" || state === "waiting";
     const delaying = hasDelayed ? [...parts.unresolvedTasks.indexes.keys()].filter(isAsked) : [];
     const later = delaying.map((name) => this.#viewOf(name).partitionIdOf(LATER_FROM + WAITING_PARTITION));
     const owned = [...held.flatMap(({ partitionId, unfetched }) => (unfetched === null ? [] : partitionId)), ...later];
@@ -251,7 +258,7 @@ export class NodeShare {
       const cursor = [0, partitionId, 0];
       const { topic } = names.toTopicPartition(partitionId);
       const retrying = isFiltered ? parts.later.retryingIn(topic) : undefined;
-      parts.later.forEachWaiting(topic, (offset, dueAtMs) => {
+      const visit = (offset: number, dueAtMs: number): void => {
         cursor[0] = byOffset ? 1 : Math.min(Math.max(1, Math.ceil(dueAtMs)), Number.MAX_SAFE_INTEGER);
         cursor[2] = offset;
         if (compare(cursor, bound) > 0 || compare(cursor, this.#after) <= 0) return;
@@ -259,7 +266,11 @@ export class NodeShare {
         if (retrying?.isComplete === true && !this.#admits(retrying.includes(offset))) return;
         // Whenever twice the needed number is collected, keep the lower half, and ignore higher cursors from then on.
         if (found.push([...cursor]) === 2 * most) bound = found.sort(compare).splice(most)[0]!;
-      });
+      };
+      // A task on its way to an idle node is on the list of waiting tasks, and no other record here is.
+      const moving = parts.later.moving.get(names.topicOf(partitionId));
+      if (this.#question.state === "waiting") moving?.forEach(({ sinceMs }, offset) => visit(offset, sinceMs));
+      else parts.later.forEachWaiting(topic, (offset, dueAtMs) => moving?.has(offset) || visit(offset, dueAtMs));
     }
     return found.sort(compare).slice(0, most);
   }
@@ -296,6 +307,12 @@ export class NodeShare {
     const stop = this.#stopText(topic, record, 0);
     if (stop !== "")
       return { topic, id, text: `waits for its end${stop}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };
+    const isPaused = this.#node.parts.pauses.has(topic);
+    const sinceMs = parseWaitingSince(headers);
+    if (sinceMs !== null) {
+      const text = `waits for its move to an idle node${isPaused ? "; the topic is paused" : ""}`;
+      return { topic, id, text, at: isoTime(sinceMs), attempts };
+    }
     if (isInBacklog(headers))
       return { topic, id, text: "waits for a turn: its key is at its limit", at: null, attempts };
     const error = readHeaderText(headers, DeadLetterHeader.error).slice(0, ERROR_LENGTH_MAX).toWellFormed();
@@ -305,7 +322,7 @@ export class NodeShare {
     if (error !== "")
       waitsFor = `${retry || (reasonMeansMayHaveRun(reason) ? "a back-off" : "a retry")}, after ${error}`;
     if (reasonMeansMayHaveRun(reason)) waitsFor += "; its last run may have had an effect";
-    if (this.#node.parts.pauses.has(topic)) waitsFor += "; the topic is paused";
+    if (isPaused) waitsFor += "; the topic is paused";
     return { topic, id, text: `waits for ${waitsFor}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };
   }
 

@@ -29,7 +29,10 @@ const FAILED_COMMITS = [
 ] as const;
 
 const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: string, labels?: Labels]>> = {
-  later: ["vouch_tasks_later_total", "How often a task was moved to <topic>.later, to run when it is due"],
+  later: [
+    "vouch_tasks_later_total",
+    "How often a task was moved to <topic>.later, to run when it is due or on an idle node",
+  ],
   failedAttempts: [...BAD_ENDS, { end: "failed" }],
   unknownEnds: [...BAD_ENDS, { end: "unknown" }],
   commits: ["vouch_commits_total", "Commits sent"],

@@ -74,7 +74,7 @@ export function retryingRows({ topicStatus, retrying }: NodeStatus): MetricRow[]
 
 /** Only the node that owns partition 0 of `<topic>.later` reports these series. */
 export function unresolvedTaskRows({ delayedTasks, oldestOpenMs }: NodeStatus): MetricRow[] {
-  const delayedHelp = "Tasks of the topic that wait in <topic>.later";
+  const delayedHelp = "Tasks of the topic that wait in <topic>.later for their time or their key";
   const oldestHelp = "How long ago the oldest unresolved task died or was parked; 0 if there is none";
   return Object.entries(oldestOpenMs).flatMap(([topic, ages]) => [
     ...toRows({ vouch_topic_delayed: [delayedTasks[topic] ?? 0, delayedHelp] }, { topic }),

@@ -22,6 +22,7 @@ import type { RuntimeServices } from "../node-handle.ts";
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
   readonly runner: Pick<Runner, "attempts">;
+  readonly later?: Pick<RuntimeServices["later"], "moving">;
   readonly tasks?: readonly TaskType[];
   readonly unreadRecords?: ReadonlyMap<string, number>;
   readonly schedules?: Pick<ScheduleManager, "statusOf">;
@@ -50,14 +51,17 @@ export class TopicSampler {
   /** Leaves out the topics for which this node has no handler. */
   sample(topics: readonly CoreTopic[], sources: TopicSources, now: number): TopicStatus[] {
     const cellMs = this.#cellMs();
+    const allMoving = sources.later?.moving;
     return topics.flatMap(({ firstUnfinished, succeededAt, ...topic }, number) => {
       const times = sources.runner.attempts.timesOf(number);
       if (times === undefined) return [];
-      const counts = { backlog: topic.backlog, runnable: this.limits.runnable(number, topic) };
+      const moving = [...(allMoving?.get(topic.topic)?.values() ?? [])];
+      const counts = { backlog: topic.backlog + moving.length, runnable: this.limits.runnable(number, topic) };
       const { backlog, runnable } = this.#backlogOf(number, counts, sources.consumption.joined, now);
       const open = firstUnfinished.flatMap(
         (position) => describeUnfinished(topic.topic, position, sources, cellMs) ?? [],
       );
+      for (const { id, sinceMs } of moving) open.push({ id, ageMs: Math.max(0, cellMs - sinceMs) });
       const [oldest = null] = open.sort((a, b) => b.ageMs - a.ageMs);
       const waitTimes = times.waiting.snapshot();
       const runTimes = times.running.snapshot();
@@ -90,6 +94,16 @@ export class TopicSampler {
     };
     this.#waitsAt = now;
     return this.#waits;
+  }
+
+  /** Leaves out the tasks on their way to an idle node, which are in `TopicStatus.backlog`. */
+  delayedTasks({
+    unresolvedTasks,
+    later,
+  }: Pick<RuntimeServices, "unresolvedTasks" | "later">): NodeStatus["delayedTasks"] {
+    const { moving } = later;
+    const counts = Object.entries(unresolvedTasks.delayedTasks);
+    return Object.fromEntries(counts.map(([topic, all]) => [topic, Math.max(0, all - (moving.get(topic)?.size ?? 0))]));
   }
 
   /**

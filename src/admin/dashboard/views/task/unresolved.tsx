@@ -21,7 +21,7 @@ interface Props {
 }
 
 export function UnresolvedButtons({ story, task }: Props): VNode {
-  const { id, topic, origin, kind, rerunNeeds, group, asOf, waitsForKey } = task;
+  const { id, topic, origin, kind, rerunNeeds, group, asOf, waitsForKey, isMoving } = task;
   const error = task.deadLetterGone ? DEAD_LETTER_GONE : task.error;
   const cancelled = task.cancelled === undefined ? 0 : 1;
   const named = { id, origin, preview: task.record?.value ?? null };
@@ -32,7 +32,9 @@ export function UnresolvedButtons({ story, task }: Props): VNode {
     <div class="buttons">
       {kind === "delayed" ? (
         <>
-          {!waitsForKey && <ActionButton proposal={{ action: "run-now", topic, tasks: delayed }} label="Run now" />}
+          {!waitsForKey && !isMoving && (
+            <ActionButton proposal={{ action: "run-now", topic, tasks: delayed }} label="Run now" />
+          )}
           <ActionButton
             proposal={{ action: "cancel", topic, tasks: listCancellable(story, topic, id, origin) }}
             label="Cancel task"
@@ -52,8 +54,8 @@ interface CardProps extends Props {
 
 /** A card for one unresolved record of the task: a dead letter, or a record in `.later`. */
 export function UnresolvedCard({ story, task, isMain }: CardProps): VNode {
-  const { topic, kind, error, stack, waitsForKey, record } = task;
-  const dueAt = waitsForKey ? null : task.dueAt;
+  const { topic, kind, error, stack, waitsForKey, isMoving, record } = task;
+  const dueAt = waitsForKey || isMoving ? null : task.dueAt;
   return (
     <section class="card stack padded">
       <div class="row section-head">
@@ -61,10 +63,14 @@ export function UnresolvedCard({ story, task, isMain }: CardProps): VNode {
           {kind === "delayed" && isRetrying(task) ? (
             <Badge tone="warning">retrying</Badge>
           ) : (
-            <StatusBadge word={kind} />
+            <StatusBadge word={isMoving ? "waiting" : kind} />
           )}{" "}
           {dueAt === null ? (
-            <Text of={waitsForKey ? "Due when its key has room" : reasonText(task)} />
+            <Text
+              of={
+                waitsForKey ? "Due when its key has room" : isMoving ? "On its way to an idle node" : reasonText(task)
+              }
+            />
           ) : (
             <>Due {<Ago at={dueAt} />}</>
           )}

@@ -10,7 +10,7 @@ import { type NamedPosition, positionText } from "../../../../admin/api/task-end
 import { DeadLetterHeader } from "../../../../tasks/records/dead-letter.ts";
 import type { DecisionTarget } from "../../../../tasks/records/decision.ts";
 import { readHeaderText } from "../../../../tasks/records/headers.ts";
-import { isInBacklog } from "../../../../tasks/records/later.ts";
+import { isInBacklog, parseWaitingSince } from "../../../../tasks/records/later.ts";
 import { reasonMeansMayHaveRun } from "../../../../tasks/records/redrive.ts";
 import type { SeenRecord } from "../../../../admin/task-state/id-state.ts";
 import { readFirstPark, readSinceMs, type UnresolvedEntry } from "../../../unresolved/entry-records.ts";
@@ -95,7 +95,8 @@ export async function findStoredRecords(readers: TopicReaders, question: StoredQ
 export function stateOfEntry({ kind, reason, record }: UnresolvedEntry): PolledStatus["state"] {
   if (kind !== "later") return kind;
   if (readHeaderText(record.headers, DeadLetterHeader.error) !== "") return "retrying";
-  return reasonMeansMayHaveRun(reason) || isInBacklog(record.headers) ? "waiting" : "delayed";
+  const isDue = isInBacklog(record.headers) || parseWaitingSince(record.headers) !== null;
+  return isDue || reasonMeansMayHaveRun(reason) ? "waiting" : "delayed";
 }
 
 function shorten(commits: Commits, backlogMax: number = Infinity): Commits {
