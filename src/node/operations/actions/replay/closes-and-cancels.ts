@@ -86,12 +86,12 @@ export class LateCancels {
   }
 
   /**
-   * Reads up to the journal's end, and returns that offset.
+   * Reads at least up to `end`, which by default is where the journal ends now. Returns the offset that it has reached.
    * @throws VouchError if the journal has lost records (J10). A new cancel can then lie below the offsets that the
    * action has checked.
    */
-  async update(): Promise<number> {
-    await catchUp(this.#context);
+  async update(end?: number): Promise<number> {
+    await catchUp(this.#context, end);
     const to = this.#context.view.node.core.ids.readTo;
     if (to > this.#scan.readTo) await this.#readUpTo(to);
     if (!this.#isValid(this.#scan)) throw new VouchError("unavailable", "the journal has lost records meanwhile");

@@ -54,11 +54,15 @@ export function listPossibleReplayIds(view: LocalTopicView, storedId: string): s
 export async function findOpenReplays(context: ActionContext, storedIds: ReadonlySet<string>): Promise<Set<string>> {
   if (storedIds.size === 0) return new Set();
   const { view, records, signal } = context;
-  const { listedTo } = await view.node.parts.unresolvedTasks.stored(view.topic);
-  const open = new Set<string>();
-  for await (const { unresolved } of records.inLaterTopic(storedIds, await records.commits(), signal))
-    open.add(view.lazyIndex.index.storedId(unresolved.taskId));
-  await catchUp(context);
+  const stored = view.node.parts.unresolvedTasks.stored(view.topic);
+  // The list's end is fetched after these two. So is the journal's: a record is committed only after its row is written.
+  const commits = Promise.all([records.commits(), stored]).then(([each]) => each);
+  const [{ listedTo }, found] = await Promise.all([
+    stored,
+    Array.fromAsync(records.inLaterTopic(storedIds, commits, signal)),
+    commits.then(() => catchUp(context)),
+  ]);
+  const open = new Set(found.map(({ id }) => id));
   const recent = [...storedIds].filter((id) => view.locateRows(id).some(({ offset }) => offset >= listedTo));
   for (const [id, rows] of await new JournalRows(view, signal).remembered(recent))
     if (isOpen(deriveReplayState(rows))) open.add(id);
