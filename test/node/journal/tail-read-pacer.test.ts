@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import type { JournalRows } from "../../../src/core/protocol/rows.ts";
 import { TailReadPacer } from "../../../src/node/journal/tail-read-pacer.ts";
@@ -70,6 +71,21 @@ test("other rows between those of a reschedule cause no pause, and the row of it
   expect(await isShort(pace.pause(2))).toBe(true);
   read(pace, rows({ ends: [JournalOutcome.postponed] }));
   await waiting;
+});
+
+test("a rerun's success ends the wait, although its row carries no decision", async () => {
+  const pace = calmPace();
+  read(pace, rows({ decision: {} }));
+  const waiting = pace.decisionAfter(10, 60_000);
+  read(pace, rows({ partitionId: toPartitionId(0, LATER_FROM + 1) }));
+  await waiting;
+});
+
+test("a decision that this node writes ends the pause", async () => {
+  const pace = calmPace();
+  const pause = pace.pause(2);
+  pace.expectRows();
+  expect([await endsWithin(pause, 1), await endsWithin(pace.pause(2), 1)]).toEqual([true, true]);
 });
 
 test("a decision that the journal has lost does not end the wait for the next", async () => {

@@ -7,7 +7,7 @@ import { type PartitionId, positionKey, type RecordPosition } from "../../protoc
 import type { JournalEntry } from "../../protocol/rows.ts";
 import type { SharedState } from "../shared-state.ts";
 
-type Needs = Pick<SharedState, "waiting">;
+type Needs = Pick<SharedState, "ctx" | "waiting">;
 
 const CANCELS_MAX = 65_536;
 /** A made-up partition id, under which `leader.waiting` lists the nodes that wait for the next row of a decision. */
@@ -17,6 +17,8 @@ export class OpenDecisions {
   readonly #leader: Needs;
   /** The records of cancels to which this leader has given an entry. */
   readonly #cancels = new RecentMap<string, true>(CANCELS_MAX);
+  /** "rows-awaited" has been emitted since the last read of the journal. */
+  #hasHurried = false;
 
   constructor(leader: Needs) {
     this.#leader = leader;
@@ -36,8 +38,16 @@ export class OpenDecisions {
     this.#leader.waiting.waitFor(DECISIONS, 0, asker, partitionId);
   }
 
+  /** Under steady traffic, the journal's reader pauses for long. The next row of an awaited decision must not wait. */
+  hurry(): void {
+    if (this.#hasHurried) return;
+    this.#hasHurried = true;
+    this.#leader.ctx.emit({ type: "rows-awaited" });
+  }
+
   /** Takes the newest records of the journal. */
   read(entries: readonly JournalEntry[]): void {
+    this.#hasHurried = false;
     const hasDecision = ({ rows }: JournalEntry): boolean => rows.some(({ decision }) => decision !== undefined);
     if (this.#leader.waiting.size > 0 && entries.some(hasDecision)) this.#leader.waiting.wake(DECISIONS, 0);
   }

@@ -130,3 +130,17 @@ test("a search that outlasts its request goes on, and the next request does not 
   expect(await cell.open("order-0")).toMatchObject([{ error: "Error: broken" }]);
   expect(cell.reads.get("orders.dead")).toBeLessThan(2 * all.length);
 });
+
+test("an index that follows the list gets a tombstone and a new failure as soon as they are written", async () => {
+  const all = failures(2);
+  await using cell = await openWithOwner(all, all);
+  const index = await cell.failed.indexOf("orders").openForAction();
+  await index.update();
+  const following = Promise.all([index.follow(60_000), index.follow(60_000)]);
+  const again = { id: "order-0", offset: 3, error: "other" };
+  await cell.writeDeadLetters([again]);
+  await cell.send("orders.later", [buildTombstone(Buffer.from(entryFor(all[0]!).key!), 0, 0), entryFor(again)]);
+  await following;
+  const counts = (await index.groups()).map(({ error, count }) => `${count} ${error}`);
+  expect([index.has(0), counts.sort()]).toEqual([false, ["1 Error: broken", "1 Error: other"]]);
+});

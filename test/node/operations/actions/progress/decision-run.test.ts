@@ -25,7 +25,7 @@ function surroundings(journal: PartsOf<Journal>, laterPartitions: number, tasks 
   const parts = { journal, topics: { find: () => ({ laterPartitions }) }, pauses: { has: () => false } };
   return {
     view: partialFake<LocalTopicView>({ topic: "orders", patienceMs: 1, node: { options: { tasks }, parts } }),
-    index: partialFake<FailureIndex>({ update: async () => {}, has: () => false, forget: () => {}, find: () => [] }),
+    index: partialFake<FailureIndex>({ follow: async () => {}, has: () => false, forget: () => {}, find: () => [] }),
     checkPatienceMs: 1,
     isRepeated: false,
   };
