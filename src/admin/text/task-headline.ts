@@ -9,10 +9,11 @@
 import type { OpenTask } from "../api/failures.ts";
 import { findMainSend, type ToldTask } from "../api/sends.ts";
 import type { TaskRecordReport } from "../api/task-answer.ts";
+import type { TaskEnd } from "../api/task-end.ts";
 import { idText } from "../../util/escape.ts";
 import { wasInterrupted } from "./failure-words.ts";
 import { statusWord } from "./story-events.ts";
-import { movedToRetry } from "./task-end-text.ts";
+import { AFTER_CRASH, movedToRetry } from "./task-end-text.ts";
 import { ageText, counted, NO_FOLLOW_UP, reasonWord, timeText } from "./words.ts";
 import { isWaitingDuplicate } from "../api/live-report.ts";
 
@@ -94,7 +95,7 @@ function ofDelayed(task: OpenTask, record: TaskRecordReport | undefined): Headli
   if (reason === "hangs") return HANGING;
   if (record?.stopped) return { word: "stopped", rest: `, with no further attempt: it ends ${when}.`, tone: "warning" };
   if (!isRetrying(task)) return { word: "delayed", rest: `: it starts by itself ${when}.`, tone: "busy" };
-  return { word: "retrying", rest: `${afterAttempts(attempts)}: ${BY_ITSELF} ${when}.`, tone: "warning" };
+  return { word: "retrying", rest: `${whyRetrying(attempts, record?.end)}: ${BY_ITSELF} ${when}.`, tone: "warning" };
 }
 
 const HANGING: Headline = {
@@ -105,6 +106,11 @@ const HANGING: Headline = {
 
 function afterAttempts(attempts: number): string {
   return attempts === 0 ? "" : ` after ${counted(attempts, "failed attempt")}`;
+}
+
+/** `move`: the row with which the task has moved to `<topic>.later`. */
+function whyRetrying(attempts: number, move: TaskEnd | null | undefined): string {
+  return move?.moved?.reason === "crash" ? `${afterAttempts(attempts)}, ${AFTER_CRASH}` : afterAttempts(attempts);
 }
 
 function ofEnded(story: ToldTask, record: TaskRecordReport): Headline | null {
@@ -153,7 +159,7 @@ function ofEnded(story: ToldTask, record: TaskRecordReport): Headline | null {
 function ofMove({ end }: TaskRecordReport): Headline {
   if (end?.end === "hanging") return HANGING;
   if (end === null || !movedToRetry(end)) return { word: "delayed", rest: `: ${BY_ITSELF}.`, tone: "busy" };
-  return { word: "retrying", rest: `${afterAttempts(end.attempts)}: ${BY_ITSELF}.`, tone: "warning" };
+  return { word: "retrying", rest: `${whyRetrying(end.attempts, end)}: ${BY_ITSELF}.`, tone: "warning" };
 }
 
 /** A success must not hide a second run, or a replay or a follow-up that has failed. */

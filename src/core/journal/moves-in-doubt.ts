@@ -41,7 +41,7 @@ export class MovesInDoubt {
     }
     for (const { rows, atMs } of entries)
       for (const { partitionId, ends } of rows)
-        if (ends.includes(JournalOutcome.postponedUnclear)) this.#note(topicIndexOf(partitionId), atMs, now);
+        if (ends.some(mayBeMoveInDoubt)) this.#note(topicIndexOf(partitionId), atMs, now);
     // A list of task ids has no outcomes, so its last record may be such a move.
     if (listed !== undefined) for (const { topic } of listed.topics) this.#note(topic, listed.to.atMs, now);
   }
@@ -53,4 +53,9 @@ export class MovesInDoubt {
   #toOwnClock(writtenMs: number, now: number): number {
     return this.#wallAheadMs === null ? now : Math.min(now, writtenMs + CLOCK_SKEW_MS - this.#wallAheadMs);
   }
+}
+
+/** If a node dies between a move and its row, the next owner writes a row without details (J2). */
+function mayBeMoveInDoubt(end: number): boolean {
+  return end === JournalOutcome.postponedUnclear || end === JournalOutcome.unclearElsewhere;
 }

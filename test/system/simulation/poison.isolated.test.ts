@@ -113,6 +113,11 @@ const cases: Record<string, Case> = {
   "in its check [long]": killers(0, { checksKill: true }),
   "after a delay [long]": { ...killers(1_000), retryInPlaceMs: 100, extras: { delayMs: 3_000 } },
   "in its second attempt [long]": killers(1_000, { failsFirst: true }),
+  "in its second attempt, and moves after the crash [long]": {
+    ...THREE,
+    ...killers(0, { failsFirst: true }),
+    effectSettleMs: 5_000,
+  },
   "in a retry that has moved [long]": { ...killers(0, { failsFirst: true }), ...EXECUTE, retryInPlaceMs: 1 },
   "before others of its key [long]": { ...killers(1_000), isOrdered: true, keys: 1, extras: { key: "k" } },
   "with limits for its key [long]": { ...killers(1_000), perKey: { concurrency: 3 }, keys: 1, extras: { key: "k" } },
@@ -146,6 +151,18 @@ firstInGate(Object.entries(cases))("R23g: only the task is parked that kills its
     const deaths = bad.map((id) => faults.filter(({ detail }) => detail === KILLED_BY + id).length);
     // A death counts for all killers that it ends.
     expect(Math.max(...deaths)).toBeWithin(bad.length > 1 ? 1 : DEATHS_MAX, DEATHS_MAX + 1);
+  });
+});
+
+test("R23g: four killers of one partition that move after their first crash return to one node", () => {
+  inCell({ ...THREE, ...killers(200, { tasks: 4 }), effectSettleMs: 8_000, observers: [] }, (cell) => {
+    const deaths = () => cell.history.events.filter((event) => event.type === "process" && event.what === "killed");
+    for (let i = 0; i < 4; i++) cell.produce(0, `killer-${i}`, KILLER_PAYLOAD);
+    supervise(cell, () => deaths().length >= 2);
+    cell.advance(2_000);
+    const moves = cell.history.events.filter((event) => event.type === "set-aside");
+    expect(new Set(moves.map(({ taskId }) => taskId)).size).toBe(4);
+    expect(deaths()).toHaveLength(2);
   });
 });
 

@@ -4,7 +4,7 @@
  * A gateway answers 504 at once, and the provider behind it books 25 s later. Until `effectSettleMs` is over, a check's
  * "not-executed" may therefore be wrong. The leader knows that time for all records of the task (`settling.ts`), and each
  * adoption brings it here, as `Doubt.settlesAt`. Until then the task gets only its **early check**, of which only
- * "executed" counts, and waits in `<topic>.later`.
+ * "executed" counts, and waits in `<topic>.later`. So does a task whose node was lost.
  *
  * Invariant: before `settlesAt`, no handler starts, `onUnknown` decides nothing, and the task is not cancelled or dead.
  *
@@ -54,8 +54,10 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
   // A task with a cancel marker is about to end, so a move would not pay.
   const mayMove = !waits.cancelMarkers.has(offset) && !endsHere(state, partition, doubt);
   if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
-  else if (mayMove) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
-  else if (at === doubt.settlesAt) waits.startAt(offset, at);
+  else if (mayMove) {
+    state.poisonGuard.passOnSuspicion(partition, doubt);
+    moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  } else if (at === doubt.settlesAt) waits.startAt(offset, at);
   else {
     // Its own time may be days away. Once the effect has settled, a new adoption decides where it waits for that.
     state.doubt(partition, offset);

@@ -12,9 +12,11 @@
  */
 import { DedupClass, toDedupClass } from "../../../../src/core/protocol/outcomes.ts";
 import type { CoreEvent } from "../../../../src/core/protocol/events.ts";
+import { settlesAfterHold } from "../../../../src/core/protocol/settings.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World, WrittenRow } from "../observer.ts";
 import { keyOf, shared, Tracker } from "./checker.ts";
+import { provenLeasesOf } from "./proven-leases.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** Under faults, the leader may need this long to read a row. */
@@ -41,6 +43,9 @@ class Doubles extends Tracker implements Observer {
   // The numbers of second runs that began while no leader was connected to the node of the first run.
   readonly #besideSilent = new Set<number>();
   readonly #gone = new Set<string>();
+  readonly #leases = provenLeasesOf(this.world);
+  /** By process: when it was last seen beyond its isolation deadline. */
+  readonly #isolatedAt = new Map<number, number>();
 
   onHistory(event: HistoryEvent): void {
     if (event.type === "check-start") {
@@ -65,6 +70,7 @@ class Doubles extends Tracker implements Observer {
   onStep(node: SimulatedNode, event: CoreEvent): void {
     const leader = node.core!.leader;
     if (leader !== null && leader.state.gone.size > 0) for (const gone of leader.state.gone) this.#gone.add(gone);
+    if (this.#movesAfterCrash && this.#leases.isIsolated(node)) this.#isolatedAt.set(node.process.pid, this.world.now);
     if (event.type === "assigned") this.#rebalancedAt.push(this.world.now);
     if (event.type !== "delivered" || event.batch.ids === null || !this.#past.hadFault("replay")) return;
     const { offsets, ids, dueRecords } = event.batch;
@@ -169,12 +175,26 @@ class Doubles extends Tracker implements Observer {
     );
   }
 
+  get #movesAfterCrash(): boolean {
+    const { settings } = this.world;
+    return settings.hasCheck && !settings.isOrdered && settlesAfterHold(settings);
+  }
+
+  /** R31: the tasks of a node that was cut off beyond its isolation deadline may move without its word. */
+  #mayHaveMovedWithoutIt({ node: name, pid, startedAt }: Run): boolean {
+    if ((this.#isolatedAt.get(pid) ?? -Infinity) >= startedAt) return true;
+    // A stopped process takes no step.
+    const node = this.world.nodes.get(name);
+    return this.#movesAfterCrash && node?.process.pid === pid && node.core !== null && this.#leases.isIsolated(node);
+  }
+
   #allowedByDoubt(first: Run, second: Run): string | null {
     const { onUnknown, checkIsTruthful, hasCheck } = this.world.settings;
     const sameRecord = first.partition === second.partition && first.offset === second.offset;
     const wasLost =
       this.#past.ended.has(first.pid) ||
       this.#gone.has(this.#past.incarnations.get(first.pid) ?? "") ||
+      this.#mayHaveMovedWithoutIt(first) ||
       this.#past.stateLostAt.some(between(first, second));
     const inDoubt =
       (!sameRecord && this.#mayMissFirstRow(first, second)) ||

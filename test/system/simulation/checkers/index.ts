@@ -50,7 +50,7 @@ import { noSlotStaysFree } from "./free-slots.ts";
 import { onlyWhatMayHaveRun } from "./given-up.ts";
 import { guessesUseAttempts } from "./guesses.ts";
 import { activationKnows, releasedIsHeld, setChanges } from "./in-sync.ts";
-import { checksComeLate, earlyAnswersCountForNothing } from "./late-effects.ts";
+import { checksComeLate, doubtsMoveLate, earlyAnswersCountForNothing } from "./late-effects.ts";
 import { idleWithoutALease, leasesAreTheLeadersToGive, leasesRunFromTheReport } from "./leases.ts";
 import { cellIsWhole, everythingIsFinished, noStandstill, noStorms, oneOutcomeEach } from "./liveness.ts";
 import {
@@ -199,7 +199,12 @@ export const invariants: readonly Row[] = [
   ["R28", "no key has more runs at once, or more starts, than its limits allow", keysKeepTheirLimits],
   ["R29", "a tick runs once and not before its time, and a schedule goes on to its last tick", ticksRunOnce],
   ["R30", "a task is coalesced only if an equal run began after its send, and succeeded", coveredTasksHaveARun],
-  ["R31", "no task in doubt runs again or is given up while its effect may still land", earlyAnswersCountForNothing],
+  [
+    "R31",
+    "no task in doubt runs again or is given up while its effect may still land",
+    earlyAnswersCountForNothing,
+    doubtsMoveLate,
+  ],
   ["R33", "a check is tested on the successes of its own process, one at a time", samplesFollowSuccesses],
   ["R34", "a deleted record is old, finished in each cell, and in a marked topic", onlyFinishedAreDeleted],
   [

@@ -2,8 +2,10 @@
  * I22 and R31: the effect of a run that ended in doubt may land for `effectSettleMs`. Until then, nothing may rely on its
  * absence.
  */
+import { isLater } from "../../../../src/core/protocol/identity.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
-import type { Observer, Run, World } from "../observer.ts";
+import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
+import { partitionOf } from "../partition-numbers.ts";
 import { describeRun, keyOf, violated } from "./checker.ts";
 import { doublesOf } from "./doubles.ts";
 import { isRunning } from "./outcome.ts";
@@ -37,6 +39,35 @@ export function checksComeLate(world: World): Observer {
         const why = runs ? "runs" : "may still have an effect";
         violated("I22", `${event.node} checks ${event.taskId} at ${event.at} while it ${why}: ${describeRun(run)}`);
       }
+    },
+  };
+}
+
+/**
+ * R31: a record that a former owner has run moves to `<topic>.later` in doubt only when that run is over, and the time
+ * for the early check has come. Until then its node may come back, and finish the run or say how it has ended.
+ *
+ * A run that began after the mover's assignment does not count: then the mover is the former owner.
+ */
+export function doubtsMoveLate(world: World): Observer {
+  const zombies = zombiesOf(world);
+  const assignedAt = new Map<number, number>();
+  const judge = ({ name, process: { pid } }: SimulatedNode, partition: number, offset: number): void => {
+    const waitMs = DRIFT * Math.min(EARLY_CHECK_MS, world.settings.effectSettleMs);
+    for (const run of world.runsByTask.get(world.taskIdOf(partition, offset)) ?? []) {
+      if (run.partition !== partition || run.offset !== offset || run.hasWaited || zombies.has(run.number)) continue;
+      if (run.pid === pid || run.startedAt >= (assignedAt.get(pid) ?? -Infinity)) continue;
+      if (isRunning(world, run) || (isInDoubt(run) && world.now < zombies.lastActedAt(run) + waitMs))
+        violated("R31", `${name} moves ${keyOf(partition, offset)} in doubt at ${world.now}: ${describeRun(run)}`);
+    }
+  };
+  return {
+    quietSteps: ["assigned"],
+    onStep(node, event, effects) {
+      if (event.type === "assigned") assignedAt.set(node.process.pid, world.now);
+      for (const effect of effects)
+        if (effect.type === "side-topic-write" && effect.reason === "later-unclear" && !isLater(effect.partitionId))
+          judge(node, partitionOf(effect.partitionId), effect.offset);
     },
   };
 }

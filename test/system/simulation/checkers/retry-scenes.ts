@@ -68,6 +68,14 @@ export const retryScenes: Readonly<Record<string, Scene>> = {
     startsFastAfterRefusal(bench, isBad ? { afterMs: 11_000 } : {}),
   "I27: a failing topic without a check is not throttled after a refused call": (bench, isBad) =>
     startsFastAfterRefusal(bench, { hasCheck: !isBad }),
+  "R31: a new owner moves a task in doubt just after the death of its node": (bench, isBad) => {
+    endInDoubt(bench, "died");
+    const b = bench.node("b");
+    bench.step(b, { type: "assigned", generation: 2, partitions: [] });
+    bench.pass(isBad ? 1_000 : 2_000);
+    const move = { kind: "later", reason: "later-unclear", attempts: 0, conflict: null } as const;
+    bench.tick(b, { type: "side-topic-write", partitionId: 0, offset: 0, ...move });
+  },
   "I22: the early check comes at once": (bench, isBad) => {
     const [a] = endInDoubt(bench);
     bench.pass(isBad ? 1_000 : 2_000);
