@@ -94,9 +94,12 @@ function ofDelayed(task: OpenTask, record: TaskRecordReport | undefined): Headli
   const when = waitsForKey || dueAt === null ? "when its key has room" : `at ${timeText(dueAt)}`;
   if (reason === "hangs") return HANGING;
   if (record?.stopped) return { word: "stopped", rest: `, with no further attempt: it ends ${when}.`, tone: "warning" };
+  if (task.isMoving) return MOVING;
   if (!isRetrying(task)) return { word: "delayed", rest: `: it starts by itself ${when}.`, tone: "busy" };
   return { word: "retrying", rest: `${whyRetrying(attempts, record?.end)}: ${BY_ITSELF} ${when}.`, tone: "warning" };
 }
+
+const MOVING: Headline = { word: "waiting", rest: ` for its move to an idle node: ${BY_ITSELF}.`, tone: "busy" };
 
 const HANGING: Headline = {
   word: "hanging",
@@ -158,6 +161,7 @@ function ofEnded(story: ToldTask, record: TaskRecordReport): Headline | null {
 /** For a task whose record in `<topic>.later` was not read. Its row says why it went there. */
 function ofMove({ end }: TaskRecordReport): Headline {
   if (end?.end === "hanging") return HANGING;
+  if (end?.moved?.reason === "slot") return MOVING;
   if (end === null || !movedToRetry(end)) return { word: "delayed", rest: `: ${BY_ITSELF}.`, tone: "busy" };
   return { word: "retrying", rest: `${whyRetrying(end.attempts, end)}: ${BY_ITSELF}.`, tone: "warning" };
 }
