@@ -35,7 +35,7 @@ const tasks = tasksOf(
       if (id === "unclear") throw new OutcomeUnknown("no answer");
     },
   },
-  { topic: "videos", concurrency: 1, handlerTimeoutMs: 600_000, execute: () => gate.promise },
+  { topic: "videos", limits: { concurrency: 1 }, handlerTimeoutMs: 600_000, execute: () => gate.promise },
 );
 
 let cell: EmbeddedCell;

@@ -192,8 +192,13 @@ export class LiveCell extends CellNodes implements AsyncDisposable {
   /** Returns the seconds that it waited. */
   async committed(timeoutMs = 120_000): Promise<number> {
     const began = performance.now();
-    await this.waitFor("every task to be committed", async () => (await this.progress()).lag === 0, timeoutMs);
-    const seconds = (performance.now() - began) / 1_000;
+    let seconds = 0;
+    const isCommitted = async (): Promise<boolean> => {
+      if ((await this.progress()).lag > 0) return false;
+      seconds = (performance.now() - began) / 1_000; // without the time to read `<topic>.later`
+      return !(await this.hasOpenMoves());
+    };
+    await this.waitFor("every task to be committed", isCommitted, timeoutMs);
     await Bun.sleep(LOG_LAG_MS); // the log lines of a task can come after its commit
     return seconds;
   }
@@ -205,7 +210,8 @@ export class LiveCell extends CellNodes implements AsyncDisposable {
       if (offsets.some(({ committed, logEnd }) => (committed ?? 0) < logEnd)) return false;
       const cores = [...(await this.cores()).values()];
       const answer = cores.length >= (this.options.supervise ? this.nodes.length : 1);
-      return answer && cores.every(({ inFlight, doubtful }) => inFlight === 0 && doubtful === 0);
+      const isCalm = answer && cores.every(({ inFlight, doubtful }) => inFlight === 0 && doubtful === 0);
+      return isCalm && !(await this.hasOpenMoves());
     };
     await this.waitFor("every record committed, nothing in flight, no doubts", isSettled, timeoutMs);
   }

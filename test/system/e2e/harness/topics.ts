@@ -4,7 +4,7 @@ import { openEmbeddedTaskLog } from "../../../../src/backends/task-log/embedded/
 import { VouchError } from "../../../../src/util/errors.ts";
 import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.ts";
 import { type GroupOffset, toHeaderList, type OutgoingRecord } from "../../../../src/backends/task-log/task-log.ts";
-import { DeadLetterHeader } from "../../../../src/tasks/records/dead-letter.ts";
+import { DeadLetterHeader, WAITING_SINCE_HEADER } from "../../../../src/tasks/records/dead-letter.ts";
 import type { ClusterServers } from "../../../support/cluster-servers.ts";
 import { cutPower, type FlushedDisk } from "../../../support/power-cut.ts";
 import { type FoundRecord, readTopicOf } from "../../../support/read-topic.ts";
@@ -245,6 +245,24 @@ export class CellTopics {
       committed: sum(({ committed, logStart }) => (committed ?? logStart) - logStart),
       lag: sum(({ committed, logStart, logEnd }) => logEnd - (committed ?? logStart)),
     };
+  }
+
+  /** Whether tasks that have moved to idle nodes are not committed yet in `<topic>.later`. Their originals are (R35). */
+  async hasOpenMoves(): Promise<boolean> {
+    for (const topic of this.topics) {
+      const before = await this.written("later", topic);
+      const records = before === 0 ? [] : await this.readSideTopic("later", topic);
+      const keysOf = (some: readonly FoundRecord[]) =>
+        new Set(some.map(({ key }) => Buffer.from(key ?? []).toString()));
+      const moved = keysOf(records.filter(({ headers }) => WAITING_SINCE_HEADER in headers));
+      if (moved.size === 0) continue;
+      // A record gets its first tombstone when it is in its due partition.
+      if (!moved.isSubsetOf(keysOf(records.filter(({ value }) => value === null)))) return true;
+      const due = (await this.offsets(`${topic}.later`)).filter(({ partition }) => partition > 0);
+      if (due.some(({ committed, logStart, logEnd }) => (committed ?? logStart) < logEnd)) return true;
+      if ((await this.written("later", topic)) > before) return true;
+    }
+    return false;
   }
 
   /** Returns how many records the nodes have written beside the topic. It costs less than `setAside`. */

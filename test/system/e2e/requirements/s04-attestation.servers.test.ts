@@ -92,7 +92,9 @@ test("S4: a partition moves, and the new owner runs the tasks that the old one h
     );
     for (const partition of moved) expect(cell.effectsOf(`about-to-${partition}`)[0]?.node).toBe(added.name);
     for (const partition of moved) expect(cell.effectsOf(`running-${partition}`)).toEqual([]);
-    expect((await added.status())?.core.doubtful).toBe(moved.length);
+    // The full nodes also move tasks to the new one, which are in doubt for a moment (R35).
+    const hasOnlyThoseDoubts = async () => (await added.status())?.core.doubtful === moved.length;
+    await cell.waitFor("a doubt for each task that still runs", hasOnlyThoseDoubts);
 
     cell.openGate("end");
     await cell.settled();
