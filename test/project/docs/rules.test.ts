@@ -29,7 +29,7 @@ test("each numbered rule is defined once, except R18, which is gone", () => {
   expect(defined.filter((rule, i) => defined.indexOf(rule) !== i)).toEqual([]);
   const numbered = (letter: string, last: number) => Array.from({ length: last }, (_, i) => `${letter}${i + 1}`);
   expect(defined.filter((rule) => /^[RJ]\d+$/.test(rule)).sort()).toEqual(
-    [...numbered("R", 34).filter((rule) => rule !== "R18"), ...numbered("J", 17)].sort(),
+    [...numbered("R", 35).filter((rule) => rule !== "R18"), ...numbered("J", 17)].sort(),
   );
 });
 
