@@ -56,6 +56,8 @@ export class Assignment {
   /** The metadata of that commit, plus the reservations that `addReservations` has added. Null if there is neither. */
   lastCommit: CommitMetadata | null;
   reservedGaps: readonly number[] = []; // offsets that the commit reserves although they have no record
+  /** Delayed tasks that were fetched before their time, and that this commit has not let start. See `intake.ts`. */
+  readonly unstarted = new Set<number>();
 
   from = -1; // the offset at which the cell began to read this partition; -1 if unknown
   hasLeaderInfo = false; // the leader has responded to the partition report
@@ -131,6 +133,12 @@ export class Assignment {
   /** Whether it reserves the task, so that the task may have run on a former owner. */
   wasReserved(offset: number): boolean {
     return this.lastCommit !== null && covers(this.lastCommit.mayRun, offset);
+  }
+
+  /** Whether it reserves the offset only because it did so before the record was read. */
+  wasPreReserved(offset: number): boolean {
+    const { readTo = Infinity, preReservation = NO_RANGES } = this.lastCommit ?? {};
+    return offset >= readTo && covers(preReservation, offset) && !covers(this.#lostWithCommit, offset);
   }
 
   /** Whether the last commit reserves offsets that this node has not fetched yet. */
