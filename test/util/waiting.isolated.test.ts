@@ -1,5 +1,5 @@
 import { expect, jest, test } from "bun:test";
-import { Periodic, WakeUp } from "../../src/util/waiting.ts";
+import { allInOrder, Periodic, WakeUp } from "../../src/util/waiting.ts";
 
 test("an early run of a periodic action replaces the run of its timer, and a stop ends both", () => {
   jest.useFakeTimers();
@@ -27,4 +27,10 @@ test("a wake-up without a pause ends the next pause, and two during a pause end 
   wakeUp.wake();
   wakeUp.wake();
   expect([await pause, await wakeUp.wait(1)]).toEqual([true, false]);
+});
+
+test("of checks that run together, the first in the list decides the error, even if it fails last", async () => {
+  const slow = Bun.sleep(1).then(() => Promise.reject(new Error("first")));
+  await expect(allInOrder([Promise.resolve(1), slow, Promise.reject(new Error("second"))])).rejects.toThrow("first");
+  expect(await allInOrder([Promise.resolve(1), false])).toEqual([1, false]);
 });

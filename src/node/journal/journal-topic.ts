@@ -48,6 +48,8 @@ const GIVE_UP_ADVICE =
 const ROW_BYTES = 200;
 /** How many of the last records are searched for the shutdown markers of all nodes. */
 const TAIL_RECORDS = 256;
+/** Generous, so that the tail of a busy cell's journal takes few reads. */
+const TAIL_RECORD_BYTES = 64 * 1024;
 /** After a loss, the nodes write the lost records again within this many records. */
 const WRITTEN_AGAIN_WITHIN = 2_000;
 /** If the cell hashes its task ids, the field `hashing` of each journal record ends with this. */
@@ -164,7 +166,8 @@ export async function refuseForeignJournal(
   owner: Owner,
 ): Promise<{ readonly ends: LogEnds; readonly tail: readonly TailRecord[] }> {
   const ends = await owner.topic.ends();
-  const last = new PartitionReader(owner).readRange(Math.max(ends.logStart, ends.logEnd - TAIL_RECORDS), ends.logEnd);
+  const reader = new PartitionReader(owner, 0, { recordBytes: TAIL_RECORD_BYTES });
+  const last = reader.readRange(Math.max(ends.logStart, ends.logEnd - TAIL_RECORDS), ends.logEnd);
   const tail = (
     await Array.fromAsync(last, ({ records }) => records.map(({ value }) => readJournalRecord(value)))
   ).flat();

@@ -1,10 +1,10 @@
 /** Prints the first long stall of its event loop. The first argument names the cause, and the second its length. */
-import { startWatchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
+import { Watchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
 import { detectLoopStalls } from "../../../src/node/lifecycle/loop-stalls.ts";
 
 const mode = process.argv[2];
 const stallMs = Number(process.argv[3]);
-await using watchdog = await startWatchdog();
+await using watchdog = await new Watchdog({}).start();
 const detect = detectLoopStalls(watchdog);
 detect(performance.now());
 console.log("ready");

@@ -1,7 +1,7 @@
 /** A process with a watchdog and a runner. The first argument names how its handler behaves. */
 import { resolveTasks } from "../../../src/tasks/loading/resolve.ts";
 import { Runner } from "../../../src/node/handlers/runner.ts";
-import { startWatchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
+import { Watchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
 import { executeEffect, FakeProducer, record, createTracing } from "./support.ts";
 import { TaskNotes } from "../../../src/node/handlers/task-notes.ts";
 
@@ -28,7 +28,7 @@ const handlers: Record<string, (context: Context) => unknown> = {
 
 const mode = process.argv[2] ?? "";
 const endless = mode.endsWith("past-lease") || mode === "ignores-isolation";
-const watchdog = await startWatchdog({ pollMs: 20, askMs: 50, healthyMs: FOREVER_MS });
+const watchdog = await new Watchdog({ pollMs: 20, askMs: 50, healthyMs: FOREVER_MS }).start();
 const types = resolveTasks([
   {
     name: "child",

@@ -1,6 +1,6 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { THREAD, threadText } from "../../../scripts/generate/watchdog-thread.ts";
-import { startWatchdog, type Watchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
+import { Watchdog } from "../../../src/node/handlers/watchdog/watchdog.ts";
 import { LINUX, needs, PID_NAMESPACE, UNSHARE } from "../../support/needs.ts";
 import { TEST_TIMEOUT_MS } from "../../support/timeout.ts";
 
@@ -76,12 +76,12 @@ describe("R12: the watchdog leaves alone a process", () => {
 describe("R12: the heartbeat", () => {
   test("each answer moves healthyUntil forward", async () => {
     const told: number[] = [];
-    await using watchdog = await startWatchdog({
+    await using watchdog = await new Watchdog({
       pollMs: 5,
       askMs: 10,
       healthyMs: 500,
       onHealthy: (until) => told.push(until),
-    });
+    }).start();
     const first = watchdog.healthyUntil();
     expect(first).toBeLessThanOrEqual(performance.now() + 500);
     while (watchdog.healthyUntil() <= first) await Bun.sleep(2);
@@ -91,23 +91,33 @@ describe("R12: the heartbeat", () => {
 
   test("an answer counts from the time of its question, even if it is read later", async () => {
     let now = 1_000;
-    await using watchdog = await startWatchdog({ pollMs: 5, askMs: 60_000, healthyMs: 100, now: () => now });
+    await using watchdog = await new Watchdog({ pollMs: 5, askMs: 60_000, healthyMs: 100, now: () => now }).start();
     now = 5_000;
     expect(watchdog.healthyUntil()).toBe(1_100);
   });
 
   test("if the watchdog's thread does not answer in time, the start fails", async () => {
-    const refused = await startWatchdog({ pollMs: 60_000, startMs: 100 }).then(
+    using _ = spyOn(Worker.prototype, "postMessage").mockImplementation(() => undefined);
+    await using watchdog = new Watchdog({ startMs: 100 });
+    const refused = await watchdog.start().then(
       () => "it started",
       (error: unknown) => String(error),
     );
     expect(refused).toContain("did not answer within 100 ms");
   });
 
+  test("a watchdog is not healthy before its start", async () => {
+    await using watchdog = new Watchdog({ pollMs: 5, askMs: 5 });
+    await Bun.sleep(50);
+    expect(watchdog.healthyUntil()).toBe(Number.NEGATIVE_INFINITY);
+    const startedAt = performance.now();
+    expect((await watchdog.start()).healthyUntil()).toBeGreaterThanOrEqual(startedAt + 1_500);
+  });
+
   test("a closed watchdog is never healthy", async () => {
     let ended: Watchdog;
     {
-      await using watchdog = await startWatchdog({ pollMs: 5 });
+      await using watchdog = await new Watchdog({ pollMs: 5 }).start();
       ended = watchdog;
     }
     expect(ended.healthyUntil()).toBe(Number.NEGATIVE_INFINITY);

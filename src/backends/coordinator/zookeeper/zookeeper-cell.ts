@@ -137,7 +137,9 @@ export class ZooKeeperCell implements Cell {
       this.prepareGuarded(paths.epoch, "0"),
       ...CREATED_AT_START.map(({ name, initial }) => this.prepareGuarded(paths.record(name), encodeRecord(initial))),
     ]);
-    if ((await this.readUuid()) === null) await this.#create(paths.uuid, this.#sessions.drawUuid());
+    const known = await this.readUuid();
+    if (known !== null) return known;
+    await this.#create(paths.uuid, this.#sessions.drawUuid());
     return (await this.readRequired(paths.uuid)).text;
   }
 
