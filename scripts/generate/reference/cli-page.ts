@@ -37,7 +37,7 @@ const OUTCOMES: Readonly<Record<DisplayOutcome, string>> = {
   duplicate: "another record with its task id was executed, or it was coalesced",
   later: "it moved to `<topic>.later`",
   "passed-by":
-    "the filter returned false, or its record is a dead letter of another consumer group or an operator's decision of an earlier dedup epoch",
+    "the filter returned false, or its record is the placeholder of an urgent task, a dead letter of another consumer group or an operator's decision of an earlier dedup epoch",
   decided: "an operator asked for a rerun, a close, a cancel or a reschedule, with or without success",
 };
 

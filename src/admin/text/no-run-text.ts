@@ -15,7 +15,8 @@ export const NO_RUN_REASONS: Readonly<Record<NoRunReason, string>> = {
   coalesced: "each was coalesced, so a run with its key and payload stands for it",
   checked: 'the check answered "executed"',
   unknown: 'an earlier run cannot be ruled out, and onUnknown is "drop"',
-  passedBy: "each is a dead letter of another consumer group, or an operator's decision of an earlier dedup epoch",
+  passedBy:
+    "each is the placeholder of an urgent task, a dead letter of another consumer group, or an operator's decision of an earlier dedup epoch",
   filtered: "the definition's filter returned false",
   cancelled: "an operator cancelled each while it waited",
 };

@@ -25,6 +25,7 @@ import {
 } from "../../tasks/records/redrive.ts";
 import { readReplay } from "../../tasks/records/replay.ts";
 import { boundedTaskId, defaultIdPrefix, hashedTaskId, ruleReader } from "../../tasks/records/task-id.ts";
+import { isPlaceholder } from "../../tasks/records/bypass.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
 
 export interface RedriveReaderOptions extends CellScope {
@@ -95,7 +96,7 @@ export class RedriveReader {
       const inDoubt: EarlierDeadLetter = { origin: null, older: "dead-letter", ...earlier, isUnknown: true };
       return { id, secondId, earlier: inDoubt, decided: null, dueRecord };
     }
-    if (deadLetter === null) return null;
+    if (deadLetter === null) return isPlaceholder(record, this.#topic, cell.group) ? "skipped" : null;
     if (mustSkipRedrive(deadLetter, cell)) return "skipped";
     const secondId = this.#secondId(record, deadLetter, id);
     const task = `${formatPartition(this.#topic, partition)}:${record.offset}`;

@@ -13,12 +13,15 @@ import { carriesTask } from "../../core/protocol/decisions.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { type NamedPosition, positionText, type TaskEnd } from "../../admin/api/task-end.ts";
 import type { NamedRows } from "./format/journal-columns.ts";
+import { noteAt } from "./format/journal-notes.ts";
 
 interface Link {
   /** "" if the row has none, or is that of a cancel or a close. */
   readonly payloadHash: string;
   /** Only for a decision. */
   readonly answers: NamedPosition | undefined;
+  /** Only for the first record of a task that has bypassed a backlog, and so has no row in its topic. */
+  readonly noted: NamedPosition | undefined;
 }
 
 interface Send {
@@ -32,11 +35,13 @@ export class RowOrigins {
   readonly #links = new WeakMap<TaskEnd, Link>();
 
   /** `end` describes row `i`. */
-  note(end: TaskEnd, { topic, payloads, decision }: NamedRows, i: number): void {
+  note(end: TaskEnd, { topic, payloads, decision, notes }: NamedRows, i: number): void {
     const hasTask = decision === undefined || carriesTask(decision.action);
     const [hi = 0, lo = 0] = hasTask ? [payloads[2 * i], payloads[2 * i + 1]] : [];
     const answers = decision && { topic, partition: decision.answers[0], offset: decision.answers[1] };
-    this.#links.set(end, { payloadHash: hi === 0 && lo === 0 ? "" : `${hi}.${lo}`, answers });
+    const origin = end.partition < LATER_FROM ? undefined : noteAt(notes, i)?.origin;
+    const noted = origin && { topic, partition: origin[0], offset: origin[1] };
+    this.#links.set(end, { payloadHash: hi === 0 && lo === 0 ? "" : `${hi}.${lo}`, answers, noted });
   }
 
   /** Returns the original record for each position of these rows, as far as they tell. They must have been noted. */
@@ -64,9 +69,11 @@ export class RowOrigins {
       partition < LATER_FROM ? { topic, partition, offset } : origins.get(positionText({ topic, partition, offset }));
     const hasSucceeded = ofId.some(({ outcome }) => outcome === "executed" || outcome === "checked");
     // The row of a move can be late, so the sends are collected in a round of their own.
-    for (const end of [...ofId.filter(({ partition }) => partition < LATER_FROM), ...ofId]) {
-      const { payloadHash = "", answers } = this.#links.get(end) ?? {};
+    const firsts = ofId.filter((end) => end.partition < LATER_FROM || this.#links.get(end)?.noted !== undefined);
+    for (const end of [...firsts, ...ofId]) {
+      const { payloadHash = "", answers, noted } = this.#links.get(end) ?? {};
       const origin =
+        noted ??
         originAt(end) ??
         (answers && originAt(answers)) ??
         matchPayload([...sends.values()], payloadHash) ??

@@ -83,7 +83,7 @@ export class AdminServices implements AsyncDisposable {
     this.lastErrors = new LastErrors(this);
     this.failureGate = new FailureGate(this);
     this.#stack.defer(() => this.failureGate.closer.close());
-    this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
+    this.sendQueue = new SendQueue<OutgoingTask>(node.parts.bypass.wrap(taskLog.producer()));
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node, new RecentRuns(node, this.states)));
     this.heldRequests = this.#stack.use(new HeldRequests(node, this.results));

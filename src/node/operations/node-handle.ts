@@ -12,6 +12,7 @@ import type { NodeStatus } from "../../admin/api/node-status.ts";
 import type { NodeTrust } from "../../admin/requests/node-trust.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../../admin/api/task-answer.ts";
 import type { Consumption } from "../consumer/consumption.ts";
+import type { Bypass } from "../delay/bypass.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
 import type { CrashLog } from "../membership/crash-log.ts";
 import type { Journal } from "../journal/journal.ts";
@@ -82,6 +83,7 @@ export interface RuntimeServices {
   readonly journal: Journal;
   readonly peers: Peers;
   readonly later: LaterTopics;
+  readonly bypass: Bypass;
   readonly unresolvedTasks: UnresolvedTaskReconciler;
   readonly runner: Runner;
 }

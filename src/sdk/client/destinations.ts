@@ -1,11 +1,21 @@
-/** The two destinations of a client's `SendQueue`: a node's route `POST /tasks`, or Kafka directly. */
+/** The destinations of a client's `SendQueue`: a node's route `POST /tasks`, or Kafka directly. */
 import { kafkaAccess } from "../../backends/task-log/kafka/access/kafka-access.ts";
 import type { KafkaProducer } from "../../backends/task-log/kafka/producer.ts";
-import type { NodeRequest, Nodes } from "./nodes.ts";
+import { type NodeRequest, Nodes } from "./nodes.ts";
 import type { ClientSettings } from "./options.ts";
 import type { Destination } from "../../tasks/sending/send-queue.ts";
-import type { OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
+import { isUrgentTask, type OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
 import { tasksRequest } from "../../tasks/sending/tasks-request.ts";
+
+/** A node needs up to 1.5 s to find out that an urgent task cannot bypass a backlog. */
+const NODE_MS = 2_000;
+/** After a failure the client leaves the nodes alone for this long, so that not every write waits for one. */
+const NODE_PAUSE_MS = 10_000;
+
+export function destinationOf(settings: ClientSettings): Destination<OutgoingTask> {
+  if (settings.kafkaBrokers.length === 0) return throughNodes(new Nodes(settings));
+  return settings.node.length === 0 ? throughKafka(settings) : urgentThroughNodes(settings);
+}
 
 export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
   /** By topic, of which each has one write at a time. */
@@ -15,11 +25,7 @@ export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
     send(topic, tasks) {
       const controller = new AbortController();
       writes.set(topic, controller);
-      const read: NodeRequest<string[]>["read"] = ({ ids }) =>
-        Array.isArray(ids) && ids.length === tasks.length ? (ids as string[]) : undefined;
-      return nodes
-        .requestOnce({ path: "tasks", body: tasksRequest(topic, tasks), read }, controller)
-        .finally(() => writes.delete(topic));
+      return nodes.requestOnce(toNodeRequest(topic, tasks), controller).finally(() => writes.delete(topic));
     },
     // Only the closed connection tells the node to drop the tasks.
     giveUp: (topic) => writes.get(topic)?.abort(new Error("no answer within timeoutMs")),
@@ -27,8 +33,42 @@ export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
   };
 }
 
+function toNodeRequest(topic: string, tasks: readonly OutgoingTask[]): NodeRequest<string[]> {
+  const read: NodeRequest<string[]>["read"] = ({ ids }) =>
+    Array.isArray(ids) && ids.length === tasks.length ? (ids as string[]) : undefined;
+  return { path: "tasks", body: tasksRequest(topic, tasks), read };
+}
+
+/**
+ * Writes to Kafka, except that a write with an urgent task goes to a node, which can let it bypass a backlog (R32a).
+ * The whole write does, so the tasks of a key keep their order. If no node takes it, Kafka gets it with the same ids.
+ */
+function urgentThroughNodes(settings: ClientSettings): Destination<OutgoingTask> {
+  const kafka = throughKafka(settings);
+  const nodes = new Nodes(settings);
+  /** By topic, because a topic of another cell is always refused. */
+  const pausedUntilMs = new Map<string, number>();
+  return {
+    ...kafka,
+    async send(topic, tasks) {
+      if (tasks.some(isUrgentTask) && performance.now() >= (pausedUntilMs.get(topic) ?? 0)) {
+        const deadlineMs = performance.now() + Math.min(NODE_MS, settings.timeoutMs / 2);
+        // Each failure of a node moves `nodes` on to the next one.
+        for (let tries = 0; tries < settings.node.length && performance.now() < deadlineMs; tries++) {
+          const request = { ...toNodeRequest(topic, tasks), timeoutMs: Math.ceil(deadlineMs - performance.now()) };
+          const ids = await nodes.requestOnce(request).catch(() => null);
+          if (ids !== null) return ids;
+        }
+        pausedUntilMs.set(topic, performance.now() + NODE_PAUSE_MS);
+      }
+      return kafka.send(topic, tasks);
+    },
+    abort: () => nodes.abort(),
+  };
+}
+
 /** kafkajs is loaded at the first send, so that a client of nodes does not load it. @throws ConfigurationError */
-export function throughKafka(settings: ClientSettings): Destination<OutgoingTask> {
+function throughKafka(settings: ClientSettings): Destination<OutgoingTask> {
   let warning = { text: "", atMs: 0 };
   const onWarning = (text: string): void => void (warning = { text, atMs: performance.now() });
   const access = kafkaAccess(settings, "kafka", { listener: (problem) => problem !== null && onWarning(problem) });

@@ -8,7 +8,7 @@ import { QUEUE_BYTES_MAX } from "../../tasks/sending/send-queue.ts";
 
 type KafkaOptions = { readonly [Key in keyof Pick<NodeOptions, keyof KafkaConfig>]?: NodeOptions[Key] | undefined };
 
-/** Give `kafkaBrokers`, `node` or both. With both, tasks go to Kafka, and `task` and `cancel` ask a node. */
+/** Give `kafkaBrokers`, `node` or both. With both, tasks go to Kafka. Urgent ones and questions go to a node. */
 export interface ClientOptions extends KafkaOptions {
   /** The HTTP port of a node, such as `http://127.0.0.1:7480`. Of several, the client uses one that answers. */
   readonly node?: string | URL | readonly (string | URL)[] | undefined;

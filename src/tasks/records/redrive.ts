@@ -23,7 +23,15 @@ import { ownHeaders, type OwnRecord } from "../definition/own-record.ts";
 import type { EarlierDeadLetter, PositionInTopic } from "../../core/protocol/events.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
-import { hasVouchPrefix, findHeader, isPlainRecord, PARENT_HEADER, readHeaderText, REPLAY_HEADER } from "./headers.ts";
+import {
+  BYPASSED_HEADER,
+  hasVouchPrefix,
+  findHeader,
+  isPlainRecord,
+  PARENT_HEADER,
+  readHeaderText,
+  REPLAY_HEADER,
+} from "./headers.ts";
 import { GENERATED_ID_HEADER } from "./generated-id.ts";
 import { CONNECT_PREFIX, DeadLetterHeader, RERUN_HEADER, STACK_HEADER } from "./dead-letter.ts";
 
@@ -227,7 +235,7 @@ const HIDDEN: ReadonlySet<string> = new Set([
 /** Returns a copy of the headers that `decode`, the handler and the check get. */
 export function headersForUserCode(record: TaskRecord, topic: string): OwnRecord["headers"] {
   if (isPlainRecord(record)) return ownHeaders(record);
-  const { [PARENT_HEADER]: _, [GENERATED_ID_HEADER]: _id, ...headers } = ownHeaders(record);
+  const { [PARENT_HEADER]: _, [GENERATED_ID_HEADER]: _id, [BYPASSED_HEADER]: _by, ...headers } = ownHeaders(record);
   if (parseRedriveHeaders(headers, topic) === null) return headers;
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !HIDDEN.has(name.toLowerCase())));
 }

@@ -12,6 +12,7 @@
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import type { RecordHeader, TaskRecord } from "../../backends/task-log/task-log.ts";
 import { isObject, parseObjectOrEmpty } from "../../util/values.ts";
+import { BYPASS_OFFSETS_FROM } from "./bypass.ts";
 import { DeadLetterHeader, isBookkeepingHeader, listHeaders } from "./dead-letter.ts";
 import { isPlainRecord, isSameName, readHeaderText, REPLAY_HEADER, RUN_AT } from "./headers.ts";
 import { parseRunAt } from "./later.ts";
@@ -48,9 +49,9 @@ const OFFSET_COUNT = 1e14;
 /** A position at which no topic has a record. */
 export const NO_RECORD: PositionInTopic = [0, OFFSETS_FROM];
 
-/** True for the origin of a replay or of a tick, at which the topic has no record. */
+/** True for the origin of a replay, a tick, or a task that has bypassed a backlog. The topic has no record there. */
 export function isMadeUpOffset(offset: number): boolean {
-  return offset >= OFFSETS_FROM;
+  return offset >= BYPASS_OFFSETS_FROM;
 }
 
 export interface ReplayedTask {

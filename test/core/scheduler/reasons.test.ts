@@ -30,11 +30,13 @@ test("a task waits for its time, for its service, or for the task that commits c
   const [delayed] = node.send(1, undefined, { inMs: 20_000 });
   const [told] = node.send(1, () => ({ outcome: "failure", isFree: true, trouble: { retryAfterMs: 4_000 } }));
   const far = node.send(20).at(-1)!;
+  const [urgent] = node.send(1, undefined, { isUrgent: true });
   node.run(1_000);
-  expect([delayed!, told!, far].map((task) => node.why(task))).toEqual([
+  expect([delayed!, told!, far, urgent!].map((task) => node.why(task))).toEqual([
     "its time (run-at)",
     "attempt 1 of 5, after a back-off: its service is down or busy",
     "the task at offset 0: commits cannot pass it (--uncommitted-span-max)",
+    "the task at offset 0: commits cannot pass it; an urgent task passes such a backlog only if it is sent through a node",
   ]);
 });
 

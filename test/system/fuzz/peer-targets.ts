@@ -77,6 +77,7 @@ export const hello: Target = {
 
 export const awaitedIds: Target = {
   samples: () => [
+    encodeSideFrame({ type: "full", partitionIds: Uint32Array.of(0, 98_305) }),
     encodeSideFrame({ type: "awaited", hashes: Uint32Array.of(7, 2 ** 32 - 1) }),
     encodeSideFrame({ type: "written", hashes: new Uint32Array(2_000) }),
   ],

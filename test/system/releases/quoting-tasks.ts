@@ -1,8 +1,9 @@
-/** Quotes under one limit for each key. A run is a line in the file `LEDGER`. */
+/** Quotes under one limit for each key, or with `ONE_LIMIT` for all. A run is a line in the file `LEDGER`. */
 import { appendFileSync, readFileSync } from "node:fs";
 import { defineTasks } from "vouch";
 
-const { LEDGER: ledger = "", TOPIC: topic = "", PER_SECOND: perSecond } = process.env;
+const { LEDGER: ledger = "", TOPIC: topic = "", PER_SECOND: perSecond, ONE_LIMIT: hasOneLimit } = process.env;
+const limit = { perSecond: Number(perSecond) };
 
 export default defineTasks({
   topic,
@@ -10,7 +11,7 @@ export default defineTasks({
   onUnknown: "park",
   effectSettleMs: 500,
   retry: { attempts: 5, delaysMs: [100] },
-  limits: { perKey: { perSecond: Number(perSecond) } },
+  limits: hasOneLimit ? limit : { perKey: limit },
   execute: ({ id }) => appendFileSync(ledger, `${JSON.stringify({ name: id, id })}\n`),
   check: ({ id }) => (readFileSync(ledger, "utf8").includes(`"id":"${id}"}`) ? "executed" : "not-executed"),
 });

@@ -70,6 +70,7 @@ function linesOf(column: Uint8Array | undefined): readonly Line[] {
 }
 
 const isMove = tupleOf(isOneOf(...MOVE_REASONS), orAbsent(isTime));
+const isPosition = tupleOf(isCount, isCount);
 const areRanges = listOf(tupleOf(isCount, isCount));
 const areCalls = listOf(tupleOf(isTime, isCount, isCount, isText, isText));
 const areSends = listOf(tupleOf(isText, isText, orAbsent(isText)));
@@ -77,13 +78,14 @@ const areSends = listOf(tupleOf(isText, isText, orAbsent(isText)));
 /** Returns the line as a list of one, or an empty list if it is damaged. */
 function parseLine(text: string): Line[] {
   try {
-    const { moved, trigger, letter, ...rest } = JSON.parse(text) as Line;
+    const { moved, trigger, letter, origin, ...rest } = JSON.parse(text) as Line;
     // A later release may have a reason that this one does not know.
     const line: Line = {
       ...rest,
       ...(moved && isMove(moved) && { moved }),
       ...(trigger && { trigger: parseTrigger(trigger) }),
       ...(Array.isArray(letter) && letter.length === 3 && letter.every(isCount) && { letter }),
+      ...(origin && isPosition(origin) && { origin }),
     };
     const { rows, calls = [], sent = [], abortedBy = "", abortedWhy = "", heldBack } = line;
     const operators = [line.takenBack, line.stopped, line.cancelled];

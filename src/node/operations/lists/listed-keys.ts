@@ -8,6 +8,7 @@ import { positionText, type NamedPosition, type TaskEnd } from "../../../admin/a
 import type { ListedTask, ListPage } from "../../../admin/api/task-list.ts";
 import { DueRecord } from "../../../tasks/records/later.ts";
 import { isTickOffset } from "../../../tasks/records/tick.ts";
+import { storedOffset } from "../../../tasks/records/bypass.ts";
 import { PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 import { answerWithin, endsWithin } from "../../../util/waiting.ts";
 import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
@@ -38,7 +39,8 @@ export async function withKeys(rows: PlacedPage["rows"], viewOf: ViewOf, withPre
   );
   const originals = lacking.flatMap((row) => {
     const position = origins.get(positionText(row.position));
-    return position === undefined || isTickOffset(position.offset) ? [] : { ...row, position };
+    if (position === undefined || isTickOffset(position.offset)) return [];
+    return { ...row, position: { ...position, offset: storedOffset(position.offset) } };
   });
   const read = await readKeys(originals, viewOf, withPreviews);
   const better = new Map(originals.map(({ task }, i) => [task, read[i]!]));

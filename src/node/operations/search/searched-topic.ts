@@ -9,6 +9,7 @@ import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
 import { DueRecord, isUrgent, parseRunAt } from "../../../tasks/records/later.ts";
 import { parsePosition } from "../../../tasks/records/redrive.ts";
+import { bypassOffset, isPlaceholder, storedOffset } from "../../../tasks/records/bypass.ts";
 import type { NamedPosition } from "../../../admin/api/task-end.ts";
 import type { FoundTask, SampleKey } from "../../../admin/api/task-search.ts";
 import type { NamedLog } from "../../../backends/task-log/partition-reader.ts";
@@ -99,18 +100,19 @@ export class SearchedTopic {
   }
 
   #matchOriginal(record: TaskRecord, partition: number): KeyMatch | null {
-    const { topic, node, isTask, idOf } = this.#view;
-    if (!isTask(record)) return null;
+    const { topic, node, cell, isTask, idOf } = this.#view;
+    const hasBypassed = isPlaceholder(record, topic, cell.group);
+    if (!hasBypassed && !isTask(record)) return null;
     const { offset, timestampMs: sentMs } = record;
     const marker = node.parts.pauses.markersOf(topic).findMarker(record, partition);
     return {
       topic,
       partition,
-      offset,
+      offset: hasBypassed ? bypassOffset(offset) : offset,
       id: idOf(record, partition),
       sentMs,
       runAtMs: parseRunAt(record) || 0,
-      isUncommitted: offset >= (this.#offsets.get(partition)?.committed ?? 0),
+      isUncommitted: !hasBypassed && offset >= (this.#offsets.get(partition)?.committed ?? 0),
       cancelledBy: marker?.isConfirmed === true ? marker.by : null,
     };
   }
@@ -123,7 +125,7 @@ export class SearchedTopic {
       text(DeadLetterHeader.group) === cell.group ? parsePosition(text(DeadLetterHeader.origin), topic) : null;
     if (origin === null) return null;
     const [partition, offset] = origin;
-    if (offset >= (this.#offsets.get(partition)?.logStart ?? 0)) return null;
+    if (storedOffset(offset) >= (this.#offsets.get(partition)?.logStart ?? 0)) return null;
     return {
       topic,
       partition,

@@ -19,6 +19,7 @@ import { parseRunAt } from "../../../tasks/records/later.ts";
 import { parsePosition } from "../../../tasks/records/redrive.ts";
 import { isTickOffset } from "../../../tasks/records/tick.ts";
 import { isPositionId } from "../../../tasks/records/task-id.ts";
+import { asSent, storedOffset } from "../../../tasks/records/bypass.ts";
 import { shownCall, shownRecord } from "../failed/shown-tasks.ts";
 import { type NamedLog, PartitionReader } from "../../../backends/task-log/partition-reader.ts";
 
@@ -109,8 +110,9 @@ async function readRecord(
   source: Pick<SentSource, "logOf">,
 ): Promise<TaskRecord | undefined> {
   const reader = new PartitionReader(source.logOf(topic), partition, { mayEndEarly: true });
-  const { records } = await reader.read(offset, READ_BYTES);
-  return records.find((record) => record.offset === offset);
+  const { records } = await reader.read(storedOffset(offset), READ_BYTES);
+  const record = records.find((each) => each.offset === storedOffset(offset));
+  return record && asSent(record);
 }
 
 /** If the task is a call of `onFailed`, its id has the position of a dead letter, which names the failed task. */

@@ -1,6 +1,6 @@
 /** A node's producer in the simulated Kafka. Its writes can fail, be slow, or lose their response. */
 import { VouchError } from "../../../../src/util/errors.ts";
-import type { OutgoingRecord, TaskProducer } from "../../../../src/backends/task-log/task-log.ts";
+import type { OnAcknowledged, OutgoingRecord, TaskProducer } from "../../../../src/backends/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";
 import type { Brokers } from "./brokers.ts";
@@ -11,13 +11,19 @@ import { type AppendedRecord, bytesOf } from "./topic-store.ts";
 
 const DEAD_LETTER_TOPIC = /\.(?:dead|parked)$/;
 
+interface Stored {
+  readonly record: OutgoingRecord;
+  readonly partition: number;
+  readonly offset: number;
+}
+
 export class SimulatedProducer implements TaskProducer {
   readonly #process: SimulatedProcess;
   readonly #brokers: Brokers;
   readonly #random: Random;
   readonly #onAppended: (topic: string, partition: number, record: AppendedRecord, process: SimulatedProcess) => void;
   readonly #channel = new Channel();
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #underWay = new Set<Promise<unknown>>();
   #roundRobin = 0;
   #closed = false;
 
@@ -32,7 +38,7 @@ export class SimulatedProducer implements TaskProducer {
     this.#onAppended = onAppended;
   }
 
-  async send(topic: string, records: readonly OutgoingRecord[]): Promise<void> {
+  async send(topic: string, records: readonly OutgoingRecord[], onAcknowledged?: OnAcknowledged): Promise<void> {
     if (this.#closed) throw new VouchError("closed", "the producer was closed");
     if (records.length === 0) return;
     const { link } = this.#brokers;
@@ -40,7 +46,10 @@ export class SimulatedProducer implements TaskProducer {
     link.requests.produce++;
     const sending = ask(link, this.#process, what, () => this.#write(topic, records), this.#channel);
     this.#underWay.add(sending);
-    await sending.finally(() => this.#underWay.delete(sending));
+    const stored = await sending.finally(() => this.#underWay.delete(sending));
+    // Dead letters get no positions, so that the nodes must search for them, as after a repeated batch.
+    if (DEAD_LETTER_TOPIC.test(topic)) return;
+    for (const { record, partition, offset } of stored) onAcknowledged?.([record], partition, offset);
   }
 
   async close(): Promise<void> {
@@ -49,7 +58,7 @@ export class SimulatedProducer implements TaskProducer {
   }
 
   /** Runs at the brokers. */
-  #write(topic: string, records: readonly OutgoingRecord[]): Served<void> {
+  #write(topic: string, records: readonly OutgoingRecord[]): Served<readonly Stored[]> {
     const { sendTrouble, topics } = this.#brokers;
     const logs = topics.partitions(topic);
     if (logs.length === 0) return { error: new VouchError("task-log", `topic ${topic} does not exist`) };
@@ -64,9 +73,13 @@ export class SimulatedProducer implements TaskProducer {
     const foreign = placed.find(({ partition }) => logs[partition] === undefined);
     if (foreign !== undefined)
       return { error: new VouchError("task-log", `${topic} has no partition ${foreign.partition}`) };
-    for (const { record, partition } of placed) this.#onAppended(topic, partition, record, this.#process);
+    const stored = placed.map(({ record, partition }) => {
+      const offset = logs[partition]!.end;
+      this.#onAppended(topic, partition, record, this.#process);
+      return { record, partition, offset };
+    });
     const lost = troubled && this.#random.chance(sendTrouble.lostAnswer);
-    return { value: undefined, lateMs: lost ? Infinity : lateMs };
+    return { value: stored, lateMs: lost ? Infinity : lateMs };
   }
 
   #partitionOf({ partition, preferredPartition, key }: OutgoingRecord, partitions: number): number {

@@ -13,6 +13,7 @@ import { positionText } from "../../../../admin/api/task-end.ts";
 import type { TaskRecord } from "../../../../backends/task-log/task-log.ts";
 import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../../../tasks/records/redrive.ts";
 import { idFromPosition, taskIdReader } from "../../../../tasks/records/task-id.ts";
+import { isPlaceholder } from "../../../../tasks/records/bypass.ts";
 import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
 import type { NodeWith } from "../../node-handle.ts";
 
@@ -51,7 +52,7 @@ export class LocalTopicView {
   readonly hasCheck: boolean;
   /** Also true if this node lacks the topic's definition. */
   readonly mayHaveCheck: boolean;
-  /** False for a record that the cell skips: it is filtered out, or is a redriven dead letter of another consumer. */
+  /** False for a record that the cell skips: it is filtered out, a placeholder, or another consumer's dead letter. */
   readonly isTask: (record: TaskRecord) => boolean;
   /** Returns the task id as the journal stores it. A node without the topic's definition uses the header `task-id`. */
   readonly idOf: (record: TaskRecord, partition: number) => string;
@@ -67,6 +68,7 @@ export class LocalTopicView {
     this.lazyIndex = lazyIndex;
     this.cell = { group: consumer.groupId, dedupEpoch };
     this.isTask = (record) => {
+      if (isPlaceholder(record, topic, this.cell.group)) return false;
       const deadLetter = parseRedriveHeaders(record.headers, topic);
       return deadLetter === null ? type?.filter?.(record) !== false : !mustSkipRedrive(deadLetter, this.cell);
     };

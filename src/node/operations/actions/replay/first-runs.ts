@@ -6,6 +6,8 @@
  * row of the move has the same hash and the position 3:17. The hash matters: the id may also have had a record with
  * another payload, which died or was cancelled.
  *
+ * A task that has bypassed a backlog has no row in its topic. The note of its first row names its origin instead.
+ *
  * A tick has no record in the topic. Its record is made again from its schedule, for the time that its id has.
  */
 import { MOVE_ROWS_MAX } from "../../../../core/journal/id-segment.ts";
@@ -115,8 +117,8 @@ function relatedIds(id: string): string[] {
 }
 
 /** Whether the row is about the first record of an effect: the producer's, or that of an `--again`. */
-function isBeginning({ id, partition, outcome }: Row): boolean {
-  if (!isReplayId(id)) return partition < LATER_FROM;
+function isBeginning({ id, partition, outcome, note }: Row): boolean {
+  if (!isReplayId(id)) return partition < LATER_FROM || note?.origin !== undefined;
   return outcome === JournalOutcome.decided && parseReplayId(id).replays === 0;
 }
 
@@ -135,7 +137,11 @@ function findOrigin(topic: string, success: Row, rows: readonly Row[]): Position
   if (partition < LATER_FROM) return [partition, offset];
   const ofRecord = [success, ...rows].filter((row) => row.partition === partition && row.offset === offset);
   const payload = ofRecord.find((row) => row.payload !== 0)?.payload;
-  const sent = rows.filter((row) => row.partition < LATER_FROM && row.outcome !== JournalOutcome.conflict);
+  const noted = ofRecord.find(({ note }) => note?.origin !== undefined)?.note!.origin;
+  if (noted !== undefined) return noted;
+  const sent = rows
+    .map(atOrigin)
+    .filter((row) => row.partition < LATER_FROM && row.outcome !== JournalOutcome.conflict);
   const original =
     sent.findLast((row) => row.payload === payload && row.outcome !== JournalOutcome.duplicate) ??
     sent.findLast((row) => row.payload === payload) ??
@@ -145,6 +151,11 @@ function findOrigin(topic: string, success: Row, rows: readonly Row[]): Position
       : undefined);
   if (original !== undefined) return [original.partition, original.offset];
   return isPositionId(success.id) ? parsePosition(success.id.replace(/@[^:]+/, ""), topic) : null;
+}
+
+function atOrigin(row: Row): Row {
+  const [partition, offset] = row.note?.origin ?? [row.partition, row.offset];
+  return { ...row, partition, offset };
 }
 
 /** `sentMs` is the timestamp of the task's record. `logStart` is that of the journal: a snapshot keeps no notes. */
