@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { withKeptMarkers } from "../../../src/cli/recover/kept-markers.ts";
 import { INITIAL_PAUSES } from "../../../src/backends/coordinator/records.ts";
+import { bypassOffset } from "../../../src/tasks/records/bypass.ts";
 import { buildDeadLetter } from "../../../src/tasks/records/dead-letter.ts";
 import { rescheduleRecord } from "../../../src/tasks/records/decision.ts";
 import { DueRecord, toWaitingRecord } from "../../../src/tasks/records/later.ts";
@@ -11,8 +12,8 @@ import { type OutgoingRecord, type TaskRecord, toHeaderList } from "../../../src
 const DUE_AT_MS = Date.UTC(2027, 0, 1);
 const CELL = { topic: "pay", group: "cell", dedupEpoch: 0 };
 
-function waitingRecord(renewal?: number): OutgoingRecord {
-  const record = { offset: 7, key: null, value: Buffer.from("1"), headers: {}, timestampMs: 1 };
+function waitingRecord(renewal?: number, offset = 7): OutgoingRecord {
+  const record = { offset, key: null, value: Buffer.from("1"), headers: {}, timestampMs: 1 };
   const task = { record, partition: 0, taskId: "t", reason: "later", attempts: 0, keepsTime: true };
   const copy = buildDeadLetter({ ...CELL, ...task, parked: null, error: null, conflict: null });
   return toWaitingRecord(record, copy, { dueAtMs: DUE_AT_MS, renewal });
@@ -44,6 +45,13 @@ test.each([[undefined], [2], [3]])("a cancel marker of the renewal %p covers onl
   ]);
   const covered = [undefined, 2, 3].filter((renewal) => markers.findMarker(dueRecord(waitingRecord(renewal)), 0));
   expect(covered).toStrictEqual([own]);
+});
+
+test("the marker of a task that has bypassed a backlog covers no task at that offset of a later renewal", () => {
+  const offset = bypassOffset(7);
+  const markers = new CancelMarkers([{ ...MARKER, places: [[0, offset]] }]);
+  const covered = RENEWALS.filter((renewal) => markers.findMarker(dueRecord(waitingRecord(renewal, offset)), 0));
+  expect(covered).toStrictEqual([2]);
 });
 
 const MARKER = { ...CELL, id: "m", by: "Zoë", atMs: 1, since: 0, generation: 2, renewal: 2 };
