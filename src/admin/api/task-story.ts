@@ -62,6 +62,8 @@ export interface SentRecord {
   readonly topic: string;
   /** The record's position, as topic:partition:offset. The key is public JSON, so it keeps its name. */
   readonly place: string;
+  /** For an urgent task that has bypassed a backlog, whose `place` is made up: where the topic has its record. */
+  readonly placeholder?: string;
   /** The record's timestamp, in ISO 8601; null if it has none. */
   readonly at: string | null;
   /** Only if the record has the header `run-at`: that time, in ISO 8601. */

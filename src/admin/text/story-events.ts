@@ -24,10 +24,10 @@ export function buildStoryEvents(story: TaskStory): StoryEvent[] {
   const { timeline, records, sent = [], runs = [], strayErrors = [], text } = story;
   // A replay always begins with its check, so that shows no doubt.
   const isReplay = records.some(({ end }) => end?.replay !== undefined);
-  const sends = sent.map(({ at, topic, place, isUrgent }, index) => {
+  const sends = sent.map(({ at, topic, place, placeholder, isUrgent }, index) => {
     const isFirst = sent.findIndex((each) => each.topic === topic) === index;
     const how = `${isFirst ? "sent" : "sent again"}${isUrgent ? " as urgent" : ""}`;
-    return { at, topic, kind: "skipped", text: `${how}: ${place}` } as const;
+    return { at, topic, kind: "skipped", text: `${how}: ${placeholder ?? place}` } as const;
   });
   // The timeline already has the run that succeeded.
   const calls = runs

@@ -5,16 +5,17 @@ import { type NodeRequest, Nodes } from "./nodes.ts";
 import type { ClientSettings } from "./options.ts";
 import type { Destination } from "../../tasks/sending/send-queue.ts";
 import { isUrgentTask, type OutgoingTask } from "../../tasks/sending/outgoing-task.ts";
+import { SendError } from "../../tasks/sending/send-error.ts";
 import { tasksRequest } from "../../tasks/sending/tasks-request.ts";
 
-/** A node needs up to 1.5 s to find out that an urgent task cannot bypass a backlog. */
+/** How long the nodes get for a write with an urgent task, and then for a sign of life. */
 const NODE_MS = 2_000;
 /** After a failure the client leaves the nodes alone for this long, so that not every write waits for one. */
 const NODE_PAUSE_MS = 10_000;
 
 export function destinationOf(settings: ClientSettings): Destination<OutgoingTask> {
   if (settings.kafkaBrokers.length === 0) return throughNodes(new Nodes(settings));
-  return settings.node.length === 0 ? throughKafka(settings) : urgentThroughNodes(settings);
+  return settings.node.length === 0 ? throughKafka(settings) : urgentThroughNodes(settings, throughKafka(settings));
 }
 
 export function throughNodes(nodes: Nodes): Destination<OutgoingTask> {
@@ -42,23 +43,36 @@ function toNodeRequest(topic: string, tasks: readonly OutgoingTask[]): NodeReque
 /**
  * Writes to Kafka, except that a write with an urgent task goes to a node, which can let it bypass a backlog (R32a).
  * The whole write does, so the tasks of a key keep their order. If no node takes it, Kafka gets it with the same ids.
+ *
+ * But if a node may have stored it, and the nodes are only slow, the write is repeated through them. A record that went
+ * to Kafka would wait in the backlog, and could run long after the task has ended.
  */
-function urgentThroughNodes(settings: ClientSettings): Destination<OutgoingTask> {
-  const kafka = throughKafka(settings);
+export function urgentThroughNodes(
+  settings: ClientSettings,
+  kafka: Destination<OutgoingTask>,
+): Destination<OutgoingTask> {
   const nodes = new Nodes(settings);
+  const patienceMs = Math.ceil(Math.min(NODE_MS, settings.timeoutMs / 4));
+  const isAlive = (): Promise<boolean> =>
+    nodes.requestOnce({ path: "livez", read: () => true, timeoutMs: patienceMs }).catch(() => false);
   /** By topic, because a topic of another cell is always refused. */
   const pausedUntilMs = new Map<string, number>();
   return {
     ...kafka,
     async send(topic, tasks) {
       if (tasks.some(isUrgentTask) && performance.now() >= (pausedUntilMs.get(topic) ?? 0)) {
-        const deadlineMs = performance.now() + Math.min(NODE_MS, settings.timeoutMs / 2);
+        const deadlineMs = performance.now() + patienceMs;
+        let unclear: SendError | undefined;
         // Each failure of a node moves `nodes` on to the next one.
         for (let tries = 0; tries < settings.node.length && performance.now() < deadlineMs; tries++) {
           const request = { ...toNodeRequest(topic, tasks), timeoutMs: Math.ceil(deadlineMs - performance.now()) };
-          const ids = await nodes.requestOnce(request).catch(() => null);
-          if (ids !== null) return ids;
+          try {
+            return await nodes.requestOnce(request);
+          } catch (error) {
+            if (error instanceof SendError && error.mayBeStored && error.retriable) unclear = error;
+          }
         }
+        if (unclear !== undefined && (await isAlive())) throw unclear;
         pausedUntilMs.set(topic, performance.now() + NODE_PAUSE_MS);
       }
       return kafka.send(topic, tasks);

@@ -3,6 +3,7 @@ import type { TaskType } from "../definition/task-type.ts";
 import { type OwnRecord, ownRecord } from "../definition/own-record.ts";
 import { describeError } from "../../util/errors.ts";
 import { isThenable } from "../../util/settled.ts";
+import { storedOffset } from "../records/bypass.ts";
 import { headersForUserCode } from "../records/redrive.ts";
 import { readReplay } from "../records/replay.ts";
 import { isTick } from "../records/tick.ts";
@@ -21,7 +22,7 @@ export function wrapFilter(filter: (record: OwnRecord) => unknown, topic: string
       const own = ownRecord(record, headersForUserCode(record, topic));
       // A record from `<topic>.later` is shown with its original offset, so that the filter answers as it did before.
       const offset = (readReplay(record, topic) ?? record.origin)?.offset;
-      const answer = filter(offset === undefined ? own : { ...own, offset });
+      const answer = filter(offset === undefined ? own : { ...own, offset: storedOffset(offset) });
       return typeof answer === "boolean"
         ? answer
         : `filter returned ${describeWrongAnswer(answer)}, expected true or false`;

@@ -7,6 +7,7 @@ import { RedriveReader } from "../../../src/node/hashing/redrive-reader.ts";
 import { asSent, isPlaceholder } from "../../../src/tasks/records/bypass.ts";
 import { type OutgoingTask, outgoingTask } from "../../../src/tasks/sending/outgoing-task.ts";
 import { asRecord } from "../../../src/tasks/sending/rule-id.ts";
+import { TopicRefusedError, VouchError } from "../../../src/util/errors.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
 
 const TOPIC = "orders";
@@ -19,18 +20,20 @@ interface World {
   readonly revision?: number;
   readonly waitMs?: number;
   readonly task?: OutgoingTask;
-  readonly refusesLater?: boolean;
+  /** Of the first write to `.later`. If the send then fails, it is repeated with one more urgent task. */
+  readonly failure?: Error;
   readonly knowsOffsets?: boolean;
 }
 
 /** Sends an ordinary and an urgent task. Returns a line for each write, and the ids that the sender heard of early. */
 async function send(world: World): Promise<{ writes: string[]; acknowledged: string[]; stored: OutgoingRecord[] }> {
-  const { keys = {}, full = [0], revision = 18, waitMs = 0, task = URGENT, refusesLater, knowsOffsets = true } = world;
+  const { keys = {}, full = [0], revision = 18, waitMs = 0, task = URGENT, knowsOffsets = true } = world;
+  const failures = world.failure ? [world.failure] : [];
   const [writes, acknowledged, stored]: [string[], string[], OutgoingRecord[]] = [[], [], []];
   const producer: TaskProducer = {
     async send(topic, records, onAcknowledged) {
       if (records.length === 0) return;
-      if (refusesLater && topic !== TOPIC) throw new Error("not authorized");
+      if (failures.length > 0 && topic !== TOPIC) throw failures.pop()!;
       writes.push(records.map((record) => describe(record, topic)).join());
       stored.push(...records);
       onAcknowledged?.(records, 0, knowsOffsets ? 50_000 : -1);
@@ -51,8 +54,13 @@ async function send(world: World): Promise<{ writes: string[]; acknowledged: str
   });
   bypass.recordFull(full);
   now += waitMs;
-  await bypass.wrap(producer).send(TOPIC, [ORDINARY, task], (records) => {
-    acknowledged.push(...records.map((record) => describe(record, TOPIC)));
+  const write = (tasks: readonly OutgoingTask[]): Promise<void> =>
+    bypass.wrap(producer).send(TOPIC, tasks, (records) => {
+      acknowledged.push(...records.map((record) => describe(record, TOPIC)));
+    });
+  await write([ORDINARY, task]).catch(() => {
+    now += 12_000;
+    return write([{ ...task }, outgoingTask(3, { id: "next", urgent: true })]);
   });
   return { writes, acknowledged, stored };
 }
@@ -71,6 +79,11 @@ test("an urgent task takes one more write, to a due partition that is not full, 
   });
 });
 
+test("a task whose second record may be stored gets no ordinary one, but the next urgent task does", async () => {
+  const { writes } = await send({ failure: new VouchError("unavailable", "timed out") });
+  expect(writes).toEqual(["mail,placeholder", "placeholder,next", "due partition 3"]);
+});
+
 test("the cell skips a placeholder, but for another consumer group and in another topic it is the task", async () => {
   const placeholder = asRecord((await send({})).stored[1] as OutgoingTask);
   const read = (topic: string, group: string): unknown => {
@@ -82,7 +95,7 @@ test("the cell skips a placeholder, but for another consumer group and in anothe
 });
 
 test.each<readonly [string, World]>([
-  ["`.later` refuses its record", { refusesLater: true }],
+  ["`.later` refuses its record", { failure: new TopicRefusedError("not authorized") }],
   ["the broker does not say where its placeholder is", { knowsOffsets: false }],
 ])("an urgent task is written as an ordinary record if %s", async (_, world) => {
   expect((await send(world)).writes).toEqual(["mail,placeholder", "reset"]);

@@ -1,15 +1,17 @@
 /** R32a in whole cells: an urgent task that a node sends passes a backlog beyond the read-ahead. */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { createClient } from "../../../src/sdk/client/client.ts";
 import type { Task } from "../../../src/tasks/definition/define.ts";
 import { BYPASSED_HEADER } from "../../../src/tasks/records/headers.ts";
+import { VouchError } from "../../../src/util/errors.ts";
 import { findsOnlySuccesses } from "../../support/checks.ts";
 import { vouch } from "./advice/terminal.ts";
 import { nodeUrls, runApplication } from "./http.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { type CellPlan, inDefaultCell, readLetters } from "./receivers/default-cell.ts";
 import type { Simulation } from "./simulation.ts";
+import { SimulatedProducer } from "./task-log/producer.ts";
 
 beforeAll(loadKeyHash);
 
@@ -124,6 +126,7 @@ test("a follow-up, a retry and a promotion pass the backlog too, and a dead task
     expect(count()).toEqual([1, 1, 2, 1, 1]);
     finish(campaign, 10_000);
     expect([count(), readLetters(cell, "dead").length]).toEqual([[1, 1, 2, 1, 1], 1]);
+    expect(vouch(cell, "task", "broken").text).toMatch(/sent as urgent: tasks:0:30\d\n/);
   });
 });
 
@@ -137,7 +140,8 @@ test.each([
     const execute = ({ id }: Task<number>): void => {
       if (id === "reset" && runs++ < failures) throw new Error("no such address");
     };
-    const keys = { check: undefined, onError: "retry", retry: { attempts: 2, delaysMs: [6_000] } };
+    const filter = ({ offset }: { offset: number }): boolean => offset < 10_000;
+    const keys = { check: undefined, onError: "retry", retry: { attempts: 2, delaysMs: [6_000] }, filter };
     inCampaign({ mails: 300 + 400 * failures, world: SMALL, keys, execute }, ({ cell, startsOf, send }) => {
       send("reset", 4711);
       if (failures > 0) {
@@ -174,6 +178,39 @@ test("a cancel ends a task that has bypassed the backlog of a paused topic, by i
   });
 });
 
+test.each([
+  ["is late", false],
+  ["is lost [long]", true],
+])("a task that has died does not run again from the backlog, if the answer to its second write %s", (_, isLost) => {
+  const execute: Plan["execute"] = ({ id }) => {
+    if (id === "broken") throw new Error("no such address");
+  };
+  const keys = { check: undefined, onError: "retry", retry: { attempts: 1, delaysMs: [200] } };
+  inCampaign({ mails: 300, world: SMALL, keys, execute }, (campaign) => {
+    // oxlint-disable-next-line typescript/unbound-method
+    const { send } = SimulatedProducer.prototype;
+    let isFirst = true;
+    using _spy = spyOn(SimulatedProducer.prototype, "send").mockImplementation(async function (
+      this: SimulatedProducer,
+      topic,
+      records,
+      onAcknowledged,
+    ) {
+      if (!topic.endsWith(".later") || !isFirst) return send.call(this, topic, records, onAcknowledged);
+      isFirst = false;
+      await send.call(this, topic, records);
+      if (isLost) throw new VouchError("unavailable", "the request has timed out");
+      await new Promise((resolve) => setTimeout(resolve, 2_000));
+    });
+    campaign.send("broken", 1);
+    campaign.cell.advance(500);
+    const runs = campaign.startsOf("broken").length;
+    finish(campaign, 10_000);
+    expect(campaign.cell.kafka.log[0]!.length - campaign.placeholders()).toBe(300);
+    expect(campaign.startsOf("broken")).toHaveLength(isLost ? runs : 1);
+  });
+});
+
 test("a node that dies between the two writes has not answered, so the client sends the task again [long]", () => {
   inCampaign(
     { mails: 600, nodes: 3, world: SMALL, keys: { check: undefined, onError: "retry", onUnknown: "execute" } },
@@ -187,12 +224,17 @@ test("a node that dies between the two writes has not answered, so the client se
       killAtPlaceholder();
       const answer = runApplication(cell, () => {
         const client = createClient({ node: nodeUrls(cell)[victim]!, timeoutMs: 500 });
-        return client.send(FIRST_TOPIC, 1, { id: "reset", urgent: true }).catch((error: unknown) => error);
+        return client
+          .send(FIRST_TOPIC, 1, { id: "reset", key: "alice", urgent: true })
+          .catch((error: unknown) => error);
       });
       expect([answer, placeholders(), startsOf("reset")]).toMatchObject([{ mayBeStored: true }, 1, []]);
       campaign.send("reset", 1, other);
       finish(campaign, 90_000);
       expect(startsOf("reset")).toHaveLength(1);
+      if (victim === 0) cell.start(cell.names[0]!);
+      cell.advance(10_000);
+      expect(vouch(cell, "list", FIRST_TOPIC, "--key", "alice").text).toMatch(/^executed .*\nunknown .* no row of it/);
     },
   );
 });

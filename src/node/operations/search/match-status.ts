@@ -10,6 +10,7 @@ import { statusOfRecord, unreadStatus } from "../../../admin/task-state/task-sta
 import { collectDetails } from "../../../admin/task-state/timeline.ts";
 import { stoppedText } from "../../../admin/text/task-end-text.ts";
 import { retryText, timeText } from "../../../admin/text/words.ts";
+import { isMadeUpOffset } from "../../../tasks/records/replay.ts";
 import { candidateTaskIds } from "../../../tasks/records/task-id.ts";
 import type { TaskLookUp } from "../task/cell-task.ts";
 import { type OriginSource, withOrigins } from "../task/sent-records.ts";
@@ -88,8 +89,9 @@ async function lookUpId(match: KeyMatch, sources: StatusSources): Promise<KnownI
   const report = await sources.lookUp.report({ topic, id });
   const byId = report.records.filter(isOfTask);
   // The id finds no record that is unread, that the dedup window has forgotten, or that is one of many. With "@", a
-  // position cannot be taken for an id.
-  const byPlace = byId.some((record) => positionText(record) === place)
+  // position cannot be taken for an id. A made-up position finds nothing.
+  const needsNoMore = isMadeUpOffset(offset) || byId.some((record) => positionText(record) === place);
+  const byPlace = needsNoMore
     ? null
     : await sources.lookUp.report({ topic, id: `${topic}@any:${partition}:${offset}` });
   const records = new Map([...byId, ...(byPlace?.records ?? [])].map((record) => [positionText(record), record]));

@@ -141,6 +141,7 @@ function toSentRecord(
   return {
     topic: wanted.topic,
     place: positionText(wanted),
+    ...(record.offset !== wanted.offset && { placeholder: positionText({ ...wanted, offset: record.offset }) }),
     at: record.timestampMs > 0 ? new Date(record.timestampMs).toJSON() : null,
     ...(runAtMs > 0 && { runAt: new Date(runAtMs).toJSON() }),
     ...(isSentAsUrgent(record) && { isUrgent: true }),
