@@ -51,16 +51,25 @@ export class RefusedKeys {
       if (this.#refusedInARow.add(readKey(runs[0]!.task)).size < REFUSED_IN_A_ROW_MAX) return true;
       this.#isolated.clear();
     }
-    this.#refusedAtMs = now;
-    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
-    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
-      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
-    }
+    this.#suspect(runs, retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1, untilMs);
     // A shorter pause has no probe, and costs the other tasks of its call little.
     if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS) return false;
     const previous = this.#longRefusal;
     this.#longRefusal = { untilMs, isPartial: false };
     return previous !== null && previous.isPartial && now < previous.untilMs;
+  }
+
+  /**
+   * The call had one task, such as a probe, and has returned a refusal for it. That pauses nothing. But unless the key
+   * is suspected too, it gets the next batch refused, and the topic waits for another probe.
+   */
+  taskRefused(run: KeyedRun, returned: unknown): void {
+    const retryAfterMs = findServiceFailure(returned)?.retryAfterMs ?? 0;
+    if (retryAfterMs <= PROBE_INTERVAL_MS || readKey(run.task) === null || this.#isolated.find(run.task) !== null)
+      return;
+    const untilMs = performance.now() + retryAfterMs;
+    this.#isolated.keepUntil(untilMs);
+    this.#suspect([run], 1, untilMs);
   }
 
   /** A call that began before the last refusal proves nothing about it. */
@@ -79,5 +88,12 @@ export class RefusedKeys {
   split<Run extends KeyedRun>(runs: Run[]): Run[][] {
     this.#isolated.clearIfExpired();
     return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+  }
+
+  #suspect(runs: readonly KeyedRun[], tasksMin: number, untilMs: number): void {
+    this.#refusedAtMs = performance.now();
+    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
+    }
   }
 }

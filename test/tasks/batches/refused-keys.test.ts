@@ -26,3 +26,16 @@ test("isolated keys are refused for an hour: each stays isolated until a call of
   for (const run of runs.slice(1)) keys.callReturned([run], Infinity);
   expect(keys.split(runs)).toEqual([runs.slice(0, 1), runs.slice(1)]);
 });
+
+test.each([
+  [3_600, [runs.slice(0, 1), runs.slice(1)]],
+  [1, [runs]],
+])("a task alone in its call is refused for %d s: only a long refusal isolates its key", (seconds, calls) => {
+  const keys = new RefusedKeys();
+  const beganAtMs = performance.now();
+  keys.taskRefused(runs[0], refusal(seconds));
+  keys.callReturned([runs[1]], beganAtMs);
+  expect(keys.split(runs)).toEqual([runs]);
+  keys.callReturned([runs[1]], Infinity);
+  expect(keys.split(runs)).toEqual(calls);
+});
