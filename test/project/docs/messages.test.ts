@@ -27,7 +27,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/cli/bad-peers.processes.test.ts": [": can it reach this node's --peer-listen, or its --advertise-host?"],
   "test/cli/bad-secrets.processes.test.ts": [", which are enough for a cell: leaving the leadership to them"],
   "test/core/ends-without-run.test.ts": [" done already: "],
-  "test/node/handlers/watchdog.test.ts": ["killing process "],
+  "test/node/handlers/watchdog.isolated.test.ts": ["killing process "],
   "test/node/lifecycle/kill-timer.test.ts": ["the node has stopped, but "],
   "test/backends/task-log/kafka/start.servers.test.ts": [" allows too little commit metadata: "],
   "test/backends/coordinator/zookeeper/secured.long.test.ts": [
