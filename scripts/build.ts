@@ -1,10 +1,9 @@
 /**
  * `npm run build [FILE]`: makes the executable, by default dist/vouch. It contains Bun, all packages and the library.
  */
-import { mkdirSync, renameSync, rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import packageJson from "../package.json" with { type: "json" };
+import { compile, type CompileOptions, messageText } from "../src/cli/build/compile.ts";
 
 const ROOT = join(import.meta.dir, "..");
 
@@ -13,40 +12,21 @@ export interface Built {
   readonly bytes: number;
 }
 
-export async function buildExecutable(outfile: string, entry: string = join(ROOT, "node.ts")): Promise<Built> {
+export async function buildExecutable(outfile: string, entry?: string): Promise<Built> {
   const commit = detectCommit();
-  const folder = `${outfile}.build`;
-  const built = join(folder, basename(outfile));
-  mkdirSync(folder, { recursive: true });
-  await Bun.build({
-    // The code loads xxhash.wasm by its file name. Only an entry point becomes a file of its own in the bundle.
-    entrypoints: [entry, hashFile()],
-    root: ROOT,
-    naming: { entry: "[name].[ext]", asset: "[name].[ext]" },
-    minify: true,
-    // Each command and each health probe would otherwise parse the whole program.
-    bytecode: true,
-    format: "esm",
-    sourcemap: "linked",
-    define: { VOUCH_COMMIT: JSON.stringify(commit) },
-    compile: {
-      outfile: built,
-      // The executable must not read a .env or bunfig.toml of the folder in which it runs.
-      autoloadDotenv: false,
-      autoloadBunfig: false,
-      // Without this option, a task module cannot import packages from a `node_modules` folder beside it.
-      autoloadPackageJson: true,
-      autoloadTsconfig: true,
-    },
-  });
-  renameSync(built, outfile); // a running executable cannot be written to, but it can be replaced
-  rmSync(folder, { recursive: true });
+  await write({ outfile, isAot: false, commit, entry });
   return { commit, bytes: Bun.file(outfile).size };
 }
 
-/** The path of xxhash.wasm in its package. */
-function hashFile(): string {
-  return join(dirname(fileURLToPath(import.meta.resolve("xxhash-wasm"))), "..", "workerd", "xxhash.wasm");
+/** As `vouch build`, but without its trial: the modules of tests and benchmarks load only in their setting. */
+export function buildWorker(outfile: string, module: string): Promise<void> {
+  return write({ outfile, isAot: true, modules: [module], commit: detectCommit() });
+}
+
+async function write(options: CompileOptions): Promise<void> {
+  using compiled = await compile(options);
+  if (compiled.path === null) throw new Error(compiled.messages.map(messageText).join("\n"));
+  compiled.keep();
 }
 
 /** Images are built without the `.git` folder. So the variable COMMIT can name the commit. */

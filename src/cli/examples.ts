@@ -25,6 +25,10 @@ export const EXAMPLES: Readonly<Record<string, readonly [Example, Example]>> = {
     ["One node, without servers", "vouch run tasks.ts --data-dir data --single-node"],
     ["A node of a new cell on Kafka", `vouch run tasks.ts ${KAFKA}`],
   ],
+  build: [
+    ['Compile to machine code; then start "./worker run"', "vouch build tasks.ts --outfile worker"],
+    ["One file too, but with the JIT", "vouch build tasks.ts --outfile worker --no-aot"],
+  ],
   doctor: [
     ["Check everything before the first start", `vouch doctor tasks.ts ${KAFKA}`],
     ["Write a script that creates the topics and ACLs", "vouch doctor tasks.ts --env-file node.env --print > setup.sh"],

@@ -1,6 +1,6 @@
 /**
- * Loads the task definitions for `run`, `dev`, `doctor` and `rehearse`. They come from task modules, or from `--post`
- * and its flags, which describe an HTTP service that handles the tasks.
+ * Loads the task definitions for `run`, `dev`, `doctor` and `rehearse`. They come from task modules, on disk or
+ * built in, or from `--post` and its flags, which describe an HTTP service that handles the tasks.
  */
 import { existsSync } from "node:fs";
 import type { TaskDefinition } from "../tasks/definition/define.ts";
@@ -15,8 +15,9 @@ import { postOptions } from "../config/post-options.ts";
 import { draftStartConfig } from "../config/start-config.ts";
 import type { OnUnknown } from "../core/protocol/settings.ts";
 import { FollowedFile } from "../util/files/followed-file.ts";
-import { loadTaskModules } from "../tasks/loading/load.ts";
+import { loadExport, loadTaskModules } from "../tasks/loading/load.ts";
 import { resolveTasks } from "../tasks/loading/resolve.ts";
+import { builtInModules } from "./built-in.ts";
 import { applyDecoratorSettings } from "./decorators.ts";
 
 export const TASK_POSITIONALS = ["[tasks.ts…]"];
@@ -29,7 +30,7 @@ type PostValues = OptionValues<typeof postOptions>;
 const POST_KEYS = Object.keys(postOptions) as (keyof PostValues)[];
 
 export interface TaskSource {
-  /** Empty if `post` is set. */
+  /** Empty if `post` is set, or if the modules are built in. */
   readonly modules: readonly string[];
   readonly post: PostValues | null;
 }
@@ -62,14 +63,31 @@ export function parseTaskSource(loaded: Loaded<typeof postOptions>): { source: T
   // A `topic` from a variable or a file needs no `--post`: it may be meant for other commands that share them.
   const stray = POST_KEYS.filter((key) => given.has(key) && (key !== "topic" || origins.get(key) === "flag"));
   const violations = stray.map((key) => `--${flagName(key, postOptions[key])} needs --post`);
-  if (modules.length === 0) violations.push(NO_TASKS);
-  return { source: { modules, post: null }, violations: [...loaded.violations, ...violations] };
+  const builtIn = builtInNames();
+  if (modules.length === 0 && !builtIn) violations.push(NO_TASKS);
+  // From disk, a module would be interpreted, and might be another version than the one that is built in.
+  const onDisk = builtIn === null ? [] : modules.filter((path) => !path.startsWith("vouch:"));
+  if (onDisk.length > 0)
+    violations.push(
+      `expected no task module, got ${onDisk.join(", ")}: this executable was built ${builtIn ? `with ${builtIn}` : "for --post"}`,
+    );
+  const source = { modules: onDisk.length > 0 ? [] : modules, post: null };
+  return { source, violations: [...loaded.violations, ...violations] };
+}
+
+/** Returns "" in a node for `--post`, and null unless `vouch build` has made this program. */
+function builtInNames(): string | null {
+  return (
+    builtInModules()
+      ?.map(({ name }) => name)
+      .join(", ") ?? null
+  );
 }
 
 function postViolations({ values, positionals, given }: Loaded<typeof postOptions>): string[] {
   const found = urlViolations("--post", values.post);
   if (given.has("check")) found.push(...urlViolations("--check", values.check));
-  if (positionals.length > 0)
+  if (positionals.length > 0 || builtInNames())
     found.push("expected task modules or --post, got both; a module can export httpTasks({ … }) beside its others");
   if (values.topic === "") found.push("--post needs --topic");
   if (!given.has("onUnknown"))
@@ -81,10 +99,19 @@ function postViolations({ values, positionals, given }: Loaded<typeof postOption
 
 /** @throws VouchError "task-module" or "configuration" */
 export async function loadTasks({ modules, post }: TaskSource, defaults?: TaskDefaults): Promise<readonly TaskType[]> {
-  if (post === null && modules.length === 0) return [];
+  if (post === null && modules.length === 0) return loadBuiltInTasks(defaults);
   applyDecoratorSettings(modules);
   if (post === null) return loadTaskModules(modules, defaults);
   return resolveTasks([{ name: "--post", exported: buildPostDefinition(post) }], defaults);
+}
+
+async function loadBuiltInTasks(defaults?: TaskDefaults): Promise<readonly TaskType[]> {
+  const sources = await Array.fromAsync(builtInModules() ?? [], async ({ name, load }) => ({
+    name,
+    // The bundler does not mark a module as one.
+    ...(await loadExport(async () => ({ ...(await load()), __esModule: true }), "the folder of its build")),
+  }));
+  return sources.length === 0 ? [] : resolveTasks(sources, defaults);
 }
 
 function buildPostDefinition(values: PostValues): TaskDefinition {

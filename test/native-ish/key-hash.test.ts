@@ -3,6 +3,11 @@ import xxhash from "xxhash-wasm";
 import { BloomError } from "../../native-ish/bloom.ts";
 import { KeyTag, loadKeyHash } from "../../native-ish/key-hash.ts";
 
+test("the executable's xxhash.wasm is that of the installed package", async () => {
+  const bytes = (path: string): Promise<Uint8Array> => Bun.file(new URL(`../../${path}`, import.meta.url)).bytes();
+  expect(await bytes("native-ish/xxhash.wasm")).toEqual(await bytes("node_modules/xxhash-wasm/workerd/xxhash.wasm"));
+});
+
 describe("KeyHash", () => {
   test("is one XXH64, high half first, also for long, empty and non-ASCII keys", async () => {
     const api = await xxhash();

@@ -18,7 +18,7 @@ const COMMANDS = await loadCommands();
 const EXIT_CODES: Readonly<Record<keyof typeof ExitCode, string>> = {
   done: "success; for `run`, the node has drained",
   proofFailed:
-    "`demo` could not show that every task was done once, `rehearse` has found a wrong check, or `doctor` has found a problem",
+    "`demo` could not show that every task was done once, `rehearse` has found a wrong check, or `doctor` or `build` has found a problem",
   usage: "the command line, the configuration, a task module or the data directory is wrong",
   gaveUp:
     "any other failure: a node stopped without a drain, no node answered, an action was refused or interrupted, a rehearsal has no verdict, or `health` got a 503",

@@ -13,6 +13,7 @@ import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { TASK_DEFAULTS } from "../../tasks/loading/resolve.ts";
 import { Rehearsal, runsMax, type SampleResult, type Trial } from "../../sdk/testing/rehearsal/rehearsal.ts";
 import { type Sample, Stage } from "../../sdk/testing/rehearsal/stage.ts";
+import { builtInModules } from "../built-in.ts";
 import type { CommandContext, Command } from "../command.ts";
 import { ExitCode } from "../../util/exit-code.ts";
 import { loadTasks, TASK_POSITIONALS, type TaskSource, parseTaskSource } from "../task-source.ts";
@@ -77,6 +78,9 @@ async function rehearse(context: CommandContext): Promise<ExitCode> {
     const { source, defaults } = JSON.parse(environment[WORKER_SETTINGS]!) as WorkerSettings;
     return work(() => loadTasks(source, defaults));
   }
+  // A build has bound its imports, so some calls of a handler would go unseen, and a wrong check could pass.
+  if (builtInModules() !== null)
+    throw new VouchError("usage", 'a built executable cannot watch the calls of a handler; use "vouch rehearse"');
   const loaded = context.load(options);
   const { values, given } = loaded;
   // Here `--topic` has a meaning without `--post` too.

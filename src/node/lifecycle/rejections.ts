@@ -42,6 +42,8 @@ export function withdrawRejection(promise: Promise<unknown>): void {
  * Bun has a context only where a callback has rejected the promise. It has none where a rejection is merely passed on:
  * in `async () => pay()`, which is how axios ends, in `Promise.all`, or in `pay().then(log)`. Once `then` is replaced,
  * Bun calls it for all of these, and it always gives a callback. A `fetch` whose connection fails gets one too.
+ *
+ * In the machine code of `vouch build`, `then` is read-only. There those rejections are reported without their run.
  */
 export function keepContextOfRejections(): Disposable {
   const stack = new DisposableStack();
@@ -62,9 +64,13 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-function replace<Owner, Name extends keyof Owner>(owner: Owner, name: Name, wrapper: Owner[Name]): Disposable {
+function replace<Owner extends object, Name extends keyof Owner>(
+  owner: Owner,
+  name: Name,
+  wrapper: Owner[Name],
+): Disposable {
   const own = owner[name];
-  owner[name] = wrapper;
+  Reflect.set(owner, name, wrapper); // does nothing if it is read-only
   return {
     [Symbol.dispose](): void {
       if (owner[name] === wrapper) owner[name] = own; // otherwise a library has wrapped it again

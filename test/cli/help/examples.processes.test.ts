@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { COMMAND_NAMES } from "../../../src/cli/commands.ts";
 import { until } from "../../support/until.ts";
-import { ON_SERVERS, Shell } from "./shell.ts";
+import { COMPILING, ON_SERVERS, Shell } from "./shell.ts";
 
 const PAYMENTS = `import { appendFile, readFile } from "node:fs/promises";
 import { defineTasks, FailedForGood } from "vouch";
@@ -130,5 +130,5 @@ test.concurrent("the examples for operators do what they say", async () => {
 
 test("no example is left out", () => {
   const all = COMMAND_NAMES.flatMap((command) => [`${command} 1`, `${command} 2`]);
-  expect([...tried, ...ON_SERVERS].toSorted()).toEqual(all.toSorted());
+  expect([...tried, ...ON_SERVERS, ...COMPILING].toSorted()).toEqual(all.toSorted());
 });

@@ -18,6 +18,9 @@ export const ON_SERVERS: readonly string[] = [
   ...["doctor", "recover", "move-cell"].flatMap((command) => [`${command} 1`, `${command} 2`]),
 ];
 
+/** These take too long for the gate. test/project/executable/build.long.test.ts runs them. */
+export const COMPILING: readonly string[] = ["build 1", "build 2"];
+
 export async function examplesOf(command: string): Promise<string[]> {
   const { out } = await runHere([command, "--help"]);
   return [...out.matchAll(/^ {2}# .*\n {2}(.*)$/gm)].map(([, commandLine]) => commandLine!);

@@ -34,7 +34,7 @@ const names = new Set(
 
 /** Matches lines with flags of other programs. */
 const FOREIGN =
-  /^.*(kafka-[a-z-]+\.sh|bash setup\.sh|curl -s --retry|docker|kubectl create|buildah|pg_(dump|restore) |npm |bun build|bun test|bun run (simulate|mutations|bench|model|chaos|cases)|npx bun|git ).*$/gm;
+  /^.*(kafka-[a-z-]+\.sh|bash setup\.sh|curl -s --retry|docker|COPY |kubectl create|buildah|pg_(dump|restore) |npm |bun build|bun test|bun run (simulate|mutations|bench|model|chaos|cases)|npx bun|git ).*$/gm;
 
 async function sourceText(): Promise<string> {
   const texts: string[] = [];

@@ -242,6 +242,13 @@ for (const [manager, add] of Object.entries(MANAGERS)) {
       expect(await start([vouch, "no-command"], folder).exited).toBe(2);
     });
 
+    test("`vouch build` makes an executable", async () => {
+      writeFileSync(join(folder, "built.ts"), TASKS);
+      // Machine code takes most of a minute.
+      const build = ["build", "built.ts", "--outfile", "worker", ...(manager === "npm" ? [] : ["--no-aot"])];
+      expect(await done([join(folder, "node_modules/.bin/vouch"), ...build], folder)).toStartWith("worker: runs t; ");
+    });
+
     test("a worker runs on Node.js", async () => {
       writeFileSync(join(folder, "worker.mjs"), WORKER);
       expect(await runWorkerIn(folder)).toBe("ran a\n");

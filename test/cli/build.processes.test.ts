@@ -1,0 +1,36 @@
+/** What `vouch build` refuses before it compiles. test/project/executable/build.long.test.ts compiles. */
+import { expect, test } from "bun:test";
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryFolder } from "../support/servers/processes.ts";
+import { runHere } from "./run-here.ts";
+
+const ENTRY = join(import.meta.dir, "../../node.ts");
+const TASKS = 'export default { topic: "t", onUnknown: "park", onError: "retry", execute() {} };';
+
+test.each([
+  [[], "--outfile is missing"],
+  [["--outfile", "tasks.ts"], "--outfile: expected the name of an executable, got tasks.ts"],
+  [["--outfile", import.meta.dir], "--outfile: expected a file"],
+  [["missing.ts", "--outfile", "worker"], "missing.ts: no such file"],
+])("build %j is a usage error", async (argv, text) => {
+  expect(await runHere(["build", ...argv])).toEqual({ code: 2, out: "", err: expect.stringContaining(text) });
+});
+
+test.each([
+  ["needs a secret", 'throw new Error("no STRIPE_KEY");', /from its sources.*no STRIPE_KEY.*dummy values/s],
+  [
+    "hooks the module loader",
+    'require("node:module").prototype.require = () => ({});',
+    /tracing would be lost.*--no-aot/s,
+  ],
+])("a module that %s is refused, and the old executable stays", async (_, code, text) => {
+  await using folder = await temporaryFolder("vouch-build");
+  writeFileSync(join(folder.path, "tasks.ts"), `${code} ${TASKS}`);
+  writeFileSync(join(folder.path, "worker"), "old");
+  const build = Bun.$`${process.execPath} --no-install ${ENTRY} build tasks.ts --outfile worker`;
+  const { exitCode, stderr } = await build.cwd(folder.path).nothrow().quiet();
+  expect([exitCode, stderr.toString()]).toEqual([1, expect.stringMatching(text)]);
+  expect(readdirSync(folder.path).toSorted()).toEqual(["tasks.ts", "worker"]);
+  expect(await Bun.file(join(folder.path, "worker")).text()).toBe("old");
+});
