@@ -8,12 +8,12 @@
  *
  * Invariant: before `settlesAt`, no handler starts, `onUnknown` decides nothing, and the task is not cancelled or dead.
  *
- * The files beside this one call `moveInDoubt` and `parkWhenSettled`, `verdicts.ts` calls `waitInDoubt`, `starts.ts` calls
- * `delayIfUnsettled`, and `check-results.ts` calls `endEarlyCheck`.
+ * The files beside this one call `moveInDoubt` and `parkWhenSettled`, `verdicts.ts` calls `waitInDoubt` and `mustRegroup`,
+ * `starts.ts` calls `delayIfUnsettled`, and `check-results.ts` calls `endEarlyCheck`.
  */
 import { LastRunEnd } from "../../protocol/messages.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
-import { parksOrDropsUnknownRuns, parksUnknownRuns, settlesAfterHold } from "../../protocol/settings.ts";
+import { parksOrDropsUnknownRuns, parksUnknownRuns, settlesAfterHold, usesKeys } from "../../protocol/settings.ts";
 import { isSparedFromDrop } from "../attempts.ts";
 import type { Doubt } from "../partition/doubt.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -54,15 +54,33 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
   // A task with a cancel marker is about to end, so a move would not pay.
   const mayMove = !waits.cancelMarkers.has(offset) && !endsHere(state, partition, doubt);
   if (staysInPlace(partition, offset) || at <= state.ctx.now) waits.startAt(offset, at);
-  else if (mayMove) {
-    state.poisonGuard.passOnSuspicion(partition, doubt);
-    moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
-  } else if (at === doubt.settlesAt) waits.startAt(offset, at);
+  else if (mayMove) moveAdopted(state, partition, doubt, at);
+  else if (at === doubt.settlesAt) waits.startAt(offset, at);
   else {
     // Its own time may be days away. Once the effect has settled, a new adoption decides where it waits for that.
     state.doubt(partition, offset);
     doubt.askAgain(doubt.settlesAt);
   }
+}
+
+/**
+ * Whether a suspicious task moves although it need not wait. Others that were sent to its partition may have moved, to idle
+ * nodes (R35) or after a crash, and all must meet in one due partition (R23g). Poison tasks on two nodes would kill both,
+ * wait equally long, and kill both again.
+ */
+export function mustRegroup(state: MemberState, partition: PartitionState, doubt: Doubt): boolean {
+  const { ctx, poisonGuard } = state;
+  const topic = ctx.topic(partition.partitionId);
+  // The tasks of a topic with an order or limits per key return to the owner of their partition anyway (R28).
+  const canSpread = ctx.settings.minInSync > 1 && topic.dueTaskPartitions !== undefined && !usesKeys(topic);
+  if (!canSpread || !poisonGuard.isAtFirstCrash(partition, doubt.offset)) return false;
+  return !partition.waits.awaitsEarlyCheck(doubt.offset) && !endsHere(state, partition, doubt);
+}
+
+/** Moves an adopted task to `<topic>.later`, where it is due at `at`. It stays in doubt, and suspicious if it is. */
+export function moveAdopted(state: MemberState, partition: PartitionState, doubt: Doubt, at: number): void {
+  state.poisonGuard.passOnSuspicion(partition, doubt);
+  moveToSideTopic(state, partition, doubt.offset, { outcome: JournalOutcome.postponedUnclear, at });
 }
 
 /** A record in `<topic>.later` could not say that its task is being rerun, or must not be dropped. */
