@@ -18,3 +18,10 @@ test("after any changes, items leave by priority, and then by age", async () => 
     }),
   );
 });
+
+test("front returns the first items up to a priority, and leaves the order as it was", () => {
+  const queue = new PriorityQueue<string>();
+  for (const [item, priority] of Object.entries({ a: 2, b: 1, c: 2, d: 2, e: 9 })) queue.set(item, priority);
+  expect([3, 9, -1].map((most) => queue.front(5, most).join(""))).toEqual(["bac", "bacd", ""]);
+  expect(Array.from({ length: queue.size }, () => queue.pop()).join("")).toBe("bacde");
+});

@@ -44,14 +44,21 @@ export class PriorityQueue<T> {
   /** Adds the item, or changes its priority. A priority of Infinity removes the item. */
   set(item: T, priority: number): void {
     if (priority === Infinity) return this.delete(item);
-    let entry = this.#entries.get(item);
-    if (entry === undefined) {
-      entry = { item, priority, arrival: this.#arrivals++, index: this.#heap.length };
-      this.#entries.set(item, entry);
-      this.#heap.push(entry);
-    }
+    const entry = this.#entries.get(item);
+    if (entry === undefined) return this.#insert({ item, priority, arrival: this.#arrivals++, index: 0 });
     entry.priority = priority;
     this.#sift(entry, entry.index);
+  }
+
+  /** The first `most` items with priorities up to `limit`, in order. They stay, and no other item is looked at. */
+  front(limit: number, most: number): T[] {
+    const taken: Entry<T>[] = [];
+    while (taken.length < most && this.size > 0 && this.lowest <= limit) {
+      taken.push(this.#heap[0]!);
+      this.pop();
+    }
+    for (const entry of taken) this.#insert(entry);
+    return taken.map(({ item }) => item);
   }
 
   delete(item: T): void {
@@ -67,6 +74,11 @@ export class PriorityQueue<T> {
     const { item } = this.#heap[0]!;
     this.delete(item);
     return item;
+  }
+
+  #insert(entry: Entry<T>): void {
+    this.#entries.set(entry.item, entry);
+    this.#sift(entry, this.#heap.push(entry) - 1);
   }
 
   /** Moves `entry` up or down from index `from`, until the heap is in order again. */

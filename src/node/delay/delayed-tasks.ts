@@ -1,7 +1,10 @@
 /**
  * The due time of each record that waits in partition 0 of `<topic>.later`, by offset. `LaterTopic` asks it which
  * records are due. A million can wait, so a record takes only 16 bytes plus spare capacity.
+ *
+ * Some records move `MOVE_AHEAD_MS` before their time. The table does not store which: any release may load its columns.
  */
+import { MOVE_AHEAD_MS } from "../../core/member/retries/waiting.ts";
 import { OffsetTable } from "../../util/offset-table.ts";
 
 /** The due time of a record in a key's backlog (`backlogs.ts`). Such a record is never due by time. */
@@ -13,8 +16,14 @@ export class DelayedTasks {
    * scans only one column.
    */
   readonly #table = new OffsetTable({ dueAtMs: Float64Array });
+  readonly #movesEarly: (offset: number) => boolean;
   #next = Infinity;
   #keyBacklog = 0;
+
+  /** `movesEarly` is asked only about records that are due within `MOVE_AHEAD_MS`. */
+  constructor(movesEarly: (offset: number) => boolean = () => false) {
+    this.#movesEarly = movesEarly;
+  }
 
   get count(): number {
     return this.#table.size;
@@ -29,7 +38,7 @@ export class DelayedTasks {
     return this.#table.bytes;
   }
 
-  /** When the next record is due, in milliseconds since 1970; Infinity if none waits. Can be too early, and is inexact once it has passed. */
+  /** When the next record moves, in milliseconds since 1970; Infinity if none waits. Can be too early, and is inexact once it has passed. */
   get nextMs(): number {
     return this.#next;
   }
@@ -63,7 +72,7 @@ export class DelayedTasks {
     this.#set(this.#table.rowOf(offset), dueAtMs);
   }
 
-  /** Returns the offsets of up to `most` records that are due, in order. */
+  /** Returns the offsets of up to `most` records that are to move, in order. */
   due(nowMs: number, most: number): number[] {
     const found: number[] = [];
     if (nowMs < this.#next) return found;
@@ -72,7 +81,8 @@ export class DelayedTasks {
     const length = this.#table.length;
     // If the scan ends early, `#next` is the time of a due record, so the next call scans again.
     for (let row = 0; row < length; row++) {
-      const at = dueAtMs[row]!;
+      let at = dueAtMs[row]! - MOVE_AHEAD_MS;
+      if (at <= nowMs && dueAtMs[row]! > nowMs && !this.#movesEarly(this.#table.offsetAt(row))) at = dueAtMs[row]!;
       if (at < this.#next) this.#next = at;
       if (at > nowMs) continue;
       if (found.length >= most) break;
@@ -96,12 +106,12 @@ export class DelayedTasks {
     const { dueAtMs } = this.#table.columns;
     for (let row = 0, { length } = this.#table; row < length; row++) {
       if (dueAtMs[row] === WHEN_PULLED) this.#keyBacklog++;
-      if (dueAtMs[row]! < this.#next) this.#next = dueAtMs[row]!;
+      this.#next = Math.min(this.#next, dueAtMs[row]! - MOVE_AHEAD_MS);
     }
   }
 
   #set(row: number, dueAtMs: number): void {
     this.#table.columns.dueAtMs[row] = dueAtMs;
-    this.#next = Math.min(this.#next, dueAtMs);
+    this.#next = Math.min(this.#next, dueAtMs - MOVE_AHEAD_MS);
   }
 }

@@ -39,8 +39,9 @@ export function tasksById(member: MemberState, topic: number, ids: ReadonlySet<s
       if (id === null || !ids.has(id)) continue;
       const state = partition.stateOf(offset);
       if (state === LocalTaskState.absent || (isFinal(state) && partition.has(offset, Flag.recorded))) continue;
-      const list = isEnding(state) ? null : listOf(partition, offset);
       const doubt = findDoubt(member, partition, offset);
+      const isEarly = doubt === "possible" && hasMovedEarly(member, partition, offset);
+      const list = isEnding(state) ? null : isEarly ? "delayed" : listOf(partition, offset);
       const task = { id, partitionId, offset, list, wasTried: partition.waits.wasTried(offset), doubt };
       found.push(isUnstartedInQueue(partition, offset) ? { ...task, isUnstartedInQueue: true } : task);
     }
@@ -69,6 +70,12 @@ function findDoubt({ table }: MemberState, partition: PartitionState, offset: nu
     entry?.holder && entry.grantNumber === partition.grantNumbers[partition.slot(offset)] && !verdictLost;
   const ranUnknown = openRun === LastRunEnd.unknown || openRun === LastRunEnd.aborted;
   return ranUnknown || (hasGrant && partition.attemptsOf(offset) > 0) ? "thrown" : "possible";
+}
+
+/** Such a record is a doubt until its first verdict, like each from `<topic>.later`. */
+function hasMovedEarly({ ctx }: MemberState, { requeued, waits }: PartitionState, offset: number): boolean {
+  const isRequeued = requeued.dueRecords.has(offset) && requeued.decisionAt(offset) === undefined;
+  return isRequeued && !waits.wasTried(offset) && (waits.startsAt.get(offset) ?? 0) > ctx.now;
 }
 
 function isEnding(state: number): boolean {

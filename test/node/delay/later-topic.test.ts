@@ -1,10 +1,16 @@
 /** How one `<topic>.later` moves its records, on a log that is compacted as Kafka does it. */
 import { expect, test } from "bun:test";
 import { TopicRefusedError, VouchError } from "../../../src/util/errors.ts";
-import { buildTombstone, DueRecord, toWaitingRecord, WAITING_PARTITION } from "../../../src/tasks/records/later.ts";
+import {
+  buildTombstone,
+  computeWaitingState,
+  DueRecord,
+  toWaitingRecord,
+  WAITING_PARTITION,
+} from "../../../src/tasks/records/later.ts";
 import { buildDeadLetter } from "../../../src/tasks/records/dead-letter.ts";
 import { SideTopicWriter } from "../../../src/node/handlers/side-topic-writer.ts";
-import { LaterTopic, type Ownership } from "../../../src/node/delay/later-topic.ts";
+import { LaterTopic, type LaterTopicOptions, type Ownership } from "../../../src/node/delay/later-topic.ts";
 import { DelayedTasks } from "../../../src/node/delay/delayed-tasks.ts";
 import { toHeaderList, type OutgoingRecord, type TaskRecord } from "../../../src/backends/task-log/task-log.ts";
 import { sizeOf } from "../../../src/node/operations/lists/node-share.ts";
@@ -113,12 +119,14 @@ function start(
   waiting: CompactedLog,
   send: (records: readonly OutgoingRecord[]) => void,
   nowMs = Date.now,
+  earlyMoves?: LaterTopicOptions["earlyMoves"],
 ): LaterTopic {
   const topic = new LaterTopic({
     name: "orders.later",
     duePartitions: 3,
     group: "vouch",
     nowMs,
+    earlyMoves,
     topic: {
       ends: async () => ({ logStart: 0, logEnd: 0 }),
       read: (position, maxWaitMs, bytesMax) => waiting.read(position, maxWaitMs, bytesMax),
@@ -131,6 +139,36 @@ function start(
   topic.own(ownership(1));
   return topic;
 }
+
+test("only a task that waits for its run-at moves early, and only while all nodes wait for its time", async () => {
+  const [waiting, due] = [new CompactedLog(), new CompactedLog()];
+  const dueAtMs = 1_700_000_000_000;
+  const delayed = { ...first, headers: { "run-at": bytesOf(String(dueAtMs))! } };
+  const requeue = (record: TaskRecord, reason: "later" | "later-unclear"): OutgoingRecord =>
+    toWaitingRecord(record, buildDeadLetter({ ...ABOUT, record, reason, attempts: 0 }), { dueAtMs });
+  waiting.append(requeue(firstAt(1), "later"), requeue({ ...delayed, offset: 2 }, "later-unclear"));
+  waiting.append(requeue(delayed, "later"));
+  let nowMs = dueAtMs - 800;
+  const earlyMoves = { areAllowed: false, record: () => undefined };
+  const send = (records: readonly OutgoingRecord[]): void =>
+    (records[0]!.partition === WAITING_PARTITION ? waiting : due).append(...records);
+  const topic = start(waiting, send, () => nowMs, earlyMoves);
+  const moved = async (): Promise<number[]> => {
+    await waiting.looked();
+    return due.records.map((record) => DueRecord.of(record, "orders", "vouch")!.origin.offset);
+  };
+  expect(await moved()).toEqual([]);
+  earlyMoves.areAllowed = true;
+  waiting.append(requeue(firstAt(3), "later"));
+  expect(await moved()).toEqual([7]);
+
+  // If it moves back, the tombstone of its first waiting record must not delete the new one.
+  const back = { waitMs: 800, reason: "later", attempts: 0 } as Parameters<typeof computeWaitingState>[1];
+  expect(computeWaitingState(DueRecord.of(due.records[0]!, "orders", "vouch")!, back, nowMs).dueAtMs).toBe(dueAtMs + 1);
+  nowMs = dueAtMs;
+  expect(await moved()).toEqual([7, 1, 2, 3]);
+  await topic.close();
+});
 
 test("the late tombstone of a task's earlier requeued record does not delete its newer one", async () => {
   const [waiting, due] = [new CompactedLog(), new CompactedLog()];

@@ -207,17 +207,21 @@ test("the timer fires often while events arrive, and rarely otherwise", async ()
   }
 });
 
-test("the timer fires when a task is due, but for that reason only once in the busy interval", async () => {
+test.each([
+  ["a task is due, but for that reason only once in the busy interval", false, [150, 170, 170, 170, 333]],
+  ["a run-at has come, but for that reason only once in 4 ms", true, [150, 154, 158, 162, 333]],
+])("the timer fires when %s", async (_, isRunAt, expected) => {
   jest.useFakeTimers();
   try {
-    const dueTimes = [150, 155, 162, 333];
+    const dueTimes = [150, 151, 155, 162, 333];
     const startTimes: number[] = [];
     let now = 0;
     const step = (): CoreEffect[] => {
       for (; dueTimes[0]! <= now; dueTimes.shift()) startTimes.push(now);
       return [];
     };
-    const core = { step, nextDueAt: () => dueTimes[0] ?? Infinity };
+    const nextDueAt = (): number => dueTimes[0] ?? Infinity;
+    const core = { step, nextDueAt, ...(isRunAt && { nextRunAt: nextDueAt }) };
     const driver = new Driver({ core, now: () => now, carryOut() {}, preStepHooks: [], onTimer() {}, onFault });
     drivers.push(driver);
     driver.start();
@@ -225,7 +229,7 @@ test("the timer fires when a task is due, but for that reason only once in the b
       jest.advanceTimersByTime(1);
       await Promise.resolve();
     }
-    expect(startTimes).toEqual([150, 170, 170, 333]);
+    expect(startTimes).toEqual(expected);
   } finally {
     jest.useRealTimers();
   }

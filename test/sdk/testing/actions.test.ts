@@ -48,6 +48,18 @@ test("a rescheduled task runs once, at its last time, which counts from the cell
   ]);
 });
 
+test("after a skip to just before their time, tasks are delayed, and one can be cancelled [long]", async () => {
+  await using cell = await startTestCell(mails, OPTIONS);
+  for (const id of ["cancelled", "runs"]) await cell.send("mails", {}, { id, runAt: inDays(1) });
+  await cell.skip(DAY - 700);
+  expect((await cell.status("mails", "runs")).state).toBe("delayed");
+  expect((await cell.cancel("mails", "cancelled")).outcome).toBe("cancelled");
+  expect(stories(await cell.settle())).toEqual([
+    ["cancelled", "cancelled", 0, 1],
+    ["runs", "executed", 1, 1],
+  ]);
+});
+
 test("a forced cancel stops a retry in doubt that onUnknown would run", async () => {
   const execute = (): Response => new Response(null, { status: 500 });
   await using cell = await startTestCell(

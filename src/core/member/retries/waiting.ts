@@ -11,6 +11,8 @@ import type { MemberState } from "../state/state.ts";
 
 /** A longer pause is stored, in `<topic>.later` or in a commit. Otherwise a new owner of the partition would not know it. */
 export const PAUSE_IN_PLACE_MS_MAX = 5_000;
+/** A task that waits for its `run-at` returns from `<topic>.later` up to this long before, and waits in place then. */
+export const MOVE_AHEAD_MS = 800;
 /** To move to `<topic>.later` and back costs several writes, so a task that moves waits at least this long. */
 const MOVED_WAIT_MS_MIN = 1_000;
 /** A shorter wait would be over before the task has moved and a decision has reached it. */

@@ -38,7 +38,8 @@ export class SeenRecords {
 
   /** Whether the task waits for a time that a reschedule has set, and that the operator has not seen. */
   hasUnseenTime({ task, due }: LaterRecord): boolean {
-    if (task?.isRescheduled !== true || due !== null) return false;
+    if (task?.isRescheduled !== true) return false;
+    if (due !== null && task.dueAtMs <= this.#view.node.cellClock.nowMs()) return false;
     const seenMs = this.#dueTimes.get(this.#view.positionText([task.origin.partition, task.origin.offset]));
     return seenMs !== undefined && seenMs !== task.dueAtMs;
   }
