@@ -10,7 +10,7 @@ const namesOf = (...names: string[]): string[] => rowsNamed(names, ROWS).map(({ 
 
 test("a name chooses its own row, or all rows below it", () => {
   expect(namesOf("wait.1")).toEqual(["wait.1"]);
-  expect(namesOf("status", "test")).toEqual(["status.1", "status.100", "test"]);
+  expect(namesOf("status", "test")).toEqual(["status.1", "status.100", "test", "test.first"]);
   expect(() => namesOf("wai")).toThrow(/expected some of the rows .*wait\.1.*; got "wai"/);
   expect(new Set(ROWS.map(({ name }) => name)).size).toBe(ROWS.length);
 });
