@@ -95,8 +95,13 @@ export async function compile(options: CompileOptions): Promise<Compiled> {
     },
     compile: {
       outfile: built,
-      // A token provider comes from disk.
-      ...(isAot && { aot: true, aotAllowCodeFromDisk: true }),
+      ...(isAot && {
+        aot: true,
+        aotAllowCodeFromDisk: true, // for a token provider
+        // The node parses bytes from the network. If the compiler wrongly proves an index safe, this makes a crash of
+        // it, which the cell survives, and not a wrong read. It costs a tenth of the CPU with empty tasks.
+        aotHarden: "bounds-checks",
+      }),
       // The executable must not read a .env or bunfig.toml of the folder in which it runs.
       autoloadDotenv: false,
       autoloadBunfig: false,
