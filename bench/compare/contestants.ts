@@ -1,13 +1,13 @@
 /** How each contestant starts, and how it gets its tasks. */
 import { join } from "node:path";
 import { Queue } from "bullmq";
-import { startCell, type Traffic } from "../harness/cell.ts";
+import { type CellShape, startCell, type Traffic, TASK_MODULE } from "../harness/cell.ts";
 import { Crew } from "../harness/crew.ts";
 import type { Job } from "../harness/job.ts";
 import { consumerTeam, type Team } from "../harness/sample.ts";
 import type { Stage } from "../harness/stage.ts";
 import { BENCH_PARTITIONS, payloadOf, recordOf } from "../harness/topic.ts";
-import { buildVouch, ROOT } from "../harness/vouch-process.ts";
+import { buildVouch, compiledIn, ROOT } from "../harness/vouch-process.ts";
 import { startRedis } from "./redis.ts";
 import { PROCESSES } from "./works.ts";
 
@@ -93,7 +93,8 @@ interface Variant {
   readonly name: string;
   /** The folder with the sources of another commit. */
   readonly root?: string;
-  readonly isCompiled?: boolean;
+  /** "executable" has the JIT, and loads the module from disk. "compiled" is machine code, with the module in it. */
+  readonly form?: "executable" | "compiled";
 }
 
 export function vouch(hasCheck: boolean, variant?: Variant): Contestant {
@@ -105,10 +106,10 @@ export function vouch(hasCheck: boolean, variant?: Variant): Contestant {
     usesRedis: false,
     async start(stage, job, stack) {
       const send = await kafkaSender(stage, job, stack);
-      const executable = variant?.isCompiled === true ? await executableIn(stage.folder) : undefined;
+      const program = await programIn(stage.folder, variant?.form);
       const listeners = await Promise.all(range(0, PROCESSES).map(() => stage.network.nodeListeners()));
       const cell = stack.use(
-        startCell(stage, { ...job, hasCheck }, { nodes: PROCESSES, root: variant?.root, executable, listeners }),
+        startCell(stage, { ...job, hasCheck }, { nodes: PROCESSES, root: variant?.root, ...program, listeners }),
       );
       return { send, team: cell, traffic: () => cell.traffic() };
     },
@@ -117,9 +118,11 @@ export function vouch(hasCheck: boolean, variant?: Variant): Contestant {
 
 export const PEERS: readonly Contestant[] = [plain, lock, bullmq];
 
-async function executableIn(folder: string): Promise<string> {
+async function programIn(folder: string, form: Variant["form"]): Promise<Pick<CellShape, "executable" | "module">> {
+  if (form === undefined) return {};
+  if (form === "compiled") return { executable: await compiledIn(folder, TASK_MODULE), module: null };
   const file = join(folder, "vouch");
-  return (await Bun.file(file).exists()) ? file : buildVouch(ROOT, file);
+  return { executable: (await Bun.file(file).exists()) ? file : await buildVouch(ROOT, file) };
 }
 
 function crewOf(stage: Stage, job: Job, program: string): Crew {

@@ -8,13 +8,14 @@
  *                        net-50ms with a warm figure from after three minutes; a sample takes four
  *     --delays KIND=MS   for these three; default: kafka=10,redis=1,peers=1
  *     --only NAMES       plain, lock, bullmq, vouch-check, vouch (without a check), which run from their sources;
- *                        vouch-check@executable, which is compiled as for the default image; default: all
+ *                        vouch-check@executable, as in the default image; vouch-check@compiled, as `vouch build`
+ *                        makes it; default: all
  *     --targets          of these, only plain kafkajs, the latencies of all peers, and the samples that a target needs
  *     --against COMMIT   each chosen cell also runs with the sources of that commit; can be repeated
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number
  *     --quick            one round with a thirtieth of the tasks: it only shows that the benchmark works
- *     --profile          each process but the executable writes a CPU profile, and is slower
+ *     --profile          each process but the executables writes a CPU profile, and is slower
  *     --json FILE        all samples; written after each round
  *     --svg FILE         the picture; default: dist/compare.svg
  *     --from FILE        measures nothing, and prints and draws the samples that `--json` has written
@@ -126,8 +127,8 @@ async function run(): Promise<Report> {
 async function chosenContestants(): Promise<readonly Contestant[]> {
   const unchecked = vouch(false);
   const checked = vouch(true);
-  const compiled = vouch(true, { name: "executable", isCompiled: true });
-  const own = chosen("only", values.only, [...PEERS, unchecked, checked, compiled]);
+  const built = (["executable", "compiled"] as const).map((form) => vouch(true, { name: form, form }));
+  const own = chosen("only", values.only, [...PEERS, unchecked, checked, ...built]);
   if (own.some(({ usesRedis }) => usesRedis) && Bun.which(REDIS_PROGRAM) === null)
     throw new UsageError(`${REDIS_PROGRAM} is not in the PATH: install it, or use --only plain,vouch-check`);
   const cells = own.filter((each) => each === unchecked || each === checked);

@@ -6,6 +6,7 @@ import { getStatus } from "../../src/admin/requests/cell-status.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { PeerProxy } from "./proxy.ts";
 import { type ChildProcess, startProcess, waitUntil } from "./servers/processes.ts";
+import { compiledCommand } from "./compiled-nodes.ts";
 import { VOUCH } from "./program.ts";
 
 export const ROOT = join(import.meta.dir, "../..");
@@ -185,9 +186,10 @@ export class TestNode {
     // `bun test` sets NODE_ENV to "test", but the node must run as it does for users.
     const env = { ...environment, NODE_ENV: "production" };
     const command = argv[0] === "node.ts" ? [...vouch, ...argv.slice(1)] : [process.execPath, "run", ...argv];
-    return startProcess(`node ${name}`, [...wrapper, ...command], {
+    const compiled = vouch === VOUCH ? compiledCommand(argv) : null;
+    return startProcess(`node ${name}`, [...wrapper, ...(compiled?.command ?? command)], {
       cwd: ROOT,
-      env,
+      env: { ...env, ...compiled?.env },
       ...(logFile === undefined ? {} : { logFile }),
     });
   }

@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { compileNodes } from "../../support/compiled-nodes.ts";
 import { Random } from "../simulation/random.ts";
 import { drawPlan, FAULTS, type Step } from "./faults.ts";
 import { HEALTHY_TOPIC } from "./features.ts";
@@ -23,6 +24,7 @@ const { values } = parseArgs({
     coordinator: { type: "string", default: "zookeeper" }, // or "kafka": then no ZooKeeper runs
     faults: { type: "string" }, // steps instead of the seed's plan: "node-kill,broker-restart+node-pause"
     remember: { type: "string" }, // a small dedup window, such as 100
+    compiled: { type: "boolean", default: false }, // the nodes are machine code, with their handlers compiled in
     json: { type: "boolean", default: false },
     keep: { type: "boolean", default: false },
   },
@@ -45,6 +47,7 @@ for (const name of given?.flat() ?? [])
   if (!kinds.includes(name)) refuse(`--faults: expected some of ${kinds.join(", ")}, got ${name}`);
 
 const plan = given ?? drawPlan(FAULTS[coordinator], minutes, new Random(seed).split("plan"));
+await using _compiled = values.compiled ? await compileNodes([join(import.meta.dir, "task-module.ts")]) : null;
 const folder = mkdtempSync(join(tmpdir(), "vouch-chaos-"));
 const run = new ChaosRun(folder, { seed, rate, coordinator, remember });
 run.say(`files are in ${folder}; the plan is ${plan.map((step) => step.join("+")).join()}`);
@@ -61,6 +64,7 @@ const report = {
   rate,
   coordinator,
   remember,
+  compiled: values.compiled,
   seconds: Math.round(performance.now() / 1_000),
   acknowledged: verdict.acknowledged,
   ...Object.fromEntries(violations.map(([name, tasks]) => [name, tasks.length])),

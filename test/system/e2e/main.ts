@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../../support/cluster-servers.ts";
+import { compileNodes } from "../../support/compiled-nodes.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import type { AnyCase, CaseResult } from "./harness/case.ts";
 import { busyCases, cases, GROUPS, longestCases, measuringCases } from "./list.ts";
@@ -17,11 +18,15 @@ const USAGE = `bun run cases [NAME]... [options]
   --at-once N      runs N cases side by side; a case that needs the machine for itself still runs alone
   --set tasks=500  another number in the size of the cases; can be repeated
   --commit ID      starts the nodes of that commit, for instance to see a case fail as it did before its repair
+  --compiled       the nodes are machine code, with their handlers compiled in
   --keep           keeps the logs of cases that pass, too
   --json           the results as JSON instead of a table`;
 
 /** The default of the node option `coordinatorTickMs`. */
 const FULL_TICK_MS = 2_000;
+const TASK_MODULES = ["*/*-module.ts", "handlers/newcomers/*.ts"].flatMap((pattern) => [
+  ...new Bun.Glob(pattern).scanSync({ cwd: import.meta.dir, absolute: true }),
+]);
 const NAME_WIDTH = 2 + Math.max(...cases.map(({ name }) => name.length));
 
 const { values, positionals } = readArguments();
@@ -36,6 +41,7 @@ function readArguments() {
         small: { type: "boolean", default: false },
         json: { type: "boolean", default: false },
         list: { type: "boolean", default: false },
+        compiled: { type: "boolean", default: false },
         keep: { type: "boolean", default: false },
         help: { type: "boolean", short: "h", default: false },
         commit: { type: "string", default: "" },
@@ -89,6 +95,7 @@ async function runAll(chosen: readonly AnyCase[], atOnce: number): Promise<CaseR
   let pair: Promise<ClusterServers> | null = null;
   const servers = (): Promise<ClusterServers> => (pair ??= startPair(stack));
   const program = values.commit === "" ? {} : { program: await formerVersion(values.commit, stack) };
+  if (values.compiled) stack.use(await compileNodes(TASK_MODULES));
   const changes = Object.fromEntries(
     values.set.map((text) => text.split("=")).map(([name, value]) => [name, Number(value)]),
   );
