@@ -377,7 +377,7 @@ export class Simulation implements World {
     this.nodes.set(name, node);
     this.history.add({ type: "process", at: this.now, node: name, pid, what: "started", detail: node.incarnation });
     const config = this.#config(name);
-    process.enter(() =>
+    const boot = (): void =>
       node.start({
         config,
         limits: this.settings.limits,
@@ -395,8 +395,10 @@ export class Simulation implements World {
           this.fail(
             new Violation(error instanceof AssertionError ? "assertion" : "crash", `${name}: ${describeStack(error)}`),
           ),
-      }),
-    );
+      });
+    // Within a callback of another process, the node's first microtasks would run there, and so would their timers.
+    if (this.time.current === null) process.enter(boot);
+    else this.time.after(0, boot, process);
   }
 
   #tasksOf({ name, knowsNew }: SimulatedNode): readonly TaskType[] {
