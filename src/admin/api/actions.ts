@@ -188,6 +188,6 @@ export interface ActionProgress {
   readonly text: string;
   /** Only if it has failed: whether `text` says if the action may be repeated. */
   readonly hasAdvice?: boolean;
-  /** Only for a replay that asks no check, from before its first task on. */
+  /** Only for a replay that needs no check, from before its first task on. */
   readonly executedBy?: readonly ExecutedBy[];
 }

@@ -222,7 +222,9 @@ test("a bad release without a check is killed: the page offers its last row, and
   await tab.picture("selection");
   expect(await tab.problems()).toEqual([]);
   const { code, out } = await run((await command().innerText()).replace(" --dry-run", ""));
-  expect(out).toMatch(new RegExp(`^No check is asked. Executed so far:\\n  ${bad}\\n388 executed`));
+  expect(out).toMatch(
+    new RegExp(`^These tasks run even if no check can tell. Executed so far:\\n  ${bad}\\n388 executed`),
+  );
   expect(code).toBe(0);
   const mailed = cell.effects().flatMap(({ taskId }) => (taskId.includes("sent-") ? taskId : []));
   expect(mailed.sort()).toEqual([...unsent, ...sent].map(({ id }) => id).sort());

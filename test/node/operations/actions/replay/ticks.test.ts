@@ -12,7 +12,10 @@ const REPLAY_ID = `${ID}~vouch-replay-1`;
 
 /** Takes out what a replay without a check prints first. */
 const withoutRuns = (output: string): string =>
-  output.replace(/No check is asked. Executed so far: \d tasks? by a \(started \S+\), until \S+ /, "");
+  output.replace(
+    /These tasks run even if no check can tell. Executed so far: \d tasks? by a \(started \S+\), until \S+ /,
+    "",
+  );
 
 /** A bad deploy: the run of `TIME` has succeeded without billing. Afterwards the handler works, unless it `fails`. */
 async function afterBadRun(cell: EmbeddedCell, more: Partial<TaskDefinition> = {}, config: Partial<NodeConfig> = {}) {
