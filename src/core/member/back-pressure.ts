@@ -44,6 +44,14 @@ export function resumePartition(state: MemberState, partition: PartitionState): 
   state.ctx.emit({ type: "resume", partitionId: partition.partitionId });
 }
 
+/** Keeps `fullPartitions` up to date. It is called at each visit, so an idle partition costs nothing. */
+export function updateFull({ ctx, fullPartitions }: MemberState, partition: PartitionState): void {
+  const { partitionId, fetching, fetchPosition, log, committed, stopped } = partition;
+  const isFar = Math.max(fetchPosition, log.end) - committed >= ctx.settings.uncommittedSpanMax;
+  if (stopped === "" && (isFar || fetching.lacksMemory)) fullPartitions.add(partitionId);
+  else fullPartitions.delete(partitionId);
+}
+
 /** Pauses all partitions while the node has no leader. */
 export function setSuspended(state: MemberState, hasNoLeader: boolean): void {
   // A draining node starts nothing, and must read for its commit also without a leader (R22).
