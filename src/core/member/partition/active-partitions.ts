@@ -74,7 +74,10 @@ export function commitCanWait(partition: PartitionState): boolean {
   return !fetching.paused && !needsRenewal(partition);
 }
 
-/** Whether at most half of the offsets that the partition has pre-reserved for coming records are left. */
-export function needsRenewal({ preReservation: { size }, reservedOffsets, log }: PartitionState): boolean {
-  return size > 0 && 2 * (reservedOffsets.end - log.end) <= size;
+/** Whether this share of the offsets that the partition has pre-reserved for coming records is used up. */
+export function needsRenewal(
+  { preReservation: { size }, reservedOffsets, log }: PartitionState,
+  share = 1 / 2,
+): boolean {
+  return size > 0 && reservedOffsets.end - log.end <= (1 - share) * size;
 }
