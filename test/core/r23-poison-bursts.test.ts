@@ -12,15 +12,31 @@ interface Inheritance extends Overrides {
   readonly partitionId?: number;
   readonly isMoved?: boolean;
   readonly deaths?: number;
+  /** The last commit says that tasks of the partition have moved to idle nodes. */
+  readonly hasMoves?: boolean;
 }
 
+const RUNS_AGAIN = { hasCheck: false, onUnknown: "execute", effectSettleMs: 0 } as const;
+
 /** The node adopts one task that a dead process had reserved. No effect can arrive any more. */
-function heir({ partitionId = 0, isMoved = false, deaths = 0, settings, topic }: Inheritance): OneMember {
+function heir({
+  partitionId = 0,
+  isMoved = false,
+  deaths = 0,
+  hasMoves = false,
+  settings,
+  topic,
+}: Inheritance): OneMember {
   const member = new OneMember({
     settings: { minInSync: 2, ...settings },
     topic: { hasCheck: true, effectSettleMs: 30_000, laterPartitions: 3, dueTaskPartitions: 3, ...topic },
   });
-  const metadata = metadataOf({ position: 0, mayRun: [0, 1], unknownRuns: new Map([[0, deaths]]) });
+  const metadata = metadataOf({
+    position: 0,
+    mayRun: [0, 1],
+    unknownRuns: new Map([[0, deaths]]),
+    hasUnlistedSideRecords: hasMoves,
+  });
   member.own({ committed: 0, metadata, logEnd: 1, partitionIds: [partitionId] });
   const dueRecords = new Map(partitionId === DUE ? [[0, { origin: [0, 7] as const, checkedTo: 0, isMoved }]] : []);
   member.fetched(0, [0], 1, { partitionId, ids: ["a"], dueRecords });
@@ -34,7 +50,7 @@ function heir({ partitionId = 0, isMoved = false, deaths = 0, settings, topic }:
 test.each<[string, Inheritance]>([
   ["in its own partition", {}],
   ["on the idle node to which it had moved", { partitionId: DUE, isMoved: true }],
-  ["that would run again without a check", { topic: { hasCheck: false, onUnknown: "execute", effectSettleMs: 0 } }],
+  ["without a check, beside tasks that have moved", { topic: RUNS_AGAIN, hasMoves: true }],
 ])("R23g: a suspicious task %s moves before its next run, and stays suspicious", (_, inheritance) => {
   const move = { reason: "later-unclear", waitMs: 0, runs: { suspicious: 1 } };
   expect(heir(inheritance).all("side-topic-write")).toMatchObject([move]);
@@ -43,6 +59,7 @@ test.each<[string, Inheritance]>([
 test.each<[string, Inheritance]>([
   ["that has returned from such a move", { partitionId: DUE }],
   ["with a counted death", { deaths: 1 }],
+  ["without a check, if no other task has moved", { topic: RUNS_AGAIN }],
   ["of a single node", { settings: { minInSync: 1 } }],
   ["that is about to be parked", { topic: { hasCheck: false, onUnknown: "park" } }],
 ])("R23g: a suspicious task %s does not move to <topic>.later", (_, inheritance) => {

@@ -11,9 +11,16 @@
  * The files beside this one call `moveInDoubt` and `parkWhenSettled`, `verdicts.ts` calls `waitInDoubt` and `mustRegroup`,
  * `starts.ts` calls `delayIfUnsettled`, and `check-results.ts` calls `endEarlyCheck`.
  */
+import { isLater } from "../../protocol/identity.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
-import { parksOrDropsUnknownRuns, parksUnknownRuns, settlesAfterHold, usesKeys } from "../../protocol/settings.ts";
+import {
+  movesAfterCrash,
+  parksOrDropsUnknownRuns,
+  parksUnknownRuns,
+  settlesAfterHold,
+  usesKeys,
+} from "../../protocol/settings.ts";
 import { isSparedFromDrop } from "../attempts.ts";
 import type { Doubt } from "../partition/doubt.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -70,10 +77,13 @@ export function waitInDoubt(state: MemberState, partition: PartitionState, doubt
  */
 export function mustRegroup(state: MemberState, partition: PartitionState, doubt: Doubt): boolean {
   const { ctx, poisonGuard } = state;
-  const topic = ctx.topic(partition.partitionId);
+  const { partitionId } = partition;
+  const topic = ctx.topic(partitionId);
   // The tasks of a topic with an order or limits per key return to the owner of their partition anyway (R28).
   const canSpread = ctx.settings.minInSync > 1 && topic.dueTaskPartitions !== undefined && !usesKeys(topic);
-  if (!canSpread || !poisonGuard.isAtFirstCrash(partition, doubt.offset)) return false;
+  const mayHaveMoved =
+    isLater(partitionId) || partition.mayHaveUnlistedSideRecord(doubt.offset) || movesAfterCrash(topic);
+  if (!canSpread || !mayHaveMoved || !poisonGuard.isAtFirstCrash(partition, doubt.offset)) return false;
   return !partition.waits.awaitsEarlyCheck(doubt.offset) && !endsHere(state, partition, doubt);
 }
 
