@@ -42,7 +42,7 @@ const isKilled = (run: Promise<unknown>): Promise<boolean> =>
   );
 
 test.each([
-  ["", 2],
+  [" [long]", 2],
   [", with watermarks of more than 1 MB [long]", 3_000],
 ])("in ZooKeeper, a node finds an empty cell until it finds the whole one%s", async (_, partitions) => {
   const { address } = (await sharedServers()).zookeeper;

@@ -28,7 +28,7 @@ async function connectFrom(runtime: string): Promise<Result> {
   return JSON.parse(/^result: (.*)/m.exec(child.output())![1]!) as Result;
 }
 
-test("with a blocked thread pool, Node.js reaches each server by name, and sends the headers that Bun sends", async () => {
+test("with a blocked thread pool, Node.js reaches each server by name, and sends the headers that Bun sends [long]", async () => {
   const [inNode, inBun] = await Promise.all([connectFrom("node"), connectFrom(process.execPath)]);
   const usual = { "user-agent": "Vouch", accept: expect.any(String) };
   const seen = { "/pay": usual, "/check": usual, "/tasks": usual, "/task/story": usual, "/token": usual };

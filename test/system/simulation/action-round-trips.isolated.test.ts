@@ -71,7 +71,7 @@ test("an action waits only for its round trips, and the lists of all nodes show 
     expect(replay[CALLS / 2]).toBeLessThanOrEqual(13);
   }));
 
-test("under steady traffic, a rerun does not wait for the leader's pause between two reads of the journal", () =>
+test("under steady traffic, a rerun does not wait for the leader's pause between two reads of the journal [long]", () =>
   inPreparedShop(async (shop) => {
     let sent = 0;
     const traffic = setInterval(() => shop.cell.produce(sent % 4, `steady-${sent++}`, 1), 20);

@@ -44,7 +44,7 @@ const SMALL: Flood = { key: "small", partition: 0, tasks: 300 };
 const LARGE: Flood = { key: "large", partition: 1, tasks: 600 };
 
 test.each<readonly [string, number, readonly string[], Flood]>([
-  ["another key on another node", 2, ["small-150"], LARGE],
+  ["another key on another node [long]", 2, ["small-150"], LARGE],
   ["another key on the same node [long]", 1, ["small-150"], LARGE],
   ["another key, twice [long]", 2, ["small-150", "small-150"], LARGE],
   ["its own key", 1, ["small-150", "small-151", "small-200"], SMALL],

@@ -46,7 +46,7 @@ test.each(["drop", "park"])(
   },
 );
 
-test("in an ordered topic with two attempts, a bad record holds up 2,021 tasks of other keys for a minute or two", () => {
+test("in an ordered topic with two attempts, a bad record holds up 2,021 tasks of other keys for a minute or two [long]", () => {
   const READ_AHEAD = 20_000;
   const definition = withProvider((id) => id === "bad", ORDERED);
   inShop({ definition, world: { spanMax: READ_AHEAD } }, async (shop) => {

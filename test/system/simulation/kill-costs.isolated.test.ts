@@ -54,7 +54,7 @@ for (const [name, work] of Object.entries(BACKLOGS))
     },
   );
 
-test("R21: slow responses of the leader do not make a kill park more than 10 tasks that never started", () => {
+test("R21: slow responses of the leader do not make a kill park more than 10 tasks that never started [long]", () => {
   const work: Work = { ...BACKLOG, tasks: 4_000, isUneven: true, settings: { latencyMs: [3, 6] } };
   expect(parkedByKill(work, 2_500, "member")).toBeLessThanOrEqual(10);
 });

@@ -85,7 +85,7 @@ describe.each(["zookeeper", "kafka"] as const)("two nodes with %s as the coordin
   });
 });
 
-test("R16: a leader that loses its link and the coordinator releases its reservations, so nothing is parked", () => {
+test("R16: a leader that loses its link and the coordinator releases its reservations, so nothing is parked [long]", () => {
   // Only in a backlog do reserved tasks wait for a slot.
   underLoad({ perSecond: 100, settings: { ...UNCHECKED, concurrency: 10 } }, (loaded) => {
     const { cell, leader } = loaded;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { runSeeds } from "./pool.ts";
 import { addOutcome, newSummary } from "./summary.ts";
 
-test("a seed fails if it crashes, hangs, throws or has two histories, and all other seeds succeed", async () => {
+test("a seed fails if it crashes, hangs, throws or has two histories, and all other seeds succeed [long]", async () => {
   const summary = newSummary();
   const command = [process.execPath, join(import.meta.dir, "pool-child.ts")];
   let seed = 0;

@@ -90,7 +90,7 @@ describe("a warning has the number and the reason of the tasks that wait for min
   });
 
   test.each([
-    ["in an idle topic", false],
+    ["in an idle topic [long]", false],
     ["while other tasks run [long]", true],
   ])("30 handlers and their checks time out %s", (_, hasOthers) => {
     const slow = { ...timing, handlerTimeoutMs: 60_000 };

@@ -28,7 +28,7 @@ test("on a random log with transactions, compaction and every codec, Vouch reads
   expectSameAsJava(servers.kafka.brokers, 1, 150));
 
 test.concurrent(
-  "a delayed task grows older than the broker accepts: it runs, and its requeued record keeps the old time",
+  "a delayed task grows older than the broker accepts: it runs, and its requeued record keeps the old time [long]",
   async () => {
     await withCell(
       { servers, nodes: 1, partitions: 1, options: { singleNode: true, retryInPlaceMs: 1_000 } },

@@ -7,7 +7,7 @@ import { inDefaultCell, PARTITIONS } from "../receivers/default-cell.ts";
 
 beforeAll(loadKeyHash);
 
-test("after a kill during an outage, 1,634 tasks wait because the topic is failing", () => {
+test("after a kill during an outage, 1,634 tasks wait because the topic is failing [long]", () => {
   async function execute(): Promise<void> {
     await Bun.sleep(20);
     throw Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });

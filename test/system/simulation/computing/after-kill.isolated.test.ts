@@ -69,7 +69,7 @@ const OWN = { waitMs: [5_000, 5_000], reportEveryMs: MINUTE_MS, hasOwnTopic: tru
 const OFTEN = { waitMs: [5_000, 10_000], reportEveryMs: 30_000 } as const;
 
 test.each<[number, string, Load]>([
-  [3, "has its own topic", OWN],
+  [3, "has its own topic [long]", OWN],
   [3, "has its own topic, for 17 minutes [long]", { ...OWN, minutes: 17 }],
   [3, "has its own topic, and comes every 30 s [long]", { ...OWN, ...OFTEN }],
   [15, "shares their topic [long]", { ...OWN, hasOwnTopic: false, minutes: 17 }],

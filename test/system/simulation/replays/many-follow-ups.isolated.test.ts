@@ -64,8 +64,8 @@ async function chargeDelayed(shop: Shop, { ids }: Billing) {
 }
 
 firstInGate([
-  ["5,000 at once", 5_000, {}, {}],
   ["200 with hashed ids of their own, one by one", 200, { hasIds: true, isSerial: true }, { journalIds: "hashed" }],
+  ["5,000 at once", 5_000, {}, {}],
 ] as const)(
   "of %s, the replay runs the omitted ones, and none that was cancelled or closed",
   (_, count, how, config) => {
