@@ -51,6 +51,15 @@ test("R26: one key does not wait for a commit after each task, and few of its ta
   expect(most).toBeLessThanOrEqual(41);
 });
 
+test("rule C3: urgent tasks and the successors of a key share what one slot can start in two commit intervals", () => {
+  const node = ordered({ concurrency: 1, onUnknown: "execute" });
+  node.send(50, takes(10), ONE_KEY);
+  node.send(50, takes(10), { isUrgent: true });
+  let most = 0;
+  node.run(400, () => (most = Math.max(most, node.needlessDoubts())));
+  expect(most).toBeLessThanOrEqual(21);
+});
+
 test.each([100, 1_667])("%d keys are nearly as fast as no order", (keys) => {
   const startsWith = (node: BusyNode): number => {
     let seed = 1;
