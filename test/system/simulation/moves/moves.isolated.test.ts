@@ -93,6 +93,27 @@ test("a task that moves twice has waited since it was sent, and its two records 
   });
 });
 
+test("duplicates at the end of a backlog neither delay their tasks nor keep nodes idle", () => {
+  Workshop.run({ partitions: 1, slots: 1, hasCheck: true }, (shop) => {
+    const ids = range(18).map(() => shop.send(0, 2_000));
+    const twice = ids.slice(1, 4);
+    for (const id of twice) shop.sendAgain(0, id);
+    expect(shop.finish()).toBeLessThan(17_000);
+    expect(shop.starts.slice(0, 12).map(({ id }) => id)).toEqual(expect.arrayContaining(twice));
+    expect(shop.repeated).toEqual([]);
+  });
+});
+
+test("a short task that is sent twice does not wait behind a long one [long]", () => {
+  Workshop.run({ partitions: 1, slots: 1, hasCheck: true }, (shop) => {
+    shop.send(0, 20_000);
+    const id = shop.send(0, 200);
+    shop.sendAgain(0, id);
+    shop.cell.advance(6_000);
+    expect([...shop.ended]).toEqual([id]);
+  });
+});
+
 test("a payload of over 256 KiB stays, and the task behind it moves", () => {
   Workshop.run({ partitions: 1, slots: 1 }, (shop) => {
     shop.send(0, 20_000);

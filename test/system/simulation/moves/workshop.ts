@@ -32,6 +32,7 @@ export class Workshop {
   /** By task, in the order of sending. */
   readonly sentAt = new Map<string, number>();
   readonly ended = new Set<string>();
+  readonly #records = new Map<string, Parameters<Simulation["append"]>[1]>();
 
   static run<T>({ slots, hasCheck = false, definition, ...plan }: WorkshopPlan, use: (shop: Workshop) => T): T {
     const shop = new Workshop();
@@ -64,8 +65,13 @@ export class Workshop {
     const id = `task-${this.sentAt.size}`;
     this.sentAt.set(id, this.cell.now);
     const value = `${ms} ${id} `.padEnd(bytes, "x");
-    this.cell.append(partition, { key: key ?? null, value, headers: hasId ? { "task-id": id } : {} });
+    this.#records.set(id, { key: key ?? null, value, headers: hasId ? { "task-id": id } : {} });
+    this.sendAgain(partition, id);
     return id;
+  }
+
+  sendAgain(partition: number, id: string): void {
+    this.cell.append(partition, this.#records.get(id)!);
   }
 
   /** Returns the time from the first sending to the last end. */

@@ -35,7 +35,7 @@ export class MovableTasks {
   *find(): Generator<readonly [PartitionState, number]> {
     this.hasMetStaying = false;
     for (const task of this.#waiting().take(SCAN_MAX))
-      if (mayMove(...task) && this.#creditOf(breakerKey(...task)) > 0) yield task;
+      if (mayMove(...task) && !this.#wouldLosePlace(...task) && this.#creditOf(breakerKey(...task)) > 0) yield task;
       else this.hasMetStaying = true;
   }
 
@@ -53,6 +53,14 @@ export class MovableTasks {
     const credit = this.#credits.get(key);
     if (credit === undefined) return;
     this.#credits.set(key, isSuccess ? Math.min(credit + CREDIT, CREDIT * this.#queue.topic.slotsMax) : 0);
+  }
+
+  /**
+   * A duplicate that waits for the task would get its grant (J5), and start it only after the tasks between them. Until
+   * then the moved record would keep a slot of the idle node empty.
+   */
+  #wouldLosePlace({ waits }: PartitionState, offset: number): boolean {
+    return waits.awaited.has(offset) && this.#queue.waiting > 1;
   }
 
   #creditOf(key: number): number {
