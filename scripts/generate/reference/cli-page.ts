@@ -288,7 +288,7 @@ In \`/history\` and in a task's details, a finished task can have these fields:
 
 The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timeline\` and \`open\`, it has [the task's details](../operate/dashboard.md#task-details):
 
-- \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`runAt\` if it has one, \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
+- \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`runAt\` if it has one, \`placeholder\` (the true position, if an urgent task's \`place\` is made up), \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
   A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's result is its answer, \`none\` or \`invalid\`.
 - \`open[].attemptsMax\`: how many attempts the task gets in all.
