@@ -48,15 +48,18 @@ export function withLateMovesInPlace(history: readonly TaskEnd[], rows: readonly
   const last = history[index];
   const moves = history.slice(index + 1);
   if (moves.length === 0 || last === undefined || !isEnd(last) || !isRequeued(last)) return history;
-  // With gaps, sends cannot be counted. But the newest two moves are there, so a lone one follows no new send or rerun.
-  const areLate = mayHaveGaps(rows) ? countRecords(moves) === 1 && isRequeued(moves[0]!) : haveAllEnded(history, rows);
+  // With gaps, sends cannot be counted. But the newest two moves are there, so a lone one follows no new send or rerun,
+  // unless a second rerun that came in vain has taken the place of the first one's announcement.
+  const followsRerun = rows.slice(rows.indexOf(last) + 1, rows.indexOf(moves[0]!)).some(isOfRerun);
+  const isLone = countRecords(moves) === 1 && isRequeued(moves[0]!) && !followsRerun;
+  const areLate = mayHaveGaps(rows) ? isLone : haveAllEnded(history, rows);
   return areLate ? [...history.toSpliced(index, 1), last] : history;
 }
 
 /** Whether each send and each rerun has an end. */
 function haveAllEnded(history: readonly TaskEnd[], rows: readonly TaskEnd[]): boolean {
   const sends = rows.filter((row) => !isRequeued(row) && row.end !== "conflict");
-  const reruns = history.filter(({ action }) => action !== undefined && isRerun(action));
+  const reruns = history.filter(isOfRerun);
   return countRecords(history.filter(isEnd)) >= countRecords([...sends, ...reruns]);
 }
 
@@ -71,6 +74,10 @@ function countRecords(rows: readonly TaskEnd[]): number {
 
 function isEnd({ outcome }: TaskEnd): boolean {
   return ENDS.includes(outcome);
+}
+
+function isOfRerun({ action }: TaskEnd): boolean {
+  return action !== undefined && isRerun(action);
 }
 
 function isRequeued({ partition }: TaskEnd): boolean {

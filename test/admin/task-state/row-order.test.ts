@@ -18,7 +18,7 @@ function toRow(word: string, offset: number): AskedEnd {
     end,
     outcome: toDisplayOutcome(end),
     at,
-    ...(end === "decided" && { action: "rerun" }),
+    ...((end === "decided" || end === "stale") && { action: "rerun" }),
   };
 }
 
@@ -35,6 +35,7 @@ test.each([
   ["sent dead decided moved", "retrying"],
   ["sent moved moved dead sent", "retrying"],
   ["sent moved dead moved moved", "retrying"], // the index has dropped the announcement of a rerun
+  ["sent moved moved parked stale moved", "retrying"], // and has kept the row of a second rerun
 ])("an id with the rows %p is %s", (words, state) => {
   expect<string>(deriveIdState(words.split(" ").map(toRow)).state).toBe(state);
 });

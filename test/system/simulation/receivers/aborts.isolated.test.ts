@@ -129,6 +129,25 @@ test.each(["t", null])("a retry from .later is aborted, and so is its rerun (id 
   });
 });
 
+test("an earlier abort does not answer for a rerun that has snoozed, also if two operators asked for that rerun", () => {
+  let calls = 0;
+  const work: Plan["work"] = ({ signal }) =>
+    ++calls === 5 ? rejectOnAbort(signal) : Promise.reject(new Snooze(calls < 5 ? 6_000 : 600_000));
+  play({ work }, ({ cell, runs, start, abort }) => {
+    start();
+    cell.until(() => runs.length === 5, 60_000);
+    expect(abort()().outcomes).toEqual(ABORTED);
+    act(cell, cell.names[0]!, { action: "pause", why: "an incident" })();
+    cell.advance(3_000);
+    const rerun = () => act(cell, cell.names[0]!, { action: "rerun", ids: ["t"], didNotHappen: true });
+    for (const answer of [rerun(), rerun()]) answer();
+    act(cell, cell.names[0]!, { action: "resume" })();
+    cell.advance(3_000);
+    expect(runs).toHaveLength(6);
+    expect(abort()().text).toContain("`vouch cancel` ends one that waits");
+  });
+});
+
 test("a task without an id is aborted by its position", () =>
   play({}, ({ start, abort }) => {
     start(null);
