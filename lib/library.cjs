@@ -1732,17 +1732,20 @@ class RefusedKeys {
         return true;
       this.#isolated.clear();
     }
-    this.#refusedAtMs = now;
-    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
-    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
-      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
-        this.#suspected.set(key, untilMs);
-    }
+    this.#suspect(runs, retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1, untilMs);
     if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS)
       return false;
     const previous = this.#longRefusal;
     this.#longRefusal = { untilMs, isPartial: false };
     return previous !== null && previous.isPartial && now < previous.untilMs;
+  }
+  taskRefused(run, returned) {
+    const retryAfterMs = findServiceFailure(returned)?.retryAfterMs ?? 0;
+    if (retryAfterMs <= PROBE_INTERVAL_MS || readKey(run.task) === null || this.#isolated.find(run.task) !== null)
+      return;
+    const untilMs = performance.now() + retryAfterMs;
+    this.#isolated.keepUntil(untilMs);
+    this.#suspect([run], 1, untilMs);
   }
   callReturned(runs, beganAtMs) {
     if (this.#refusedInARow.size > 0)
@@ -1761,6 +1764,13 @@ class RefusedKeys {
   split(runs) {
     this.#isolated.clearIfExpired();
     return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+  }
+  #suspect(runs, tasksMin, untilMs) {
+    this.#refusedAtMs = performance.now();
+    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
+        this.#suspected.set(key, untilMs);
+    }
   }
 }
 var UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, REFUSED_IN_A_ROW_MAX = 20;
@@ -1817,9 +1827,14 @@ class Queue {
   get size() {
     return this.#runs.size;
   }
-  add(run, waitMs) {
+  add(run, waitMs, aloneMs = waitMs) {
     this.#runs.add(run);
-    this.#timer ??= setTimeout(this.#onDue, waitMs);
+    this.#timer ??= setTimeout(() => {
+      if (this.#runs.size > 1 && aloneMs < waitMs)
+        this.#timer = setTimeout(this.#onDue, waitMs - aloneMs);
+      else
+        this.#onDue();
+    }, aloneMs);
   }
   delete(run) {
     if (!this.#runs.delete(run))
@@ -1841,6 +1856,7 @@ class Batcher {
   #handler;
   #size;
   #waitMs;
+  #loneCallAtMs = null;
   #newRuns = new Queue(() => this.#callNew());
   #returningRuns = new Queue(() => this.#callReturning());
   #suspects = new TaskMemory(allSuspects);
@@ -1850,7 +1866,7 @@ class Batcher {
   #failingKeys = new FailingKeys;
   #pauseError = null;
   #hasWarned = false;
-  constructor(handler, { size = 100, waitMs = 10 }) {
+  constructor(handler, { size = 100, waitMs }) {
     this.#handler = handler;
     this.#size = size;
     this.#waitMs = waitMs;
@@ -1874,9 +1890,19 @@ class Batcher {
       return void this.#call([run]);
     if (attempt > 1)
       return this.#addReturning(run);
-    this.#newRuns.add(run, this.#refused.areCallsScarce ? this.#longerWait(run, REFILL_MS) : this.#waitMs);
+    if (this.#refused.areCallsScarce)
+      this.#newRuns.add(run, this.#longerWait(run, REFILL_MS));
+    else
+      this.#newRuns.add(run, this.#waitMs ?? DEFAULT_WAIT_MS, this.#aloneMs(run));
     if (this.#newRuns.size >= this.#size)
       this.#callNew();
+  }
+  #aloneMs({ context }) {
+    if (this.#waitMs !== undefined)
+      return this.#waitMs;
+    if (context.isAlone !== true || this.#loneCallAtMs === null)
+      return DEFAULT_WAIT_MS;
+    return Math.max(0, this.#loneCallAtMs + DEFAULT_WAIT_MS - performance.now());
   }
   #mustRunAlone({ task, context }) {
     return context.attempt > 1 && context.hasCheck !== true || context.isLastAttempt || this.#suspects.get(task.id) === true;
@@ -1891,7 +1917,7 @@ class Batcher {
       this.#callReturning();
   }
   #longerWait({ context: { handlerTimeoutMs = Infinity } }, ms) {
-    return Math.max(this.#waitMs, Math.min(ms, handlerTimeoutMs / 10));
+    return Math.max(this.#waitMs ?? DEFAULT_WAIT_MS, Math.min(ms, handlerTimeoutMs / 10));
   }
   #onAbort(run) {
     if (this.#newRuns.delete(run) || this.#returningRuns.delete(run))
@@ -1900,6 +1926,7 @@ class Batcher {
       run.controller?.abort(run.signal.reason);
   }
   #callNew() {
+    this.#loneCallAtMs = this.#newRuns.size === 1 ? performance.now() : null;
     for (const runs of this.#failingKeys.split(this.#newRuns.take()))
       this.#callByKey(runs);
   }
@@ -1951,7 +1978,7 @@ class Batcher {
         return this.#onRefusalReturned(runs, refusal);
       settle(runs, returned, this.#failingKeys);
       if (refusal !== null)
-        return;
+        return this.#refusedKeys.taskRefused(runs[0], refusal);
       this.#refused.callReturned(tasks);
       this.#quota.callReturned(runs, beganAtMs);
       this.#refusedKeys.callReturned(runs, beganAtMs);
@@ -2065,7 +2092,7 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, allSuspects, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, DEFAULT_WAIT_MS = 10, SUSPECTS_MAX = 200000, allSuspects, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so a retry with 1 attempt allows no batches; give it 2 or more", RETURN_OUTCOMES, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
@@ -3978,7 +4005,7 @@ function peekHeaderText(record, name) {
   const text = record.headerNames?.[index] === name ? record.asciiHeader(index) : null;
   return text ?? readHeaderText(record.headers, name);
 }
-var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", RUN_FIRST = "run-first", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, hasRunFirst, indexesByLowerCaseName;
+var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", RUN_FIRST = "run-first", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", BYPASSED_HEADER = "vouch-bypassed", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, hasRunFirst, indexesByLowerCaseName;
 var init_headers2 = __esm(() => {
   init_utf8();
   init_task_log();
@@ -4616,8 +4643,770 @@ var init_kafka_access = __esm(() => {
   init_token();
 });
 
+// src/admin/api/fail-over.ts
+var FAIL_OVER_HEADER = "vouch-fail-over";
+
+// src/admin/api/sent-at.ts
+var SENT_AT_HEADER = "vouch-sent-at";
+
+// src/admin/requests/node-request.ts
+function splitLogin(given) {
+  const url = new URL(given);
+  if (url.username + url.password === "")
+    return { url: given, login: "" };
+  return { url: url.origin + url.pathname, login: import_node_querystring.unescape(`${url.username}:${url.password}`) };
+}
+async function fetchFromNode(url, options) {
+  const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
+  const headers = withUsualHeaders(token === "" ? {} : { authorization: `Bearer ${token}` });
+  if (body !== undefined) {
+    headers.set("content-type", "application/json");
+    headers.set(SENT_AT_HEADER, String(Date.now()));
+  }
+  if (accept !== undefined)
+    headers.set("accept", accept);
+  if (options.canFailOver === true)
+    headers.set(FAIL_OVER_HEADER, "true");
+  const request = { headers, signal: signal ?? null };
+  if (body !== undefined)
+    Object.assign(request, { method: "POST", body, redirect: "manual" });
+  if (login !== "")
+    headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);
+  if (login !== "" && token !== "") {
+    headers.set("vouch-token", token);
+    request.redirect = "manual";
+  }
+  if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, "")))
+    request.proxy = false;
+  for (;; ) {
+    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : directFetch(url, request));
+    const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1000 : 0;
+    if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt)
+      return response;
+    await response.body?.cancel();
+    await import_promises2.setTimeout(pauseMs, undefined, { signal });
+  }
+}
+var import_node_querystring, import_promises2;
+var init_node_request = __esm(() => {
+  import_node_querystring = require("node:querystring");
+  import_promises2 = require("node:timers/promises");
+  init_direct_fetch();
+  init_errors();
+  init_address();
+  init_values();
+});
+
+// src/admin/requests/node-trust.ts
+class NodeTrust {
+  #options;
+  #agent = null;
+  constructor(options) {
+    this.#options = options;
+  }
+  async fetch(url, init) {
+    const { files, serverName, targetsOwnNode = false } = this.#options;
+    const own = this.#options.own?.() ?? null;
+    const name = serverName || (own === null ? "" : firstName(own));
+    const ca = (files.options().ca ?? "") + (targetsOwnNode && own !== null ? own.toString() : "");
+    const signed = { rejectUnauthorized: true, ...ca !== "" && { ca, allowPartialTrustChain: true } };
+    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto5.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
+    const tls = name === "" ? signed : { ...signed, checkServerIdentity };
+    try {
+      if (process.versions["bun"] === undefined)
+        return await directFetch(url, init, { ...tls, agent: this.#agent ??= new import_node_https3.Agent(KEEP_ALIVE) });
+      if (name === "" || import_node_net4.isIP(name) !== 0)
+        return await fetch(url, { ...init, tls });
+      return await fetch(url, { ...init, tls: { ...signed, serverName: name } }).catch((error) => Object(error).code === WRONG_NAME ? fetch(url, { ...init, tls }) : Promise.reject(error));
+    } catch (error) {
+      const cause = this.#describeHandshakeError(error);
+      throw cause === null ? error : Object.assign(new Error(cause), { code: NO_HANDSHAKE });
+    }
+  }
+  #describeHandshakeError(thrown) {
+    const { code, mismatch = "its certificate is for another name" } = Object(thrown);
+    if (code === "EPROTO")
+      return "the TLS handshake failed; if it has no certificate, its URL begins with http://";
+    if (code !== WRONG_NAME)
+      return tlsCause(thrown, this.#options.files);
+    return `${mismatch}; give a name that it has in ${this.#options.files.option("server-name")}`;
+  }
+}
+function nameError(certificate, names) {
+  if (names.some((name) => isFor(certificate, name)))
+    return;
+  const mismatch = `its certificate is for ${certificate.subjectAltName ?? "no name"}, not for ${names.join(" or ")}`;
+  return Object.assign(new Error(mismatch), { code: WRONG_NAME, mismatch });
+}
+function isFor(certificate, name) {
+  return (import_node_net4.isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) : certificate.checkIP(name)) !== undefined;
+}
+function firstName({ subjectAltName = "" }) {
+  const names = [...subjectAltName.matchAll(/(?:^|, )(?:DNS|IP Address):([\w*.:-]+)(?=, |$)/g)].map((match) => match[1]);
+  const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
+  return first.replace(/^\*/, "node");
+}
+var import_node_crypto5, import_node_https3, import_node_net4, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
+var init_node_trust = __esm(() => {
+  import_node_crypto5 = require("node:crypto");
+  import_node_https3 = require("node:https");
+  import_node_net4 = require("node:net");
+  init_direct_fetch();
+  init_tls_cause();
+});
+
+// src/config/kafka-options.ts
+function entry(environment, type, fallback, description) {
+  const isSecret = type === secret;
+  const common = serverOption(`KAFKA_${environment}`, type, fallback, description);
+  return isSecret ? { ...common, secret: true, followsFile: true } : common;
+}
+function flagOf(key) {
+  return `--${flagName(key, kafkaOptions[key])}`;
+}
+function kafkaViolations(config, given, nameOf = flagOf) {
+  const violations = [];
+  const set = (keys) => keys.filter((key) => config[key] !== "");
+  const names = (keys, word = "and") => keys.map(nameOf).join(` ${word} `) || "none";
+  const refuse = (keys, expected, got) => {
+    const found = set(keys);
+    if (found.length > 0)
+      violations.push(`${names(found)} ${found.length > 1 ? "are" : "is"} given: expected ${expected}, got ${got}`);
+  };
+  const need = (subject, keys) => {
+    const missing = keys.filter((key) => config[key] === "");
+    if (missing.length > 0)
+      violations.push(`${subject}: expected ${names(keys)}, got no ${names(missing, "and no")}`);
+  };
+  const mechanism = config.kafkaSaslMechanism;
+  const option = nameOf("kafkaSaslMechanism");
+  if (given.has("kafkaTls") && !config.kafkaTls)
+    refuse(["kafkaCaFile", "kafkaCertFile"], "TLS", `${nameOf("kafkaTls")} switched off`);
+  if (config.kafkaCertFile === "")
+    refuse(["kafkaKeyFile", "kafkaKeyPassword"], `${nameOf("kafkaCertFile")} as well`, "none");
+  if (mechanism === "none" || mechanism === "oauthbearer")
+    refuse(PASSWORD, `${option} plain, scram-sha-256 or scram-sha-512`, mechanism);
+  else
+    need(`${option} ${mechanism} needs a name and a password`, PASSWORD);
+  if (mechanism !== "oauthbearer") {
+    const more = Object.keys(config.kafkaOauthExtensions).length > 0 ? ["kafkaOauthExtensions"] : [];
+    refuse([...TOKEN_SOURCES, ...TOKEN_SERVICE_KEYS, ...more], `${option} oauthbearer`, mechanism);
+    return violations;
+  }
+  if (set(TOKEN_SOURCES).length !== 1)
+    violations.push(`${option} oauthbearer: expected one of ${names(TOKEN_SOURCES, "or")}, got ${names(set(TOKEN_SOURCES))}`);
+  if (config.kafkaOauthTokenUrl === "")
+    refuse(TOKEN_SERVICE_KEYS, `${nameOf("kafkaOauthTokenUrl")} as well`, "none");
+  else
+    need(nameOf("kafkaOauthTokenUrl"), CLIENT);
+  if (/^http:/i.test(config.kafkaOauthTokenUrl))
+    refuse(["kafkaOauthCaFile"], `https:// in ${nameOf("kafkaOauthTokenUrl")}`, "http://");
+  return violations;
+}
+function isUrl(address) {
+  return Boolean(URL.parse(address)?.host);
+}
+var secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, TOKEN_SERVICE_KEYS, TOKEN_SOURCES;
+var init_kafka_options = __esm(() => {
+  init_option();
+  init_option_types();
+  secret = {
+    placeholder: "TEXT",
+    parse(raw) {
+      if (typeof raw === "string")
+        return { ok: true, value: raw };
+      const { file } = Object(raw);
+      return typeof file === "string" && file !== "" ? { ok: true, value: { file } } : { ok: false, expected: "a text" };
+    }
+  };
+  provider = {
+    placeholder: "MODULE",
+    parse: (raw) => typeof raw === "function" || filePath.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" }
+  };
+  url = {
+    placeholder: "URL",
+    parse(raw) {
+      const parsed = name("URL", /^https?:\/\/[^\s/@]+([/?]\S*)?$/i, "").parse(raw);
+      return parsed.ok && isUrl(parsed.value) ? parsed : { ok: false, expected: "a URL that begins with https:// or http://, without a name and a password" };
+    }
+  };
+  extensions = {
+    placeholder: "NAME=VALUE,…",
+    parse(raw) {
+      const pairOf = (item) => item.split(/=(.*)/s, 2).map((part) => part.trim());
+      const pairs = typeof raw === "string" ? raw.split(",").filter(Boolean).map(pairOf) : Object.entries(Object(raw));
+      const isValid = ([key, value]) => /^(?!auth$)[A-Za-z]+$/.test(String(key)) && typeof value === "string" && /^[ -~]+$/.test(value);
+      return (typeof raw === "string" || typeof raw === "object") && pairs.every(isValid) ? { ok: true, value: Object.fromEntries(pairs) } : { ok: false, expected: "pairs such as logicalCluster=lkc-1,identityPoolId=pool-1, with letters as names" };
+    },
+    format: () => ""
+  };
+  kafkaOptions = {
+    kafkaBrokers: {
+      ...entry("BROKERS", addressList, [], "Kafka brokers"),
+      defaultText: "none: the embedded log"
+    },
+    kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),
+    kafkaCaFile: {
+      ...entry("CA_FILE", filePath, "", "PEM file with the CAs that sign the brokers' certificates"),
+      defaultText: "the system's CAs"
+    },
+    kafkaCertFile: entry("CERT_FILE", filePath, "", "PEM file with the client certificate for the brokers, and its chain"),
+    kafkaKeyFile: {
+      ...entry("KEY_FILE", filePath, "", "PEM file with the key of that certificate"),
+      defaultText: "the certificate's file"
+    },
+    kafkaKeyPassword: entry("KEY_PASSWORD", secret, "", "password of that key, if it is encrypted"),
+    kafkaSaslMechanism: entry("SASL_MECHANISM", choice(["none", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"]), "none", "how to authenticate at the brokers"),
+    kafkaSaslUsername: entry("SASL_USERNAME", text("NAME"), "", "user name at the brokers"),
+    kafkaSaslPassword: entry("SASL_PASSWORD", secret, "", "password at the brokers"),
+    kafkaOauthTokenUrl: entry("OAUTH_TOKEN_URL", url, "", "token service that gives tokens for client credentials"),
+    kafkaOauthClientId: entry("OAUTH_CLIENT_ID", text("NAME"), "", "client id at the token service"),
+    kafkaOauthClientSecret: entry("OAUTH_CLIENT_SECRET", secret, "", "client secret at the token service"),
+    kafkaOauthScope: entry("OAUTH_SCOPE", text("TEXT"), "", "scopes to ask the token service for, with spaces between"),
+    kafkaOauthAudience: entry("OAUTH_AUDIENCE", text("TEXT"), "", "audience to ask the token service for"),
+    kafkaOauthCaFile: {
+      ...entry("OAUTH_CA_FILE", filePath, "", "PEM file with the CAs that sign the token service's certificate"),
+      defaultText: "the system's CAs"
+    },
+    kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", filePath, "", "file with a token, which another program renews"),
+    kafkaOauthProvider: entry("OAUTH_PROVIDER", provider, "", "module whose default export is a function that returns a token; in code also the function itself"),
+    kafkaOauthExtensions: entry("OAUTH_EXTENSIONS", extensions, {}, "SASL extensions to send with each token")
+  };
+  PASSWORD = ["kafkaSaslUsername", "kafkaSaslPassword"];
+  CLIENT = ["kafkaOauthClientId", "kafkaOauthClientSecret"];
+  TOKEN_SERVICE_KEYS = [...CLIENT, "kafkaOauthScope", "kafkaOauthAudience", "kafkaOauthCaFile"];
+  TOKEN_SOURCES = ["kafkaOauthTokenUrl", "kafkaOauthTokenFile", "kafkaOauthProvider"];
+});
+
+// src/backends/task-log/split.ts
+function split(items, sizeOf, limits) {
+  const parts = [];
+  let part = [];
+  let left = 0;
+  for (const item of items) {
+    const bytes = sizeOf(item);
+    if (parts.length === 0 || bytes > left || part.length >= limits.countMax) {
+      part = [];
+      parts.push(part);
+      left = limits.bytesMax;
+    }
+    part.push(item);
+    left -= bytes;
+  }
+  return parts;
+}
+function estimateRecordBytes({ key, value, headers }) {
+  let bytes = RECORD_OVERHEAD_BYTES + lengthOf(key) + lengthOf(value);
+  for (const [name, header] of toHeaderList(headers))
+    bytes += lengthOf(name) + lengthOf(header);
+  return bytes;
+}
+function lengthOf(bytes = null) {
+  return bytes === null ? 0 : Buffer.byteLength(bytes);
+}
+var RECORD_OVERHEAD_BYTES = 70;
+var init_split = __esm(() => {
+  init_task_log();
+});
+
+// src/tasks/sending/send-queue.ts
+class SendQueue {
+  #destination;
+  #bytesMax;
+  #queues = new Map;
+  #bytes = 0;
+  #unfinishedParts = 0;
+  #sweep;
+  #onIdle;
+  #closing = null;
+  constructor(destination, { bytesMax = QUEUE_BYTES_MAX } = {}) {
+    this.#destination = destination;
+    this.#bytesMax = bytesMax;
+  }
+  send(topic, tasks, timeoutMs, isAbandoned) {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: false, isAbandoned });
+  }
+  sendBulk(topic, tasks, timeoutMs) {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: true });
+  }
+  async #send(topic, tasks, patience) {
+    const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
+    const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
+    const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
+    if (refusal !== null)
+      throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
+    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, patience)));
+    if (ends.length === 1 && "ids" in ends[0])
+      return ends[0].ids;
+    const failed = ends.find((end) => "error" in end);
+    if (failed === undefined)
+      return ends.flatMap((end) => "ids" in end ? end.ids : []);
+    const mayBeStored = ends.some((end) => "ids" in end || end.mayBeStored);
+    const isStored = parts.flatMap((part, index) => part.tasks.map(() => "ids" in ends[index]));
+    const unconfirmed = [...tasks.keys()].filter((index) => !isStored[index]);
+    throw buildSendError(topic, tasks, failed.error, { mayBeStored, unconfirmed });
+  }
+  close() {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+  abort(why) {
+    const error = new VouchError("closed", why);
+    for (const { parts } of this.#queues.values())
+      for (const part of parts)
+        this.#fail(part, error);
+    return this.close();
+  }
+  async #close() {
+    if (this.#unfinishedParts > 0)
+      await new Promise((resolve) => this.#onIdle = resolve);
+    this.#destination.abort?.();
+    await this.#destination.close();
+  }
+  #findQueueError(bytes) {
+    if (this.#closing !== null)
+      return new VouchError("closed", "the client is closed");
+    if (this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax)
+      return null;
+    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
+  }
+  #add(topic, { tasks, bytes }, patience) {
+    return new Promise((resolve) => {
+      const part = {
+        tasks,
+        bytes,
+        timeoutMs: patience.timeoutMs,
+        isBulk: patience.isBulk,
+        isAbandoned: patience.isAbandoned,
+        queuedAtMs: performance.now(),
+        resolve,
+        mayBeStored: false,
+        isBeingWritten: false,
+        hasEnded: false
+      };
+      this.#bytes += bytes;
+      if (this.#unfinishedParts++ === 0)
+        this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
+      const queue = this.#queues.get(topic);
+      if (queue === undefined)
+        this.#run(topic, {
+          parts: [part],
+          sharedMax: Infinity,
+          failures: 0,
+          lastFailure: "",
+          storedAtMs: -Infinity
+        });
+      else
+        queue.parts.push(part);
+    });
+  }
+  async #run(topic, queue) {
+    this.#queues.set(topic, queue);
+    while (queue.parts.length > 0) {
+      await this.#write(topic, queue);
+      queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
+      if (queue.failures === 0 || queue.parts.length === 0)
+        continue;
+      const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** queue.failures) * (0.5 + Math.random() / 2);
+      await import_promises3.setTimeout(pauseMs, undefined, { ref: false });
+    }
+    this.#queues.delete(topic);
+  }
+  async #write(topic, queue) {
+    let parts = [];
+    try {
+      await this.#destination.prepare?.(topic);
+      parts = nextParts(queue);
+      if (parts.some(({ isAbandoned }) => isAbandoned !== undefined))
+        parts = await this.#dropAbandoned(parts);
+      if (parts.length === 0)
+        return;
+      for (const part of parts)
+        part.isBeingWritten = true;
+      const tasks = parts.flatMap((part) => part.tasks);
+      const ids = await this.#destination.send(topic, tasks) ?? idsOf(tasks);
+      let at = 0;
+      for (const part of parts)
+        this.#end(part, { ids: ids.slice(at, at += part.tasks.length) });
+      Object.assign(queue, { sharedMax: queue.sharedMax * 2, failures: 0, lastFailure: "" });
+      queue.storedAtMs = performance.now();
+    } catch (thrown) {
+      this.#onWriteFailed(queue, parts, thrown);
+    }
+  }
+  async #dropAbandoned(parts) {
+    const answers = await Promise.all(parts.map(async ({ isAbandoned }) => isAbandoned?.()));
+    for (const [index, part] of parts.entries())
+      if (answers[index])
+        this.#fail(part, new VouchError("unavailable", "the caller has left"));
+    return parts.filter(({ hasEnded }) => !hasEnded);
+  }
+  #onWriteFailed(queue, parts, thrown) {
+    const error = thrown instanceof VouchError ? thrown : new VouchError("task-log", describeError(thrown));
+    for (const part of parts) {
+      part.isBeingWritten = false;
+      part.mayBeStored ||= !(error instanceof SendError) || error.mayBeStored;
+      if (part.mayBeStored && part.tasks.some(({ id }) => id === null))
+        this.#fail(part, error);
+    }
+    queue.failures = error.retriable ? queue.failures + 1 : 0;
+    const mayBeOneTask = error instanceof SendError ? error.code === "usage" : mayBeOneRecord(error);
+    if (error.retriable)
+      queue.lastFailure = error.message;
+    else if (parts.length > 1 && mayBeOneTask)
+      queue.sharedMax = parts.length >> 1;
+    else
+      for (const part of parts.length > 0 ? parts : queue.parts)
+        this.#fail(part, error);
+  }
+  #endLateParts() {
+    const now = performance.now();
+    for (const [topic, queue] of this.#queues) {
+      const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
+      if (late.length === 0)
+        continue;
+      const why = queue.lastFailure || (this.#destination.describeProblem?.() ?? "");
+      for (const part of late) {
+        const message = `no success within ${Math.round(part.timeoutMs)} ms${why === "" ? "" : `: ${why}`}`;
+        this.#fail(part, new VouchError("unavailable", message));
+      }
+      queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
+      if (late.some(isInWrite) && !queue.parts.some(isInWrite))
+        this.#destination.giveUp?.(topic);
+    }
+  }
+  #fail(part, error) {
+    this.#end(part, { error, mayBeStored: part.mayBeStored || part.isBeingWritten });
+  }
+  #end(part, end) {
+    if (part.hasEnded)
+      return;
+    part.hasEnded = true;
+    part.resolve(end);
+    this.#bytes -= part.bytes;
+    if (--this.#unfinishedParts > 0)
+      return;
+    clearInterval(this.#sweep);
+    this.#onIdle?.();
+  }
+}
+function deadlineOf({ queuedAtMs, timeoutMs, isBulk }, { storedAtMs }) {
+  return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
+}
+function isInWrite({ isBeingWritten }) {
+  return isBeingWritten;
+}
+function nextParts({ parts, sharedMax }) {
+  const next = [];
+  let count = 0;
+  let bytes = 0;
+  for (const part of parts) {
+    if (part.hasEnded)
+      continue;
+    count += part.tasks.length;
+    bytes += part.bytes;
+    const isFull = next.length >= sharedMax || count > WRITE_LIMITS.countMax || bytes > WRITE_LIMITS.bytesMax;
+    if (isFull && next.length > 0)
+      break;
+    next.push(part);
+  }
+  return next;
+}
+function totalBytes(tasks) {
+  return tasks.reduce((sum, task) => sum + estimateRecordBytes(task), 0);
+}
+function idsOf(tasks) {
+  return tasks.map(({ id }) => id ?? "");
+}
+function buildSendError(topic, tasks, cause, { mayBeStored, unconfirmed }) {
+  const state = mayBeStored ? "may or may not be stored" : "not stored";
+  const some = unconfirmed.length < tasks.length ? `${unconfirmed.length} of ` : "";
+  const what = tasks.length === 1 ? `the task for ${topic}` : `${some}${tasks.length} tasks for ${topic}`;
+  const verb = mayBeStored ? "" : tasks.length === 1 ? " is" : " are";
+  const message = `${what}${verb} ${state}: ${cause.message}`;
+  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, unconfirmed, cause });
+}
+var import_promises3, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS = 25, BACKOFF_MAX_MS = 1000;
+var init_send_queue = __esm(() => {
+  import_promises3 = require("node:timers/promises");
+  init_errors();
+  init_split();
+  init_send_error();
+  WRITE_LIMITS = { countMax: 1000, bytesMax: 524288 };
+});
+
+// src/sdk/client/options.ts
+function clientSettings(options) {
+  if (!isJsonObject(options))
+    throw new ConfigurationError([`createClient: expected { kafkaBrokers } or { node }, got ${safelyShown(options)}`]);
+  const violations = Object.keys(options).filter((name) => !Object.hasOwn(OPTIONS, name)).map((name) => `unknown option ${shown(name)}; known are ${Object.keys(OPTIONS).join(", ")}`);
+  const entries = Object.entries(OPTIONS).map(([name, { type, default: fallback, secret }]) => {
+    const given = options[name];
+    if (given === undefined || given === fallback)
+      return [name, fallback];
+    const parsed = type.parse(given);
+    if (parsed.ok)
+      return [name, parsed.value];
+    violations.push(`${name}: expected ${parsed.expected}, got ${secret ? "something else" : safelyShown(given)}`);
+    return [name, fallback];
+  });
+  const settings = Object.fromEntries(entries);
+  if (violations.length === 0)
+    violations.push(...relationViolations(settings, options));
+  if (violations.length > 0)
+    throw new ConfigurationError(violations);
+  return { ...settings, cancelTimeoutMs: options["timeoutMs"] === undefined ? CANCEL_TIMEOUT_MS : settings.timeoutMs };
+}
+function relationViolations(settings, options) {
+  if (settings.kafkaBrokers.length + settings.node.length === 0)
+    return ["expected kafkaBrokers, node or both, got neither"];
+  if (settings.adminToken !== "" && settings.clientToken !== "")
+    return ["expected adminToken or clientToken, got both"];
+  return kafkaViolations(settings, new Set(Object.keys(options).filter((key) => options[key] !== undefined)), String);
+}
+function option(fallback, expected, read) {
+  const parse = (given) => {
+    const value = read(given);
+    return value === undefined ? { ok: false, expected } : { ok: true, value };
+  };
+  return { default: fallback, type: { parse } };
+}
+function parseToken2(given) {
+  const token = asText(given)?.trim();
+  return token !== undefined && /^[!-~]*$/.test(token) ? token : undefined;
+}
+function asText(given) {
+  return typeof given === "string" ? given : undefined;
+}
+function safelyShown(given) {
+  if (Array.isArray(given))
+    return `[${given.slice(0, 10).map(safelyShown).join(", ")}]`;
+  const value = given instanceof URL ? given.href : given;
+  return shown(typeof value === "string" ? value.replace(/[^/]*@/g, "…@") : value);
+}
+function wholeNumber(byDefault, max) {
+  const fits = (given) => Number.isInteger(given) && Number(given) >= 1 && Number(given) <= max;
+  return option(byDefault, `a whole number from 1 to ${max}`, (given) => fits(given) ? given : undefined);
+}
+function parseUrls(given) {
+  const list = Array.isArray(given) ? given : asText(given)?.split(",") ?? [given];
+  const urls = list.flatMap((each) => parseUrl(each instanceof URL ? each.href : asText(each)?.trim()) ?? []);
+  return urls.length === list.length ? urls : undefined;
+}
+function parseUrl(address = "") {
+  const url = URL.parse(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
+  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "")
+    return null;
+  url.pathname = url.pathname.replace(/\/*$/, "/");
+  return url;
+}
+var TIMEOUT, CANCEL_TIMEOUT_MS = 60000, TOKEN, OWN, OPTIONS;
+var init_options = __esm(() => {
+  init_kafka_options();
+  init_option_types();
+  init_errors();
+  init_values();
+  init_send_queue();
+  TIMEOUT = wholeNumber(30000, 86400000);
+  TOKEN = {
+    ...option("", "a text without spaces, or a function that returns it", (given) => typeof given === "function" ? given : parseToken2(given)),
+    secret: true
+  };
+  OWN = {
+    node: option([], "a URL like http://127.0.0.1:7480, or a list of them", parseUrls),
+    adminToken: TOKEN,
+    clientToken: TOKEN,
+    httpCaFile: option("", "the path of a file", asText),
+    httpServerName: { default: "", type: hostName },
+    timeoutMs: TIMEOUT,
+    queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER)
+  };
+  OPTIONS = { ...kafkaOptions, ...OWN };
+});
+
+// src/sdk/client/nodes.ts
+class Nodes {
+  #settings;
+  #trust;
+  #inFlight = new Set;
+  #current;
+  #hasLostContact = false;
+  #failOvers = 0;
+  #noFailOverUntilMs = -Infinity;
+  constructor(settings) {
+    const { httpCaFile: caFile, httpServerName: serverName } = settings;
+    this.#trust = new NodeTrust({
+      files: new TlsFiles({ prefix: "http", caFile, certFile: "", keyFile: "" }),
+      serverName
+    });
+    this.#settings = settings;
+    this.#current = Math.floor(Math.random() * settings.node.length);
+  }
+  async request(request, deadlineMs) {
+    for (let pauseMs = PAUSE_MIN_MS;; pauseMs = Math.min(PAUSE_MAX_MS2, 2 * pauseMs)) {
+      const timeoutMs = Math.ceil(deadlineMs - performance.now());
+      try {
+        return await this.requestOnce({ ...request, timeoutMs: Math.max(timeoutMs, PAUSE_MIN_MS) });
+      } catch (thrown) {
+        const { code, message, retriable } = thrown;
+        if (!retriable || performance.now() + pauseMs >= deadlineMs)
+          throw new VouchError(code, message);
+      }
+      await import_promises4.setTimeout(pauseMs);
+    }
+  }
+  async reconnect() {
+    if (this.#hasLostContact)
+      await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
+  }
+  requestOnce(asked, controller = new AbortController) {
+    return this.#send(asked, this.#current, controller);
+  }
+  async requestHedged(asked) {
+    const index = this.#current;
+    const next = (index + 1) % this.#settings.node.length;
+    const [ofFirst, ofSecond] = [new AbortController, new AbortController];
+    const first = this.#send(asked, index, ofFirst);
+    if (next === index || await endsWithin(first, HEDGE_AFTER_MS))
+      return first;
+    const second = this.#send(asked, next, ofSecond);
+    try {
+      return await Promise.any([first, second]).catch(() => first);
+    } finally {
+      ofSecond.abort();
+      await Promise.allSettled([second]);
+      ofFirst.abort();
+      await Promise.allSettled([first]);
+    }
+  }
+  async #send(asked, index, controller) {
+    const { path, body, read, onLine, signal, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
+    const { node } = this.#settings;
+    const url = node[index];
+    const { url: base, login } = splitLogin(url.href);
+    const request = { token: this.#token(), endsAt: 0, ...body === undefined ? {} : { body: JSON.stringify(body) } };
+    const abortAfter = (ms) => setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+    const timer = abortAfter(timeoutMs);
+    const silence = abortAfter(SILENCE_MS);
+    this.#inFlight.add(controller);
+    signal?.addEventListener("abort", () => controller.abort(new Error("the answer is no longer needed")));
+    try {
+      const response = await fetchFromNode(new URL(path, base), {
+        ...request,
+        login,
+        trust: this.#trust,
+        canFailOver: performance.now() >= this.#noFailOverUntilMs,
+        signal: controller.signal
+      });
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
+      this.#hasLostContact = false;
+      const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
+      if (answer === undefined)
+        throw errorForResponse(url, response.status, fields, node.length > 1);
+      if (!takesAnyStatus)
+        this.#failOvers = 0;
+      return answer;
+    } catch (thrown) {
+      const why = controller.signal.aborted ? controller.signal.reason.message : describeError(thrown);
+      const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
+      if (signal?.aborted)
+        throw error;
+      this.#hasLostContact = error !== thrown;
+      if (error.retriable && this.#current === index)
+        this.#failOver();
+      throw error;
+    } finally {
+      clearTimeout(timer);
+      clearTimeout(silence);
+      this.#inFlight.delete(controller);
+    }
+  }
+  #failOver() {
+    const { length } = this.#settings.node;
+    this.#current = (this.#current + 1) % length;
+    if (++this.#failOvers < Math.max(FAIL_OVERS_MIN, length))
+      return;
+    this.#failOvers = 0;
+    this.#noFailOverUntilMs = performance.now() + NO_FAIL_OVER_MS;
+  }
+  abort() {
+    for (const controller of this.#inFlight)
+      controller.abort(new Error("the client was closed"));
+  }
+  #token() {
+    const { adminToken, clientToken } = this.#settings;
+    const [name, given] = clientToken === "" ? ["adminToken", adminToken] : ["clientToken", clientToken];
+    let token;
+    try {
+      token = typeof given === "string" ? given : parseToken2(given());
+    } catch (thrown) {
+      throw new SendError("configuration", `${name} threw: ${describeError(thrown)}`);
+    }
+    if (token !== undefined)
+      return token;
+    throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
+  }
+}
+async function readLastLine({ body, ok }, onChunk, onLine) {
+  const decoder = new TextDecoder;
+  let [last, unfinished] = ["", ""];
+  for await (const chunk of body ?? []) {
+    onChunk();
+    const lines = decoder.decode(chunk, { stream: true }).split(`
+`);
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop();
+    for (const line of lines.filter((each) => each.trim() !== "")) {
+      last = line;
+      if (ok)
+        onLine?.(parseObjectOrEmpty(line));
+    }
+  }
+  return unfinished.trim() === "" ? last : unfinished;
+}
+function errorForResponse(url, status, fields, hasOthers) {
+  const { error, mayBeStored, paths } = fields;
+  if (paths !== undefined)
+    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
+  const code = status >= 500 ? "unavailable" : CODES[status] ?? "protocol";
+  const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
+  const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";
+  const mayHaveActed = status < 300 || status >= 500;
+  return new SendError(code, `${url.host} answered ${status}${why}${advice}`, {
+    mayBeStored: typeof mayBeStored === "boolean" ? mayBeStored : mayHaveActed
+  });
+}
+function errorForNoResponse(url, why, thrown) {
+  const code = codeOf(thrown);
+  const isUnsent = NOT_CONNECTED.test(code);
+  const message = isUnsent ? `no connection to ${url.host} (${code})` : `${url.host}: ${why}`;
+  return new SendError("unavailable", message, { mayBeStored: !isUnsent && code !== NO_HANDSHAKE });
+}
+var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, FAIL_OVERS_MIN = 3, NO_FAIL_OVER_MS = 5000, NOT_CONNECTED, CODES;
+var init_nodes = __esm(() => {
+  import_promises4 = require("node:timers/promises");
+  init_node_request();
+  init_node_trust();
+  init_errors();
+  init_tls_files();
+  init_values();
+  init_options();
+  init_send_error();
+  NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/;
+  CODES = {
+    400: "usage",
+    401: "refused",
+    403: "refused",
+    404: "task-log",
+    408: "unavailable",
+    413: "usage",
+    422: "usage",
+    429: "unavailable"
+  };
+});
+
 // src/tasks/records/generated-id.ts
-function generateId(topic, uuid = import_node_crypto5.randomUUID()) {
+function generateId(topic, uuid = import_node_crypto6.randomUUID()) {
   const random = uuid.slice(0, RANDOM_LENGTH);
   return random + computeChecksum(random, topic);
 }
@@ -4629,9 +5418,9 @@ function computeChecksum(random, topic) {
     hash = Math.imul(hash ^ random.charCodeAt(i), FNV_PRIME);
   return (hash >>> 0).toString(16).padStart(CHECKSUM_DIGITS, "0");
 }
-var import_node_crypto5, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH = 36, CHECKSUM_DIGITS = 8, RANDOM_LENGTH, FNV_OFFSET = 2166136261, FNV_PRIME = 16777619;
+var import_node_crypto6, GENERATED_ID_HEADER = "vouch-generated-id", UUID_LENGTH = 36, CHECKSUM_DIGITS = 8, RANDOM_LENGTH, FNV_OFFSET = 2166136261, FNV_PRIME = 16777619;
 var init_generated_id = __esm(() => {
-  import_node_crypto5 = require("node:crypto");
+  import_node_crypto6 = require("node:crypto");
   RANDOM_LENGTH = UUID_LENGTH - CHECKSUM_DIGITS;
 });
 
@@ -4820,6 +5609,10 @@ function recordHeaders({ id, headers, runAt }) {
   if (runAt !== null)
     all.push([RUN_AT, runAt], [CANCELLABLE_HEADER, "true"]);
   return all;
+}
+function isUrgentTask({ headers }) {
+  const value = headers.findLast(([name]) => isSameName(name, RUN_FIRST))?.[1];
+  return value !== undefined && isSameName(Buffer.from(value).toString(), "true");
 }
 function checkedId(given, what) {
   const id = parseIdentifier(given, what);
@@ -5094,11 +5887,11 @@ function row(who, needed) {
 function formatAcl({ operation, type, name }) {
   return `${operation} on ${type === "cluster" ? "the cluster" : `${type} ${name}`}`;
 }
-var always, advised, OWN, ACL_REQUIREMENTS;
+var always, advised, OWN2, ACL_REQUIREMENTS;
 var init_acls = __esm(() => {
   always = row("node", "always");
   advised = row("node", "advised");
-  OWN = ["later", "deadLetters", "journal", "cell"];
+  OWN2 = ["later", "deadLetters", "journal", "cell"];
   ACL_REQUIREMENTS = [
     always("Read", ["tasks"], "its tasks wait"),
     always("Read", ["group"], "all tasks wait"),
@@ -5114,8 +5907,8 @@ var init_acls = __esm(() => {
     advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
     advised("Delete", ["marked"], "its finished records stay, and it grows"),
     advised("DescribeConfigs", ["tasks"], "its settings are not checked, and it grows if it is marked"),
-    advised("DescribeConfigs", OWN, "its settings are neither copied nor checked"),
-    row("node", "if it is missing")("Create", OWN, "a node does not start"),
+    advised("DescribeConfigs", OWN2, "its settings are neither copied nor checked"),
+    row("node", "if it is missing")("Create", OWN2, "a node does not start"),
     row("node", "if it is missing")("Create", ["initial"], "a node does not start"),
     row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
     row("sender", "always")("Write", ["tasks"], "no task is sent"),
@@ -5243,9 +6036,9 @@ function newCluster(kafka) {
   const create = Reflect.get(kafka, privateKey(kafka, CREATE_CLUSTER));
   return create({ metadataMaxAge: METADATA_MAX_AGE_MS, allowAutoTopicCreation: false });
 }
-var import_errors27, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
+var import_errors31, import_listOffsets, API_KEY, ERROR, METADATA_MAX_AGE_MS = 300000, CREATE_CLUSTER = "private:Kafka:createCluster", NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
-  import_errors27 = require("kafkajs/src/errors");
+  import_errors31 = require("kafkajs/src/errors");
   import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
   init_partition_positions();
   init_broker_health();
@@ -5306,37 +6099,6 @@ var init_outgoing_records = __esm(() => {
   init_direct_request();
   init_kafkajs_hooks();
   roundRobin = import_kafkajs.Partitioners.DefaultPartitioner();
-});
-
-// src/backends/task-log/split.ts
-function split(items, sizeOf, limits) {
-  const parts = [];
-  let part = [];
-  let left = 0;
-  for (const item of items) {
-    const bytes = sizeOf(item);
-    if (parts.length === 0 || bytes > left || part.length >= limits.countMax) {
-      part = [];
-      parts.push(part);
-      left = limits.bytesMax;
-    }
-    part.push(item);
-    left -= bytes;
-  }
-  return parts;
-}
-function estimateRecordBytes({ key, value, headers }) {
-  let bytes = RECORD_OVERHEAD_BYTES + lengthOf(key) + lengthOf(value);
-  for (const [name, header] of toHeaderList(headers))
-    bytes += lengthOf(name) + lengthOf(header);
-  return bytes;
-}
-function lengthOf(bytes = null) {
-  return bytes === null ? 0 : Buffer.byteLength(bytes);
-}
-var RECORD_OVERHEAD_BYTES = 70;
-var init_split = __esm(() => {
-  init_task_log();
 });
 
 // src/backends/task-log/kafka/produce/quota-pacer.ts
@@ -5616,7 +6378,7 @@ class TopicWriter {
           failedAtMs = performance.now();
         if (performance.now() - failedAtMs >= retryForMs(thrown, this.#retryForMs))
           throw thrown;
-        await import_promises2.setTimeout(Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** tries));
+        await import_promises5.setTimeout(Math.min(BACKOFF_MAX_MS2, BACKOFF_MIN_MS2 * 2 ** tries));
       }
     }
   }
@@ -5712,9 +6474,9 @@ function getOrInitProducerId(session, broker) {
     throw error;
   });
 }
-var import_promises2, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
+var import_promises5, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS2 = 50, BACKOFF_MAX_MS2 = 1000, PRODUCER_EPOCH_MAX, SAME_CLIENT_MS = 1e4;
 var init_topic_writer = __esm(() => {
-  import_promises2 = require("node:timers/promises");
+  import_promises5 = require("node:timers/promises");
   import_error = require("kafkajs/src/protocol/error");
   init_errors();
   init_split();
@@ -5895,7 +6657,7 @@ class ConnectionLogin {
       if (RATE_LIMITED.test(describeError(error))) {
         const message = "the broker limits the rate of logins (too many connects)";
         connection.logError(message);
-        throw new import_errors29.KafkaJSConnectionError(message);
+        throw new import_errors33.KafkaJSConnectionError(message);
       }
       throw this.#failure(this.#handshakeCause(error) ?? attempt.refused(describeError(error)), false);
     }
@@ -5921,7 +6683,7 @@ class ConnectionLogin {
     const isOutage = isRetriable || health.hasWorked;
     if (isOutage)
       connection.logError(message);
-    const error = isOutage ? new import_errors29.KafkaJSConnectionError(message) : new import_errors29.KafkaJSSASLAuthenticationError(message);
+    const error = isOutage ? new import_errors33.KafkaJSConnectionError(message) : new import_errors33.KafkaJSSASLAuthenticationError(message);
     loginFailures.add(error);
     return error;
   }
@@ -5932,16 +6694,16 @@ function withoutThreadPool(sasl) {
   const digest = sasl.mechanism === "scram-sha-256" ? import_scram.DIGESTS.SHA256 : import_scram.DIGESTS.SHA512;
   const authenticationProvider = ({ host, port, logger, saslAuthenticate }) => {
     const scram = new import_scram.SCRAM(sasl, host, port, logger, saslAuthenticate, digest);
-    scram.saltPassword = async ({ s: salt, i: iterations }) => import_node_crypto6.pbkdf2Sync(scram.encodedPassword(), Buffer.from(salt, "base64"), Number(iterations), digest.length, digest.type);
+    scram.saltPassword = async ({ s: salt, i: iterations }) => import_node_crypto7.pbkdf2Sync(scram.encodedPassword(), Buffer.from(salt, "base64"), Number(iterations), digest.length, digest.type);
     return scram;
   };
   return { mechanism: sasl.mechanism, authenticationProvider };
 }
-var import_node_crypto6, import_scram, import_errors29, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
+var import_node_crypto7, import_scram, import_errors33, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
-  import_node_crypto6 = require("node:crypto");
+  import_node_crypto7 = require("node:crypto");
   import_scram = require("kafkajs/src/broker/saslAuthenticator/scram");
-  import_errors29 = require("kafkajs/src/errors");
+  import_errors33 = require("kafkajs/src/errors");
   init_errors();
   init_tls_files();
   init_kafka_errors();
@@ -5953,9 +6715,10 @@ var init_kafkajs_login = __esm(() => {
 
 // src/backends/task-log/kafka/client/metadata-requests.ts
 function requestMetadata(broker, topics) {
-  return request(broker, API_KEY.metadata, import_metadata.default, { topics, allowAutoTopicCreation: false });
+  const definition = topics.length > 0 ? import_metadata.default : BROKERS_ONLY;
+  return request(broker, API_KEY.metadata, definition, { topics, allowAutoTopicCreation: false });
 }
-var import_decoder, import_encoder, import_error2, import_metadata, METADATA, ID_BYTES = 16, NO_ID;
+var import_decoder, import_encoder, import_error2, import_metadata, METADATA, ID_BYTES = 16, NO_ID, BROKERS_ONLY;
 var init_metadata_requests = __esm(() => {
   import_decoder = __toESM(require("kafkajs/src/protocol/decoder"), 1);
   import_encoder = __toESM(require("kafkajs/src/protocol/encoder"), 1);
@@ -5965,6 +6728,15 @@ var init_metadata_requests = __esm(() => {
   init_kafkajs_hooks();
   METADATA = { apiKey: API_KEY.metadata, apiVersion: 10, apiName: "Metadata" };
   NO_ID = "0".repeat(2 * ID_BYTES);
+  BROKERS_ONLY = {
+    ...import_metadata.default,
+    protocol: (version) => (fields) => {
+      const protocol = import_metadata.default.protocol(version)(fields);
+      const [noTopics, createsTopics] = [0, 0];
+      const encode = async () => new import_encoder.default().writeInt32(noTopics).writeInt8(createsTopics);
+      return { ...protocol, request: { ...protocol.request, encode } };
+    }
+  };
 });
 
 // src/backends/task-log/kafka/client/kafkajs-connections.ts
@@ -6003,7 +6775,7 @@ function patchBroker(broker, access, health) {
       health.recordFailure(address);
       if (error.name === "KafkaJSConnectionError")
         throw error;
-      throw new import_errors31.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
+      throw new import_errors35.KafkaJSConnectionError(`${address}: ${describeError(error)}`);
     }
   };
   return broker;
@@ -6122,7 +6894,7 @@ function enqueue(broker, connection, request, observer) {
     const { clientId, requestQueue } = connection;
     const fail = (error) => queueMicrotask(() => resolve(rethrowAfterDisconnect(broker, observer.failed(error))));
     if (!connection.isConnected())
-      return fail(new import_errors31.KafkaJSConnectionError("Not connected"));
+      return fail(new import_errors35.KafkaJSConnectionError("Not connected"));
     const read = ({ payload }) => {
       try {
         const response = request.read(payload);
@@ -6169,9 +6941,9 @@ function scheduleCheckIfPending() {
     this.checkPendingRequests();
   }, delayMs);
 }
-var import_errors31, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
+var import_errors35, import_error3, SIZE_BYTES2 = 4, HEADER_BYTES = 14, PENDING_CHECK_MS = 10, BEFORE_LOGIN;
 var init_kafkajs_connections = __esm(() => {
-  import_errors31 = require("kafkajs/src/errors");
+  import_errors35 = require("kafkajs/src/errors");
   import_error3 = require("kafkajs/src/protocol/error");
   init_address();
   init_errors();
@@ -6192,8 +6964,8 @@ function createClient(connection, onWarning) {
   const socketFactory = ({ host, port, onConnect }) => {
     if (closed)
       throw new Error(CLOSED2);
-    const serverName = import_node_net4.isIP(host) === 0 ? { servername: host } : {};
-    const socket = connection.tls ? import_node_tls.connect({ host, port, ...HOST_LOOKUP, ...serverName, ...connection.tls.options() }, onConnect) : import_node_net4.connect({ host, port, ...HOST_LOOKUP }, onConnect);
+    const serverName = import_node_net5.isIP(host) === 0 ? { servername: host } : {};
+    const socket = connection.tls ? import_node_tls.connect({ host, port, ...HOST_LOOKUP, ...serverName, ...connection.tls.options() }, onConnect) : import_node_net5.connect({ host, port, ...HOST_LOOKUP }, onConnect);
     socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true);
     sockets.add(socket);
     socket.once("close", () => sockets.delete(socket));
@@ -6242,9 +7014,9 @@ function withoutRepeats(onWarning) {
       onWarning(message);
   };
 }
-var import_node_net4, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
+var import_node_net5, import_node_tls, import_kafkajs2, CONNECTION_TIMEOUT_MS = 3000, AUTHENTICATION_TIMEOUT_MS = 5000, REQUEST_TIMEOUT_MS = 1e4, KEEP_ALIVE_MS = 60000, CLOSED2 = "the client is closed", SAME_WARNING_EVERY_MS = 5000, CLIENT_RETRY, EXPLAINED_ELSEWHERE;
 var init_client = __esm(() => {
-  import_node_net4 = require("node:net");
+  import_node_net5 = require("node:net");
   import_node_tls = require("node:tls");
   import_kafkajs2 = require("kafkajs");
   init_host_lookup();
@@ -6413,6 +7185,11 @@ var init_producer = __esm(() => {
 });
 
 // src/sdk/client/destinations.ts
+function destinationOf(settings) {
+  if (settings.kafkaBrokers.length === 0)
+    return throughNodes(new Nodes(settings));
+  return settings.node.length === 0 ? throughKafka(settings) : urgentThroughNodes(settings, throughKafka(settings));
+}
 function throughNodes(nodes) {
   const writes = new Map;
   return {
@@ -6420,11 +7197,43 @@ function throughNodes(nodes) {
     send(topic, tasks) {
       const controller = new AbortController;
       writes.set(topic, controller);
-      const read = ({ ids }) => Array.isArray(ids) && ids.length === tasks.length ? ids : undefined;
-      return nodes.requestOnce({ path: "tasks", body: tasksRequest(topic, tasks), read }, controller).finally(() => writes.delete(topic));
+      return nodes.requestOnce(toNodeRequest(topic, tasks), controller).finally(() => writes.delete(topic));
     },
     giveUp: (topic) => writes.get(topic)?.abort(new Error("no answer within timeoutMs")),
     close: async () => nodes.abort()
+  };
+}
+function toNodeRequest(topic, tasks) {
+  const read = ({ ids }) => Array.isArray(ids) && ids.length === tasks.length ? ids : undefined;
+  return { path: "tasks", body: tasksRequest(topic, tasks), read };
+}
+function urgentThroughNodes(settings, kafka) {
+  const nodes = new Nodes(settings);
+  const patienceMs = Math.ceil(Math.min(NODE_MS, settings.timeoutMs / 4));
+  const isAlive = () => nodes.requestOnce({ path: "livez", read: () => true, timeoutMs: patienceMs }).catch(() => false);
+  const pausedUntilMs = new Map;
+  return {
+    ...kafka,
+    async send(topic, tasks) {
+      if (tasks.some(isUrgentTask) && performance.now() >= (pausedUntilMs.get(topic) ?? 0)) {
+        const deadlineMs = performance.now() + patienceMs;
+        let unclear;
+        for (let tries = 0;tries < settings.node.length && performance.now() < deadlineMs; tries++) {
+          const request = { ...toNodeRequest(topic, tasks), timeoutMs: Math.ceil(deadlineMs - performance.now()) };
+          try {
+            return await nodes.requestOnce(request);
+          } catch (error) {
+            if (error instanceof SendError && error.mayBeStored && error.retriable)
+              unclear = error;
+          }
+        }
+        if (unclear !== undefined && await isAlive())
+          throw unclear;
+        pausedUntilMs.set(topic, performance.now() + NODE_PAUSE_MS);
+      }
+      return kafka.send(topic, tasks);
+    },
+    abort: () => nodes.abort()
   };
 }
 function throughKafka(settings) {
@@ -6454,8 +7263,12 @@ function throughKafka(settings) {
     }
   };
 }
+var NODE_MS = 2000, NODE_PAUSE_MS = 1e4;
 var init_destinations = __esm(() => {
   init_kafka_access();
+  init_nodes();
+  init_outgoing_task();
+  init_send_error();
   init_tasks_request();
 });
 
@@ -6481,737 +7294,6 @@ class KeyIds {
   }
 }
 var REMEMBERED_MAX = 1e4, ID_LENGTH_MAX = 1000;
-
-// src/admin/api/fail-over.ts
-var FAIL_OVER_HEADER = "vouch-fail-over";
-
-// src/admin/api/sent-at.ts
-var SENT_AT_HEADER = "vouch-sent-at";
-
-// src/admin/requests/node-request.ts
-function splitLogin(given) {
-  const url = new URL(given);
-  if (url.username + url.password === "")
-    return { url: given, login: "" };
-  return { url: url.origin + url.pathname, login: import_node_querystring.unescape(`${url.username}:${url.password}`) };
-}
-async function fetchFromNode(url, options) {
-  const { token = "", login = "", trust, signal, isDirect = false, body, accept, endsAt } = options;
-  const headers = withUsualHeaders(token === "" ? {} : { authorization: `Bearer ${token}` });
-  if (body !== undefined) {
-    headers.set("content-type", "application/json");
-    headers.set(SENT_AT_HEADER, String(Date.now()));
-  }
-  if (accept !== undefined)
-    headers.set("accept", accept);
-  if (options.canFailOver === true)
-    headers.set(FAIL_OVER_HEADER, "true");
-  const request = { headers, signal: signal ?? null };
-  if (body !== undefined)
-    Object.assign(request, { method: "POST", body, redirect: "manual" });
-  if (login !== "")
-    headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);
-  if (login !== "" && token !== "") {
-    headers.set("vouch-token", token);
-    request.redirect = "manual";
-  }
-  if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, "")))
-    request.proxy = false;
-  for (;; ) {
-    const response = await (url.protocol === "https:" && trust ? trust.fetch(url, request) : directFetch(url, request));
-    const pauseMs = response.status === 429 ? Number(response.headers.get("retry-after")) * 1000 : 0;
-    if (!(pauseMs > 0) || performance.now() + pauseMs >= endsAt)
-      return response;
-    await response.body?.cancel();
-    await import_promises3.setTimeout(pauseMs, undefined, { signal });
-  }
-}
-var import_node_querystring, import_promises3;
-var init_node_request = __esm(() => {
-  import_node_querystring = require("node:querystring");
-  import_promises3 = require("node:timers/promises");
-  init_direct_fetch();
-  init_errors();
-  init_address();
-  init_values();
-});
-
-// src/admin/requests/node-trust.ts
-class NodeTrust {
-  #options;
-  #agent = null;
-  constructor(options) {
-    this.#options = options;
-  }
-  async fetch(url, init) {
-    const { files, serverName, targetsOwnNode = false } = this.#options;
-    const own = this.#options.own?.() ?? null;
-    const name = serverName || (own === null ? "" : firstName(own));
-    const ca = (files.options().ca ?? "") + (targetsOwnNode && own !== null ? own.toString() : "");
-    const signed = { rejectUnauthorized: true, ...ca !== "" && { ca, allowPartialTrustChain: true } };
-    const checkServerIdentity = (host, { raw }) => nameError(new import_node_crypto7.X509Certificate(raw), [host.replace(/^\[|\]$/g, ""), name]);
-    const tls = name === "" ? signed : { ...signed, checkServerIdentity };
-    try {
-      if (process.versions["bun"] === undefined)
-        return await directFetch(url, init, { ...tls, agent: this.#agent ??= new import_node_https3.Agent(KEEP_ALIVE) });
-      if (name === "" || import_node_net5.isIP(name) !== 0)
-        return await fetch(url, { ...init, tls });
-      return await fetch(url, { ...init, tls: { ...signed, serverName: name } }).catch((error) => Object(error).code === WRONG_NAME ? fetch(url, { ...init, tls }) : Promise.reject(error));
-    } catch (error) {
-      const cause = this.#describeHandshakeError(error);
-      throw cause === null ? error : Object.assign(new Error(cause), { code: NO_HANDSHAKE });
-    }
-  }
-  #describeHandshakeError(thrown) {
-    const { code, mismatch = "its certificate is for another name" } = Object(thrown);
-    if (code === "EPROTO")
-      return "the TLS handshake failed; if it has no certificate, its URL begins with http://";
-    if (code !== WRONG_NAME)
-      return tlsCause(thrown, this.#options.files);
-    return `${mismatch}; give a name that it has in ${this.#options.files.option("server-name")}`;
-  }
-}
-function nameError(certificate, names) {
-  if (names.some((name) => isFor(certificate, name)))
-    return;
-  const mismatch = `its certificate is for ${certificate.subjectAltName ?? "no name"}, not for ${names.join(" or ")}`;
-  return Object.assign(new Error(mismatch), { code: WRONG_NAME, mismatch });
-}
-function isFor(certificate, name) {
-  return (import_node_net5.isIP(name) === 0 ? certificate.checkHost(name, { subject: "never" }) : certificate.checkIP(name)) !== undefined;
-}
-function firstName({ subjectAltName = "" }) {
-  const names = [...subjectAltName.matchAll(/(?:^|, )(?:DNS|IP Address):([\w*.:-]+)(?=, |$)/g)].map((match) => match[1]);
-  const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
-  return first.replace(/^\*/, "node");
-}
-var import_node_crypto7, import_node_https3, import_node_net5, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", NO_HANDSHAKE = "NO_HANDSHAKE";
-var init_node_trust = __esm(() => {
-  import_node_crypto7 = require("node:crypto");
-  import_node_https3 = require("node:https");
-  import_node_net5 = require("node:net");
-  init_direct_fetch();
-  init_tls_cause();
-});
-
-// src/config/kafka-options.ts
-function entry(environment, type, fallback, description) {
-  const isSecret = type === secret;
-  const common = serverOption(`KAFKA_${environment}`, type, fallback, description);
-  return isSecret ? { ...common, secret: true, followsFile: true } : common;
-}
-function flagOf(key) {
-  return `--${flagName(key, kafkaOptions[key])}`;
-}
-function kafkaViolations(config, given, nameOf = flagOf) {
-  const violations = [];
-  const set = (keys) => keys.filter((key) => config[key] !== "");
-  const names = (keys, word = "and") => keys.map(nameOf).join(` ${word} `) || "none";
-  const refuse = (keys, expected, got) => {
-    const found = set(keys);
-    if (found.length > 0)
-      violations.push(`${names(found)} ${found.length > 1 ? "are" : "is"} given: expected ${expected}, got ${got}`);
-  };
-  const need = (subject, keys) => {
-    const missing = keys.filter((key) => config[key] === "");
-    if (missing.length > 0)
-      violations.push(`${subject}: expected ${names(keys)}, got no ${names(missing, "and no")}`);
-  };
-  const mechanism = config.kafkaSaslMechanism;
-  const option = nameOf("kafkaSaslMechanism");
-  if (given.has("kafkaTls") && !config.kafkaTls)
-    refuse(["kafkaCaFile", "kafkaCertFile"], "TLS", `${nameOf("kafkaTls")} switched off`);
-  if (config.kafkaCertFile === "")
-    refuse(["kafkaKeyFile", "kafkaKeyPassword"], `${nameOf("kafkaCertFile")} as well`, "none");
-  if (mechanism === "none" || mechanism === "oauthbearer")
-    refuse(PASSWORD, `${option} plain, scram-sha-256 or scram-sha-512`, mechanism);
-  else
-    need(`${option} ${mechanism} needs a name and a password`, PASSWORD);
-  if (mechanism !== "oauthbearer") {
-    const more = Object.keys(config.kafkaOauthExtensions).length > 0 ? ["kafkaOauthExtensions"] : [];
-    refuse([...TOKEN_SOURCES, ...TOKEN_SERVICE_KEYS, ...more], `${option} oauthbearer`, mechanism);
-    return violations;
-  }
-  if (set(TOKEN_SOURCES).length !== 1)
-    violations.push(`${option} oauthbearer: expected one of ${names(TOKEN_SOURCES, "or")}, got ${names(set(TOKEN_SOURCES))}`);
-  if (config.kafkaOauthTokenUrl === "")
-    refuse(TOKEN_SERVICE_KEYS, `${nameOf("kafkaOauthTokenUrl")} as well`, "none");
-  else
-    need(nameOf("kafkaOauthTokenUrl"), CLIENT);
-  if (/^http:/i.test(config.kafkaOauthTokenUrl))
-    refuse(["kafkaOauthCaFile"], `https:// in ${nameOf("kafkaOauthTokenUrl")}`, "http://");
-  return violations;
-}
-function isUrl(address) {
-  return Boolean(URL.parse(address)?.host);
-}
-var secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, TOKEN_SERVICE_KEYS, TOKEN_SOURCES;
-var init_kafka_options = __esm(() => {
-  init_option();
-  init_option_types();
-  secret = {
-    placeholder: "TEXT",
-    parse(raw) {
-      if (typeof raw === "string")
-        return { ok: true, value: raw };
-      const { file } = Object(raw);
-      return typeof file === "string" && file !== "" ? { ok: true, value: { file } } : { ok: false, expected: "a text" };
-    }
-  };
-  provider = {
-    placeholder: "MODULE",
-    parse: (raw) => typeof raw === "function" || filePath.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" }
-  };
-  url = {
-    placeholder: "URL",
-    parse(raw) {
-      const parsed = name("URL", /^https?:\/\/[^\s/@]+([/?]\S*)?$/i, "").parse(raw);
-      return parsed.ok && isUrl(parsed.value) ? parsed : { ok: false, expected: "a URL that begins with https:// or http://, without a name and a password" };
-    }
-  };
-  extensions = {
-    placeholder: "NAME=VALUE,…",
-    parse(raw) {
-      const pairOf = (item) => item.split(/=(.*)/s, 2).map((part) => part.trim());
-      const pairs = typeof raw === "string" ? raw.split(",").filter(Boolean).map(pairOf) : Object.entries(Object(raw));
-      const isValid = ([key, value]) => /^(?!auth$)[A-Za-z]+$/.test(String(key)) && typeof value === "string" && /^[ -~]+$/.test(value);
-      return (typeof raw === "string" || typeof raw === "object") && pairs.every(isValid) ? { ok: true, value: Object.fromEntries(pairs) } : { ok: false, expected: "pairs such as logicalCluster=lkc-1,identityPoolId=pool-1, with letters as names" };
-    },
-    format: () => ""
-  };
-  kafkaOptions = {
-    kafkaBrokers: {
-      ...entry("BROKERS", addressList, [], "Kafka brokers"),
-      defaultText: "none: the embedded log"
-    },
-    kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),
-    kafkaCaFile: {
-      ...entry("CA_FILE", filePath, "", "PEM file with the CAs that sign the brokers' certificates"),
-      defaultText: "the system's CAs"
-    },
-    kafkaCertFile: entry("CERT_FILE", filePath, "", "PEM file with the client certificate for the brokers, and its chain"),
-    kafkaKeyFile: {
-      ...entry("KEY_FILE", filePath, "", "PEM file with the key of that certificate"),
-      defaultText: "the certificate's file"
-    },
-    kafkaKeyPassword: entry("KEY_PASSWORD", secret, "", "password of that key, if it is encrypted"),
-    kafkaSaslMechanism: entry("SASL_MECHANISM", choice(["none", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"]), "none", "how to authenticate at the brokers"),
-    kafkaSaslUsername: entry("SASL_USERNAME", text("NAME"), "", "user name at the brokers"),
-    kafkaSaslPassword: entry("SASL_PASSWORD", secret, "", "password at the brokers"),
-    kafkaOauthTokenUrl: entry("OAUTH_TOKEN_URL", url, "", "token service that gives tokens for client credentials"),
-    kafkaOauthClientId: entry("OAUTH_CLIENT_ID", text("NAME"), "", "client id at the token service"),
-    kafkaOauthClientSecret: entry("OAUTH_CLIENT_SECRET", secret, "", "client secret at the token service"),
-    kafkaOauthScope: entry("OAUTH_SCOPE", text("TEXT"), "", "scopes to ask the token service for, with spaces between"),
-    kafkaOauthAudience: entry("OAUTH_AUDIENCE", text("TEXT"), "", "audience to ask the token service for"),
-    kafkaOauthCaFile: {
-      ...entry("OAUTH_CA_FILE", filePath, "", "PEM file with the CAs that sign the token service's certificate"),
-      defaultText: "the system's CAs"
-    },
-    kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", filePath, "", "file with a token, which another program renews"),
-    kafkaOauthProvider: entry("OAUTH_PROVIDER", provider, "", "module whose default export is a function that returns a token; in code also the function itself"),
-    kafkaOauthExtensions: entry("OAUTH_EXTENSIONS", extensions, {}, "SASL extensions to send with each token")
-  };
-  PASSWORD = ["kafkaSaslUsername", "kafkaSaslPassword"];
-  CLIENT = ["kafkaOauthClientId", "kafkaOauthClientSecret"];
-  TOKEN_SERVICE_KEYS = [...CLIENT, "kafkaOauthScope", "kafkaOauthAudience", "kafkaOauthCaFile"];
-  TOKEN_SOURCES = ["kafkaOauthTokenUrl", "kafkaOauthTokenFile", "kafkaOauthProvider"];
-});
-
-// src/tasks/sending/send-queue.ts
-class SendQueue {
-  #destination;
-  #bytesMax;
-  #queues = new Map;
-  #bytes = 0;
-  #unfinishedParts = 0;
-  #sweep;
-  #onIdle;
-  #closing = null;
-  constructor(destination, { bytesMax = QUEUE_BYTES_MAX } = {}) {
-    this.#destination = destination;
-    this.#bytesMax = bytesMax;
-  }
-  send(topic, tasks, timeoutMs, isAbandoned) {
-    return this.#send(topic, tasks, { timeoutMs, isBulk: false, isAbandoned });
-  }
-  sendBulk(topic, tasks, timeoutMs) {
-    return this.#send(topic, tasks, { timeoutMs, isBulk: true });
-  }
-  async #send(topic, tasks, patience) {
-    const slices = tasks.length === 1 ? [tasks.slice()] : split(tasks, estimateRecordBytes, WRITE_LIMITS);
-    const parts = slices.map((own) => ({ tasks: own, bytes: totalBytes(own) }));
-    const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
-    if (refusal !== null)
-      throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
-    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, patience)));
-    if (ends.length === 1 && "ids" in ends[0])
-      return ends[0].ids;
-    const failed = ends.find((end) => "error" in end);
-    if (failed === undefined)
-      return ends.flatMap((end) => "ids" in end ? end.ids : []);
-    const mayBeStored = ends.some((end) => "ids" in end || end.mayBeStored);
-    const isStored = parts.flatMap((part, index) => part.tasks.map(() => "ids" in ends[index]));
-    const unconfirmed = [...tasks.keys()].filter((index) => !isStored[index]);
-    throw buildSendError(topic, tasks, failed.error, { mayBeStored, unconfirmed });
-  }
-  close() {
-    this.#closing ??= this.#close();
-    return this.#closing;
-  }
-  abort(why) {
-    const error = new VouchError("closed", why);
-    for (const { parts } of this.#queues.values())
-      for (const part of parts)
-        this.#fail(part, error);
-    return this.close();
-  }
-  async #close() {
-    if (this.#unfinishedParts > 0)
-      await new Promise((resolve) => this.#onIdle = resolve);
-    this.#destination.abort?.();
-    await this.#destination.close();
-  }
-  #findQueueError(bytes) {
-    if (this.#closing !== null)
-      return new VouchError("closed", "the client is closed");
-    if (this.#bytes === 0 || this.#bytes + bytes <= this.#bytesMax)
-      return null;
-    return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${this.#bytesMax} may`);
-  }
-  #add(topic, { tasks, bytes }, patience) {
-    return new Promise((resolve) => {
-      const part = {
-        tasks,
-        bytes,
-        timeoutMs: patience.timeoutMs,
-        isBulk: patience.isBulk,
-        isAbandoned: patience.isAbandoned,
-        queuedAtMs: performance.now(),
-        resolve,
-        mayBeStored: false,
-        isBeingWritten: false,
-        hasEnded: false
-      };
-      this.#bytes += bytes;
-      if (this.#unfinishedParts++ === 0)
-        this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
-      const queue = this.#queues.get(topic);
-      if (queue === undefined)
-        this.#run(topic, {
-          parts: [part],
-          sharedMax: Infinity,
-          failures: 0,
-          lastFailure: "",
-          storedAtMs: -Infinity
-        });
-      else
-        queue.parts.push(part);
-    });
-  }
-  async #run(topic, queue) {
-    this.#queues.set(topic, queue);
-    while (queue.parts.length > 0) {
-      await this.#write(topic, queue);
-      queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
-      if (queue.failures === 0 || queue.parts.length === 0)
-        continue;
-      const pauseMs = Math.min(BACKOFF_MAX_MS2, BACKOFF_MIN_MS2 * 2 ** queue.failures) * (0.5 + Math.random() / 2);
-      await import_promises4.setTimeout(pauseMs, undefined, { ref: false });
-    }
-    this.#queues.delete(topic);
-  }
-  async #write(topic, queue) {
-    let parts = [];
-    try {
-      await this.#destination.prepare?.(topic);
-      parts = nextParts(queue);
-      if (parts.some(({ isAbandoned }) => isAbandoned !== undefined))
-        parts = await this.#dropAbandoned(parts);
-      if (parts.length === 0)
-        return;
-      for (const part of parts)
-        part.isBeingWritten = true;
-      const tasks = parts.flatMap((part) => part.tasks);
-      const ids = await this.#destination.send(topic, tasks) ?? idsOf(tasks);
-      let at = 0;
-      for (const part of parts)
-        this.#end(part, { ids: ids.slice(at, at += part.tasks.length) });
-      Object.assign(queue, { sharedMax: queue.sharedMax * 2, failures: 0, lastFailure: "" });
-      queue.storedAtMs = performance.now();
-    } catch (thrown) {
-      this.#onWriteFailed(queue, parts, thrown);
-    }
-  }
-  async #dropAbandoned(parts) {
-    const answers = await Promise.all(parts.map(async ({ isAbandoned }) => isAbandoned?.()));
-    for (const [index, part] of parts.entries())
-      if (answers[index])
-        this.#fail(part, new VouchError("unavailable", "the caller has left"));
-    return parts.filter(({ hasEnded }) => !hasEnded);
-  }
-  #onWriteFailed(queue, parts, thrown) {
-    const error = thrown instanceof VouchError ? thrown : new VouchError("task-log", describeError(thrown));
-    for (const part of parts) {
-      part.isBeingWritten = false;
-      part.mayBeStored ||= !(error instanceof SendError) || error.mayBeStored;
-      if (part.mayBeStored && part.tasks.some(({ id }) => id === null))
-        this.#fail(part, error);
-    }
-    queue.failures = error.retriable ? queue.failures + 1 : 0;
-    const mayBeOneTask = error instanceof SendError ? error.code === "usage" : mayBeOneRecord(error);
-    if (error.retriable)
-      queue.lastFailure = error.message;
-    else if (parts.length > 1 && mayBeOneTask)
-      queue.sharedMax = parts.length >> 1;
-    else
-      for (const part of parts.length > 0 ? parts : queue.parts)
-        this.#fail(part, error);
-  }
-  #endLateParts() {
-    const now = performance.now();
-    for (const [topic, queue] of this.#queues) {
-      const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
-      if (late.length === 0)
-        continue;
-      const why = queue.lastFailure || (this.#destination.describeProblem?.() ?? "");
-      for (const part of late) {
-        const message = `no success within ${Math.round(part.timeoutMs)} ms${why === "" ? "" : `: ${why}`}`;
-        this.#fail(part, new VouchError("unavailable", message));
-      }
-      queue.parts = queue.parts.filter(({ hasEnded }) => !hasEnded);
-      if (late.some(isInWrite) && !queue.parts.some(isInWrite))
-        this.#destination.giveUp?.(topic);
-    }
-  }
-  #fail(part, error) {
-    this.#end(part, { error, mayBeStored: part.mayBeStored || part.isBeingWritten });
-  }
-  #end(part, end) {
-    if (part.hasEnded)
-      return;
-    part.hasEnded = true;
-    part.resolve(end);
-    this.#bytes -= part.bytes;
-    if (--this.#unfinishedParts > 0)
-      return;
-    clearInterval(this.#sweep);
-    this.#onIdle?.();
-  }
-}
-function deadlineOf({ queuedAtMs, timeoutMs, isBulk }, { storedAtMs }) {
-  return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
-}
-function isInWrite({ isBeingWritten }) {
-  return isBeingWritten;
-}
-function nextParts({ parts, sharedMax }) {
-  const next = [];
-  let count = 0;
-  let bytes = 0;
-  for (const part of parts) {
-    if (part.hasEnded)
-      continue;
-    count += part.tasks.length;
-    bytes += part.bytes;
-    const isFull = next.length >= sharedMax || count > WRITE_LIMITS.countMax || bytes > WRITE_LIMITS.bytesMax;
-    if (isFull && next.length > 0)
-      break;
-    next.push(part);
-  }
-  return next;
-}
-function totalBytes(tasks) {
-  return tasks.reduce((sum, task) => sum + estimateRecordBytes(task), 0);
-}
-function idsOf(tasks) {
-  return tasks.map(({ id }) => id ?? "");
-}
-function buildSendError(topic, tasks, cause, { mayBeStored, unconfirmed }) {
-  const state = mayBeStored ? "may or may not be stored" : "not stored";
-  const some = unconfirmed.length < tasks.length ? `${unconfirmed.length} of ` : "";
-  const what = tasks.length === 1 ? `the task for ${topic}` : `${some}${tasks.length} tasks for ${topic}`;
-  const verb = mayBeStored ? "" : tasks.length === 1 ? " is" : " are";
-  const message = `${what}${verb} ${state}: ${cause.message}`;
-  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, unconfirmed, cause });
-}
-var import_promises4, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS2 = 25, BACKOFF_MAX_MS2 = 1000;
-var init_send_queue = __esm(() => {
-  import_promises4 = require("node:timers/promises");
-  init_errors();
-  init_split();
-  init_send_error();
-  WRITE_LIMITS = { countMax: 1000, bytesMax: 524288 };
-});
-
-// src/sdk/client/options.ts
-function clientSettings(options) {
-  if (!isJsonObject(options))
-    throw new ConfigurationError([`createClient: expected { kafkaBrokers } or { node }, got ${safelyShown(options)}`]);
-  const violations = Object.keys(options).filter((name) => !Object.hasOwn(OPTIONS, name)).map((name) => `unknown option ${shown(name)}; known are ${Object.keys(OPTIONS).join(", ")}`);
-  const entries = Object.entries(OPTIONS).map(([name, { type, default: fallback, secret }]) => {
-    const given = options[name];
-    if (given === undefined || given === fallback)
-      return [name, fallback];
-    const parsed = type.parse(given);
-    if (parsed.ok)
-      return [name, parsed.value];
-    violations.push(`${name}: expected ${parsed.expected}, got ${secret ? "something else" : safelyShown(given)}`);
-    return [name, fallback];
-  });
-  const settings = Object.fromEntries(entries);
-  if (violations.length === 0)
-    violations.push(...relationViolations(settings, options));
-  if (violations.length > 0)
-    throw new ConfigurationError(violations);
-  return { ...settings, cancelTimeoutMs: options["timeoutMs"] === undefined ? CANCEL_TIMEOUT_MS : settings.timeoutMs };
-}
-function relationViolations(settings, options) {
-  if (settings.kafkaBrokers.length + settings.node.length === 0)
-    return ["expected kafkaBrokers, node or both, got neither"];
-  if (settings.adminToken !== "" && settings.clientToken !== "")
-    return ["expected adminToken or clientToken, got both"];
-  return kafkaViolations(settings, new Set(Object.keys(options).filter((key) => options[key] !== undefined)), String);
-}
-function option(fallback, expected, read) {
-  const parse = (given) => {
-    const value = read(given);
-    return value === undefined ? { ok: false, expected } : { ok: true, value };
-  };
-  return { default: fallback, type: { parse } };
-}
-function parseToken2(given) {
-  const token = asText(given)?.trim();
-  return token !== undefined && /^[!-~]*$/.test(token) ? token : undefined;
-}
-function asText(given) {
-  return typeof given === "string" ? given : undefined;
-}
-function safelyShown(given) {
-  if (Array.isArray(given))
-    return `[${given.slice(0, 10).map(safelyShown).join(", ")}]`;
-  const value = given instanceof URL ? given.href : given;
-  return shown(typeof value === "string" ? value.replace(/[^/]*@/g, "…@") : value);
-}
-function wholeNumber(byDefault, max) {
-  const fits = (given) => Number.isInteger(given) && Number(given) >= 1 && Number(given) <= max;
-  return option(byDefault, `a whole number from 1 to ${max}`, (given) => fits(given) ? given : undefined);
-}
-function parseUrls(given) {
-  const list = Array.isArray(given) ? given : asText(given)?.split(",") ?? [given];
-  const urls = list.flatMap((each) => parseUrl(each instanceof URL ? each.href : asText(each)?.trim()) ?? []);
-  return urls.length === list.length ? urls : undefined;
-}
-function parseUrl(address = "") {
-  const url = URL.parse(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
-  if (url === null || !/^https?:$/.test(url.protocol) || url.search !== "")
-    return null;
-  url.pathname = url.pathname.replace(/\/*$/, "/");
-  return url;
-}
-var TIMEOUT, CANCEL_TIMEOUT_MS = 60000, TOKEN, OWN2, OPTIONS;
-var init_options = __esm(() => {
-  init_kafka_options();
-  init_option_types();
-  init_errors();
-  init_values();
-  init_send_queue();
-  TIMEOUT = wholeNumber(30000, 86400000);
-  TOKEN = {
-    ...option("", "a text without spaces, or a function that returns it", (given) => typeof given === "function" ? given : parseToken2(given)),
-    secret: true
-  };
-  OWN2 = {
-    node: option([], "a URL like http://127.0.0.1:7480, or a list of them", parseUrls),
-    adminToken: TOKEN,
-    clientToken: TOKEN,
-    httpCaFile: option("", "the path of a file", asText),
-    httpServerName: { default: "", type: hostName },
-    timeoutMs: TIMEOUT,
-    queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER)
-  };
-  OPTIONS = { ...kafkaOptions, ...OWN2 };
-});
-
-// src/sdk/client/nodes.ts
-class Nodes {
-  #settings;
-  #trust;
-  #inFlight = new Set;
-  #current;
-  #hasLostContact = false;
-  #failOvers = 0;
-  #noFailOverUntilMs = -Infinity;
-  constructor(settings) {
-    const { httpCaFile: caFile, httpServerName: serverName } = settings;
-    this.#trust = new NodeTrust({
-      files: new TlsFiles({ prefix: "http", caFile, certFile: "", keyFile: "" }),
-      serverName
-    });
-    this.#settings = settings;
-    this.#current = Math.floor(Math.random() * settings.node.length);
-  }
-  async request(request, deadlineMs) {
-    for (let pauseMs = PAUSE_MIN_MS;; pauseMs = Math.min(PAUSE_MAX_MS2, 2 * pauseMs)) {
-      const timeoutMs = Math.ceil(deadlineMs - performance.now());
-      try {
-        return await this.requestOnce({ ...request, timeoutMs: Math.max(timeoutMs, PAUSE_MIN_MS) });
-      } catch (thrown) {
-        const { code, message, retriable } = thrown;
-        if (!retriable || performance.now() + pauseMs >= deadlineMs)
-          throw new VouchError(code, message);
-      }
-      await import_promises5.setTimeout(pauseMs);
-    }
-  }
-  async reconnect() {
-    if (this.#hasLostContact)
-      await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
-  }
-  requestOnce(asked, controller = new AbortController) {
-    return this.#send(asked, this.#current, controller);
-  }
-  async requestHedged(asked) {
-    const index = this.#current;
-    const next = (index + 1) % this.#settings.node.length;
-    const [ofFirst, ofSecond] = [new AbortController, new AbortController];
-    const first = this.#send(asked, index, ofFirst);
-    if (next === index || await endsWithin(first, HEDGE_AFTER_MS))
-      return first;
-    const second = this.#send(asked, next, ofSecond);
-    try {
-      return await Promise.any([first, second]).catch(() => first);
-    } finally {
-      ofSecond.abort();
-      await Promise.allSettled([second]);
-      ofFirst.abort();
-      await Promise.allSettled([first]);
-    }
-  }
-  async #send(asked, index, controller) {
-    const { path, body, read, onLine, signal, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
-    const { node } = this.#settings;
-    const url = node[index];
-    const { url: base, login } = splitLogin(url.href);
-    const request = { token: this.#token(), endsAt: 0, ...body === undefined ? {} : { body: JSON.stringify(body) } };
-    const abortAfter = (ms) => setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
-    const timer = abortAfter(timeoutMs);
-    const silence = abortAfter(SILENCE_MS);
-    this.#inFlight.add(controller);
-    signal?.addEventListener("abort", () => controller.abort(new Error("the answer is no longer needed")));
-    try {
-      const response = await fetchFromNode(new URL(path, base), {
-        ...request,
-        login,
-        trust: this.#trust,
-        canFailOver: performance.now() >= this.#noFailOverUntilMs,
-        signal: controller.signal
-      });
-      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh(), onLine));
-      this.#hasLostContact = false;
-      const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
-      if (answer === undefined)
-        throw errorForResponse(url, response.status, fields, node.length > 1);
-      if (!takesAnyStatus)
-        this.#failOvers = 0;
-      return answer;
-    } catch (thrown) {
-      const why = controller.signal.aborted ? controller.signal.reason.message : describeError(thrown);
-      const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
-      if (signal?.aborted)
-        throw error;
-      this.#hasLostContact = error !== thrown;
-      if (error.retriable && this.#current === index)
-        this.#failOver();
-      throw error;
-    } finally {
-      clearTimeout(timer);
-      clearTimeout(silence);
-      this.#inFlight.delete(controller);
-    }
-  }
-  #failOver() {
-    const { length } = this.#settings.node;
-    this.#current = (this.#current + 1) % length;
-    if (++this.#failOvers < Math.max(FAIL_OVERS_MIN, length))
-      return;
-    this.#failOvers = 0;
-    this.#noFailOverUntilMs = performance.now() + NO_FAIL_OVER_MS;
-  }
-  abort() {
-    for (const controller of this.#inFlight)
-      controller.abort(new Error("the client was closed"));
-  }
-  #token() {
-    const { adminToken, clientToken } = this.#settings;
-    const [name, given] = clientToken === "" ? ["adminToken", adminToken] : ["clientToken", clientToken];
-    let token;
-    try {
-      token = typeof given === "string" ? given : parseToken2(given());
-    } catch (thrown) {
-      throw new SendError("configuration", `${name} threw: ${describeError(thrown)}`);
-    }
-    if (token !== undefined)
-      return token;
-    throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
-  }
-}
-async function readLastLine({ body, ok }, onChunk, onLine) {
-  const decoder = new TextDecoder;
-  let [last, unfinished] = ["", ""];
-  for await (const chunk of body ?? []) {
-    onChunk();
-    const lines = decoder.decode(chunk, { stream: true }).split(`
-`);
-    lines[0] = unfinished + lines[0];
-    unfinished = lines.pop();
-    for (const line of lines.filter((each) => each.trim() !== "")) {
-      last = line;
-      if (ok)
-        onLine?.(parseObjectOrEmpty(line));
-    }
-  }
-  return unfinished.trim() === "" ? last : unfinished;
-}
-function errorForResponse(url, status, fields, hasOthers) {
-  const { error, mayBeStored, paths } = fields;
-  if (paths !== undefined)
-    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
-  const code = status >= 500 ? "unavailable" : CODES[status] ?? "protocol";
-  const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
-  const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";
-  const mayHaveActed = status < 300 || status >= 500;
-  return new SendError(code, `${url.host} answered ${status}${why}${advice}`, {
-    mayBeStored: typeof mayBeStored === "boolean" ? mayBeStored : mayHaveActed
-  });
-}
-function errorForNoResponse(url, why, thrown) {
-  const { code, cause } = thrown;
-  const found = [code, cause?.code].map(String).find((each) => NOT_CONNECTED.test(each));
-  const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
-  return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
-}
-var import_promises5, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, FAIL_OVERS_MIN = 3, NO_FAIL_OVER_MS = 5000, NOT_CONNECTED, CODES;
-var init_nodes = __esm(() => {
-  import_promises5 = require("node:timers/promises");
-  init_node_request();
-  init_node_trust();
-  init_errors();
-  init_tls_files();
-  init_values();
-  init_options();
-  init_send_error();
-  NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
-  CODES = {
-    400: "usage",
-    401: "refused",
-    403: "refused",
-    404: "task-log",
-    408: "unavailable",
-    413: "usage",
-    422: "usage",
-    429: "unavailable"
-  };
-});
 
 // src/admin/requests/id-for-url.ts
 function idForUrl(id) {
@@ -7744,8 +7826,7 @@ function createClient2(options) {
   const settings = clientSettings(options);
   const { timeoutMs } = settings;
   const askers = settings.node.length === 0 ? null : createAskers(settings);
-  const destination = settings.kafkaBrokers.length === 0 ? throughNodes(new Nodes(settings)) : throughKafka(settings);
-  const sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax });
+  const sendQueue = new SendQueue(destinationOf(settings), { bytesMax: settings.queueBytesMax });
   const nodeCalls = new Set;
   const delayed = new Set;
   const keyIds = new KeyIds;
@@ -8705,7 +8786,7 @@ function listHeaders(record) {
 function isBookkeepingHeader(name) {
   return OWN_HEADERS.has(name.toLowerCase()) || name.startsWith(CONNECT_PREFIX);
 }
-var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, RENEWAL_HEADER, RETRYING_SINCE_HEADER, MOVED_HEADER, OWN_HEADERS, REASONS;
+var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, RENEWAL_HEADER, RETRYING_SINCE_HEADER, MOVED_HEADER, WAITING_SINCE_HEADER, OWN_HEADERS, REASONS;
 var init_dead_letter = __esm(() => {
   init_identity();
   init_headers2();
@@ -8749,6 +8830,7 @@ var init_dead_letter = __esm(() => {
   RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
   RETRYING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-retrying-since`;
   MOVED_HEADER = `${CONNECT_PREFIX}vouch-moved`;
+  WAITING_SINCE_HEADER = `${CONNECT_PREFIX}vouch-waiting-since`;
   OWN_HEADERS = new Set(Object.values(DeadLetterHeader));
   REASONS = {
     attempts: "every attempt failed",
@@ -8758,84 +8840,6 @@ var init_dead_letter = __esm(() => {
     unknown: "nobody can say whether it ran",
     conflict: "its task id was executed with another payload"
   };
-});
-
-// src/tasks/records/redrive.ts
-function parseRedriveHeaders(headers, topic) {
-  if (!Object.keys(headers).some(hasVouchPrefix))
-    return null;
-  const text = (name) => readHeaderText(headers, name);
-  const taskId = findHeader(headers, DeadLetterHeader.taskId);
-  const group = text(DeadLetterHeader.group);
-  const decision = text(DeadLetterHeader.decision);
-  const named = text(DeadLetterHeader.origin);
-  if (taskId === undefined && group + decision + named === "")
-    return null;
-  const originText = POSITION.test(named) ? named : POSITION.exec(CONNECT_ORIGIN.map(text).join(":"))?.[0];
-  const origin = parsePosition(originText ?? DEFAULT_ID.exec(text(DeadLetterHeader.taskId))?.slice(1).join("") ?? "", topic);
-  if (origin === null && originText !== undefined)
-    return null;
-  const parkedAt = parseAnyPosition(text(DeadLetterHeader.parkedAt), topic) ?? origin;
-  const dedupEpoch = text(DeadLetterHeader.dedupEpoch);
-  const reason = text(DeadLetterHeader.reason);
-  return {
-    taskId,
-    origin,
-    parkedAt,
-    group,
-    dedupEpoch,
-    firstEpoch: text(DeadLetterHeader.firstEpoch),
-    reason,
-    decision
-  };
-}
-function parsePosition(text, topic) {
-  const position = parseAnyPosition(text, topic);
-  return position !== null && position[0] < LATER_FROM ? position : null;
-}
-function parseAnyPosition(text, topic) {
-  const match = POSITION.exec(text);
-  if (match === null || Number(match[2]) >= LATER_FROM)
-    return null;
-  return [(match[1] === topic ? 0 : LATER_FROM) + Number(match[2]), Number(match[3])];
-}
-function headersForUserCode(record, topic) {
-  if (isPlainRecord(record))
-    return ownHeaders(record);
-  const { [PARENT_HEADER]: _, [GENERATED_ID_HEADER]: _id, ...headers } = ownHeaders(record);
-  if (parseRedriveHeaders(headers, topic) === null)
-    return headers;
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !HIDDEN.has(name.toLowerCase())));
-}
-var CONNECT_ORIGIN, POSITION, DEFAULT_ID, MAY_HAVE_RUN_REASONS, HIDDEN;
-var init_redrive = __esm(() => {
-  init_own_record();
-  init_identity();
-  init_headers2();
-  init_generated_id();
-  init_dead_letter();
-  CONNECT_ORIGIN = ["topic", "partition", "offset"].map((name) => CONNECT_PREFIX + name);
-  POSITION = /^(.+):(\d{1,5}):(\d{1,15})$/;
-  DEFAULT_ID = /^([^@]+)@[^:]+(:\d+:\d+)$/;
-  MAY_HAVE_RUN_REASONS = new Set([
-    "unknown",
-    "poison",
-    "maybe-duplicate",
-    "later-unclear",
-    "hangs"
-  ]);
-  HIDDEN = new Set([
-    DeadLetterHeader.taskId,
-    DeadLetterHeader.origin,
-    DeadLetterHeader.group,
-    DeadLetterHeader.decision,
-    DeadLetterHeader.overruled,
-    DeadLetterHeader.parkedAt,
-    DeadLetterHeader.laterPosition,
-    REPLAY_HEADER,
-    RERUN_HEADER,
-    STACK_HEADER
-  ]);
 });
 
 // src/core/protocol/outcomes.ts
@@ -8990,6 +8994,84 @@ var init_decision_key = __esm(() => {
   init_values();
 });
 
+// src/tasks/records/redrive.ts
+function parseRedriveHeaders(headers, topic) {
+  if (!Object.keys(headers).some(hasVouchPrefix))
+    return null;
+  const text = (name) => readHeaderText(headers, name);
+  const taskId = findHeader(headers, DeadLetterHeader.taskId);
+  const group = text(DeadLetterHeader.group);
+  const decision = text(DeadLetterHeader.decision);
+  const named = text(DeadLetterHeader.origin);
+  if (taskId === undefined && group + decision + named === "")
+    return null;
+  const originText = POSITION.test(named) ? named : POSITION.exec(CONNECT_ORIGIN.map(text).join(":"))?.[0];
+  const origin = parsePosition(originText ?? DEFAULT_ID.exec(text(DeadLetterHeader.taskId))?.slice(1).join("") ?? "", topic);
+  if (origin === null && originText !== undefined)
+    return null;
+  const parkedAt = parseAnyPosition(text(DeadLetterHeader.parkedAt), topic) ?? origin;
+  const dedupEpoch = text(DeadLetterHeader.dedupEpoch);
+  const reason = text(DeadLetterHeader.reason);
+  return {
+    taskId,
+    origin,
+    parkedAt,
+    group,
+    dedupEpoch,
+    firstEpoch: text(DeadLetterHeader.firstEpoch),
+    reason,
+    decision
+  };
+}
+function parsePosition(text, topic) {
+  const position = parseAnyPosition(text, topic);
+  return position !== null && position[0] < LATER_FROM ? position : null;
+}
+function parseAnyPosition(text, topic) {
+  const match = POSITION.exec(text);
+  if (match === null || Number(match[2]) >= LATER_FROM)
+    return null;
+  return [(match[1] === topic ? 0 : LATER_FROM) + Number(match[2]), Number(match[3])];
+}
+function headersForUserCode(record, topic) {
+  if (isPlainRecord(record))
+    return ownHeaders(record);
+  const { [PARENT_HEADER]: _, [GENERATED_ID_HEADER]: _id, [BYPASSED_HEADER]: _by, ...headers } = ownHeaders(record);
+  if (parseRedriveHeaders(headers, topic) === null)
+    return headers;
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !HIDDEN.has(name.toLowerCase())));
+}
+var CONNECT_ORIGIN, POSITION, DEFAULT_ID, MAY_HAVE_RUN_REASONS, HIDDEN;
+var init_redrive = __esm(() => {
+  init_own_record();
+  init_identity();
+  init_headers2();
+  init_generated_id();
+  init_dead_letter();
+  CONNECT_ORIGIN = ["topic", "partition", "offset"].map((name) => CONNECT_PREFIX + name);
+  POSITION = /^(.+):(\d{1,5}):(\d{1,15})$/;
+  DEFAULT_ID = /^([^@]+)@[^:]+(:\d+:\d+)$/;
+  MAY_HAVE_RUN_REASONS = new Set([
+    "unknown",
+    "poison",
+    "maybe-duplicate",
+    "later-unclear",
+    "hangs"
+  ]);
+  HIDDEN = new Set([
+    DeadLetterHeader.taskId,
+    DeadLetterHeader.origin,
+    DeadLetterHeader.group,
+    DeadLetterHeader.decision,
+    DeadLetterHeader.overruled,
+    DeadLetterHeader.parkedAt,
+    DeadLetterHeader.laterPosition,
+    REPLAY_HEADER,
+    RERUN_HEADER,
+    STACK_HEADER
+  ]);
+});
+
 // src/tasks/records/later.ts
 function parseTime(text) {
   if (MILLISECONDS.test(text))
@@ -9005,8 +9087,13 @@ function parseRuns(headers) {
   if (!/^\d{1,9}(,\d{1,9})+$/.test(text))
     return null;
   const numbers = text.split(",").map(Number);
-  const [, , , aborted = 0, , afterUnknown = 0] = numbers;
-  return { ...unpackRuns(numbers), ...aborted > 0 && { aborted }, ...afterUnknown > 0 && { afterUnknown } };
+  const [, , , aborted = 0, , afterUnknown = 0, suspicious = 0] = numbers;
+  return {
+    ...unpackRuns(numbers),
+    ...aborted > 0 && { aborted },
+    ...afterUnknown > 0 && { afterUnknown },
+    ...suspicious > 0 && { suspicious }
+  };
 }
 function parseDueTime(record, group) {
   if (peekHeaderText(record, DeadLetterHeader.group) !== group || record.value === null)
@@ -9122,6 +9209,19 @@ var init_later = __esm(() => {
   hasUserHeaders = memoizeByHeaderNames((names) => !names.every(isBookkeepingHeader));
 });
 
+// src/tasks/records/bypass.ts
+function storedOffset(originOffset) {
+  const offset = originOffset - BYPASS_OFFSETS_FROM;
+  return offset >= 0 && offset < OFFSET_COUNT ? offset : originOffset;
+}
+var BYPASS_OFFSETS_FROM = 700000000000000, OFFSET_COUNT = 100000000000000;
+var init_bypass = __esm(() => {
+  init_task_log();
+  init_dead_letter();
+  init_headers2();
+  init_later();
+});
+
 // src/tasks/records/replay-id.ts
 function parseReplayId(id) {
   const at = id.lastIndexOf(MARK);
@@ -9175,6 +9275,7 @@ function parseFollowUps(value) {
 }
 var init_replay = __esm(() => {
   init_values();
+  init_bypass();
   init_dead_letter();
   init_headers2();
   init_later();
@@ -9242,7 +9343,7 @@ function wrapFilter(filter, topic) {
     try {
       const own = ownRecord(record, headersForUserCode(record, topic));
       const offset = (readReplay(record, topic) ?? record.origin)?.offset;
-      const answer = filter(offset === undefined ? own : { ...own, offset });
+      const answer = filter(offset === undefined ? own : { ...own, offset: storedOffset(offset) });
       return typeof answer === "boolean" ? answer : `filter returned ${describeWrongAnswer(answer)}, expected true or false`;
     } catch (thrown) {
       return `filter threw: ${describeError(thrown)}`;
@@ -9264,6 +9365,7 @@ var init_filter = __esm(() => {
   init_own_record();
   init_errors();
   init_settled();
+  init_bypass();
   init_redrive();
   init_replay();
   init_tick();
@@ -9369,7 +9471,7 @@ class TaskIdProblem {
 function boundedTaskId(id) {
   if (!id.isWellFormed())
     return computeDigest(UNITS_DIGEST, Buffer.from(id, "utf16le"));
-  const isPlain = !id.startsWith(BYTES_DIGEST) && !id.startsWith(UNITS_DIGEST) && !id.includes("\x00");
+  const isPlain = !isDigest(id) && !id.includes("\x00");
   if (isPlain && id.length * 3 <= TASK_ID_BYTES_MAX)
     return id;
   if (hasOneReplaySuffix(id))
@@ -9382,6 +9484,9 @@ function hasOneReplaySuffix(id) {
 }
 function defaultIdPrefix(topic, identity) {
   return `${topic}@${identity}:`;
+}
+function isDigest(id) {
+  return id.startsWith(BYTES_DIGEST) || id.startsWith(UNITS_DIGEST);
 }
 function computeDigest(prefix, bytes) {
   return prefix + import_node_crypto9.createHash("sha256").update(bytes).digest("hex");
@@ -12211,7 +12316,8 @@ class TaskMaker {
     return this.#idOfThousands + LAST_DIGITS[offset - thousands * 1000];
   }
   #task(record, id, payload) {
-    const { partition, offset } = record.origin ?? { partition: this.#partition, offset: record.offset };
+    const partition = record.origin?.partition ?? this.#partition;
+    const offset = record.origin?.offset ?? record.offset;
     return new RecordTask(this.type.topic, partition, offset, record, id, payload);
   }
 }
@@ -12231,7 +12337,7 @@ class RecordTask {
     const replay = readReplay(record, topic);
     this.topic = topic;
     this.partition = partition;
-    this.offset = replay?.offset ?? offset;
+    this.offset = replay?.offset ?? storedOffset(offset);
     this.headers = headersForUserCode(record, topic);
     this.timestampMs = record.timestampMs;
     this.id = replay?.id ?? id;
@@ -12291,6 +12397,7 @@ var init_task_maker = __esm(() => {
   init_schema();
   init_settled();
   init_task_id();
+  init_bypass();
   InvalidRecord = class InvalidRecord extends Error {
     name = "InvalidRecord";
     stack = "";

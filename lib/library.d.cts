@@ -97,7 +97,7 @@ export declare type BatchHandler<T, App = unknown> = (tasks: readonly Task<T>[],
 export declare interface BatchOptions {
     /** The most tasks in one batch. Each takes a slot, so `concurrency` limits a batch too. Default: 100. */
     readonly size?: number | undefined;
-    /** How long the first task of a batch waits for more. Default: 10. */
+    /** How long the first task of a batch waits for more. Default: 10, or less while tasks come one by one. */
     readonly waitMs?: number | undefined;
 }
 
@@ -186,7 +186,7 @@ export declare type ClientOf<Pool> = Pool extends {
     connect(callback: never): void;
 } ? Client : PostgresClient;
 
-/** Give `kafkaBrokers`, `node` or both. With both, tasks go to Kafka, and `task` and `cancel` ask a node. */
+/** Give `kafkaBrokers`, `node` or both. With both, tasks go to Kafka. Urgent ones and questions go to a node. */
 export declare interface ClientOptions extends KafkaOptions {
     /** The HTTP port of a node, such as `http://127.0.0.1:7480`. Of several, the client uses one that answers. */
     readonly node?: string | URL | readonly (string | URL)[] | undefined;
@@ -924,7 +924,7 @@ export declare interface MissedRuns {
 }
 
 /** Why a task has moved to `<topic>.later`. A task that only waits for its `run-at` has no reason. */
-export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down", "outage", "no-check-answer", "key", "reschedule"];
+export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down", "outage", "no-check-answer", "crash", "key", "reschedule", "slot"];
 
 export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
@@ -1596,6 +1596,8 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key" | "pre
     readonly stack: string;
     /** The task runs when the limit of its key allows it, and not at `dueAt`. */
     readonly waitsForKey?: true;
+    /** The task is on its way from a full node to an idle one, since `dueAt`. It waits for no time. */
+    readonly isMoving?: true;
     /** How many attempts the task gets in all. Only if the asked node has its definition. */
     readonly attemptsMax?: number | undefined;
     /** Only for a delayed task that an operator has triggered. */
@@ -2107,6 +2109,8 @@ export declare interface Runs {
      * whether there was one: see `JournalRows.reranAfterUnknown`.
      */
     readonly afterUnknown?: number;
+    /** 1 while the task waits in `<topic>.later` after a crash that it may have caused. The journal does not get it. */
+    readonly suspicious?: number;
 }
 
 /**
@@ -2243,6 +2247,8 @@ export declare interface SentRecord {
     readonly topic: string;
     /** The record's position, as topic:partition:offset. The key is public JSON, so it keeps its name. */
     readonly place: string;
+    /** For an urgent task that has bypassed a backlog, whose `place` is made up: where the topic has its record. */
+    readonly placeholder?: string;
     /** The record's timestamp, in ISO 8601; null if it has none. */
     readonly at: string | null;
     /** Only if the record has the header `run-at`: that time, in ISO 8601. */
