@@ -3,7 +3,7 @@
  * wins over the defaults. The values of secrets never appear in an error message.
  */
 import { describeError } from "../util/errors.ts";
-import { JsonScanner } from "../util/json-scanner.ts";
+import { JsonScanner } from "./json-scanner.ts";
 import { type SecretSource, SecretVariable } from "../util/files/secret-source.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
 import { REMOVED_OPTIONS } from "../util/removed-options.ts";

@@ -4,7 +4,7 @@
  * writes docs/reference/alarms.md from this table, and the levels into deploy/alerts.yaml.
  */
 import type { Problem } from "./overview.ts";
-import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { OTHER_GROUP_WARNING } from "../../backends/task-log/group-warning.ts";
 
 export interface RaisedAlarm {
   readonly alarm: AlarmName;

@@ -1,6 +1,6 @@
 /** The words for a running attempt's progress and log, in the command line and the dashboard. Nothing is escaped. */
 import type { TaskActivity, TaskProgress } from "../api/task-activity.ts";
-import { percentText } from "../../util/percent.ts";
+import { percentText } from "./percent.ts";
 import { counted } from "./words.ts";
 
 const BAR_COLUMNS = 20;

@@ -2,7 +2,7 @@
  * A streaming CSV parser for `vouch produce`: RFC 4180, with any line ends, and with spaces around cells. We do not use
  * the package `csv-parse`: it takes twice the time, and its `max_record_size` does not limit a row of empty cells.
  */
-import { VALUE_LENGTH_MAX } from "../../util/json-scanner.ts";
+import { VALUE_LENGTH_MAX } from "../../config/json-scanner.ts";
 import { LineError } from "../../util/files/text-file.ts";
 
 /** As many as a sheet of Excel has. */

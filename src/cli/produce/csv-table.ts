@@ -15,7 +15,7 @@
  * A task has real effects, so a row that is probably misread stops the command with its line number: for example a row
  * of sums, an id that a spreadsheet has rounded, or an ambiguous number.
  */
-import type { ScannedValue } from "../../util/json-scanner.ts";
+import type { ScannedValue } from "../../config/json-scanner.ts";
 import { LineError } from "../../util/files/text-file.ts";
 import { isFooter, isMissingValue, isRuledLine, joinsRows } from "./csv-artifacts.ts";
 import { type CsvRow, CsvRows } from "./csv-rows.ts";

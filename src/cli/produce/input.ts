@@ -4,7 +4,7 @@
  */
 import { createReadStream } from "node:fs";
 import { VouchError } from "../../util/errors.ts";
-import { JsonScanner, JsonSyntaxError, type ScannedValue } from "../../util/json-scanner.ts";
+import { JsonScanner, JsonSyntaxError, type ScannedValue } from "../../config/json-scanner.ts";
 import { LineError, NOT_UTF8, TextFileDecoder } from "../../util/files/text-file.ts";
 import type { OutgoingRecord } from "../../backends/task-log/task-log.ts";
 import { type CsvOptions, CsvTable } from "./csv-table.ts";

@@ -5,7 +5,7 @@
  * Some records move `MOVE_AHEAD_MS` before their time. The table does not store which: any release may load its columns.
  */
 import { MOVE_AHEAD_MS } from "../../core/member/retries/waiting.ts";
-import { OffsetTable } from "../../util/offset-table.ts";
+import { OffsetTable } from "../offsets/offset-table.ts";
 
 /** The due time of a record in a key's backlog (`backlogs.ts`). Such a record is never due by time. */
 export const WHEN_PULLED = Number.MAX_VALUE;

@@ -8,7 +8,7 @@ import { DeadLetterHeader } from "../../tasks/records/dead-letter.ts";
 import { peekHeaderText } from "../../tasks/records/headers.ts";
 import { parseRunAt, parseTime } from "../../tasks/records/later.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
-import { OffsetTable } from "../../util/offset-table.ts";
+import { OffsetTable } from "../offsets/offset-table.ts";
 
 const COLUMNS = { sinceMs: Float64Array, dueAtMs: Float64Array, cause: Uint8Array };
 const CAUSES = ["service-down", "outage"] as const;

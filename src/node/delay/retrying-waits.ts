@@ -14,7 +14,7 @@ import { isInBacklog } from "../../tasks/records/later.ts";
 import { parseRetryingSince } from "../../tasks/records/retrying.ts";
 import type { ScatteredReader } from "../../backends/task-log/scattered-reader.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
-import { OffsetTable } from "../../util/offset-table.ts";
+import { OffsetTable } from "../offsets/offset-table.ts";
 
 const COLUMNS = { sinceMs: Float64Array, isInBacklog: Uint8Array };
 /** The `sinceMs` of an unread row. */

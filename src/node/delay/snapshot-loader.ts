@@ -4,7 +4,7 @@ import { WAITING_PARTITION } from "../../tasks/records/later.ts";
 import type { LogEnds, LogPart } from "../../backends/task-log/task-log.ts";
 import { describeError } from "../../util/errors.ts";
 import { garbage } from "../../util/garbage.ts";
-import { allocateColumn } from "../../util/offset-table.ts";
+import { allocateColumn } from "../offsets/offset-table.ts";
 import { yieldToEventLoop } from "../../util/waiting.ts";
 import { computeDigest, nameInSnapshot, type SnapshotPointer, unpackPart } from "./snapshot-format.ts";
 

@@ -15,7 +15,7 @@
  */
 import { endName, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { isSecondHand, type NamedPosition } from "../../admin/api/task-end.ts";
-import { closeIn, type Sample } from "../../util/close-in.ts";
+import { closeIn, type Sample } from "../offsets/close-in.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { NamedRows } from "./format/journal-columns.ts";
 import type { DecodedRecord } from "./format/journal-record.ts";

@@ -15,7 +15,7 @@ import { readCell } from "../../backends/coordinator/kafka/kafka-coordinator.ts"
 import { cellTagOf, type CoordinatorKind, listCellCommits } from "../start-guards/group-owner.ts";
 import type { TaskAdmin, TaskLog } from "../../backends/task-log/task-log.ts";
 import { ConfigurationError, describeError, VouchError } from "../../util/errors.ts";
-import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { OTHER_GROUP_WARNING } from "../../backends/task-log/group-warning.ts";
 
 export interface CoordinatedNode {
   readonly coordinatorKind: CoordinatorKind;

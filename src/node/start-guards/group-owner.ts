@@ -5,8 +5,8 @@
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import type { PartitionCommit } from "../../backends/task-log/task-log.ts";
-import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
-import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+import { OTHER_GROUP_WARNING } from "../../backends/task-log/group-warning.ts";
+import { RECOVER_ADVICE } from "../../backends/coordinator/recover-advice.ts";
 
 export type CoordinatorKind = "zookeeper" | "kafka";
 

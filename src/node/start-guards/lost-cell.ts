@@ -18,8 +18,8 @@ import type { PartitionCommit, TaskAdmin, TaskLog } from "../../backends/task-lo
 import { ConfigurationError } from "../../util/errors.ts";
 import { refuseForeignJournal } from "../journal/journal-topic.ts";
 import { listCellCommits } from "./group-owner.ts";
-import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
-import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+import { OTHER_GROUP_WARNING } from "../../backends/task-log/group-warning.ts";
+import { RECOVER_ADVICE } from "../../backends/coordinator/recover-advice.ts";
 import { closing } from "../../util/closing.ts";
 
 const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${OTHER_GROUP_WARNING}`;

@@ -8,7 +8,7 @@ import type { RuntimeLog } from "../../util/log.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { Assignment } from "../../backends/task-log/task-log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
-import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
+import { RECOVER_ADVICE } from "../../backends/coordinator/recover-advice.ts";
 import { shellWord } from "../../util/shell.ts";
 
 export class TopicIdentity {

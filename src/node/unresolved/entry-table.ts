@@ -5,7 +5,7 @@
  */
 import { deletedOffset } from "../../tasks/records/later.ts";
 import type { TaskRecord } from "../../backends/task-log/task-log.ts";
-import { OffsetTable } from "../../util/offset-table.ts";
+import { OffsetTable } from "../offsets/offset-table.ts";
 import { resized } from "../../util/typed-arrays.ts";
 
 /** "later": a delayed task, which waits in `<topic>.later`. */

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { join } from "node:path";
 import { type InputOptions, readTasks, parseTasks } from "../../../src/cli/produce/input.ts";
 import { parseTaskLine } from "../../../src/cli/produce/task-object.ts";
-import { JsonScanner } from "../../../src/util/json-scanner.ts";
+import { JsonScanner } from "../../../src/config/json-scanner.ts";
 import { LineError } from "../../../src/util/files/text-file.ts";
 import type { OutgoingRecord } from "../../../src/backends/task-log/task-log.ts";
 

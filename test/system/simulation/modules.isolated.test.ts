@@ -40,7 +40,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
     "kafkajs on sockets; the simulated task log is in its place and passes the same conformance suite",
   "src/backends/coordinator/embedded": "another coordinator, on a SQLite file; it passes the same conformance suite",
   "src/backends/task-log/embedded": "another task log, on SQLite files; it passes the same conformance suite",
-  "src/util/sqlite.ts": "the files of the embedded coordinator and task log",
+  "src/backends/sqlite.ts": "the files of the embedded coordinator and task log",
   "src/sdk/testing": "runs in the tests of a task module",
   "src/sdk/client": "runs in an application; a simulated producer writes the tasks",
   "src/node/operations/bearer-token.ts": "reads a file for the HTTP port, which a simulated node does not open",

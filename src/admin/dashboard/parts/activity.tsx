@@ -2,7 +2,7 @@
 import type { VNode } from "preact";
 import type { TaskActivity, TaskProgress } from "../../api/task-activity.ts";
 import { lastLinesText } from "../../text/activity-text.ts";
-import { percentText } from "../../../util/percent.ts";
+import { percentText } from "../../text/percent.ts";
 import { Section } from "./layout.tsx";
 import { Clock, Text } from "./text.tsx";
 

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { BootClock } from "../../../util/boot-clock.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { SessionCoordinator, type VisitedStore } from "../session-coordinator.ts";
-import { SharedDatabase } from "../../../util/sqlite.ts";
+import { SharedDatabase } from "../../sqlite.ts";
 import { EmbeddedSession } from "./embedded-session.ts";
 import { CellTables, LAYOUT } from "./tables.ts";
 

@@ -13,7 +13,7 @@ import { encodeRecord } from "../records.ts";
 import type { Cell, CellSession } from "../session-coordinator.ts";
 import type { SessionEventEmitter } from "../session-event-emitter.ts";
 import { WakeUp } from "../../../util/waiting.ts";
-import { SharedDatabase } from "../../../util/sqlite.ts";
+import { SharedDatabase } from "../../sqlite.ts";
 import { CellTables, LAYOUT, newSessionId } from "./tables.ts";
 
 const POLL_MIN_MS = 10;

@@ -1,7 +1,7 @@
 /** Reads the embedded coordinator's file without joining the cell, for commands that work while no node runs. */
 import { readdirSync } from "node:fs";
 import { BootClock } from "../../../util/boot-clock.ts";
-import { all, SharedDatabase } from "../../../util/sqlite.ts";
+import { all, SharedDatabase } from "../../sqlite.ts";
 import type { CellTopic, DeadLetterTopicRecord, MemberInfo } from "../coordinator.ts";
 import { TOPIC_LIST } from "../record-store.ts";
 import { decodeOrThrow, decodeTopic } from "../records.ts";

@@ -9,7 +9,7 @@ import type { CellView, MemberInfo, Versioned, WriteOutcome } from "../coordinat
 import { CREATED_AT_START, mustWrite, type NamedRecord, type Stored } from "../record-store.ts";
 import { decodeOrThrow, decodeEpoch, decodeLeader, decodeMember, encodeRecord } from "../records.ts";
 import { VouchError } from "../../../util/errors.ts";
-import { all, get, type Layout, run } from "../../../util/sqlite.ts";
+import { all, get, type Layout, run } from "../../sqlite.ts";
 
 export const LAYOUT: Layout = {
   version: 1,

@@ -4,8 +4,8 @@ import { REPLICAS_USUAL } from "../../task-log/replication.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
 import { ConfigurationError, describeError, TO_DO } from "../../../util/errors.ts";
 import { RECORD_BYTES_MAX } from "./steps.ts";
-import { OTHER_GROUP_WARNING } from "../../../util/group-warning.ts";
-import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
+import { OTHER_GROUP_WARNING } from "../../task-log/group-warning.ts";
+import { RECOVER_ADVICE } from "../recover-advice.ts";
 
 const RETENTION_BYTES = 64 * 1024 * 1024;
 /** Kafka deletes only whole segments, and by default a segment has 1 GiB. Some clusters refuse less than 50 MiB. */

@@ -21,7 +21,7 @@ import { describeTopicError } from "./cell-topic.ts";
 import { findReplay } from "./replay.ts";
 import { applyRecord, type CellState, emptyState, type LogRecord, type Outcome } from "./state.ts";
 import { addPiece, dropAbandoned, type Step, type Unfinished } from "./steps.ts";
-import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
+import { RECOVER_ADVICE } from "../recover-advice.ts";
 
 export interface ReaderOptions {
   readonly topic: string;

@@ -29,7 +29,7 @@ import { describeMove } from "./seal.ts";
 import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import { type LeaderResult, type Watch, ZooKeeperCell } from "./zookeeper-cell.ts";
-import { RECOVER_ADVICE } from "../../../util/recover-advice.ts";
+import { RECOVER_ADVICE } from "../recover-advice.ts";
 
 export interface PresenceOptions {
   readonly session: SessionOptions;

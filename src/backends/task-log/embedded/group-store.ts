@@ -11,7 +11,7 @@
 import type { Database } from "bun:sqlite";
 
 import { type BootClock, isBeforeReboot } from "../../../util/boot-clock.ts";
-import { all, get, run, SharedDatabase } from "../../../util/sqlite.ts";
+import { all, get, run, SharedDatabase } from "../../sqlite.ts";
 import { assignSticky, type PartitionsByTopic } from "../sticky-assignment.ts";
 import type { CoPartitionedTopics, TopicRoles } from "../task-log.ts";
 

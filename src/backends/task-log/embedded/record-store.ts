@@ -12,7 +12,7 @@ import { VouchError } from "../../../util/errors.ts";
 import type { AssignedPartition, GroupOffset, PartitionCommit, TaskRecord, TopicDescription } from "../task-log.ts";
 import { decodeHeaderList, decodeHeaders } from "./header-codec.ts";
 import { limits } from "./limits.ts";
-import { all, get, run, SharedDatabase } from "../../../util/sqlite.ts";
+import { all, get, run, SharedDatabase } from "../../sqlite.ts";
 import type { PartitionsByTopic } from "../sticky-assignment.ts";
 
 const schemaVersion = 1;

@@ -4,7 +4,7 @@
  */
 import { Database } from "bun:sqlite";
 import { join } from "node:path";
-import { all } from "../../../util/sqlite.ts";
+import { all } from "../../sqlite.ts";
 
 export const RECORDS_FILE = "task-log.sqlite";
 

@@ -26,7 +26,7 @@ import {
 import { isBusy, isNonRetriable, isGroupUsedByOthers, isAccessDenied, withCode } from "./client/kafka-errors.ts";
 import { NO_OWNERSHIP } from "./group/sticky-assigner.ts";
 import { sessionAdvice } from "./session-advice.ts";
-import { OTHER_GROUP_WARNING } from "../../../util/group-warning.ts";
+import { OTHER_GROUP_WARNING } from "../group-warning.ts";
 import { shellWord } from "../../../util/shell.ts";
 
 const BACKOFF_MIN_MS = 100;

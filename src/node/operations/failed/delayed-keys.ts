@@ -2,7 +2,7 @@
 import { DeadLetterHeader } from "../../../tasks/records/dead-letter.ts";
 import { peekHeaderText } from "../../../tasks/records/headers.ts";
 import type { TaskRecord } from "../../../backends/task-log/task-log.ts";
-import { OffsetTable } from "../../../util/offset-table.ts";
+import { OffsetTable } from "../../offsets/offset-table.ts";
 import { toReadableText } from "../../../util/utf8.ts";
 
 export class DelayedKeys {

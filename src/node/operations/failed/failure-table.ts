@@ -1,5 +1,5 @@
 /** What `FailureIndex` keeps of each dead or parked task, by the offset of its entry in partition 0 of `<topic>.later`. */
-import { OffsetTable } from "../../../util/offset-table.ts";
+import { OffsetTable } from "../../offsets/offset-table.ts";
 import { yieldToEventLoop } from "../../../util/waiting.ts";
 
 /** A long scan yields to the event loop after this many entries. */

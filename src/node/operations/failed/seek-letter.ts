@@ -14,7 +14,7 @@ import { readFailedAtMs } from "../../../tasks/records/failure-call.ts";
 import { readHeaderText } from "../../../tasks/records/headers.ts";
 import { backgroundReader, type NamedLog } from "../../../backends/task-log/partition-reader.ts";
 import type { LogEnds, TaskRecord } from "../../../backends/task-log/task-log.ts";
-import { closeIn, type Sample } from "../../../util/close-in.ts";
+import { closeIn, type Sample } from "../../offsets/close-in.ts";
 
 export interface LetterLog {
   readonly log: NamedLog;

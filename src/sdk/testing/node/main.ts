@@ -4,7 +4,7 @@
  */
 import { rmSync } from "node:fs";
 import { whyBunIsTooOld } from "../../../util/bun-version.ts";
-import { SharedDatabase } from "../../../util/sqlite.ts";
+import { SharedDatabase } from "../../../backends/sqlite.ts";
 import type { FromProcess, ToProcess } from "../messages.ts";
 import { SkippingClock } from "./clock.ts";
 import { TestNode } from "./test-node.ts";

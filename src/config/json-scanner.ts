@@ -7,7 +7,7 @@
  * the grammar expects. It builds no objects. It notes where a value begins and which ranges must be cut out, and
  * returns the value's text for `JSON.parse`. So `[1, {"a": 2,}]` with `opensLists` yields `1` and `{"a": 2}`.
  */
-import { LineError } from "./files/text-file.ts";
+import { LineError } from "../util/files/text-file.ts";
 
 const NESTING_MAX = 1_000;
 export const VALUE_LENGTH_MAX = 16_777_216;

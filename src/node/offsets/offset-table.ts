@@ -1,5 +1,5 @@
 /** A compact table of numbers by record offset, for the indexes of delayed, unresolved and failed tasks. */
-import { type Column, lowerBound, resized, viewLike } from "./typed-arrays.ts";
+import { type Column, lowerBound, resized, viewLike } from "../../util/typed-arrays.ts";
 
 const ROWS_MIN = 64;
 const SPARE_ROOM = 1.18;

@@ -9,8 +9,8 @@
 import { Database } from "bun:sqlite";
 import { type FileHandle, open } from "node:fs/promises";
 
-import { codeOf, NewerFormatError, toError, VouchError } from "./errors.ts";
-import { yieldToEventLoop } from "./waiting.ts";
+import { codeOf, NewerFormatError, toError, VouchError } from "../util/errors.ts";
+import { yieldToEventLoop } from "../util/waiting.ts";
 
 const BUSY_JITTER_MAX_MS = 4;
 const GIVE_UP_AFTER_MS = 30_000;
