@@ -12,7 +12,6 @@ const probed = topics.map((topic) =>
     check: ({ payload }) =>
       readFileSync(runsFile, "latin1").includes(`\n${payload.n} `) ? "executed" : "not-executed",
     onUnknown: "park",
-    effectSettleMs: 2_000,
   }),
 );
 

@@ -18,7 +18,6 @@ export default defineTasks<Payload>({
   startAt: "earliest",
   ...(isOrdered && { order: "key" as const, retry: { attempts: 5, delaysMs: [200] } }),
   onUnknown: "park",
-  effectSettleMs: 2_000,
   check: ({ payload }) => ledger.check(payload.n),
   // The effect comes halfway, so a kill leaves tasks in doubt with it and without it.
   async execute({ payload }) {

@@ -11,7 +11,6 @@
  *                        deploy: each in turn gets SIGTERM, and is replaced when it has exited
  *     --rounds N         (3)
  *     --payments N       in each sample (1200)
- *     --late-look-up     has no effect: a look-up always comes right before its payment
  *     --coordinator C    zookeeper (default), or kafka
  *     --json FILE
  *
@@ -54,7 +53,6 @@ const { values } = parseArgs({
     faults: { type: "string", multiple: true },
     rounds: { type: "string" },
     payments: { type: "string" },
-    "late-look-up": { type: "boolean", default: false },
     coordinator: { type: "string" },
     json: { type: "string" },
   },

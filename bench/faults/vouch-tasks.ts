@@ -10,7 +10,6 @@ export default defineTasks<Payload>({
   startAt: "earliest",
   onUnknown: "park",
   onError: "retry",
-  effectSettleMs: 2_000,
   execute: ({ payload }) => makePayment(job, payload),
   ...(job.lookUp === "in-doubt" && {
     check: async ({ payload }) => ((await isPaid(job, payload)) ? "executed" : "not-executed"),

@@ -1,5 +1,7 @@
 /** The rows of how tasks run: the time from a send to a start, with each feature of a definition. */
 import { now } from "../harness/meter.ts";
+import { sum } from "../harness/report.ts";
+import { cpuMs } from "../harness/vouch-process.ts";
 import { expectEqual, type Kind, type NewTask } from "./driver.ts";
 import { ALL_PEERS, type Row, row } from "./row.ts";
 import { CLOCK_SLACK_MS, type Figure, quantiles, randomText, type Trial } from "./trial.ts";
@@ -32,14 +34,16 @@ export const TASK_ROWS: readonly Row[] = [
     trial.backlog("plain", 10_000),
   ),
   {
-    ...row("cpu.workers", "CPU of the workers for one of 50,000 tasks, in µs", ALL_PEERS, (trial) => cpu(trial, [])),
+    ...row("cpu.workers", "CPU of the workers for one of 50,000 tasks, in µs", ALL_PEERS, (trial) =>
+      cpu(trial, "workers"),
+    ),
     setting: { apart: "cpu" },
   },
   {
     ...row("cpu.all", "the same with that of Kafka and ZooKeeper, or of Redis", ["bullmq"], (trial) =>
-      cpu(trial, trial.driver.serverPids!),
+      cpu(trial, "all"),
     ),
-    setting: { apart: "cpu with servers" },
+    setting: { apart: "cpu" },
   },
   row("large.1", "one task of 100 kB", ALL_PEERS, (trial) =>
     trial.series({ calls: 20 }, () => trial.sendToStart("plain", { text: LARGE_TEXT })),
@@ -109,10 +113,19 @@ function rowsOf(
 }
 
 /** From the first send until the workers have stored the last outcome. */
-async function cpu(trial: Trial, servers: readonly number[]): Promise<Figure> {
+/** Both rows measure the same backlogs, so their difference is what the servers use. */
+async function cpu(trial: Trial, whose: "workers" | "all"): Promise<Figure> {
+  const { crew, serverPids = [] } = trial.driver;
   const count = trial.scaled(50_000);
-  if (trial.isFirstRound) await trial.finished(count);
-  return { value: (1_000 * (await trial.cpuMsDuring(() => trial.finished(count), servers))) / count };
+  const read = (pids: readonly number[]): number => sum(pids.map((pid) => cpuMs(pid)));
+  const usedMs = await trial.keep(`cpu ${trial.round}`, async () => {
+    if (trial.isFirstRound) await trial.finished(count);
+    const before = { workers: read(crew.pids), servers: read(serverPids) };
+    await trial.finished(count);
+    const workers = read(crew.pids) - before.workers;
+    return { workers, all: workers + read(serverPids) - before.servers };
+  });
+  return { value: (1_000 * usedMs[whose]) / count };
 }
 
 function one(feature: Feature): Row["measure"] {

@@ -25,8 +25,6 @@ function definitionOf(feature: string): unknown {
   const plain = defineTasks<Payload>({
     topic,
     retry,
-    // A replay waits this long after the task's first run.
-    effectSettleMs: 100,
     onUnknown: "park",
     check: findsOnlySuccesses,
     execute: ({ payload }, context) =>

@@ -49,8 +49,7 @@ type TaskOptions = Omit<Payload, "n"> & Pick<NewTask, "key" | "runAt">;
 export class Trial {
   readonly parts: Parts;
   readonly driver: Driver;
-  /** Rows prepare and warm up in their first round. */
-  isFirstRound = true;
+  round = 1;
   readonly #meters: readonly Meter[];
   readonly #text: string;
   readonly #kept = new Map<string, Promise<unknown>>();
@@ -63,6 +62,11 @@ export class Trial {
     this.driver = parts.driver;
     this.#meters = [...parts.driver.crew.meters, parts.serviceMeter];
     this.#text = randomText(parts.bytes);
+  }
+
+  /** Rows prepare and warm up in their first round. */
+  get isFirstRound(): boolean {
+    return this.round === 1;
   }
 
   scaled(count: number): number {
@@ -187,9 +191,9 @@ export class Trial {
     return this.#kept.get(name) as Promise<Value>;
   }
 
-  /** The CPU time of all workers, and of the processes `others`, in ms. */
-  async cpuMsDuring(work: () => Promise<unknown>, others: readonly number[] = []): Promise<number> {
-    const pids = [...this.driver.crew.pids, ...others];
+  /** The CPU time of all workers, in ms. */
+  async cpuMsDuring(work: () => Promise<unknown>): Promise<number> {
+    const { pids } = this.driver.crew;
     const before = sum(pids.map(exactCpuMs));
     await work();
     return sum(pids.map(exactCpuMs)) - before;

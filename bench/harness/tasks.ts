@@ -8,11 +8,9 @@ await meter.untilReleased();
 
 export default defineTasks<Payload>({
   topic: job.topic,
-  // No node fails here, and no failed attempt has an effect. Versions without the journal still ask about a few new task ids.
+  // No node fails here, and no attempt does.
   ...(job.hasCheck === true && { check: findsOnlySuccesses }),
   onUnknown: "park",
   onError: "retry",
-  retry: { attempts: 5, delaysMs: [200] },
-  effectSettleMs: 2_000,
   execute: ({ payload }) => handler(payload),
 });

@@ -16,6 +16,5 @@ export default defineTasks<Payload>({
   topic: job.topic,
   check: ({ payload }) => (meters.some((each) => each.has(payload.n)) ? "executed" : "not-executed"),
   onUnknown: "park",
-  effectSettleMs: 2_000,
   execute: ({ payload }) => handler(payload),
 });
