@@ -2,7 +2,7 @@
  * Nodes of machine code with their handlers compiled in, as `vouch build` makes them, for the cases and the chaos run.
  * A build takes most of a minute, so one executable has all their modules, and a variable says which it loads.
  */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { buildWorker } from "../../scripts/build.ts";
 import { temporaryFolder } from "./servers/processes.ts";
@@ -10,13 +10,25 @@ import { temporaryFolder } from "./servers/processes.ts";
 const ROOT = join(import.meta.dir, "../..");
 const VARIABLE = "TEST_BUILT_IN_MODULES";
 
-let compiled: { readonly executable: string; readonly modules: ReadonlySet<string> } | null = null;
+/** `modules` has the paths of the modules in the executable, by their source text. */
+let compiled: { readonly executable: string; readonly modules: ReadonlyMap<string, string> } | null = null;
 
-/** From now on, each `TestNode` that runs only modules of these runs compiled. Disposing removes the executable. */
-export async function compileNodes(modules: readonly string[]): Promise<AsyncDisposable> {
+/**
+ * From now on, each `TestNode` runs compiled, unless it names its own command. `sources` are the texts of modules that
+ * a test will write only later. Disposing removes the executable.
+ */
+export async function compileNodes(
+  modules: readonly string[],
+  sources: readonly string[] = [],
+): Promise<AsyncDisposable> {
   const folder = await temporaryFolder("vouch-compiled");
   const [all, executable] = [join(folder.path, "modules.js"), join(folder.path, "worker")];
   const paths = modules.map((module) => resolve(ROOT, module));
+  for (const [index, source] of sources.entries()) {
+    const path = join(folder.path, `written-${index}.ts`);
+    writeFileSync(path, source);
+    paths.push(path);
+  }
   const loaders = paths.map((path) => JSON.stringify(path)).map((path) => `${path}: () => import(${path})`);
   writeFileSync(
     all,
@@ -26,22 +38,19 @@ export async function compileNodes(modules: readonly string[]): Promise<AsyncDis
   );
   process.stderr.write("compiling the nodes\n");
   await buildWorker(executable, all);
-  compiled = { executable, modules: new Set(paths) };
+  compiled = { executable, modules: new Map(paths.map((path) => [readFileSync(path, "utf8"), path])) };
   return folder;
 }
 
-/** Returns what runs in place of `node.ts run MODULES… FLAGS…`, or null if the sources must. */
+/** Returns what runs in place of `node.ts run MODULES… FLAGS…`, or null unless the nodes are compiled. */
 export function compiledCommand(
   argv: readonly string[],
 ): { readonly command: string[]; readonly env: Record<string, string> } | null {
   if (compiled === null) return null;
+  const { executable, modules } = compiled;
   const flagsAt = argv.findIndex((each) => each.startsWith("--"));
-  const modules = argv.slice(2, flagsAt).map((module) => resolve(ROOT, module));
-  if (argv[0] === "node.ts" && argv[1] === "run" && new Set(modules).isSubsetOf(compiled.modules))
-    return {
-      command: [compiled.executable, "run", ...argv.slice(flagsAt)],
-      env: { [VARIABLE]: JSON.stringify(modules) },
-    };
-  process.stderr.write(`not compiled: ${argv.slice(0, flagsAt).join(" ")}\n`);
-  return null;
+  const paths = argv.slice(2, flagsAt).map((module) => modules.get(readFileSync(resolve(ROOT, module), "utf8")));
+  if (argv[0] !== "node.ts" || argv[1] !== "run" || paths.includes(undefined))
+    throw new Error(`expected a node whose modules are compiled in, got ${argv.slice(0, flagsAt).join(" ")}`);
+  return { command: [executable, "run", ...argv.slice(flagsAt)], env: { [VARIABLE]: JSON.stringify(paths) } };
 }

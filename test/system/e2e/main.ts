@@ -77,6 +77,10 @@ async function main(): Promise<number> {
     process.stderr.write(`--at-once: expected a whole number from 1 on, got "${values["at-once"]}"\n`);
     return 2;
   }
+  if (values.compiled && values.commit !== "") {
+    process.stderr.write("--compiled builds only the present sources, so it cannot go with --commit\n");
+    return 2;
+  }
   const chosen = cases
     .filter((one) => positionals.length === 0 || positionals.includes(one.name))
     .filter((one) => only === undefined || GROUPS[only]!.includes(one));
@@ -95,7 +99,8 @@ async function runAll(chosen: readonly AnyCase[], atOnce: number): Promise<CaseR
   let pair: Promise<ClusterServers> | null = null;
   const servers = (): Promise<ClusterServers> => (pair ??= startPair(stack));
   const program = values.commit === "" ? {} : { program: await formerVersion(values.commit, stack) };
-  if (values.compiled) stack.use(await compileNodes(TASK_MODULES));
+  const sources = chosen.flatMap(({ moduleSource }) => moduleSource ?? []);
+  if (values.compiled) stack.use(await compileNodes(TASK_MODULES, sources));
   const changes = Object.fromEntries(
     values.set.map((text) => text.split("=")).map(([name, value]) => [name, Number(value)]),
   );

@@ -7,6 +7,8 @@ interface Case<Size> {
   readonly full: Size;
   /** Without it, the case has only one size. */
   readonly small?: Size;
+  /** The text of the task module that the case writes, if it does. `--compiled` needs it before the case runs. */
+  readonly moduleSource?: string;
   run(world: World, size: Size): Promise<void>;
 }
 

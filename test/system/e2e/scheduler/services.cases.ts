@@ -22,11 +22,11 @@ const THROWS_NOTHING_HAPPENED =
   'throw new NothingHappened("too many", { retryAfterMs: 1_000 * Number(response.headers.get("retry-after")) })';
 
 /** The e-mail module of the docs, with another topic, another `throw`, and a delay that is below each `Retry-After`. */
-function mailModule(topic: string, throws: string): string {
+function mailModule(throws: string): string {
   const source = recipe("mail.ts");
   if (!source.includes(THROWS_RESPONSE)) throw new Error(`expected ${THROWS_RESPONSE} in the recipe for an e-mail`);
   return source
-    .replace('"mails"', `"${topic}", retry: { attempts: 30, delaysMs: [200] }`)
+    .replace('"mails"', "process.env.MAIL_TOPIC!, retry: { attempts: 30, delaysMs: [200] }")
     .replace(THROWS_RESPONSE, throws);
 }
 
@@ -55,15 +55,16 @@ const CLOCKS_DIFFER_MS = 10;
 const MAIL_SIZE = { mails: 60, perPeriod: 10, periodMs: 5_000 };
 type MailSize = typeof MAIL_SIZE;
 
-async function sendMails(world: World, size: MailSize, throws: string): Promise<void> {
+async function sendMails(world: World, size: MailSize, moduleSource: string): Promise<void> {
   const { mails, perPeriod, periodMs } = size;
   const provider = new Provider();
   await using endpoint = await Endpoint.reserve();
   endpoint.serve(async (request) => provider.answer(((await request.json()) as { name: string }).name, size));
   const module = join(world.folder, "mails.ts");
-  const cell = await world.cell({ modules: [module], environment: { MAILER_URL: endpoint.url } });
-  writeFileSync(module, mailModule(cell.topic, throws));
-  await inTurn(() => cell.start(3).then(() => settled(cell)));
+  writeFileSync(module, moduleSource);
+  const cell = await world.cell({ modules: [module] });
+  const environment = { MAILER_URL: endpoint.url, MAIL_TOPIC: cell.topic };
+  await inTurn(() => cell.start(3, { environment }).then(() => settled(cell)));
   await cell.load(mails, () => ({ to: "anna@example.org" }));
   const paceMs = (mails / perPeriod) * periodMs;
   const seconds = cell.secondsUntil(() => provider.sent.length >= mails, 3 * paceMs);
@@ -83,19 +84,28 @@ async function sendMails(world: World, size: MailSize, throws: string): Promise<
   expectNoStall(world, cell);
 }
 
-defineCase({
-  name: "rate-limit",
-  title: "the e-mail module of the docs sends all mails at the pace of a provider that answers 429",
-  full: MAIL_SIZE,
-  run: (world, size) => sendMails(world, size, THROWS_RESPONSE),
-});
+function defineMailCase(name: string, title: string, throws: string): void {
+  const moduleSource = mailModule(throws);
+  defineCase({
+    name,
+    title,
+    full: MAIL_SIZE,
+    moduleSource,
+    run: (world, size) => sendMails(world, size, moduleSource),
+  });
+}
 
-defineCase({
-  name: "rate-limit-thrown",
-  title: "a handler that throws `NothingHappened` with `retryAfterMs` sends all mails at the provider's pace",
-  full: MAIL_SIZE,
-  run: (world, size) => sendMails(world, size, THROWS_NOTHING_HAPPENED),
-});
+defineMailCase(
+  "rate-limit",
+  "the e-mail module of the docs sends all mails at the pace of a provider that answers 429",
+  THROWS_RESPONSE,
+);
+
+defineMailCase(
+  "rate-limit-thrown",
+  "a handler that throws `NothingHappened` with `retryAfterMs` sends all mails at the provider's pace",
+  THROWS_NOTHING_HAPPENED,
+);
 
 defineCase({
   name: "quiet-outage",
