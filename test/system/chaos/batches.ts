@@ -2,6 +2,7 @@
  * The function of a chaos run's batched topics. Some tasks spoil the first call that they are in, and with it all other
  * tasks of that call. Each task's history gets what its call has reported about it.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { type BatchContext, NothingHappened, OutcomeUnknown, Snooze, type Task } from "vouch";
 import { BATCH_PAUSE_MS, BATCHED_TOPICS, type ChaosTask } from "./features.ts";
 import type { HandlerStep, TaskRecord } from "./record.ts";
@@ -41,7 +42,7 @@ export function createBatchFunction(record: TaskRecord, node: string): BatchFunc
     const kind = spoiler?.payload.spoilsCall ?? "ordinary";
     note("start", tasks);
     record.add(tasks[0]!.payload.task, { type: "call", kind, size: tasks.length });
-    await Bun.sleep(Math.max(...tasks.map(({ payload }) => payload.workMs)));
+    await sleep(Math.max(...tasks.map(({ payload }) => payload.workMs)));
     if (kind === "refused") {
       note("throttled", tasks);
       const refusal = new NothingHappened("too many requests", { retryAfterMs: BATCH_PAUSE_MS });

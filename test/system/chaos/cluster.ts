@@ -7,6 +7,7 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { logEntries } from "../e2e/harness/log-lines.ts";
 import { nodeFlags, type TestNode } from "../../support/cluster-node.ts";
+import { NODEJS_COMMAND } from "../../support/nodejs/program.ts";
 import { type KafkaCluster, startKafkaCluster } from "../../support/servers/kafka.ts";
 import { freePort } from "../../support/servers/processes.ts";
 import { startEnsemble, type ZooKeeperEnsemble } from "../../support/servers/zookeeper.ts";
@@ -26,6 +27,14 @@ const ZOOKEEPER_TICK_MS = 2_000;
 
 export type CoordinatorKind = "zookeeper" | "kafka";
 
+export interface ClusterOptions {
+  readonly coordinator: CoordinatorKind;
+  /** A small dedup window instead of the default. */
+  readonly remember: number | undefined;
+  /** The last of `NODES` runs on Node.js. */
+  readonly nodejs: boolean;
+}
+
 export class ChaosCluster implements AsyncDisposable {
   readonly network = new Network();
   readonly nodes: TestNode[] = [];
@@ -35,6 +44,7 @@ export class ChaosCluster implements AsyncDisposable {
   readonly #folder: string;
   readonly #coordinator: CoordinatorKind;
   readonly #remember: number | undefined;
+  readonly #nodejs: boolean;
   readonly #stack = new AsyncDisposableStack();
   /** The addresses of the proxies, by service and node. */
   readonly #addresses = new Map<string, string[]>();
@@ -43,7 +53,8 @@ export class ChaosCluster implements AsyncDisposable {
   #refusingUrl = "";
   #secrets: readonly string[] = [];
 
-  constructor(folder: string, coordinator: CoordinatorKind, remember?: number) {
+  constructor(folder: string, { coordinator, remember, nodejs }: ClusterOptions) {
+    this.#nodejs = nodejs;
     this.#coordinator = coordinator;
     this.#remember = remember;
     this.#folder = folder;
@@ -110,6 +121,7 @@ export class ChaosCluster implements AsyncDisposable {
     const spec = {
       name,
       argv: ["node.ts", "run", join(import.meta.dir, "task-module.ts"), ...flags],
+      ...(this.#nodejs && name === NODES.at(-1) && { vouch: NODEJS_COMMAND }),
       environment: {
         CHAOS_RECORD: join(this.#folder, "record"),
         CHAOS_NODE: name,

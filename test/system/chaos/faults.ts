@@ -7,6 +7,8 @@ import type { KafkaClient } from "./kafka-client.ts";
 import type { Impairment, Service } from "./network.ts";
 
 const JOIN_MS = 180_000;
+/** More than lease and grace, also with Kafka as the coordinator. */
+const KILL_TIMER_MS = 90_000;
 const CELL_TOPIC = "vouch.cell";
 /**
  * With Kafka as the coordinator, running handlers outlast an outage of this length. Lease and grace then leave about 15
@@ -31,7 +33,9 @@ interface Fault {
   readonly target: string;
   /** True if the fault can leave the end of a run unknown. Only such a fault allows a task to be parked. */
   readonly doubts: boolean;
-  /** Long handlers are started before the fault, and no handler may be aborted during it. */
+  /** Long handlers are started before the fault. It happens only alone, because a second fault may abort them. */
+  readonly hitsLongHandlers?: true;
+  /** No handler may be aborted during the fault. */
   readonly sparesHandlers?: true;
   /** Causes the fault, holds it, and repairs it. */
   readonly run: (scene: Scene) => Promise<void>;
@@ -57,10 +61,13 @@ const OF_NODES: Faults = {
     run: (scene) => stopNodes(scene, scene.cluster.nodes, "SIGTERM"),
   },
   "node-pause": { target: "nodes", doubts: true, run: pauseNode },
+  "node-frozen": { target: "nodes", doubts: true, hitsLongHandlers: true, run: freezeUntilKilled },
   "node-join": { target: "nodes", doubts: false, run: joinAndLeave },
   "secret-replaced": { target: "secret", doubts: false, run: replaceSecret },
   ...linkFaults("peers", true),
 };
+
+const OUTAGE = { doubts: false, hitsLongHandlers: true, sparesHandlers: true } as const;
 
 export const FAULTS: Readonly<Record<CoordinatorKind, Faults>> = {
   zookeeper: {
@@ -72,8 +79,8 @@ export const FAULTS: Readonly<Record<CoordinatorKind, Faults>> = {
     ...linkFaults("zookeeper", true),
   },
   kafka: {
-    "coordinator-leader-kill": { target: "brokers", doubts: false, sparesHandlers: true, run: killCoordinatorLeader },
-    "all-brokers-away": { target: "brokers", doubts: false, sparesHandlers: true, run: pauseAllBrokers },
+    "coordinator-leader-kill": { target: "brokers", ...OUTAGE, run: killCoordinatorLeader },
+    "all-brokers-away": { target: "brokers", ...OUTAGE, run: pauseAllBrokers },
     ...OF_BROKERS,
     ...OF_NODES,
     ...linkFaults("kafka", true), // these are the node's links to its coordinator too
@@ -138,6 +145,21 @@ async function pauseNode({ node, hold }: Scene): Promise<void> {
   node.continue();
 }
 
+/**
+ * R12: a frozen process runs no code, and nobody signals this one. So only its kill timer can end it. The node is never
+ * the one on Node.js, so that each run with compiled nodes tries their timer.
+ */
+async function freezeUntilKilled({ cluster, node: drawn, hold }: Scene): Promise<void> {
+  const node = drawn.spec.vouch === undefined ? drawn : cluster.nodes[0]!;
+  node.pause();
+  try {
+    await hold(node.name);
+    await waitUntil(`the kill timer to end ${node.name}`, () => !node.alive(), KILL_TIMER_MS, 100);
+  } finally {
+    node.continue();
+  }
+}
+
 async function joinAndLeave({ cluster, hold }: Scene): Promise<void> {
   const node = await cluster.startNode(SPARE_NODE);
   await waitUntil(`${node.name} to join`, async () => (await node.readyz()).code === 200, JOIN_MS, 500);
@@ -173,11 +195,11 @@ function linkFaults(service: Service, doubts: boolean): Record<string, Fault> {
 export type Step = readonly string[];
 
 /**
- * Each kind of fault once alone, and at least once in a pair. Those that must spare handlers come first, so that a
- * short run has them too, and only alone, because a second fault may abort handlers.
+ * Each kind of fault once alone, and at least once in a pair. Those that hit long handlers come only alone, and
+ * first, so that a short run has them too.
  */
 function drawRound(faults: Faults, random: Random): Step[] {
-  const first = Object.keys(faults).filter((name) => faults[name]!.sparesHandlers);
+  const first = Object.keys(faults).filter((name) => faults[name]!.hitsLongHandlers);
   const others = Object.keys(faults).filter((name) => !first.includes(name));
   const targets = Map.groupBy(shuffled(others, random), (name) => faults[name]!.target);
   // Faults with the same target are neighbours here, so two that are half the list apart have different targets.

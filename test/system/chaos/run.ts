@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Random } from "../simulation/random.ts";
 import { Application } from "./application.ts";
 import { ClientSender } from "./client-sender.ts";
-import { ChaosCluster, type CoordinatorKind, NODES } from "./cluster.ts";
+import { ChaosCluster, type ClusterOptions, type CoordinatorKind, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
 import { BATCHES, FAILURE_HANDLING, PARTITIONS, POLICIES, RETRY, SLOW_TOPIC, TOPICS } from "./features.ts";
 import { type Circumstances, type FaultPeriod, judge, type Period, type ChaosVerdict } from "./judge.ts";
@@ -27,13 +27,10 @@ const PROMPT_TOPICS = TOPIC_NAMES.filter((topic) => topic !== SLOW_TOPIC);
 /** In the run's folder: what the judge needs besides the record. */
 export const CIRCUMSTANCES_FILE = "circumstances.json";
 
-interface ChaosOptions {
+interface ChaosOptions extends ClusterOptions {
   readonly seed: number;
   /** Tasks per second. */
   readonly rate: number;
-  readonly coordinator: CoordinatorKind;
-  /** A small dedup window instead of the default. */
-  readonly remember: number | undefined;
 }
 
 export class ChaosRun {
@@ -60,13 +57,14 @@ export class ChaosRun {
   readonly #sparing: Period[] = [];
   #client!: KafkaClient;
 
-  constructor(folder: string, { seed, rate, coordinator, remember }: ChaosOptions) {
+  constructor(folder: string, options: ChaosOptions) {
+    const { seed, rate, coordinator, remember } = options;
     this.#coordinator = coordinator;
     this.#rate = rate;
     this.#forgets = remember !== undefined;
     this.#folder = folder;
     this.#random = new Random(seed);
-    this.#cluster = new ChaosCluster(folder, coordinator, remember);
+    this.#cluster = new ChaosCluster(folder, options);
     this.record = new TaskRecord(join(folder, "record"));
     const urls = (): string[] => this.#cluster.nodes.map(({ url }) => url);
     this.#operator = new ChaosOperator(urls, this.record, this.#random.split("operator"));
@@ -133,8 +131,8 @@ export class ChaosRun {
     const cluster = this.#cluster;
     const kinds = FAULTS[this.#coordinator];
     const sparesHandlers = step.every((name) => kinds[name]!.sparesHandlers);
-    const long = sparesHandlers ? application.sendLongProbes() : [];
-    if (sparesHandlers) await this.#expect("a long handler runs in each partition", long, "start", false);
+    const long = step.every((name) => kinds[name]!.hitsLongHandlers) ? application.sendLongProbes() : [];
+    if (long.length > 0) await this.#expect("a long handler runs in each partition", long, "start", false);
     const from = Date.now();
     const leader = await cluster.leader();
     const processes = cluster.nodes.map(({ pid }) => pid);
@@ -169,7 +167,7 @@ export class ChaosRun {
       await Promise.allSettled(faults);
       await Promise.all(faults);
       this.met.push(step);
-      if (sparesHandlers) await this.#expect("the long handlers have ended", long, "effect", false);
+      if (long.length > 0) await this.#expect("the long handlers have ended", long, "effect", doubts);
       await this.#recover(doubts);
       // A node that has joined for this step is gone by now, so nobody can ask it whether it has led.
       const mayHaveLed = doubts && step.includes("node-join");

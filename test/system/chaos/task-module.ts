@@ -1,4 +1,11 @@
-/** The nodes' task module. A task's effect is a line in the record, and the check looks for that line. */
+/**
+ * The nodes' task module, for Bun and Node.js. A task's effect is a line in the record, and the check looks for that
+ * line.
+ */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   batched,
   type CheckAnswer,
@@ -48,7 +55,7 @@ async function execute({ payload, partition, offset }: Task<ChaosTask>, context:
 
   note("start");
   // Otherwise the backlog would outlast the run by far.
-  if (topic !== SLOW_TOPIC || !record.hasLoadEnded) await Bun.sleep(workMs);
+  if (topic !== SLOW_TOPIC || !record.hasLoadEnded) await sleep(workMs);
   const behaviour = payload.remedy && behaviourOf(payload.remedy, record.historyOf(task));
   if (behaviour === "skips") return note("skipped");
   if (behaviour === "refuses") {
@@ -129,22 +136,21 @@ const POSTED_FEATURES = new Set(["plain", "slow", "duplicate", "delayed", "answe
 const calls = new Map<string, () => Promise<void>>();
 
 /** The service runs in the node and respects the attempt's abort signal, so none of its effects happens late. */
-const service = Bun.serve({
-  hostname: "127.0.0.1",
-  port: 0,
-  idleTimeout: 0,
-  async fetch({ headers }) {
-    await calls.get(headers.get("chaos-call")!)!();
-    return new Response(null, { status: 204 });
-  },
-  error: (error) => new Response(String(error), { status: 500 }),
+const service = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, async (request, response) => {
+  try {
+    await calls.get(String(request.resume().headers["chaos-call"]))!();
+    response.writeHead(204).end();
+  } catch (error) {
+    response.writeHead(500).end(String(error));
+  }
 });
-service.unref();
+await once(service.listen(0, "127.0.0.1"), "listening");
+const serviceUrl = `http://127.0.0.1:${(service.unref().address() as AddressInfo).port}/`;
 
 async function post(task: Task<ChaosTask>, context: TaskContext): Promise<void> {
   const call = crypto.randomUUID();
   const headers = { "chaos-call": call };
-  const tasks = httpTasks<ChaosTask>({ topic: task.payload.topic, execute: service.url, onUnknown: "park", headers });
+  const tasks = httpTasks<ChaosTask>({ topic: task.payload.topic, execute: serviceUrl, onUnknown: "park", headers });
   calls.set(call, () => execute(task, context));
   try {
     await tasks.execute(task, context);
