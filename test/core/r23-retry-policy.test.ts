@@ -24,10 +24,10 @@ function pass(member: OneMember, ms = 1_000): void {
 }
 
 /** Task 0 runs, after this many failed attempts. */
-function running(attempts: number, topic?: Partial<TopicSettings>, freeForMs?: number): OneMember {
+function running(attempts: number, topic?: Partial<TopicSettings>, uncountedForMs?: number): OneMember {
   const member = new OneMember(policy(topic)).own();
-  const free = freeForMs !== undefined && { uncountedRetries: { count: 1, agoMs: freeForMs } };
-  member.fetched(0, [0], 1, { keys: [7], waits: new Map([[0, { attempts, ms: 0, ...free }]]) });
+  const uncounted = uncountedForMs !== undefined && { uncountedRetries: { count: 1, agoMs: uncountedForMs } };
+  member.fetched(0, [0], 1, { keys: [7], waits: new Map([[0, { attempts, ms: 0, ...uncounted }]]) });
   pass(member);
   expect(member.started).toEqual([0]);
   return member;
@@ -122,11 +122,11 @@ test("R23i: a task that will be parked does not wait for its delay", () => {
 
 test("R23i: what Vouch repeats by itself is quick and free, for an hour", () => {
   const early = running(0, {}, HOUR - MINUTE);
-  refuse(early, 100, "free");
+  refuse(early, 100, "uncounted");
   pass(early);
   expect(early.all("execute").map(({ attempts }) => attempts[0])).toEqual([1, 1]);
   const late = running(0, {}, HOUR);
-  refuse(late, 100, "free");
+  refuse(late, 100, "uncounted");
   expect(late.last("side-topic-write")).toMatchObject({ kind: "later", attempts: 1 });
 });
 

@@ -66,12 +66,12 @@ function failAfterMove(partitionId: number, conditions: StartConditions): number
     outcomes: Uint8Array.of(AttemptResult.failure),
     runMs: Uint32Array.of(0),
     handlerMs: 0,
-    retryHints: new Map([[0, "free"]]),
+    retryHints: new Map([[0, "uncounted"]]),
   });
   return member.core.member.state.revoked.get(partitionId, 0)?.attempts;
 }
 
-test("R30: a first failure after its partition has moved uses an attempt, even if it would be free", () => {
+test("R30: a first failure after its partition has moved uses an attempt, even if it would be uncounted", () => {
   expect(failAfterMove(0, { attempts: 0, ms: 0 })).toBe(1);
   expect(failAfterMove(LATER_FROM, { attempts: 0, ms: 0 })).toBe(1);
 });

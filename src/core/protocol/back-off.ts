@@ -25,7 +25,7 @@ export function retriesLastMs({
   return sum;
 }
 
-/** The wait before a free repeat, without its jitter. It doubles with each failure. */
+/** The wait before an uncounted retry, without its jitter. It doubles with each failure. */
 export function backoffAfterMs(failures: number): number {
   return Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(failures - 1, 64));
 }

@@ -64,7 +64,7 @@ export interface FollowUpIds {
 
 /**
  * Whether one of these ids was cancelled. Returns null if there is nothing to look up. The core is asked about the
- * `parent`, because a run after a crash, a free repeat and a second record of a dead task are all attempt 1.
+ * `parent`, because a run after a crash, an uncounted retry and a second record of a dead task are all attempt 1.
  */
 export type FindCancel = (
   followUp: FollowUpIds,

@@ -10,7 +10,7 @@ import type { ServiceResponse } from "../../tasks/http/responses.ts";
 import {
   isTemporaryFailure,
   FailedForGood,
-  freeRepeat,
+  flagAsUncounted,
   NothingHappened,
   OutcomeUnknown,
 } from "../../tasks/errors/outcome-errors.ts";
@@ -109,7 +109,7 @@ export async function buildTaskForHandler(
     return buildTask(call, { value: ownBytes(value), payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
-      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
+      throw flagAsUncounted(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
     throw new FailedForGood("its payload is not valid", { cause });
   }
 }

@@ -1,5 +1,5 @@
 /** For `vouch/postgres`: decides what an error of PostgreSQL means for the task and for its connection. */
-import { freeRepeat, isFailedForGood, NothingHappened, snoozeMsOf } from "../../tasks/errors/outcome-errors.ts";
+import { flagAsUncounted, isFailedForGood, NothingHappened, snoozeMsOf } from "../../tasks/errors/outcome-errors.ts";
 import { causeChain, codeOf } from "../../util/errors.ts";
 
 export const SQLSTATE = {
@@ -33,7 +33,7 @@ export function mayComeFromStandby(thrown: unknown): boolean {
 /** PostgreSQL has rolled the transaction back in favour of another. The failure uses no attempt. */
 export function conflictError(cause: unknown): NothingHappened {
   const retryAfterMs = 1 + Math.random() * CONFLICT_PAUSE_MAX_MS;
-  return freeRepeat(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
+  return flagAsUncounted(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** For `postgresTasks`: borrows a connection from the user's pool, lends its transaction to a handler, and commits. */
-import { freeRepeat, NothingHappened } from "../../tasks/errors/outcome-errors.ts";
+import { flagAsUncounted, NothingHappened } from "../../tasks/errors/outcome-errors.ts";
 import { hasSqlState, mayComeFromStandby, chooseRunError, SQLSTATE } from "./errors.ts";
 import { type QueryConfig, Savepoint } from "./savepoint.ts";
 
@@ -101,7 +101,7 @@ function connect(pool: PostgresPool, signal: AbortSignal, waitMs: number): Promi
 function fullPoolError(pool: PostgresPool, waitedMs: number): NothingHappened {
   const before = connectionTimeoutMsOf(pool) === 0 ? `. It ${NO_CONNECTION_TIMEOUT}. If it is only busy,` : ":";
   const message = `the pool had no free connection for ${waitedMs} ms${before} lower concurrency, or raise the pool's max`;
-  return freeRepeat(new NothingHappened(message, { retryAfterMs: 0 }));
+  return flagAsUncounted(new NothingHappened(message, { retryAfterMs: 0 }));
 }
 
 function ignore(): void {}

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import type { CheckAnswer } from "../../core/protocol/events.ts";
 import type { InternalContext, Task, TaskContext } from "../definition/define.ts";
-import { freeRepeat, isFailedForGood, isNothingHappened, NothingHappened } from "../errors/outcome-errors.ts";
+import { flagAsUncounted, isFailedForGood, isNothingHappened, NothingHappened } from "../errors/outcome-errors.ts";
 import {
   type Body,
   readBody,
@@ -124,7 +124,7 @@ export class Service<T> {
     };
     if (await this.#closing.probe(send).catch(() => false)) return;
     const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
-    throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
+    throw flagAsUncounted(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
 
   /**
@@ -171,7 +171,9 @@ export class Service<T> {
       headers = await this.#headers(task, context);
     } catch (cause) {
       if (isFailedForGood(cause)) throw cause;
-      throw freeRepeat(new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }));
+      throw flagAsUncounted(
+        new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }),
+      );
     }
     const violations = headerViolations("what `headers` returned", headers);
     if (violations.length > 0) throw new NothingHappened(`no request was sent: ${violations.join("; ")}`);

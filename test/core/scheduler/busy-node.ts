@@ -29,7 +29,7 @@ export interface Ending {
   readonly outcome?: keyof typeof AttemptResult;
   readonly trouble?: ServiceErrorHint;
   /** The failure is not the task's own, so it is repeated without using an attempt. */
-  readonly isFree?: boolean;
+  readonly isUncounted?: boolean;
   /** The task is a further one of a failed batch, which counts as one failure. */
   readonly isShared?: boolean;
   /** It is the call of a `batched` function that meets the `trouble`. */
@@ -294,7 +294,15 @@ export class BusyNode {
 
   #execute(partitionId: number, offset: number): void {
     const task = this.#logs.get(partitionId)![offset]!;
-    const { ms = 1, computeMs = 0, outcome = "success", trouble, isFree, isShared, isRefusedCall } = task.handler();
+    const {
+      ms = 1,
+      computeMs = 0,
+      outcome = "success",
+      trouble,
+      isUncounted,
+      isShared,
+      isRefusedCall,
+    } = task.handler();
     task.starts.push(this.now);
     task.isRunning = true;
     this.#after(ms, () => {
@@ -314,7 +322,7 @@ export class BusyNode {
           runMs: Uint32Array.of(handlerMs),
           handlerMs,
           errorHints,
-          retryHints: new Map(isFree ? [[offset, "free"]] : []),
+          retryHints: new Map(isUncounted ? [[offset, "uncounted"]] : []),
           shared: new Set(isShared ? [offset] : []),
         });
       });

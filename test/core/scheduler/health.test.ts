@@ -5,7 +5,7 @@ import { granted } from "../one-member.ts";
 import { BusyNode, type Ending, endsOf, REFUSED, startsIn } from "./busy-node.ts";
 
 const PLAIN: Ending = { outcome: "failure" };
-const FREE: Ending = { ...REFUSED, isFree: true };
+const UNCOUNTED: Ending = { ...REFUSED, isUncounted: true };
 
 test("19 tasks that fail are no outage, and the 20th makes their topic failing", () => {
   const few = new BusyNode();
@@ -39,7 +39,7 @@ test("while untried tasks wait in a failing topic, about one start in ten is a r
 
 test("a task moves to .later at its third uncounted retry, and at each one after that", () => {
   const node = new BusyNode();
-  const [task] = node.send(1, () => FREE);
+  const [task] = node.send(1, () => UNCOUNTED);
   node.run(500);
   expect([task!.starts.length, task!.moves]).toEqual([2, 0]);
   node.run(3_000);
@@ -92,9 +92,9 @@ test.each(["before", "during"])(
 );
 
 test.each([
-  ["free", 0],
+  ["uncounted", 0],
   ["batched", 1],
-] as const)("a %s failure during a rebalance uses %d attempts", (hint, attempts) => {
+] as const)("a failure that is %s during a rebalance uses %d attempts", (hint, attempts) => {
   const member = granted(1);
   const ends = {
     offsets: Float64Array.of(0),
@@ -121,7 +121,7 @@ test("a rebalance keeps the pause of a task whose effect must settle before it m
 test("checks of a failing topic are paced, and tasks whose check is silent too move to other nodes", () => {
   const node = new BusyNode([{ hasCheck: true }]);
   node.check = () => "none";
-  const tasks = node.send(1_000, () => ({ ...FREE, outcome: "threw" }));
+  const tasks = node.send(1_000, () => ({ ...UNCOUNTED, outcome: "threw" }));
   node.run(30_000);
   expect(tasks.reduce((sum, { checks }) => sum + checks, 0)).toBeLessThan(30 * 10 + 20);
   expect(tasks.filter(({ moves }) => moves === 0)).toEqual([]);

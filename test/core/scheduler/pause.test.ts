@@ -69,10 +69,10 @@ test("the time for a check without an answer does not run out in a pause", () =>
   expect(task!.end).not.toBe("");
 });
 
-test("the hour of free repeats does not run out in a pause", () => {
+test("the hour of uncounted retries does not run out in a pause", () => {
   const node = new BusyNode([{ attemptsMax: 1 }]);
   node.tickMs = 500;
-  const [task] = node.send(1, () => ({ ...REFUSED, isFree: true }));
+  const [task] = node.send(1, () => ({ ...REFUSED, isUncounted: true }));
   node.run(2_000);
   node.pause(0);
   node.run(4_000_000);

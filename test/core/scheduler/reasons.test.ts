@@ -28,7 +28,7 @@ test.each([
 test("a task waits for its time, for its service, or for the task that commits cannot pass", () => {
   const node = new BusyNode([{}], { uncommittedSpanMax: 10 });
   const [delayed] = node.send(1, undefined, { inMs: 20_000 });
-  const [told] = node.send(1, () => ({ outcome: "failure", isFree: true, trouble: { retryAfterMs: 4_000 } }));
+  const [told] = node.send(1, () => ({ outcome: "failure", isUncounted: true, trouble: { retryAfterMs: 4_000 } }));
   const far = node.send(20).at(-1)!;
   const [urgent] = node.send(1, undefined, { isUrgent: true });
   node.run(1_000);
@@ -83,9 +83,9 @@ test.each([
   [{ hasCheck: true }, true, "its check, after a back-off: its last attempt may have had an effect"],
   [{ onUnknown: "execute" }, true, "attempt 1 of 5, after a back-off: its service is down or busy"],
   [{ hasCheck: true }, false, "attempt 2 of 5, next on 1970-01-01 00:00:05.003 UTC"],
-] as const)("after an unclear end with %j (free: %p), a task waits for %s", (topic, isFree, reason) => {
+] as const)("after an unclear end with %j (uncounted: %p), a task waits for %s", (topic, isUncounted, reason) => {
   const node = new BusyNode([{ ...topic, effectSettleMs: 0 }]);
-  const [task] = node.send(1, () => ({ outcome: "threw", isFree, trouble: { retryAfterMs: 4_000 } }));
+  const [task] = node.send(1, () => ({ outcome: "threw", isUncounted, trouble: { retryAfterMs: 4_000 } }));
   node.run(2_000);
   expect(node.why(task!)).toBe(reason);
 });

@@ -313,7 +313,7 @@ test("no task runs, and no attempt is used, while the node has another value of 
     const node = (value: unknown) => nodeSide(url, { retry: { delaysMs: [] }, [key]: value });
     const thrown = await run(node(other));
     expect(String(thrown)).toMatch(new RegExp(`421: only a node can apply ${key}: .*startNode`));
-    expect([judgeThrown(thrown, true), calls]).toMatchObject([{ end: "failed", isFreeRepeat: true }, 0]);
+    expect([judgeThrown(thrown, true), calls]).toMatchObject([{ end: "failed", isUncounted: true }, 0]);
     expect([await run(node(key === "check" ? url : same)), calls]).toEqual([null, 1]);
   }
 });

@@ -392,7 +392,7 @@ test("a run gives up its wait for a full pool before its time is over, and takes
   const failure = await run(tasksOf(undefined, { pool: small, handlerTimeoutMs: 200 }));
   taken.release();
   expect(String(failure)).toMatch(/^NothingHappened.*no free connection for 50 ms/);
-  expect(judgeThrown(failure, true).isFreeRepeat).toBe(true);
+  expect(judgeThrown(failure, true).isUncounted).toBe(true);
   expect(await ask(tasksOf(undefined, { pool: small }))).toBe("not-executed");
 });
 

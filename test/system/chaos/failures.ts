@@ -9,7 +9,7 @@ export const ROUNDING_MS = 10;
 
 export interface FailureHandling {
   readonly retry: { readonly attempts: number; readonly delaysMs: readonly number[] };
-  /** Their attempts are not judged here, because the failure of a call with several tasks is a free repeat (R23i). */
+  /** Their attempts are not judged here, because a failed call with several tasks leads to uncounted retries (R23i). */
   readonly batchedTopics: readonly string[];
   readonly onFailedTopics: readonly string[];
   readonly orderedTopic: string;

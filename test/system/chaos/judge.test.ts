@@ -58,7 +58,7 @@ const GOOD: readonly Story[] = [
   [...checkedTask, start, effect, 20_000, checkSaysNo, start, effect], // a pause held the first effect back
   [sent({ runAt: 9_000 }), { type: "acknowledged" }, 9_000, start, effect],
   [sent({ runAt: 54_000 }), { type: "acknowledged" }, 52_000, parked("unknown")], // clocks may differ
-  [...task, start, failed, start, failed, start, failed, dead("attempts")], // one failure was a free repeat
+  [...task, start, failed, start, failed, start, failed, dead("attempts")], // one failure was an uncounted retry
   [...snoozedTask, 1_003, start, throttled, 2_004, start, throttled, 3_005, start, effect],
   [...throttledTask, 2_000, start, throttled, dead("attempts")],
   [21_000, ...throttledTask, start, effect], // its partition moved

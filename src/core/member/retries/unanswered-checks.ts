@@ -19,7 +19,7 @@ import type { PartitionState } from "../partition/partition-state.ts";
 import { UNFINISHED_STATES } from "../partition/task-life.ts";
 import { moveToSideTopic } from "../side-topics.ts";
 import type { MemberState } from "../state/state.ts";
-import { repeatTime, uncountedForMs } from "./free-repeats.ts";
+import { repeatTime, uncountedForMs } from "./uncounted-retries.ts";
 import { endsHere } from "./late-effects.ts";
 import { movedTime } from "./waiting.ts";
 

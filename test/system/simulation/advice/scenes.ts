@@ -2,7 +2,7 @@
 import type { TaskContext } from "../../../../src/tasks/definition/define.ts";
 import {
   FailedForGood,
-  freeRepeat,
+  flagAsUncounted,
   NothingHappened,
   OutcomeUnknown,
   Snooze,
@@ -118,7 +118,7 @@ const takes = (ms: number) => () => Bun.sleep(ms);
 const failCleanly = () => Promise.reject(new NothingHappened("not sent"));
 const failForGood = () => Promise.reject(new FailedForGood("no such account"));
 const loseAnswer = () => Promise.reject(new OutcomeUnknown("no answer"));
-const failWithItsBatch = () => Promise.reject(freeRepeat(new Error("HTTP 429", { cause: respondBusyForADay() })));
+const failWithItsBatch = () => Promise.reject(flagAsUncounted(new Error("HTTP 429", { cause: respondBusyForADay() })));
 const snooze = () => Promise.reject(new Snooze(DAY_MS));
 const askForPause = () =>
   Promise.try(throttleForADay).catch((cause: unknown) => Promise.reject(new NothingHappened("429", { cause })));

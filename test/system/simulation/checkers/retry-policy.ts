@@ -2,7 +2,7 @@
 import type { Observer, Run, World } from "../observer.ts";
 import { describeRun, DRIFT, violated } from "./checker.ts";
 import { mayLoseCount, movesOf } from "./guesses.ts";
-import { delayAfter, mayBeFreeRepeat } from "./scheduler-rules.ts";
+import { delayAfter, mayBeUncounted } from "./scheduler-rules.ts";
 
 /**
  * Under any fault, attempt n + 1 comes no earlier than the nth delay after an attempt n, and a task that is dead of its
@@ -31,7 +31,7 @@ export function retriesFollowTheirPolicy(world: World): Observer {
   const judgeCount = (run: Run, last: Run | undefined): void => {
     if (last === undefined || mayLoseCount(world, run.taskId) || world.past.recordsOf(run.taskId).length > 1) return;
     const hasFailed = last.outcome === "failure" || (last.outcome === "unknown" && !moves.hasRevokedSince(last));
-    const counts = hasFailed && last.snoozeMs === undefined && !mayBeFreeRepeat(last);
+    const counts = hasFailed && last.snoozeMs === undefined && !mayBeUncounted(last);
     if (counts && run.attempt !== last.attempt + 1)
       violated("R23i", `attempt ${run.attempt} follows attempt ${last.attempt}: ${describeRun(run)}`);
   };

@@ -13,12 +13,12 @@ const KEY_DELAY_MS_MAX = 60_000;
 const POLL_MS = 250;
 
 /** R23i: the back-off of a repeat that uses no attempt. It doubles each time. */
-export function freeBackoffMs(doublings: number): number {
+export function uncountedBackoffMs(doublings: number): number {
   return Math.min(FREE_BACKOFF_MS_MAX, 200 * 2 ** doublings);
 }
 
 /** The error of a whole batch is free. */
-export function mayBeFreeRepeat({ call = [] }: Run): boolean {
+export function mayBeUncounted({ call = [] }: Run): boolean {
   return call.length > 1;
 }
 
@@ -81,11 +81,11 @@ class SchedulerRules extends Tracker implements Observer {
     const byProcess = this.#delays.getOrInsert(`${topicOf(run.partition, settings)}|${run.key}`, new Map());
     if (run.outcome === "success") return void byProcess.delete(run.pid);
     const failures = run.snoozeMs === undefined ? 1 + (byProcess.get(run.pid)?.failures ?? 0) : 0;
-    const isFree = mayBeFreeRepeat(run);
-    const mayHaveActed = run.outcome !== "failure" || run.needsCheck === true || isFree;
+    const isUncounted = mayBeUncounted(run);
+    const mayHaveActed = run.outcome !== "failure" || run.needsCheck === true || isUncounted;
     const delayMs = Math.max(
       run.snoozeMs ?? 0,
-      isFree ? freeBackoffMs(failures) : 0,
+      isUncounted ? uncountedBackoffMs(failures) : 0,
       mayHaveActed ? settings.effectSettleMs : 0,
       ...settings.retryDelaysMs.slice(0, failures),
     );

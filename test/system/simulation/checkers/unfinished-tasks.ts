@@ -8,7 +8,7 @@ import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { recordKeyOf, type RecordPosition, Tracker } from "./checker.ts";
 import { EARLY_CHECK_MS } from "./late-effects.ts";
-import { delayAfter, freeBackoffMs, hasBreaker, mayBeFreeRepeat } from "./scheduler-rules.ts";
+import { delayAfter, uncountedBackoffMs, hasBreaker, mayBeUncounted } from "./scheduler-rules.ts";
 
 /** R23d: so many failures in a row are an outage. */
 const OUTAGE_FAILURES = 20;
@@ -105,8 +105,8 @@ export class UnfinishedTasks extends Tracker {
     const runs = this.world.runsByTask.get(id) ?? [];
     if (runs.length === 0) return 0;
     const delayMs = DELAY_JITTER_MAX * delayAfter(this.world.settings, runs.at(-1)!.attempt);
-    if (!runs.some(mayBeFreeRepeat)) return delayMs;
-    return Math.max(delayMs, JITTER_MAX * freeBackoffMs(runs.length - 1));
+    if (!runs.some(mayBeUncounted)) return delayMs;
+    return Math.max(delayMs, JITTER_MAX * uncountedBackoffMs(runs.length - 1));
   }
 
   /** R23e: behind a circuit breaker, all tasks wait for a probe. */

@@ -33,8 +33,8 @@ const KEYS_MAX = 20_000;
 
 /** How a run has ended without a success. */
 export interface Setback {
-  /** What follows for its task: its next retry delay, a free repeat, a snooze of so many ms, or no planned wait. */
-  readonly wait: "retry" | "free" | number | null;
+  /** What follows for its task: its next retry delay, an uncounted retry, a snooze in ms, or no planned wait. */
+  readonly wait: "retry" | "uncounted" | number | null;
   readonly mayHaveActed: boolean;
 }
 
@@ -102,7 +102,7 @@ export class DelayCondition {
     // If no task has used the end of the last delay, the next failure is no evidence of a long outage.
     if (typeof wait === "number" || now > series.until + DELAY_MS_MAX) series.failures = 0;
     let delayMs = typeof wait === "number" ? wait : 0;
-    if (wait === "free") delayMs = backoffAfterMs(++series.failures);
+    if (wait === "uncounted") delayMs = backoffAfterMs(++series.failures);
     if (wait === "retry") delayMs = retryDelayMs(retryDelaysMs, Math.min(++series.failures, attemptsMax - 1));
     if (mayHaveActed) delayMs = Math.max(delayMs, effectSettleMs + SETTLE_MARGIN_MS);
     series.until = now + Math.min(delayMs, DELAY_MS_MAX);

@@ -22,7 +22,7 @@ test("a service is stopped for 3 s: each of nine tasks with one attempt reaches 
   expect([keys.length, new Set(keys).size]).toEqual([9, 9]);
 });
 
-test("`headers` throws twice, which is free, and then the service answers 401, which uses the attempt", async () => {
+test("`headers` throws twice, which uses no attempt, and then the service answers 401, which uses one", async () => {
   let [tokens, requests] = [0, 0];
   using service = Bun.serve({
     hostname: "127.0.0.1",

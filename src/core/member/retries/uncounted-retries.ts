@@ -24,16 +24,16 @@ import type { FailedAttempt } from "./retry-policy.ts";
 import { isFar, movedTime, PAUSE_IN_PLACE_MS_MAX, storePause, waitUntil } from "./waiting.ts";
 
 /** This long after a task's first uncounted retry, its failures use attempts again. */
-const FREE_REPEATS_MS = 3_600_000;
+const UNCOUNTED_RETRIES_MS = 3_600_000;
 /** From this many uncounted retries on, a task waits in `<topic>.later`. */
 const UNCOUNTED_IN_PLACE = 3;
 
-export function mayRepeatForFree(state: MemberState, partition: PartitionState, offset: number): boolean {
-  return uncountedForMs(state, partition, offset) < FREE_REPEATS_MS;
+export function mayRetryUncounted(state: MemberState, partition: PartitionState, offset: number): boolean {
+  return uncountedForMs(state, partition, offset) < UNCOUNTED_RETRIES_MS;
 }
 
 /** Decides when the task goes on, and where it waits until then. */
-export function repeatForFree(
+export function retryUncounted(
   state: MemberState,
   partition: PartitionState,
   offset: number,
