@@ -69,7 +69,7 @@ test.each([
     serviceMeter: meter,
     driver,
   } as never);
-  trial.isFirstRound = false;
+  trial.round = 2;
   const checked = trial.backlog("plain", 3, () => ({ key })).then(() => trial.assertNoOtherRuns());
   expect(
     await checked.then(
