@@ -250,7 +250,7 @@ export const ALARMS = byName({
   "check-outage": {
     level: "error",
     headline: "The check of {subjects} gives no answer, and no task succeeds",
-    advice: "Repair the check or its service. To park a bad record that holds its key: vouch cancel ID --force.",
+    advice: "Repair the check or its service. To park a bad record that holds its key: vouch cancel TOPIC ID --force.",
     cause:
       "A [check](../concepts/checks.md) has thrown or timed out for a minute, and no task of its topic has succeeded " +
       "meanwhile. Its tasks wait for up to a day, and an ordered one holds up its key.",

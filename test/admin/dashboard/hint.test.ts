@@ -7,7 +7,7 @@ test.each([
   ["To see the tasks: vouch list a --state delayed,in-doubt", "See the tasks", "list", "a", "delayed,in-doubt"],
   ["To see them: vouch list --state retrying", "See them", "list", "", "retrying"],
   ["To go on: vouch resume a", "Resume a", "resume", "a", ""],
-  ["To stop that: vouch pause a", "Pause a", "pause", "a", ""],
+  ["To stop that: vouch pause a --why TEXT", "Pause a", "pause", "a", ""],
   ["To set a limit: vouch limit a --per-second N", "Set a limit", "limit", "a", ""],
   ["To lift the limit: vouch limit a --clear", "Lift the limit", "clear-limit", "a", ""],
 ] as const)("%p becomes a link or a button", (command, label, action, topic, state) => {
