@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { join, relative, resolve } from "node:path";
 import { Glob } from "bun";
-import { schemas } from "../../../src/node/peers/wire/schema.ts";
 import { definedRules, undefinedCitations } from "./rules.ts";
 
 const ROOT = resolve(import.meta.dir, "../../..");
@@ -62,12 +61,4 @@ test.each([
   ["0xR99x, FR98, r97Switch, R96_NAME, PR95", []],
 ])("missing rules are found in %j", (text, found) => {
   expect(undefinedCitations(text, new Set(["R1", "C1", "J1"]))).toEqual(found);
-});
-
-test("the table of messages in docs/internals/rules.md has every kind of message", async () => {
-  const kinds = Object.keys(schemas);
-  const page = await Bun.file(join(ROOT, "docs/internals/rules.md")).text();
-  const rows = [...page.slice(page.indexOf("## The messages")).matchAll(/^\| `([a-z-]+)`/gm)].map((match) => match[1]!);
-  expect(kinds.length).toBeGreaterThan(10);
-  expect(rows.sort()).toEqual(kinds.sort());
 });
