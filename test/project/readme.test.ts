@@ -7,18 +7,20 @@ import { join, resolve } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import { proofText } from "../../src/cli/demo/report.ts";
 import { newSettled } from "../../src/core/counters.ts";
+import { temporaryProject } from "../support/project.ts";
+import { freePort, startProcess, waitUntil } from "../support/servers/processes.ts";
 import { blocks, commandLines, section } from "./docs/markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../..");
 const readme = await Bun.file(join(ROOT, "README.md")).text();
 
 const NODE_FILES = ["package.json", "bunfig.toml", "tsconfig.json", "node.ts", "lib", "native-ish", "src"];
-const SECTIONS = ["# Vouch", "## Features", "## Dashboard", "## Is this exactly-once?", "## Performance", "## Manual"];
+const SECTIONS = ["# Vouch", "## Is this exactly-once?", "## Performance", "## Dashboard", "## Features"];
 
-test("README's sections are in order, and its first link into the docs comes within 80 lines", () => {
+test("README's sections are in order, and its first paragraph links the manual", () => {
   const text = readme.replace(/^```[\s\S]*?^```$/gm, "");
   expect([...text.matchAll(/^#{1,2} .+$/gm)].map(([heading]) => heading)).toEqual(SECTIONS);
-  expect(readme.slice(0, readme.indexOf("](docs/")).split("\n").length).toBeLessThanOrEqual(80);
+  expect(readme.split("\n\n")[1]).toContain("](docs/README.md)");
 });
 
 test("the tree in CONTRIBUTING.md matches the repository", async () => {
@@ -43,7 +45,7 @@ test("the manual's index names every page", async () => {
 
 test("the npm scripts that README names exist", () => {
   const named = commandLines(readme).flatMap((line) => [
-    ...line.matchAll(/npm (?:run )?(?!install|pack|run)([\w:-]+)/g),
+    ...line.matchAll(/npm (?:run )?(?!install|pack|pkg|run)([\w:-]+)/g),
   ]);
   expect(named.length).toBeGreaterThanOrEqual(2);
   for (const [, script] of named) expect(Object.keys(packageJson.scripts)).toContain(script!);
@@ -66,6 +68,31 @@ test("the demo prints the output that README shows", () => {
     notes: [],
   };
   expect(proofText(result, false).trim()).toBe(blocks(readme, "text")[0]!.trim());
+});
+
+test("on Node.js, README's worker pays once for a task that its sender sends twice", async () => {
+  await using project = await temporaryProject("vouch-readme");
+  const cwd = project.path;
+  const address = `127.0.0.1:${await freePort()}`;
+  for (const code of [...blocks(readme, "js"), ...blocks(readme, "ts")]) {
+    const [, file] = /^\/\/ (\S+)\n/.exec(code)!;
+    await Bun.write(join(cwd, file!), code.replace("127.0.0.1:7480", address));
+  }
+  const [work, send] = commandLines(readme).filter((line) => line.startsWith("node "));
+  const env = { VOUCH_HTTP_LISTEN: address, VOUCH_PEER_LISTEN: "127.0.0.1:0" };
+  await using worker = startProcess("worker", work!.split(" "), { cwd, env });
+  const get = (path: string): Promise<Response> => fetch(`http://${address}${path}`);
+  const isReady = async (): Promise<boolean> => (await get("/readyz").catch(() => null))?.ok === true;
+  await waitUntil(() => `a ready worker: ${worker.output()}`, isReady, 120_000, 100);
+  for (let sends = 0; sends < 2; sends++) {
+    await using sender = startProcess("sender", send!.split(" "), { cwd });
+    expect(await sender.exited, sender.output() + worker.output()).toBe(0);
+  }
+  const metrics = async (): Promise<string> => (await get("/metrics")).text();
+  await waitUntil("the duplicate", async () => (await metrics()).includes('{reason="duplicate"} 1'), 120_000, 100);
+  worker.kill("SIGTERM");
+  expect(await worker.exited, worker.output()).toBe(0);
+  expect(worker.output().match(/^paid .*/gm)).toEqual([/prints\s`(.*?)` once/.exec(readme)![1]!]);
 });
 
 let image = "";
@@ -111,11 +138,13 @@ test.each(["payments.ts", "guide.ts"])(
     process.env.PROVIDER_URL = provider.url.origin;
     const { loadTaskModules } = await import("./src/tasks/loading/load.ts");
     const [type] = await loadTaskModules(["${file}"]);
+    const say = console.log;
+    console.log = () => {};
     const task = { id: "p-1", reference: "payments/p-1", payload: { account: "a", cents: 1 } };
     const context = { signal: new AbortController().signal, token: "1-1" };
     const before = await type.check(task, context);
     await type.execute(task, context);
-    console.log(type.topic, type.onUnknown, before, await type.check(task, context));
+    say(type.topic, type.onUnknown, before, await type.check(task, context));
     await provider.stop(true);
   `;
     expect(await inImage("-e", use)).toEqual({ code: 0, output: "payments park not-executed executed\n" });

@@ -1,18 +1,20 @@
 /**
  * `bun run test/admin/dashboard/screenshots.ts FOLDER [readme]`: pictures of each view of a real cell on the embedded log.
  * Each is light and dark, wide and narrow; first of an empty cell, then of one with 100,000 failures.
- * docs/operate/dashboard.png is its `readme.png`, task.png its `story-wide-light.png`, and search.png its
- * `search-wide-light.png`. With `readme`, it makes only the first.
+ * docs/operate has its `task.png` and `dashboard.png`, and as search.png its `search-wide-light.png`. With `readme`, it
+ * makes only the first two.
  */
 import { join } from "node:path";
 import { NARROW, openBrowser, Tab, WIDE } from "./browser.ts";
+import { shootCheckedPayment } from "./checked-payment.ts";
 import { shootWorkingCell } from "./working-cell.ts";
 import { openShop, overviewOf, send, type ShopTask, tasksOf } from "./shop.ts";
 
 const folder = process.argv[2];
 if (folder === undefined) throw new Error("expected a folder for the pictures, got no argument");
 
-await shootWorkingCell(join(folder, "readme.png"));
+await shootCheckedPayment(join(folder, "task.png"));
+await shootWorkingCell(join(folder, "dashboard.png"));
 if (process.argv[3] === "readme") process.exit(0);
 
 const FAILURES = { first: 2_013, all: 100_000 };

@@ -1,5 +1,5 @@
 /**
- * The README's picture: three nodes after an hour of work and a deploy. The tasks really run, but for that hour the
+ * The manual's overview: three nodes after an hour of work and a deploy. The tasks really run, but for that hour the
  * journal's clock begins in the past, and moves on by five minutes after each bar's tasks.
  */
 import { STEP_MS } from "../../../src/admin/api/throughput.ts";

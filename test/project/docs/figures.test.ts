@@ -39,6 +39,12 @@ test("the README's times of failover are the worst of the manual", () => {
   expect(numbersOfBullet("Failover")).toEqual(worst);
 });
 
+test("the README's wait of interrupted tasks is the manual's, with both coordinators", async () => {
+  const crashes = tables(section(await read("docs/operate/recovery.md"), "What a crash costs"))[0]!;
+  const waits = crashes.filter(([what]) => what!.endsWith(" is killed")).flatMap((row) => row.slice(2));
+  expect([...new Set(waits)]).toEqual([/Interrupted tasks.*?(\d+ s) with default options/s.exec(readme)![1]!]);
+});
+
 test.each([
   ["Memory", "Memory and disk", "peak of the whole run", "measured"],
   ["Faults", "Under faults", "acknowledged tasks", "value"],

@@ -67,16 +67,19 @@ function replaced(text: string, changes: readonly (readonly [RegExp, string])[])
 }
 
 const README_MODULE = replaced(blocks(read("README.md"), "ts")[0]!, [
-  [/^import .*"bun:sqlite";\n/, ""],
-  [/const bank = .*\nbank\.run.*/, "const bank = `${process.env.PROVIDER_URL}/payments`;"],
+  [/import .*"node:sqlite";\n/, ""],
+  [/const bank = .*\nbank\.exec.*/, "const bank = `${process.env.PROVIDER_URL}/payments`;"],
   [/ execute\(/, " async execute("],
   [
-    /bank\.run\("insert.*/,
-    `const response = await fetch(bank, { method: "POST", body: JSON.stringify({ reference: task.reference }), signal });
+    /bank\.prepare\("insert.*\n.*console\.log.*/,
+    `const response = await fetch(bank, { method: "POST", body: JSON.stringify({ reference }), signal });
     if (!response.ok) throw new Error("the bank answered " + response.status);`,
   ],
   [/ check\(/, " async check("],
-  [/bank\.query.*/, "(await (await fetch(`${bank}?reference=${encodeURIComponent(task.reference)}`)).json())[0];"],
+  [
+    /bank\.prepare\("select.*get\(reference\)/,
+    "(await (await fetch(`${bank}?reference=${encodeURIComponent(reference)}`)).json())[0]",
+  ],
 ]);
 const GUIDE_MODULE = replaced(blocks(read("docs/start/getting-started.md"), "ts")[0]!, [
   [/topic: "payments"/, 'topic: "transfers"'],
