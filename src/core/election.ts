@@ -42,7 +42,7 @@ export class Election {
   #resignAgainAt = 0;
   #newestEpoch = 0;
   /** Until then, a leader that was replaced may still act (R17). */
-  overlapEndsAt = -Infinity;
+  formerLeaderActsUntil = -Infinity;
   /** Since when enough nodes suspect the leader of this epoch. */
   #replaceable = { epoch: 0, since: 0 };
   /** Since when this node leads, although a possible successor has read the journal and it has not. */
@@ -104,7 +104,7 @@ export class Election {
     if (epoch <= this.#newestEpoch) return;
     const { now, settings } = this.#ctx;
     const hasMissedOne = this.#newestEpoch > 0 && epoch > this.#newestEpoch + 1;
-    if (this.leader !== null || hasMissedOne) this.overlapEndsAt = now + settings.leaseMs;
+    if (this.leader !== null || hasMissedOne) this.formerLeaderActsUntil = now + settings.leaseMs;
     // The cell had a leader until now. So the wait begins anew, after which a leader may start without the table (R4).
     if (this.leader !== null) this.noLeaderSince = now;
     this.#newestEpoch = epoch;

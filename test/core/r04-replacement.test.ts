@@ -206,7 +206,7 @@ describe("R4: a node replaces the leader that it suspects", () => {
     expect(node.sent("state-chunk", 9)).not.toEqual([]);
     expect(node.all("dial")).toHaveLength(dials);
     expect(node.core.ctx.suspicions.at(-1)).toMatchObject({ nodeId: "leader", action: "took over as the leader" });
-    expect(node.core.leader!.state.overlapEndsAt).toBe(node.now - 500 + 3_000);
+    expect(node.core.leader!.state.formerLeaderActsUntil).toBe(node.now - 500 + 3_000);
   });
 
   test("and does not start without the last set, although the old leader was named long ago", () => {
