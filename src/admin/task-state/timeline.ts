@@ -3,7 +3,7 @@
  */
 import type { OpenTask } from "../api/failures.ts";
 import type { TaskRecordReport, TaskReport } from "../api/task-answer.ts";
-import { isSecondHand, type DisplayOutcome, type TaskEnd } from "../api/task-end.ts";
+import { isSecondHand, positionText, type DisplayOutcome, type TaskEnd } from "../api/task-end.ts";
 import { endText, stoppedText, triggerText } from "../text/task-end-text.ts";
 import type { TaskEvent } from "../api/task-story.ts";
 import { mergeDetails, type TaskDetails } from "../api/task-runs.ts";
@@ -42,7 +42,7 @@ export function buildTimeline(
   nowMs: number,
   ends: readonly TaskEnd[] = nodes.flatMap(({ answer }) => answer?.journal.ends ?? []),
 ): TaskEvent[] {
-  const rows = distinct(ends).map(rowEvent);
+  const rows = shownRows(ends).map(rowEvent);
   // The journal's retention may have deleted the row of a task that is still unresolved.
   const forgotten = open.filter(({ topic }) => !rows.some((row) => row.topic === topic)).map(unresolvedEvent);
   const past = [...triggerEvents(nodes, [...ends, ...open]), ...rows, ...forgotten].sort(
@@ -61,28 +61,37 @@ export function buildTimeline(
   return [...past, ...present, ...future];
 }
 
-/**
- * Removes repeated rows: each node reads the same journal. A row without details is kept only if its record has no row
- * with details, apart from those of decisions. A row without details is "second-hand": another node wrote it than the
- * one that finished the task. Only the row of a decision has `by`.
- */
-function distinct(ends: readonly TaskEnd[]): TaskEnd[] {
-  const ofRecords = Map.groupBy(ends, ({ topic, partition, offset }) => `${topic} ${partition} ${offset}`);
-  return [...ofRecords.values()].flatMap((all) => {
-    // A reschedule also moves the record to `.later`. That row is left out, because it would look like a retry.
-    const isRescheduled = all.some(({ end }) => end === "rescheduled");
-    const isStep = ({ end, isGone }: TaskEnd): boolean => isRescheduled && isGone !== true && end === "postponed";
-    const detailed = all.filter((end) => !isSecondHand(end));
-    const others = detailed.some(({ by }) => by === undefined) ? [] : all.filter(isSecondHand).slice(0, 1);
-    const same = Map.groupBy(
-      [...detailed, ...others].filter((end) => !isStep(end)),
-      // Two nodes can have run the record. Then both rows count, and only the later one is marked.
-      ({ end, reranAfterUnknown }) => (end === "executed" && reranAfterUnknown ? "executed again" : end),
-    );
-    return [...same.values()].map(
-      (rows) => rows.find(({ isGone }) => isGone === true) ?? rows.find(({ moved }) => moved !== undefined) ?? rows[0]!,
-    );
+/** Returns the rows that the timeline shows: one for each thing that has happened to a record. */
+function shownRows(ends: readonly TaskEnd[]): TaskEnd[] {
+  return [...Map.groupBy(ends, positionText).values()].flatMap((ofRecord) => {
+    const rows = preferFirstHand(ofRecord).filter((row) => !isMoveOfReschedule(row, ofRecord));
+    return [...Map.groupBy(rows, whatHappened).values()].map(mostInformative);
   });
+}
+
+/**
+ * A second-hand row lacks the details, because another node wrote it than the one that finished the task. One is kept
+ * if the record has no other rows than those of decisions, which alone have `by`.
+ */
+function preferFirstHand(ofRecord: readonly TaskEnd[]): TaskEnd[] {
+  const firstHand = ofRecord.filter((row) => !isSecondHand(row));
+  const hasOwnRow = firstHand.some(({ by }) => by === undefined);
+  return hasOwnRow ? firstHand : [...firstHand, ...ofRecord.filter(isSecondHand).slice(0, 1)];
+}
+
+/** A reschedule also moves its record to `.later`. That row would look like a retry. */
+function isMoveOfReschedule({ end, isGone }: TaskEnd, ofRecord: readonly TaskEnd[]): boolean {
+  return end === "postponed" && isGone !== true && ofRecord.some((row) => row.end === "rescheduled");
+}
+
+/** Two nodes can have run a record. Then both rows count, and only the later one is marked. */
+function whatHappened({ end, reranAfterUnknown }: TaskEnd): string {
+  return end === "executed" && reranAfterUnknown ? "executed again" : end;
+}
+
+/** Each node reports the same row, but not each may know what has become of its record in `.later`. */
+function mostInformative(copies: readonly TaskEnd[]): TaskEnd {
+  return copies.find(({ isGone }) => isGone === true) ?? copies.find(({ moved }) => moved !== undefined) ?? copies[0]!;
 }
 
 /** Each record of a triggered task names the operator: in its row, while it waits, or in the memory of its node. */
