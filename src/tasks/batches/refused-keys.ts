@@ -29,34 +29,25 @@ const UNREACHABLE_SHARE = 0.2;
 /** If so many isolated keys are refused and no call returns in between, the refusals are not those of their receivers. */
 const REFUSED_IN_A_ROW_MAX = 20;
 
+interface Refusal {
+  /** Null if the receiver was unreachable. */
+  readonly retryAfterMs: number | null;
+  readonly untilMs: number;
+}
+
 /** One instance serves one topic. */
 export class RefusedKeys {
-  /** The keys of the refused calls, each with the time at which its refusal ends. */
-  readonly #suspected = new Map<string, number>();
-  readonly #isolated = new MarkedKeys();
-  /** The isolated keys that were refused since the last call that returned. */
-  readonly #refusedInARow = new Set<string | null>();
-  #refusedAtMs = -Infinity;
+  readonly #isolation = new Isolation();
+  #suspectedAtMs = -Infinity;
   /** When the last long `Retry-After` ends, and whether a call has returned in spite of it. */
-  #longRefusal: { readonly untilMs: number; isPartial: boolean } | null = null;
+  #longRefusal = { untilMs: -Infinity, isPartial: false };
 
   /** Returns whether the refusal seems to concern only some receivers, so that the topic need not pause. */
   callRefused(runs: readonly KeyedRun[], thrown: unknown): boolean {
-    const now = performance.now();
-    const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
-    const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
-    this.#isolated.keepUntil(untilMs);
-    if (runs.every(({ task }) => this.#isolated.find(task) !== null)) {
-      if (retryAfterMs === null || retryAfterMs > QUOTA_PAUSE_MS_MAX) return true;
-      if (this.#refusedInARow.add(readKey(runs[0]!.task)).size < REFUSED_IN_A_ROW_MAX) return true;
-      this.#isolated.clear();
-    }
-    this.#suspect(runs, retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1, untilMs);
-    // A shorter pause has no probe, and costs the other tasks of its call little.
-    if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS) return false;
-    const previous = this.#longRefusal;
-    this.#longRefusal = { untilMs, isPartial: false };
-    return previous !== null && previous.isPartial && now < previous.untilMs;
+    const refusal = readRefusal(thrown);
+    if (this.#isolation.absorbs(runs, refusal)) return true;
+    this.#suspect(runs, refusal);
+    return isLong(refusal) && this.#replaceLongRefusal(refusal);
   }
 
   /**
@@ -64,36 +55,95 @@ export class RefusedKeys {
    * is suspected too, it gets the next batch refused, and the topic waits for another probe.
    */
   taskRefused(run: KeyedRun, returned: unknown): void {
-    const retryAfterMs = findServiceFailure(returned)?.retryAfterMs ?? 0;
-    if (retryAfterMs <= PROBE_INTERVAL_MS || readKey(run.task) === null || this.#isolated.find(run.task) !== null)
-      return;
-    const untilMs = performance.now() + retryAfterMs;
-    this.#isolated.keepUntil(untilMs);
-    this.#suspect([run], 1, untilMs);
+    const refusal = readRefusal(returned);
+    if (isLong(refusal) && readKey(run.task) !== null && !this.#isolation.has(run)) this.#suspect([run], refusal);
   }
 
-  /** A call that began before the last refusal proves nothing about it. */
   callReturned(runs: readonly KeyedRun[], beganAtMs: number): void {
-    if (this.#refusedInARow.size > 0) this.#refusedInARow.clear();
-    if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs) this.#longRefusal.isPartial = true;
-    if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
-      const now = performance.now();
-      this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => (now < untilMs ? key : [])));
-      this.#suspected.clear();
+    // A call that began before the last refusal proves nothing about it.
+    if (beganAtMs > this.#suspectedAtMs) {
+      this.#longRefusal.isPartial = true;
+      this.#isolation.isolateSuspected();
     }
-    if (!this.#isolated.isEmpty) for (const { task } of runs) this.#isolated.delete(task);
+    this.#isolation.release(runs);
   }
 
   /** Returns the runs for each call. */
   split<Run extends KeyedRun>(runs: Run[]): Run[][] {
-    this.#isolated.clearIfExpired();
-    return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+    return this.#isolation.split(runs);
   }
 
-  #suspect(runs: readonly KeyedRun[], tasksMin: number, untilMs: number): void {
-    this.#refusedAtMs = performance.now();
+  #suspect(runs: readonly KeyedRun[], refusal: Refusal): void {
+    this.#suspectedAtMs = performance.now();
+    this.#isolation.suspect(runs, refusal);
+  }
+
+  /** Returns whether the previous one still holds, and has concerned only some receivers. */
+  #replaceLongRefusal({ untilMs }: Refusal): boolean {
+    const previous = this.#longRefusal;
+    this.#longRefusal = { untilMs, isPartial: false };
+    return previous.isPartial && performance.now() < previous.untilMs;
+  }
+}
+
+/** A key is suspected when its call is refused, isolated when another call returns, and released when its own does. */
+class Isolation {
+  /** Each with the time at which its refusal ends. */
+  readonly #suspected = new Map<string, number>();
+  readonly #isolated = new MarkedKeys();
+  /** The isolated keys that were refused since the last call that returned. */
+  readonly #refusedInARow = new Set<string | null>();
+
+  has({ task }: KeyedRun): boolean {
+    return this.#isolated.find(task) !== null;
+  }
+
+  /** Whether the refusal is that of an isolated key's receiver. If it shows a quota instead, the isolation ends. */
+  absorbs(runs: readonly KeyedRun[], refusal: Refusal): boolean {
+    if (!runs.every((run) => this.has(run))) return false;
+    this.#isolated.keepUntil(refusal.untilMs);
+    if (mayBeQuota(refusal)) this.#refusedInARow.add(readKey(runs[0]!.task));
+    const isQuota = mayBeQuota(refusal) && this.#refusedInARow.size >= REFUSED_IN_A_ROW_MAX;
+    if (isQuota) this.#isolated.clear();
+    return !isQuota;
+  }
+
+  suspect(runs: readonly KeyedRun[], { retryAfterMs, untilMs }: Refusal): void {
+    this.#isolated.keepUntil(untilMs);
+    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
     for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
     }
   }
+
+  isolateSuspected(): void {
+    if (this.#suspected.size === 0) return;
+    const now = performance.now();
+    this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => (now < untilMs ? key : [])));
+    this.#suspected.clear();
+  }
+
+  release(runs: readonly KeyedRun[]): void {
+    if (this.#refusedInARow.size > 0) this.#refusedInARow.clear();
+    if (!this.#isolated.isEmpty) for (const { task } of runs) this.#isolated.delete(task);
+  }
+
+  split<Run extends KeyedRun>(runs: Run[]): Run[][] {
+    this.#isolated.clearIfExpired();
+    return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
+  }
+}
+
+function readRefusal(error: unknown): Refusal {
+  const retryAfterMs = findServiceFailure(error)?.retryAfterMs ?? null;
+  return { retryAfterMs, untilMs: performance.now() + (retryAfterMs ?? UNREACHABLE_MS) };
+}
+
+/** A shorter pause has no probe, and costs the other tasks of its call little. */
+function isLong({ retryAfterMs }: Refusal): boolean {
+  return retryAfterMs !== null && retryAfterMs > PROBE_INTERVAL_MS;
+}
+
+function mayBeQuota({ retryAfterMs }: Refusal): boolean {
+  return retryAfterMs !== null && retryAfterMs <= QUOTA_PAUSE_MS_MAX;
 }
