@@ -11,14 +11,13 @@
  *   that has lost its registration goes on working for as long as it is in that set.
  * - A node that has moved a task early stays in the in-sync set until that task is due, unless it crashes.
  *
- * All this can go when `LAST_RELEASE` has `FIRST_REVISION`.
+ * All this can go together with `hasRevision18`.
  */
 import type { Coordinator, MemberInfo } from "../../backends/coordinator/coordinator.ts";
 import { MOVE_AHEAD_MS } from "../../core/member/retries/waiting.ts";
 import { toIncarnation } from "../../core/protocol/identity.ts";
+import { hasRevision18 } from "../peers/wire/last-release.ts";
 
-/** From this `PROTOCOL_REVISION` on, a node waits for the time of a record in a due partition. */
-const FIRST_REVISION = 18;
 /** The node that moves tasks may see a registration later than the leader does. */
 const REFUSED_MS = 2 * MOVE_AHEAD_MS;
 const READ_AGAIN_MS = 1_000;
@@ -30,8 +29,6 @@ export interface EarlyMovesOptions {
   /** Never goes back. */
   readonly now: () => number;
 }
-
-type Registration = Pick<MemberInfo, "protocolRevision">;
 
 export class EarlyMoves implements Disposable {
   readonly #options: EarlyMovesOptions;
@@ -59,15 +56,15 @@ export class EarlyMoves implements Disposable {
   /** Call this when the registrations have changed, before a link is judged by them. */
   takeMembers(members: readonly MemberInfo[]): void {
     this.#members = members;
-    if (members.some(startsEarly)) {
+    if (!members.every(hasRevision18)) {
       if (this.#doAllNodesWait) this.#refusesUntil = this.#options.now() + REFUSED_MS;
       this.#doAllNodesWait = false;
     } else if (!this.#doAllNodesWait) void this.#readInSyncSet(members);
   }
 
   /** Returns why this node has no link to that one yet, or null. The sentence has no colon. */
-  whyRefused(member: Registration): string | null {
-    if (this.#options.now() >= this.#refusesUntil || !startsEarly(member)) return null;
+  whyRefused(member: Pick<MemberInfo, "protocolRevision">): string | null {
+    if (this.#options.now() >= this.#refusesUntil || hasRevision18(member)) return null;
     return "a node of an older release joins in a second, when the delayed tasks that are on their way are due";
   }
 
@@ -90,8 +87,4 @@ export class EarlyMoves implements Disposable {
     this.#doAllNodesWait = inSync?.value.incarnations.every((each) => registered.has(each)) === true;
     if (!this.#doAllNodesWait) this.#readTimer = setTimeout(() => this.takeMembers(this.#members), READ_AGAIN_MS);
   }
-}
-
-function startsEarly({ protocolRevision = 0 }: Registration): boolean {
-  return protocolRevision < FIRST_REVISION;
 }
