@@ -268,9 +268,9 @@ export class NodeShare {
         if (found.push([...cursor]) === 2 * most) bound = found.sort(compare).splice(most)[0]!;
       };
       // A task on its way to an idle node is on the list of waiting tasks, and no other record here is.
-      const moving = parts.later.moving.get(names.topicOf(partitionId));
-      if (this.#question.state === "waiting") moving?.forEach(({ sinceMs }, offset) => visit(offset, sinceMs));
-      else parts.later.forEachWaiting(topic, (offset, dueAtMs) => moving?.has(offset) || visit(offset, dueAtMs));
+      const moving = parts.later.movingIn(names.topicOf(partitionId));
+      if (this.#question.state === "waiting") moving.forEach(({ sinceMs }, offset) => visit(offset, sinceMs));
+      else parts.later.forEachWaiting(topic, (offset, dueAtMs) => moving.has(offset) || visit(offset, dueAtMs));
     }
     return found.sort(compare).slice(0, most);
   }

@@ -22,7 +22,7 @@ import type { RuntimeServices } from "../node-handle.ts";
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
   readonly runner: Pick<Runner, "attempts">;
-  readonly later?: Pick<RuntimeServices["later"], "moving">;
+  readonly later?: Pick<RuntimeServices["later"], "movingIn">;
   readonly tasks?: readonly TaskType[];
   readonly unreadRecords?: ReadonlyMap<string, number>;
   readonly schedules?: Pick<ScheduleManager, "statusOf">;
@@ -51,11 +51,10 @@ export class TopicSampler {
   /** Leaves out the topics for which this node has no handler. */
   sample(topics: readonly CoreTopic[], sources: TopicSources, now: number): TopicStatus[] {
     const cellMs = this.#cellMs();
-    const allMoving = sources.later?.moving;
     return topics.flatMap(({ firstUnfinished, succeededAt, ...topic }, number) => {
       const times = sources.runner.attempts.timesOf(number);
       if (times === undefined) return [];
-      const moving = [...(allMoving?.get(topic.topic)?.values() ?? [])];
+      const moving = [...(sources.later?.movingIn(topic.topic).values() ?? [])];
       const counts = { backlog: topic.backlog + moving.length, runnable: this.limits.runnable(number, topic) };
       const { backlog, runnable } = this.#backlogOf(number, counts, sources.consumption.joined, now);
       const open = firstUnfinished.flatMap(
@@ -101,9 +100,8 @@ export class TopicSampler {
     unresolvedTasks,
     later,
   }: Pick<RuntimeServices, "unresolvedTasks" | "later">): NodeStatus["delayedTasks"] {
-    const { moving } = later;
     const counts = Object.entries(unresolvedTasks.delayedTasks);
-    return Object.fromEntries(counts.map(([topic, all]) => [topic, Math.max(0, all - (moving.get(topic)?.size ?? 0))]));
+    return Object.fromEntries(counts.map(([topic, all]) => [topic, Math.max(0, all - later.movingIn(topic).size)]));
   }
 
   /**
