@@ -32,20 +32,23 @@ export async function runAsWorker(
   try {
     if (Object(tasks) !== tasks || tasks instanceof URL)
       throw new VouchError("usage", `runWorker: expected a function, as in ${EXAMPLE}, got ${shownField(tasks)}`);
-    const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
-    const isImported = typeof tasks !== "function" && !("then" in tasks);
-    const allWarnings = [
-      ...permissionWarnings(),
-      ...warnings,
-      ...changed.filter((name) => READ_AT_START.test(name)).map(startVariableWarning),
-      ...(isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : []),
-    ];
+    const warnings = loadEnvironment(tasks);
+    const loadTasks = typeof tasks === "function" ? tasks : () => tasks;
     const run = await loadRunner();
-    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, allWarnings));
+    exitSoon(await run(loadTasks, options, warnings));
   } catch (error) {
     process.stderr.write(`${failureText(error)}\n`);
     exitSoon(exitCodeOf(error));
   }
+}
+
+/** Reads `.env` into the environment, and returns the warnings. */
+function loadEnvironment(tasks: WorkerTasks): string[] {
+  const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
+  const areImported = typeof tasks !== "function" && !("then" in tasks);
+  const forRuntime = changed.filter((name) => READ_AT_START.test(name)).map(startVariableWarning);
+  const forModules = areImported && changed.length > 0 ? [lateVariablesWarning(changed)] : [];
+  return [...permissionWarnings(), ...warnings, ...forRuntime, ...forModules];
 }
 
 /** Two workers would take each other's signals, and the first to end would cut off the other's tasks. Never resolves. */
