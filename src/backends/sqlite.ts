@@ -14,8 +14,6 @@ import { yieldToEventLoop } from "../util/waiting.ts";
 
 const BUSY_JITTER_MAX_MS = 4;
 const GIVE_UP_AFTER_MS = 30_000;
-/** `node --permission` forbids `fdatasync`. SQLite then syncs each transaction itself, which is slower. */
-const MAY_SYNC = process.permission === undefined;
 
 /** A file with another `version` is refused. So each change of the schema needs a higher version. */
 export interface Layout {
@@ -29,8 +27,13 @@ export interface WriteOptions {
 }
 
 export class SharedDatabase {
-  /** true: nothing is synced to the disk. Only for the process of test cells, whose files are deleted after a test. */
-  static isDisposable = false;
+  /**
+   * SQLite's setting of that name, which also says who syncs to the disk:
+   * - NORMAL: this class, after each durable write.
+   * - FULL: SQLite, in each transaction. That is slower, but `node --permission` forbids `fdatasync`.
+   * - OFF: nobody. Only for the process of test cells, whose files are deleted after a test.
+   */
+  static synchronous: "NORMAL" | "FULL" | "OFF" = process.permission === undefined ? "NORMAL" : "FULL";
   readonly #path: string;
   readonly #reader: Database;
   readonly #writer: Database;
@@ -49,11 +52,11 @@ export class SharedDatabase {
     try {
       const opened = new Database(path, { create: true, readwrite: true });
       writer = opened;
-      const { isDisposable } = SharedDatabase;
-      if (isDisposable) await retryWhileBusy(giveUpAfterMs, () => opened.run("PRAGMA synchronous = OFF"));
+      const setSynchronous = (): unknown => opened.run(`PRAGMA synchronous = ${SharedDatabase.synchronous}`);
+      // Any other file is created with SQLite's default setting.
+      if (SharedDatabase.synchronous === "OFF") await retryWhileBusy(giveUpAfterMs, setSynchronous);
       await retryWhileBusy(giveUpAfterMs, () => prepareFile(opened, layout));
-      if (!isDisposable)
-        await retryWhileBusy(giveUpAfterMs, () => opened.run(`PRAGMA synchronous = ${MAY_SYNC ? "NORMAL" : "FULL"}`));
+      await retryWhileBusy(giveUpAfterMs, setSynchronous);
       const reader = new Database(path, { create: false, readwrite: true });
       await retryWhileBusy(giveUpAfterMs, () => reader.run("PRAGMA query_only = ON"));
       return new SharedDatabase(path, reader, writer);
@@ -84,7 +87,7 @@ export class SharedDatabase {
     { giveUpAfterMs = GIVE_UP_AFTER_MS, durable = false }: WriteOptions = {},
   ): Promise<T> {
     const written = await this.#attempt(giveUpAfterMs, () => inTransaction(this.#writer, action));
-    if (durable && MAY_SYNC && !SharedDatabase.isDisposable) await this.#sync();
+    if (durable && SharedDatabase.synchronous === "NORMAL") await this.#sync();
     return written;
   }
 

@@ -20,7 +20,7 @@ if (tooOld !== "") {
   process.exit(1);
 }
 
-SharedDatabase.isDisposable = true;
+SharedDatabase.synchronous = "OFF";
 const clock = new SkippingClock();
 let folder = process.argv[2]!;
 let node: TestNode | undefined;
