@@ -16,7 +16,7 @@ import { timeText } from "../../../admin/text/words.ts";
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
 import { idMatcher } from "../../../tasks/records/task-id.ts";
 import type { JournalSearch } from "../../journal/journal-search.ts";
-import type { EndedTask } from "./listed-failures.ts";
+import { type EndedTask, leavesUnresolved } from "./listed-failures.ts";
 import type { PlacedPage } from "./listed-keys.ts";
 import { type Cursor, cursorText, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 
@@ -80,7 +80,7 @@ function toEndedTask({ end: row, journalOffset: offset }: Row): EndedTask {
   const origin = partition < LATER_FROM ? positionText(row) : null;
   // Without an id, a task that is not found may still be unresolved.
   const id = taskId ? { id: taskId, offset } : { id: positionText(row) };
-  return { topic, ...id, outcome, origin, isConflict: row.end === "conflict" };
+  return { topic, ...id, mayBeUnresolved: leavesUnresolved(outcome), origin, isConflict: row.end === "conflict" };
 }
 
 function listed(end: TaskEnd, failure: ListedTask["failure"]): ListedTask {

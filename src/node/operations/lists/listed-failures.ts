@@ -9,12 +9,17 @@ import type { FailedTasks, PageRequest } from "../failed/failed-tasks.ts";
 export interface EndedTask {
   readonly topic: string;
   readonly id: string;
-  readonly outcome?: DisplayOutcome | undefined;
+  /** Only such a task is looked up. */
+  readonly mayBeUnresolved: boolean;
   /** The position of its original record; null if it has ended in a copy of that. */
   readonly origin: string | null;
   readonly isConflict?: boolean;
   /** The journal offset of its row, if that is known. */
   readonly offset?: number;
+}
+
+export function leavesUnresolved(outcome: DisplayOutcome | undefined): boolean {
+  return outcome === "dead" || outcome === "parked";
 }
 
 /** Returns `failure`, as `ListedTask` has it, for each of the tasks. */
@@ -37,8 +42,8 @@ export async function lookUpFailures(
       if (own !== undefined || isResolved) failures.set(task, own ?? null);
     }
   };
-  const hasFailed = ({ outcome }: EndedTask): boolean => outcome === "dead" || outcome === "parked";
-  await Promise.all([...Map.groupBy(tasks.filter(hasFailed), ({ topic }) => topic)].map(lookUp));
+  const wanted = tasks.filter(({ mayBeUnresolved }) => mayBeUnresolved);
+  await Promise.all([...Map.groupBy(wanted, ({ topic }) => topic)].map(lookUp));
   return tasks.map((task) => failures.get(task));
 }
 
