@@ -60,8 +60,8 @@ function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted
   for (let offset = partition.committable; offset < partition.fetchPosition; offset++) {
     const list = listOf(partition, offset);
     if (list === null || (list !== wanted && wanted !== "retrying")) continue;
-    // The cell skips such a record when its turn comes. If it is a placeholder, its urgent task has long gone ahead.
-    if (partition.requeued.foreignDeadLetters.has(offset)) continue;
+    // The cell skips such a record when its turn comes. It is no task that waits.
+    if (partition.requeued.passedBy.has(offset)) continue;
     const isRetrying = retryingSince(finder, partition, offset) !== null;
     if (wanted === "retrying" && !isRetrying) continue;
     yield {
