@@ -11,6 +11,7 @@ import { findFirstRunOfRow, type JournalRows } from "../../core/protocol/rows.ts
 import type { CoreEffect } from "../../core/protocol/effects.ts";
 import { type CoreEvent, type DeliveredBatch, AttemptResult } from "../../core/protocol/events.ts";
 import {
+  isLater,
   LATER_FROM,
   formatPartition,
   type PartitionId,
@@ -151,7 +152,7 @@ export class TaskLines {
    * Logs the delivered tasks whose time lies ahead. Records from `.later` are skipped: their delay was logged before.
    */
   #logDelays({ partitionId, waits }: DeliveredBatch): void {
-    if (waits === undefined || partitionOf(partitionId) >= LATER_FROM) return;
+    if (waits === undefined || isLater(partitionId)) return;
     for (const [offset, { ms }] of waits) if (ms > 0) this.#logDelay(partitionId, offset, ms);
   }
 
