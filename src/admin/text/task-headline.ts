@@ -82,7 +82,7 @@ function ofUnresolved(task: OpenTask, record: TaskRecordReport | undefined): Hea
   if (reasonWord(task) === "aborted") return say(`, because an operator has aborted it: ${todo}.`);
   if (reasonWord(task) === "no follow-up")
     return say(`, because ${NO_FOLLOW_UP}: repair the check, then run it again.`);
-  if (reason === "poison") return say(`, because its runs timed out or killed their process: ${todo}.`);
+  if (reason === "poison") return say(`, because its runs hung or killed their process: ${todo}.`);
   if (kind === "parked") return say(`, because it may have run: ${todo}.`);
   const why = reason === "failed-for-good" ? ", because its handler gave up" : afterAttempts(attempts);
   if (rerunNeeds !== "nothing") return say(`${why}, and it may have run: ${FIND_OUT}.`);

@@ -14,7 +14,7 @@ const REASONS: Readonly<Record<string, string>> = {
   invalid: "The record is not usable",
   unknown: "It may have run, and no check could say",
   "no follow-up": "Its check has found the effect, but a follow-up may be lost",
-  poison: "It was aborted, or its runs timed out or killed their process",
+  poison: "It was aborted, or its runs hung or killed their process",
   aborted: "An operator aborted it",
   conflict: "Its id belongs to a task with another payload; to run, it needs a new id",
 };
