@@ -6,6 +6,7 @@ import { buildExecutable } from "../../../scripts/build.ts";
 import type { Fault } from "../docs/effects/faults.ts";
 import { timesIn, WITH_NEST } from "../docs/effects/modules.ts";
 import { expectEachEffectOnce } from "../docs/effects/trial.ts";
+import { example } from "../docs/guides/examples.ts";
 import { blocks } from "../docs/markdown.ts";
 import { startKafka } from "../../support/servers/kafka.ts";
 import { startPostgres } from "../../support/servers/postgres.ts";
@@ -93,10 +94,9 @@ test("entities of TypeORM that refer to each other fail with advice, and load fr
 });
 
 test("the manual's logger gives pino the details of the node and of a handler", async () => {
-  const page = await Bun.file(join(ROOT, "docs/tasks/application.md")).text();
   await Bun.write(
     join(project, "logged.mjs"),
-    `${blocks(page, "js").find((block) => block.includes("pino"))}
+    `${example("application", "pino")}
      import { startNode } from "vouch";
      import { createClient } from "vouch/client";
      const options = { nodeId: "n1", singleNode: true, dataDir: "data", peerListen: "127.0.0.1:0", httpListen: "127.0.0.1:0" };

@@ -1,17 +1,19 @@
 /** Makes task modules of the code in docs/tasks/payloads.md and examples/recipes/payloads. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { blocks } from "../../project/docs/markdown.ts";
+import { example } from "../../project/docs/guides/examples.ts";
 import { recipe } from "../../project/docs/recipes.ts";
 import { makeProject } from "../../support/project.ts";
 
 export const ROOT = join(import.meta.dir, "../../..");
 
-const PAGE = readFileSync(join(ROOT, "docs/tasks/payloads.md"), "utf8");
 const FILES = readdirSync(join(ROOT, "examples/recipes/payloads")).filter((name) => !name.endsWith(".d.ts"));
-export const RECIPES = [...blocks(PAGE, "ts"), ...FILES.sort().map((name) => recipe(`payloads/${name}`))];
-export const SWITCH_OF_IDS = blocks(PAGE, "js").find((code) => code.includes("source.lsn")) ?? "";
+export const RECIPES = [
+  example("payloads", "export default"),
+  ...FILES.sort().map((name) => recipe(`payloads/${name}`)),
+];
+export const SWITCH_OF_IDS = example("payloads", "source.lsn");
 
 /** Returns the paths of the modules, and of their `shop.ts`. */
 export async function writeRecipes(folder: string, registryUrl: string): Promise<{ modules: string[]; shop: string }> {

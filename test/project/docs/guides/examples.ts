@@ -23,7 +23,7 @@ const given: Names[] = [];
 const GIVEN = `vouchGuides${crypto.randomUUID().replaceAll("-", "")}`;
 Object.defineProperty(globalThis, GIVEN, { value: given });
 /** It is removed when the process ends. */
-const project = await temporaryProject("vouch-guides");
+let project: ReturnType<typeof temporaryProject> | undefined;
 
 /** Returns the code blocks of a page, in any language. */
 export function examplesOf(page: string): string[] {
@@ -39,7 +39,7 @@ export function example(page: string, words: string): string {
 }
 
 /** Runs a block as a new module. Returns its exports, and its variables and functions of the top level. */
-export function run(code: string, names: Names = {}): Promise<Exports> {
+export async function run(code: string, names: Names = {}): Promise<Exports> {
   const number = given.push(names) - 1;
   const declared = [...code.matchAll(VARIABLE), ...code.matchAll(FUNCTION)].flatMap(([, text]) => text!.match(/\w+/g)!);
   const module = [
@@ -47,7 +47,8 @@ export function run(code: string, names: Names = {}): Promise<Exports> {
     code.replace(OWN_IMPORT, ""),
     `export { ${declared.join()} };`,
   ];
-  return importIn(project, `example-${number}.ts`, module.join("\n"));
+  project ??= temporaryProject("vouch-guides");
+  return importIn(await project, `example-${number}.ts`, module.join("\n"));
 }
 
 /** Runs a block that shows only some keys of a definition, such as `retry: { attempts: 5 },`, and returns them. */

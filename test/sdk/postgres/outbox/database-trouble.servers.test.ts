@@ -4,20 +4,11 @@ import { OUTBOX_SQL, outboxRelay, postgresTasks } from "../../../../src/sdk/post
 import { FailedForGood } from "../../../../src/tasks/errors/outcome-errors.ts";
 import { createClient } from "../../../../src/sdk/client/index.ts";
 import type { Overview } from "../../../../src/admin/api/overview.ts";
+import { example } from "../../../project/docs/guides/examples.ts";
 import { EmbeddedCell, LOCAL } from "../../../support/embedded-cell.ts";
 import { startPgBouncer, startPostgres } from "../../../support/servers/postgres.ts";
 import { movableAddress, run } from "../support.ts";
-import {
-  insert,
-  newDatabase,
-  newRelayUser,
-  numbered,
-  openPool,
-  resolved,
-  sqlOfPage,
-  until,
-  watchRelay,
-} from "./support.ts";
+import { insert, newDatabase, newRelayUser, numbered, openPool, resolved, until, watchRelay } from "./support.ts";
 
 const servers = new AsyncDisposableStack();
 afterAll(() => servers.disposeAsync());
@@ -83,7 +74,7 @@ test.concurrent(
     expect(performance.now() - startedAtMs).toBeGreaterThan(2_000);
     await insert(pool, ["mail"], "mails");
     await until("the other topic", async () => !(await left()).includes("mail"));
-    await pool.query(sqlOfPage("relay_rows").replace("relay_user", `relay_${nameOf(url)}`));
+    await pool.query(example("outbox", "relay_rows").replace("relay_user", `relay_${nameOf(url)}`));
     await until("the end of the alarm", async () => (await left()).length === 0 && relay.problems().length === 0);
     expect(performance.now() - startedAtMs).toBeGreaterThan(6_000);
     expect(sent).toEqual([...numbered("t", 10), "late", "mail"]);

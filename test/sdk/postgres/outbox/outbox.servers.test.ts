@@ -28,10 +28,10 @@ import {
   openPool,
   producerInto,
   resolved,
-  sqlOfPage,
   startRelay,
   until,
 } from "./support.ts";
+import { example } from "../../../project/docs/guides/examples.ts";
 import { recipe } from "../../../project/docs/recipes.ts";
 
 const servers = new AsyncDisposableStack();
@@ -39,7 +39,9 @@ afterAll(() => servers.disposeAsync());
 const serverUrl = await startPostgres(servers);
 const bouncerUrl = await startPgBouncer(servers, serverUrl);
 const throughBouncer = (url: string): string => url.replace(new URL(url).port, new URL(bouncerUrl).port);
-const [repairSql, insertSql, lockersSql] = ["SET error = NULL", "convert_to", "pg_locks"].map(sqlOfPage);
+const repairSql = example("outbox", "SET error = NULL");
+const insertSql = example("outbox", "convert_to");
+const lockersSql = example("outbox", "pg_locks");
 
 test("enqueue refuses a pool and bad input, and leaves the transaction usable", async () => {
   await using stack = new AsyncDisposableStack();
@@ -119,7 +121,7 @@ test.concurrent(
     const runAt = new Date(Date.now() + 300);
     const [key, headers] = [Buffer.from([0, 255]), { text: "ü\0\\", bytes: Buffer.from([200]), number: 7 }];
     await enqueue(tx, "mails", Buffer.from('{ "order": 1.10 }'), { id: "full", key, headers, runAt, urgent: true });
-    await tx.query(insertSql!);
+    await tx.query(insertSql);
     await until("the mails", () => mails.size >= 8);
     const full = mails.get("full")!;
     expect([full.key, String(full.value), String(full.headers["text"])]).toEqual([key, '{ "order": 1.10 }', "ü\0\\"]);
@@ -251,7 +253,7 @@ test.concurrent(
         .join(),
     ).toContain('position 17, for "orders": headers');
 
-    const [, retry, remove] = repairSql!.split(";");
+    const [, retry, remove] = repairSql.split(";");
     await pool.query(`UPDATE vouch_outbox SET headers = NULL; ${retry}; ${remove!.replace("17", "19")}`);
     await until("the key", () => ran.length >= 5 && !node.status()!.raised!.some(({ alarm }) => alarm === "outbox"));
     // A task can run before the relay has deleted its row.
@@ -461,7 +463,7 @@ test.concurrent(
     const producer = producerInto((ids) => ids.forEach((id) => sent.add(id)));
     const relay = stack.use(startRelay(pool, tasksOf(), producer));
     await until("the report", () => relay.problems().join().includes("an open transaction has locked"));
-    expect((await column(lockersSql!))[0]).toBe(rows[0].pid);
+    expect((await column(lockersSql))[0]).toBe(rows[0].pid);
     await psql.query("COMMIT");
     await until("the other row", async () => (await left()).length === 0);
     expect([...sent]).toEqual(["b"]);

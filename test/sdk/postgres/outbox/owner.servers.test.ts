@@ -1,15 +1,16 @@
 import { afterAll, expect, test } from "bun:test";
 import { OUTBOX_SQL } from "../../../../src/sdk/postgres/index.ts";
 import { startPgBouncer, startPostgres } from "../../../support/servers/postgres.ts";
+import { example } from "../../../project/docs/guides/examples.ts";
 import { recipe } from "../../../project/docs/recipes.ts";
 import {
   AS_OF_0_4_0,
+  EMPTY_THE_COPY,
   insert,
   newDatabase,
   newRelayUser,
   numbered,
   openPool,
-  sqlOfPage,
   until,
   watchRelay,
 } from "./support.ts";
@@ -142,7 +143,7 @@ test.concurrent.each(["alarm", "page"])(
     expect(await column("SELECT to_regclass('billing.vouch_outbox')")).toEqual([null]);
     const billing = watchRelay(stack, own, "billing");
     const printed = await billing.says(/alarm: .*group "shop".* run in that cell.* table of its own: (.*) Only if/);
-    const migration = source === "alarm" ? printed : sqlOfPage("CREATE SCHEMA") + OUTBOX_SQL;
+    const migration = source === "alarm" ? printed : example("outbox", "CREATE SCHEMA") + OUTBOX_SQL;
     for (const sql of [migration, OUTBOX_SQL, migration]) await own.query(sql);
     await Promise.all([insert(pool, numbered("a", 100), "mails"), insert(own, numbered("b", 100), "mails")]);
     await until("the mails", () => shop.sent.length + billing.sent.length >= 200);
@@ -165,7 +166,7 @@ test.concurrent("a table of 0.4.0 does not get the owner of an outbox further do
 });
 
 test.concurrent.each([
-  ["is emptied as the page says", sqlOfPage("TRUNCATE")],
+  ["is emptied as the page says", EMPTY_THE_COPY],
   ["gets a new outbox", `DROP TABLE vouch_outbox; ${OUTBOX_SQL}`],
 ])("a copied database gives staging no row of production, and serves it after it %s", async (_, reset) => {
   await using stack = new AsyncDisposableStack();

@@ -2,16 +2,18 @@
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { enqueue, postgresTasks } from "../../../../src/sdk/postgres/index.ts";
 import type { Fault } from "../../../project/docs/effects/faults.ts";
 import { type Module, timesIn, WITH_POSTGRES } from "../../../project/docs/effects/modules.ts";
 import { expectEachEffectOnce, expectOneRunEach } from "../../../project/docs/effects/trial.ts";
-import { blocks } from "../../../project/docs/markdown.ts";
+import { example, keysOf, run as runExample } from "../../../project/docs/guides/examples.ts";
 import { recipe } from "../../../project/docs/recipes.ts";
 import { ROOT } from "../../../support/cluster-node.ts";
 import { RUNTIMES } from "../../../support/nodejs/runtimes.ts";
 import { VOUCH } from "../../../support/program.ts";
 import { startRestartablePostgres } from "../../../support/servers/postgres.ts";
 import { freePort, startProcess, temporaryFolder } from "../../../support/servers/processes.ts";
+import { run as runTask } from "../support.ts";
 import { LIMIT_MS, newDatabase, until } from "./support.ts";
 
 setDefaultTimeout(600_000);
@@ -19,11 +21,8 @@ setDefaultTimeout(600_000);
 const stack = new AsyncDisposableStack();
 afterAll(() => stack.disposeAsync());
 const { url: serverUrl, restart } = await startRestartablePostgres(stack);
-const pageOf = (name: string): Promise<string> => Bun.file(join(ROOT, "docs/tasks", name)).text();
 const recipesOf = (orm: string): string[] =>
   ["enqueue", "tasks"].map((part) => recipe(`orms/${orm.toLowerCase()}-${part}.js`));
-const exampleOf = async (page: string, part: string, language = "js"): Promise<string> =>
-  blocks(await pageOf(page), language).find((block) => block.includes(part))!;
 
 const PRISMA = ["prisma@7.10.1", "@prisma/client@7.10.1", "@prisma/adapter-pg@7.10.1"];
 const KYSELY = ["kysely@0.29.10"];
@@ -107,12 +106,45 @@ async function openProject([app, tasks]: readonly string[], packages: readonly s
 }
 
 test("the example sends from Node.js, and vouch dev relays and runs its task", async () => {
-  const { run, start } = await openProject(blocks(await pageOf("outbox.md"), "js"));
+  const { run, start } = await openProject([example("outbox", "placeOrder"), example("outbox", "outboxRelay")]);
   await run("node", "order.js");
   const dev = start(...VOUCH, "dev", "tasks.js", "--http-listen", `127.0.0.1:${await freePort()}`);
   await dev.waitForOutput(/a mail about order 1/, LIMIT_MS);
   dev.kill("SIGTERM");
   expect(await dev.exited, dev.output()).toBe(0);
+});
+
+test("a handler's follow-up commits with its deposit, once, in the manual's table, until the row is pruned", async () => {
+  const { pool, column } = await newDatabase(stack, serverUrl);
+  pool.on("error", () => undefined); // a later test restarts the server
+  await pool.query(`DROP TABLE vouch_tasks; ${example("postgres", "CREATE TABLE")} ${FAIL_ONCE}`);
+  const keys = await keysOf(example("postgres", "enqueue(tx"), { enqueue });
+  const tasks = postgresTasks({ topic: "deposits", service: "shop", pool, ...keys });
+  const deposit = () => runTask(tasks, { value: '{"account":1,"cents":5}' });
+  const stored = () => Promise.all(["SELECT cents FROM accounts", "SELECT topic FROM vouch_outbox"].map(column));
+  expect(await deposit()).toBeInstanceOf(Error);
+  expect(await stored()).toEqual([[0], []]);
+  expect([await deposit(), await deposit()]).toEqual([null, null]);
+  expect(await stored()).toEqual([[5], ["receipts"]]);
+
+  const prune = async () => (await runExample(example("postgres", "pruneTasks"), { pool })).deleted;
+  expect(await prune()).toBe(0);
+  await pool.query("UPDATE vouch_tasks SET executed_at = now() - interval '91 days'");
+  expect(await prune()).toBe(1);
+});
+
+test("a handler survives a unique violation in a nested transaction", async () => {
+  const { pool, column } = await newDatabase(stack, serverUrl);
+  pool.on("error", () => undefined); // a later test restarts the server
+  const tasks = postgresTasks({
+    topic: "orders",
+    service: "shop",
+    pool,
+    execute: ({ payload }, tx) => runExample(example("postgres", "23505"), { payload, tx }),
+  });
+  for (const id of ["first", "second"]) expect(await runTask(tasks, { id, value: '{"order":1}' })).toBeNull();
+  expect(await column("SELECT id FROM orders")).toEqual([1]);
+  expect(await column("SELECT reference FROM vouch_tasks ORDER BY 1")).toEqual(["orders/first", "orders/second"]);
 });
 
 test.each(ORMS)("with %s, a rollback sends nothing, and a deposit is booked once%s", async (name, _, packages) => {
@@ -185,9 +217,9 @@ test.each(RUNTIMES)(
 );
 
 const PG_EXAMPLES = [
-  await exampleOf("outbox.md", "placeOrder"),
-  await exampleOf("postgres.md", "postgresTasks"),
-  await exampleOf("batches.md", "new pg.Pool", "ts"),
+  example("outbox", "placeOrder"),
+  example("postgres", "postgresTasks"),
+  example("batches", "new pg.Pool"),
   recipe("fences.js"),
 ];
 
@@ -200,7 +232,7 @@ test.each<[string, string, readonly string[], readonly string[], string]>([
   async (_, __, packages, examples, program) => {
     const { pool, column, path, start } = await openProject(examples, packages);
     await pool.query(TABLES);
-    await Promise.all(examples.map((example, i) => Bun.write(join(path, `${i}.ts`), example)));
+    await Promise.all(examples.map((code, i) => Bun.write(join(path, `${i}.ts`), code)));
     const children = examples.map((_, i) => start(program, "outlive.js", `./${i}.ts`));
     await Promise.all(children.map((child) => child.waitForOutput(/the example works/, LIMIT_MS)));
     const holder = (await pool.connect()).on("error", () => undefined);

@@ -12,7 +12,7 @@ import {
   newRelayUser,
   numbered,
   openPool,
-  sqlOfPage,
+  EMPTY_THE_COPY,
   until,
   watchRelay,
 } from "./support.ts";
@@ -93,7 +93,7 @@ async function expectRefusal({ relay, sent }: Watched, alarm: RegExp): Promise<v
 async function expectOnlyOwnRowsAreSent({ pool, column, left }: Database, staging: Watched): Promise<void> {
   await expectRefusal(staging, FOREIGN);
   expect([await left(), await column("SELECT group_id FROM vouch_outbox_owner")]).toEqual([COPIED, ["production"]]);
-  await pool.query(sqlOfPage("TRUNCATE"));
+  await pool.query(EMPTY_THE_COPY);
   await insert(pool, ["own"]);
   await until("the row", () => staging.sent.length > 0);
   expect(staging.sent).toEqual(["own"]);

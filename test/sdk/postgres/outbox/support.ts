@@ -15,13 +15,9 @@ export const LIMIT_MS = 120_000;
 export const AS_OF_0_4_0 =
   "DROP TABLE IF EXISTS vouch_outbox_owner; DROP INDEX IF EXISTS vouch_outbox_topic_position_idx";
 
-const read = (page: string) => Bun.file(join(import.meta.dir, "../../../../docs", page)).text();
-const pages = (await Promise.all(["tasks/outbox.md", "operate/changes.md"].map(read))).join("");
-
-/** The first block of SQL in the manual's pages that contains `part`. */
-export function sqlOfPage(part: string): string {
-  return blocks(pages, "sql").find((block) => block.includes(part))!;
-}
+const changes = await Bun.file(join(import.meta.dir, "../../../../docs/operate/changes.md")).text();
+/** The manual's step for a copied database. */
+export const EMPTY_THE_COPY = blocks(changes, "sql").find((block) => block.includes("TRUNCATE"))!;
 
 export function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
   return waitUntil(what, condition, LIMIT_MS, 50);
