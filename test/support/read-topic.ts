@@ -2,6 +2,8 @@
 import type { RecordHeader, TaskLog } from "../../src/backends/task-log/task-log.ts";
 
 export interface FoundRecord {
+  readonly partition: number;
+  readonly offset: number;
   readonly key: Uint8Array | null;
   readonly value: Uint8Array | null;
   readonly headers: Readonly<Record<string, string>>;
@@ -50,8 +52,9 @@ async function read(
       partitions.map(({ partition, logStart }) => ({ topic, partition, position: logStart, paused: false })),
     onBatch: ({ partition, records }) => {
       const found = records.map((record) => {
-        const { key, value, headers, timestampMs } = record;
-        return { key, value, headers: texts(headers), headerList: record.headerList?.() ?? [], timestampMs };
+        const { offset, key, value, headers, timestampMs } = record;
+        const headerList = record.headerList?.() ?? [];
+        return { partition, offset, key, value, headers: texts(headers), headerList, timestampMs };
       });
       into.get(partition)?.push(...found);
       if (complete()) done.resolve();

@@ -5,6 +5,7 @@ import { VouchError } from "../../../../src/util/errors.ts";
 import { openKafkaTaskLog } from "../../../../src/backends/task-log/kafka/index.ts";
 import { type GroupOffset, toHeaderList, type OutgoingRecord } from "../../../../src/backends/task-log/task-log.ts";
 import { DeadLetterHeader, WAITING_SINCE_HEADER } from "../../../../src/tasks/records/dead-letter.ts";
+import { WAITING_PARTITION } from "../../../../src/tasks/records/later.ts";
 import type { ClusterServers } from "../../../support/cluster-servers.ts";
 import { cutPower, type FlushedDisk } from "../../../support/power-cut.ts";
 import { type FoundRecord, readTopicOf } from "../../../support/read-topic.ts";
@@ -250,17 +251,19 @@ export class CellTopics {
   /** Whether tasks that have moved to idle nodes are not committed yet in `<topic>.later`. Their originals are (R35). */
   async hasOpenMoves(): Promise<boolean> {
     for (const topic of this.topics) {
-      const before = await this.written("later", topic);
-      const records = before === 0 ? [] : await this.readSideTopic("later", topic);
-      const keysOf = (some: readonly FoundRecord[]) =>
-        new Set(some.map(({ key }) => Buffer.from(key ?? []).toString()));
-      const moved = keysOf(records.filter(({ headers }) => WAITING_SINCE_HEADER in headers));
-      if (moved.size === 0) continue;
-      // A record gets its first tombstone when it is in its due partition.
-      if (!moved.isSubsetOf(keysOf(records.filter(({ value }) => value === null)))) return true;
-      const due = (await this.offsets(`${topic}.later`)).filter(({ partition }) => partition > 0);
-      if (due.some(({ committed, logStart, logEnd }) => (committed ?? logStart) < logEnd)) return true;
-      if ((await this.written("later", topic)) > before) return true;
+      if ((await this.written("later", topic)) === 0) continue;
+      // The commits are read first, because a task that moves on is written before its last record is committed.
+      const offsets = await this.offsets(`${topic}.later`);
+      const committed = new Map(offsets.map(({ partition, committed }) => [partition, committed ?? 0]));
+      const records = await this.readSideTopic("later", topic);
+      const keyOf = ({ key }: FoundRecord): string => Buffer.from(key ?? []).toString();
+      const deleted = new Set(records.filter(({ value }) => value === null).map(keyOf));
+      // A waiting record gets its tombstone when its copy is in a due partition.
+      const isOpen = (record: FoundRecord): boolean =>
+        record.partition === WAITING_PARTITION
+          ? !deleted.has(keyOf(record))
+          : record.offset >= committed.get(record.partition)!;
+      if (records.some((record) => WAITING_SINCE_HEADER in record.headers && isOpen(record))) return true;
     }
     return false;
   }
