@@ -21,7 +21,7 @@ import { DedupClass, JournalOutcome, toDedupClass } from "../../core/protocol/ou
 import { kindOfOutcome, RowKind } from "../../core/protocol/row-kinds.ts";
 import type { PolledStatus } from "../api/polled-status.ts";
 import { isSecondHand, positionText, type TaskEnd } from "../api/task-end.ts";
-import { withLateMovesInPlace } from "./row-order.ts";
+import { findMoveAfter, withLateMovesInPlace } from "./row-order.ts";
 
 type State = PolledStatus["state"];
 
@@ -73,10 +73,11 @@ export function deriveIdState<Seen extends SeenRecord>(
     return { state: record.state === "ending" ? "waiting" : record.state, record, row };
   };
 
-  // A record that was delayed before does not hide a new doubt: it will meet that doubt when it is due.
   const isInDoubt = state === "parked" || state === "dropped";
+  // A record that was delayed before does not hide a new doubt: it will meet that doubt when it is due.
+  const areEntriesOlder = isInDoubt && findMoveAfter(row!, rows) === undefined;
   const [unfinished] = records
-    .filter((record) => isUnfinished(record.state) && !(isInDoubt && record.isEntry))
+    .filter((record) => isUnfinished(record.state) && !(areEntriesOlder && record.isEntry))
     .sort((a, b) => UNFINISHED.indexOf(a.state) - UNFINISHED.indexOf(b.state));
   if (unfinished !== undefined) return byRecord(unfinished);
   // See `mayHideDeath`.

@@ -56,6 +56,15 @@ export function withLateMovesInPlace(history: readonly TaskEnd[], rows: readonly
   return areLate ? [...history.toSpliced(index, 1), last] : history;
 }
 
+/**
+ * Returns the newest move that follows `end` in the journal. It is late, or else it is that of a rerun: any two rows
+ * of its kind can evict a rerun's announcement from the dedup index.
+ */
+export function findMoveAfter(end: TaskEnd, rows: readonly TaskEnd[]): TaskEnd | undefined {
+  const index = rows.findLastIndex((row) => isSameRow(row, end));
+  return rows.slice(index + 1).findLast(({ outcome }) => outcome === "later");
+}
+
 /** Whether each send and each rerun has an end. */
 function haveAllEnded(history: readonly TaskEnd[], rows: readonly TaskEnd[]): boolean {
   const sends = rows.filter((row) => !isRequeued(row) && row.end !== "conflict");

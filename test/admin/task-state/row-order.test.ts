@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import type { AskedEnd } from "../../../src/admin/api/task-answer.ts";
 import { toDisplayOutcome } from "../../../src/admin/api/task-end.ts";
-import { deriveIdState } from "../../../src/admin/task-state/id-state.ts";
+import { deriveIdState, type SeenRecord } from "../../../src/admin/task-state/id-state.ts";
 import { mergeRows } from "../../../src/admin/task-state/row-order.ts";
 
 /** "sent" is the move of an original record, and "moved" that of a requeued one. */
@@ -38,6 +38,22 @@ test.each([
   ["sent moved moved parked stale moved", "retrying"], // and has kept the row of a second rerun
 ])("an id with the rows %p is %s", (words, state) => {
   expect<string>(deriveIdState(words.split(" ").map(toRow)).state).toBe(state);
+});
+
+// The last two rows of each id have evicted the announcement of a rerun, if there was one.
+test.each([
+  "sent moved moved parked moved stale", // a second rerun has come in vain after the first one's move
+  "sent moved moved parked tooLate moved",
+])("the rows %p are those of a parked task, unless its entry in .later waits", (words) => {
+  const rows = words.split(" ").map(toRow);
+  const stateWith = (state: SeenRecord["state"]): string =>
+    deriveIdState(rows, [{ position: "pay:0:0", state, isEntry: true }]).state;
+  expect([stateWith("parked"), stateWith("delayed")]).toEqual(["parked", "delayed"]);
+});
+
+test("a record that was delayed before another one was parked does not hide that", () => {
+  const rows = ["sent", "parked"].map(toRow);
+  expect(deriveIdState(rows, [{ position: "pay:0:0", state: "delayed", isEntry: true }]).state).toBe("parked");
 });
 
 test.each([
