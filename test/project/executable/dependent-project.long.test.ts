@@ -409,7 +409,7 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
     await waitUntil("the provider", () => fetch(environment.PROVIDER_URL).then(Boolean, () => false), 60_000);
     expect(await shell(send)).toContain("order-1");
     for (const [shown] of blocks(page, "text")[0]!.matchAll(/\w+ +order-1/g)) await terminal.next(shown);
-    await shell("node --test");
+    await shell("node payments.test.ts");
     await shell(`${rehearse.trim()} --yes`);
     expect(await terminal.stop()).toBe(0);
   } finally {
