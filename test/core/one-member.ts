@@ -33,6 +33,8 @@ export class OneMember extends OneCore {
   group = 0;
   /** What the leader's responses say about moves (R35). */
   wanted: readonly WantedTopic[] | undefined;
+  /** Likewise about a crash loop (R23g). */
+  heldTopics: readonly number[] | undefined;
   #acknowledged = 0;
   #grantNumber = 0;
 
@@ -88,7 +90,8 @@ export class OneMember extends OneCore {
   acknowledge(leaseMs = 3_000): void {
     for (const report of this.reports.filter(({ number }) => number > this.#acknowledged)) {
       this.#acknowledged = Math.max(this.#acknowledged, report.number);
-      this.say({ kind: "ack", epoch: this.epoch, number: report.number, leaseMs, wanted: this.wanted });
+      const { epoch, wanted, heldTopics } = this;
+      this.say({ kind: "ack", epoch, number: report.number, leaseMs, wanted, heldTopics });
     }
   }
 

@@ -107,6 +107,7 @@ export class PartitionTable {
   lostEnd = 0;
   entries = 0;
   ledger = 0; // how many entries have the phase executed
+  hasSeenSuccess = false; // an entry has had that phase on this node
   meta = new Uint8Array(SLOTS_MIN); // per slot: `PRESENT`, the phase and its flags; 0 without an entry
   hashes = new Uint32Array(2 * SLOTS_MIN); // per slot: the halves of the task id's hash; zeros if it is not known
   readonly #holders: HolderNames;
@@ -275,6 +276,7 @@ export class PartitionTable {
     }
     this.#addToCount(added);
     this.ledger = ledger;
+    this.hasSeenSuccess ||= executed === 1;
     this.top = Math.max(this.top, offset + end);
   }
 

@@ -20,6 +20,7 @@ export type Reason =
   | "watchdog" // the thread that kills the process if handlers outlast the lease has not responded lately
   | "pauses-unknown" // the node may have missed an operator's pause
   | "paused"
+  | "crash-loop" // the topic may be killing nodes, and the cell can spare no other
   | "call-refused" // the service has refused a batch, and the topic backs off
   | "stopped" // the partition is stopped, and needs an operator
   | "partition-unknown" // the leader has not responded to the partition report
@@ -61,6 +62,7 @@ export function whyLaneWaits(state: SharedState, partition: PartitionState, lane
   if (state.slots.paused.has(partition.partitionId)) return "paused";
   const node = whyNodeWaits(state, now);
   if (node !== null) return node;
+  if (state.poisonGuard.holdsTopicOf(partition.partitionId)) return "crash-loop";
   if (state.slots.of(partition.partitionId).backsOff) return "call-refused";
   if (!partition.assignment.hasLeaderInfo) return "partition-unknown";
   // `firstUntried` is the offset at the front of the untried lane.

@@ -234,6 +234,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   },
 
   "slow-start": NO_ADVICE,
+  "crash-loop": NO_ADVICE,
   "back-off": NO_ADVICE,
   "over-reserved": NO_ADVICE,
   repeats: NO_ADVICE,

@@ -49,7 +49,6 @@ function measureOutageMs(shop: Workshop): number {
 test.each([
   ["without a check", 100, 42],
   ["without a check", 1_000, 36],
-  ["without a check", 5_000, 23],
   ["with a check", 100, 45],
   ["with a check", 1_000, 52],
   ["with a check", 5_000, 52],
@@ -66,6 +65,23 @@ test.each([
       });
   },
   120_000,
+);
+
+// These move to the idle nodes before the first kills. The limit is the mean of the same seeds in a cell without moves.
+test.each([
+  [0, 15.5],
+  [6, 16.5],
+])(
+  "after %d successes, poison tasks that kill after 5 s without a check take the quorum for under %p s on average [long]",
+  (successes, seconds) => {
+    const outagesMs = [1, 2, 3, 4].map((seed) =>
+      Workshop.run({ partitions: 1, slots: 1, world: { oneHost: true }, seed }, (shop) => {
+        for (let i = 0; i < successes + POISON_TASKS; i++) shop.send(0, i < successes ? 500 : -5_000);
+        return measureOutageMs(shop);
+      }),
+    );
+    expect(outagesMs.reduce((a, b) => a + b) / outagesMs.length).toBeLessThan(seconds * 1_000);
+  },
 );
 
 test("poison tasks that have moved to idle nodes return from their first crash through one due partition", () => {
