@@ -43,11 +43,12 @@ export function withdrawRejection(promise: Promise<unknown>): void {
  * in `async () => pay()`, which is how axios ends, in `Promise.all`, or in `pay().then(log)`. Once `then` is replaced,
  * Bun calls it for all of these, and it always gives a callback. A `fetch` whose connection fails gets one too.
  *
- * In the machine code of `vouch build`, `then` is read-only. There those rejections are reported without their run.
+ * In the machine code of `vouch build`, `then` is read-only, and Bun has no promise hooks. There a rejection that is
+ * passed on has no run, and `isPartial` is true.
  */
-export function keepContextOfRejections(): Disposable {
+export function keepContextOfRejections(): Disposable & { readonly isPartial: boolean } {
   const stack = new DisposableStack();
-  if (!IS_BUN) return stack;
+  if (!IS_BUN) return Object.assign(stack, { isPartial: false });
   // oxlint-disable-next-line typescript/unbound-method
   const ownThen = Promise.prototype.then;
   const ownFetch = globalThis.fetch;
@@ -57,7 +58,7 @@ export function keepContextOfRejections(): Disposable {
   const fetch = new Proxy(ownFetch, { apply: (_, __, request: [Request]) => ownFetch(...request).catch(rethrow) });
   stack.use(replace(Promise.prototype, "then", then as typeof ownThen));
   stack.use(replace(globalThis, "fetch", fetch));
-  return stack;
+  return Object.assign(stack, { isPartial: Promise.prototype.then === ownThen });
 }
 
 function rethrow(error: unknown): never {

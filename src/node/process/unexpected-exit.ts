@@ -13,6 +13,9 @@ import { ExitCode } from "../../util/exit-code.ts";
 const LISTENER_EXIT_MS = 30_000;
 /** How many listeners `UnexpectedExit` has for each kind of uncaught error. */
 const OWN_LISTENERS = 2;
+const TASK_UNKNOWN =
+  "machine code cannot name the task of a rejection that was passed on, as by Promise.all or by an async function " +
+  'that returns a promise; to do: find the handler by the stack, or use "vouch build --no-aot", which names the task';
 
 /** An uncaught error that a listener of the task modules has got too. */
 interface SharedError {
@@ -53,6 +56,7 @@ export class UnexpectedExit implements Disposable {
   readonly #onRejection = (thrown: unknown, promise: Promise<unknown>): void => {
     if (!reportRejection(thrown, promise, RunningNode.straysOf(this.node)))
       this.#logger.error(rejectionText(thrown), { stack: formatStack(thrown) });
+    if (this.#keptContext.isPartial && currentAttempt() === undefined) this.#logger.log("warn", TASK_UNKNOWN);
   };
   readonly #onExit = (code: number): void => {
     const busyWith = this.node?.busyWith() ?? "";
