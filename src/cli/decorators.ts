@@ -35,6 +35,13 @@ export function applyDecoratorSettings(modules: readonly string[]): void {
   });
 }
 
+/** Bun's bundler reads the tsconfig.json nearest to each file. Returns what it would miss there, as lines of JSON. */
+export function settingsLostInBuild(module: string): string[] {
+  const [wanted, found] = [findNearestSettings(resolve(module)), findNearestSettings(resolve(module), "bun")];
+  if (!wanted.experimentalDecorators) return [];
+  return KEYS.filter((key) => key in wanted && wanted[key] !== found[key]).map((key) => `"${key}": ${wanted[key]}`);
+}
+
 function load(path: string, settings: Settings): Bun.OnLoadResult {
   const code = readFileSync(path, "utf8");
   if (!COMMON_JS.test(code)) return { loader: "ts", contents: transpileIfNeeded(code, path, settings) };
@@ -58,10 +65,10 @@ function transpileIfNeeded(code: string, path: string, compilerOptions: Settings
   }
 }
 
-function findNearestSettings(path: string): Settings {
+function findNearestSettings(path: string, reader: "tsc" | "bun" = "tsc"): Settings {
   const folder = dirname(path);
   const file = join(folder, "tsconfig.json");
-  return existsSync(file) || folder === path ? readSettings(file, "tsc") : findNearestSettings(folder);
+  return existsSync(file) || folder === path ? readSettings(file, reader) : findNearestSettings(folder, reader);
 }
 
 /** Returns the settings that `reader` finds. As in Bun, a file that cannot be read counts as empty. */

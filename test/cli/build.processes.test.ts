@@ -34,3 +34,15 @@ test.each([
   expect(readdirSync(folder.path).toSorted()).toEqual(["tasks.ts", "worker"]);
   expect(await Bun.file(join(folder.path, "worker")).text()).toBe("old");
 });
+
+test("settings for decorators that the compiler would not find are named", async () => {
+  await using folder = await temporaryFolder("vouch-build");
+  const module = join(folder.path, "tasks.ts");
+  writeFileSync(module, TASKS);
+  writeFileSync(join(folder.path, "base.json"), '{ "compilerOptions": { "experimentalDecorators": true } }');
+  writeFileSync(join(folder.path, "tsconfig.json"), '{ "extends": ["./base.json"] }');
+  expect(await runHere(["build", module, "--outfile", join(folder.path, "worker")])).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('"experimentalDecorators": true'),
+  });
+});

@@ -5,6 +5,7 @@ import { text } from "../../config/option-types.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { ExitCode } from "../../util/exit-code.ts";
 import type { Command, CommandContext } from "../command.ts";
+import { settingsLostInBuild } from "../decorators.ts";
 import { ProgressLine } from "../operate/progress-line.ts";
 import { ownCommand } from "../own-process.ts";
 import { TASK_POSITIONALS } from "../task-source.ts";
@@ -16,6 +17,8 @@ const GROUP = "Build";
 const SOURCE_FILE = /\.([cm]?[jt]sx?|json)$/;
 const ERRORS_MAX = 20;
 const WITH_JIT = "--no-aot makes one file that runs with the JIT, as the sources do, and checks no types";
+const OWN_SETTINGS =
+  'the compiler follows "extends" only to one path that ends in .json; copy them into the tsconfig.json nearest to the module';
 const NEEDS_VARIABLES =
   "if the module needs variables when it is imported, set them; dummy values do, because the executable keeps none";
 
@@ -99,6 +102,9 @@ async function build(
 ): Promise<Refusal | { readonly topics: readonly string[]; readonly warnings: readonly string[] }> {
   const { modules, isAot } = plan;
   const remedy = isAot ? WITH_JIT : undefined;
+
+  const unread = modules.flatMap((module) => settingsLostInBuild(module).map((setting) => `${module}: ${setting}`));
+  if (unread.length > 0) return { why: "decorators would lose these settings", errors: unread, remedy: OWN_SETTINGS };
 
   onStep("loading the sources");
   const sources = await runTrial({ command: ownCommand(), modules, environment });
