@@ -74,7 +74,7 @@ const UNTAGGED = /^(?!.*\[long\])/;
 
 /** These files take longest in their parts. They start first, so that no process is left alone with one. */
 export const STARTS_FIRST =
-  /\/(crash|requirements|slow-node|models|checkpoints|failover|misbehaving|releases\/embedded|broker-limits|page|nodejs)\.(?!long)/;
+  /\/(crash|requirements|slow-node|models|checkpoints|failover|misbehaving|releases\/embedded|broker-limits|executable\/build|page|nodejs)\.(?!long)/;
 
 export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 

@@ -22,6 +22,7 @@ const PROXY_HOST = "127.0.0.2";
 
 /** For one node, or for all nodes of a cell. */
 export interface NodeOptions {
+  readonly modules?: readonly string[];
   readonly options?: Partial<NodeConfig>;
   readonly tasks?: Partial<TaskSetting>;
   readonly environment?: Readonly<Record<string, string>>;
@@ -38,7 +39,6 @@ export interface NodeOptions {
 export interface NodesOptions extends TopicOptions, NodeOptions {
   /** A command that starts each node, such as `unshare`. */
   readonly wrapper?: readonly string[];
-  readonly modules?: readonly string[];
   /** Use the product's default times. `TEST_TIMING` is too short for very busy nodes. */
   readonly defaultTiming?: boolean;
   /** Gives each node a proxy that shows and holds back the messages of its peers. */
@@ -79,7 +79,8 @@ export class CellNodes extends CellRecord {
   }
 
   async startNode(more: NodeOptions = {}): Promise<TestNode> {
-    const { modules = [TASK_MODULE], program = "node.ts", wrapper, proxies, linkDelayMs } = this.options;
+    const modules = more.modules ?? this.options.modules ?? [TASK_MODULE];
+    const { program = "node.ts", wrapper, proxies, linkDelayMs } = this.options;
     const [peerPort = 0, httpPort = 0] = await freePorts(2);
     const [outer, inner] = [PROXY_HOST, "127.0.0.1"].map((host) => ({ host, port: peerPort }));
     const proxy = proxies ? this.#proxies.use(await PeerProxy.start(outer!, inner!)) : null;
