@@ -105,7 +105,7 @@ async function send(topic: string, ids: readonly string[]): Promise<void> {
 describe.each([
   ["machine code", 0],
   ["the JIT", 1],
-])("a module with zod, pg and Stripe's SDK, built for %s as the help shows", (_, example) => {
+])("a module with zod, pg and Stripe's SDK, built for %s as the help shows", (kind, example) => {
   let alone = "";
   let output = "";
   beforeAll(async () => {
@@ -153,15 +153,17 @@ describe.each([
     expect(calls.toSorted()).toEqual(ids.map((id) => `${id} Bearer sk_run amount=500&currency=eur`).toSorted());
   });
 
-  test("R12: the kill timer ends it while it is frozen in a handler", async () => {
-    await using node = await startWorker("frozen");
-    await send(node.topic, ["waits"]);
-    await node.waitForOutput(/^waiting$/m, WAIT_MS);
-    node.kill("SIGSTOP");
-    await waitUntil("the end of the frozen node", () => !node.alive(), 20_000);
-    expect(await node.exited).toBe(-1);
-    expect(node.output()).not.toContain("vouch watchdog");
-  });
+  // build.servers.test.ts freezes machine code.
+  if (kind === "the JIT")
+    test("R12: the kill timer ends it while it is frozen in a handler", async () => {
+      await using node = await startWorker("frozen");
+      await send(node.topic, ["waits"]);
+      await node.waitForOutput(/^waiting$/m, WAIT_MS);
+      node.kill("SIGSTOP");
+      await waitUntil("the end of the frozen node", () => !node.alive(), 20_000);
+      expect(await node.exited).toBe(-1);
+      expect(node.output()).not.toContain("vouch watchdog");
+    });
 
   test("R12: the watchdog's thread ends it while a handler blocks", async () => {
     await using node = await startWorker("blocked");
@@ -172,6 +174,7 @@ describe.each([
 
   test.each([
     ["run tasks.ts", "this executable was built with tasks.ts"],
+    ["dev --inspect", "takes no debugger"],
     ["rehearse", 'use "vouch rehearse"'],
     ["build --outfile other", "no sources to build from"],
   ])("refuses the command %s", async (command, text) => {
