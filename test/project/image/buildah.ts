@@ -71,8 +71,9 @@ export class ImageStore implements AsyncDisposable {
     await this.#build(target, PROJECT, ["--target", target, ...bases.flatMap((base) => ["--build-arg", base])]);
   }
 
-  /** Builds the Dockerfile in `folder`, with `vouch-build-base` in place of the Node.js image that it names. */
+  /** Builds the Dockerfile in `folder`. The base images stand for its first image, which has Node.js, and for Debian's. */
   async buildOnNode(image: string, folder: string): Promise<void> {
+    await this.buildah("tag", "localhost/vouch-base", "debian:bookworm-slim");
     await this.#build(image, folder, ["--from", "localhost/vouch-build-base"]);
   }
 

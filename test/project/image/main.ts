@@ -1,12 +1,12 @@
 /**
- * `bun run test/project/image/main.ts` builds both targets of the Dockerfile, and the manual's image for an application,
+ * `bun run test/project/image/main.ts` builds both targets of the Dockerfile, and the manual's images for an application,
  * and runs them as containers. Needs root, buildah, mmdebstrap and Java.
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ImageStore } from "./buildah.ts";
-import { checkApplication } from "./check-application.ts";
+import { checkApplication, checkCompiled } from "./check-application.ts";
 import { checkCompose } from "./check-compose.ts";
 import { checkImage } from "./check-image.ts";
 
@@ -48,6 +48,7 @@ try {
   await using store = new ImageStore(ownFolder("store"));
   if (await check("base images from Debian's packages", () => store.makeBases())) {
     await checkApplication({ store, check, folder: ownFolder });
+    await checkCompiled({ store, check, folder: ownFolder });
     for (const target of ["sources", "executable"]) {
       if (!(await check(`${target}: builds`, () => store.build(target, COMMIT)))) continue;
       await checkImage({ target, store, commit: target === "executable" ? COMMIT : "", check, folder: ownFolder });
