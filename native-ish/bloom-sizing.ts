@@ -116,32 +116,40 @@ function bitsPerKeyFor(rate: number, k: number): number {
 
 const momentsByK = new Map<number, Float64Array>();
 
-/** Returns, by the number of keys in a block, the probability that k random bits of the block are all set. Cached. */
+/**
+ * Returns, by the number of keys in a block, the probability that k random bits of the block are all set. Cached.
+ *
+ * Each command computes this at its start, so it follows only the k probed bits, and not all 512. For example, if 3 of
+ * them are still clear, the next bit that a key sets leaves 2 with a probability of 3/512.
+ */
 function occupancyMoments(k: number, keysMax: number): Float64Array {
   const known = momentsByK.get(k);
   if (known !== undefined && known.length > keysMax) return known;
   const table = new Float64Array(Math.ceil(keysMax * 1.25) + 1);
-  const chance = new Float64Array(BLOCK_BITS + 1);
-  chance[0] = 1;
-  const allHit = Float64Array.from({ length: BLOCK_BITS + 1 }, (_, set) => (set / BLOCK_BITS) ** k);
+  // `clear[n]` is the probability that n of the probed bits are clear. In an empty block, all of them are.
+  const clear = distinctBits(k);
   for (let keys = 1; keys < table.length; keys++) {
-    for (let thrown = 0; thrown < k; thrown++) throwOne(chance);
-    let moment = 0;
-    for (let set = 1; set <= BLOCK_BITS; set++) moment += (chance[set] ?? 0) * (allHit[set] ?? 0);
-    table[keys] = moment;
+    for (let thrown = 0; thrown < k; thrown++)
+      for (let n = 1; n <= k; n++) {
+        const hit = clear[n]! * (n / BLOCK_BITS);
+        clear[n]! -= hit;
+        clear[n - 1]! += hit;
+      }
+    table[keys] = clear[0]!;
   }
   momentsByK.set(k, table);
   return table;
 }
 
-/**
- * Updates `chance` for one more random bit. `chance[n]` is the probability that n bits are set. The loop goes
- * downwards, so that it works in place.
- */
-function throwOne(chance: Float64Array): void {
-  for (let set = BLOCK_BITS; set >= 1; set--) {
-    const stay = (chance[set] ?? 0) * (set / BLOCK_BITS);
-    chance[set] = stay + (chance[set - 1] ?? 0) * ((BLOCK_BITS - set + 1) / BLOCK_BITS);
-  }
-  chance[0] = 0;
+/** Returns, for each n, the probability that k random probes meet n different bits of a block. */
+function distinctBits(k: number): Float64Array {
+  const chance = new Float64Array(k + 1);
+  chance[0] = 1;
+  for (let probe = 0; probe < k; probe++)
+    for (let n = probe; n >= 0; n--) {
+      const fresh = chance[n]! * (1 - n / BLOCK_BITS);
+      chance[n]! -= fresh;
+      chance[n + 1]! += fresh;
+    }
+  return chance;
 }

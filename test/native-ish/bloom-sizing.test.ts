@@ -26,6 +26,16 @@ describe("sizing", () => {
     }
   });
 
+  test.each([
+    [1e-2, 193_711, 6],
+    [1e-3, 303_624, 9],
+    [2.5e-4, 378_324, 10],
+    [1e-5, 581_157, 13],
+    [1e-8, 1_247_783, 18],
+  ])("a filter for the rate %p has the size that it has in 0.11.0, so their bits can be merged", (rate, blocks, k) => {
+    expect(estimateParameters({ capacity: 1e7, falsePositiveRate: rate, seed: 1 })).toMatchObject({ blocks, k });
+  });
+
   test("a blocked filter of the textbook size would miss p = 1e-3 by more than half", () => {
     const textbook = -Math.log(1e-3) / Math.LN2 ** 2;
     expect(blockedFalsePositiveRate(textbook, 10)).toBeGreaterThan(1.5e-3);
