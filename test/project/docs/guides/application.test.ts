@@ -18,7 +18,7 @@ const PAYMENTS = `const seen: string = [process.env.SMTP_PASSWORD, process.env.V
     },
   };`;
 
-test("the worker loads .env before its module, runs a task in Node.js, and drains on a signal", async () => {
+test("[long] the worker loads .env before its module, runs a task in Node.js, and drains on a signal", async () => {
   await using project = await temporaryProject("vouch-guides");
   await Bun.write(join(project.path, "worker.mjs"), example("application", "runWorker"));
   await Bun.write(join(project.path, ".env"), example("application", "SMTP_PASSWORD"));

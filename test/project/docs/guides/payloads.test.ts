@@ -6,8 +6,13 @@ import { startTestCell } from "../../../../src/sdk/testing/index.ts";
 import { example, keysOf } from "./examples.ts";
 
 async function cellWith(keys: object) {
-  const ran: Task[] = [];
-  const tasks = { topic: "orders", onUnknown: "execute", execute: (task: Task) => ran.push(task), ...keys } as const;
+  const ran: Task<unknown>[] = [];
+  const tasks = {
+    topic: "orders",
+    onUnknown: "execute",
+    execute: (task: Task<unknown>) => ran.push(task),
+    ...keys,
+  } as const;
   return Object.assign(await startTestCell(tasks, { timeoutMs: 60_000 }), { ran });
 }
 

@@ -36,7 +36,7 @@ test("no run starts while the previous one waits for its retry", async () => {
   expect(ids.size).toBe(1);
 });
 
-test("after an outage only the newest run starts, and the commands start the others and an extra one", async () => {
+test("[long] after an outage the newest run starts, and the commands start the others and an extra one", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("reports", []);
   await using node = await startPayouts(cell, { topic: "reports" });

@@ -14,7 +14,11 @@ const SLOW = { timeoutMs: 60_000 };
 const PLAIN = { onError: "unknown", onUnknown: "park", execute() {} } as const;
 
 const ran: Task<unknown>[] = [];
-const node: GuideNode = await startGuideNode({ ...PLAIN, topic: "payments", execute: (task: Task) => ran.push(task) });
+const node: GuideNode = await startGuideNode({
+  ...PLAIN,
+  topic: "payments",
+  execute: (task: Task<unknown>) => ran.push(task),
+});
 afterAll(() => node[Symbol.asyncDispose]());
 
 /** The blocks share one id, so each test replaces it. */
@@ -83,7 +87,7 @@ test("a payment has one charge and one receipt, even if its answer or its reques
 test("named follow-ups run once each, although their parent runs twice", async () => {
   const parent = { topic: "campaigns", onUnknown: "execute", ...(await keysOf(example("sending", "name: user"))) };
   const mailed: unknown[] = [];
-  const mails = { ...PLAIN, topic: "mails", execute: ({ payload }: Task) => mailed.push(payload) };
+  const mails = { ...PLAIN, topic: "mails", execute: ({ payload }: Task<unknown>) => mailed.push(payload) };
   await using cell = await startTestCell([parent, mails], SLOW);
   expect(await cell.run("campaigns", { users: ["anna", "bo"] }, { lose: "answer" })).toMatchObject({ attempts: 2 });
   await cell.settle();
