@@ -217,8 +217,6 @@ node at \`--http-listen\`, which answers for the whole cell. As a flag, \`--http
 
 ${listAndFlags(askOptions)}
 
-A command waits 4 s longer if the node must first collect the answer.
-
 ${FLAG_GROUPS.map(({ heading, entries }) => `### ${heading}\n\n${flagList(entries)}.`).join("\n\n")}
 
 ## Actions

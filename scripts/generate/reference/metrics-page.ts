@@ -4,7 +4,7 @@ import { nodeStatus, topicStatus, vitals } from "../../../test/admin/api/node-fi
 import { codeCell, markdownList } from "./markdown-table.ts";
 
 /** The page lists the values of these labels. The values of the others depend on the cell. */
-const LISTED = ["alarm", "end", "how", "kind", "limit", "outcome", "reason", "role"];
+const LISTED = ["end", "how", "kind", "limit", "outcome", "reason", "role"];
 
 /** The page only names these series. They serve to debug the protocol. */
 const INTERNAL =
@@ -61,6 +61,7 @@ Each node with an [outbox relay](../tasks/outbox.md) reports the whole outbox, s
 
 ## Values of labels
 
+- \`vouch_alarm{alarm}\`: the names of [the alarms](alarms.md)
 ${lists.join("\n")}
 
 "Dropped" means committed without a run here. Only \`vouch_tasks_dropped_total{reason="unknown"}\` counts tasks that may never have run.

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Glob } from "bun";
 import { DeadLetterHeader } from "../../../src/tasks/records/dead-letter.ts";
+import { fullScrape } from "../../../scripts/generate/reference/metrics-page.ts";
 import { ALARM_NAMES } from "../../../src/admin/api/alarms.ts";
 import { commandSurface, librarySurface } from "./surface.ts";
 
@@ -88,9 +89,10 @@ test("the reference has just the exit codes and the routes of the code", () => {
   );
 });
 
-test("docs/reference/metrics.md has every metric and every alarm", () => {
+test("docs/reference/metrics.md has every metric, and each alarm has a series", () => {
   const sources = [...new Glob("src/node/operations/metrics/*.ts").scanSync(ROOT)].map(read).join("\n");
-  expectNamed(read("docs/reference/metrics.md"), [...matches(sources, /\b((?:vouch|process)_\w+)/g), ...ALARM_NAMES]);
+  expectNamed(read("docs/reference/metrics.md"), matches(sources, /\b((?:vouch|process)_\w+)/g));
+  expect(matches(fullScrape(), /^vouch_alarm\{alarm="([\w-]+)"/gm).toSorted()).toEqual(ALARM_NAMES.toSorted());
 });
 
 test("docs/operate/kafka.md has every header of a dead letter", () => {
