@@ -3,10 +3,13 @@ import { existsSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { Glob } from "bun";
 import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import type { Command, CommandContext } from "../../../src/cli/command.ts";
 import { loadCommands } from "../../../src/cli/commands.ts";
+import { actionCommands } from "../../../src/cli/operate/actions.ts";
 import { loadOptions } from "../../../src/config/load.ts";
-import { environmentNames, flagName, prefixed } from "../../../src/config/option.ts";
+import { environmentNames, flagName, type OptionTable, prefixed } from "../../../src/config/option.ts";
 import { ALARM_NAMES } from "../../../src/admin/api/alarms.ts";
+import { ConfigurationError } from "../../../src/util/errors.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../../..");
@@ -34,13 +37,27 @@ const names = new Set(
 
 /** Matches lines with flags of other programs. */
 const FOREIGN =
-  /^.*(kafka-[a-z-]+\.sh|bash setup\.sh|curl -s --retry|docker|COPY |kubectl create|buildah|pg_(dump|restore) |npm |bun build|bun test|bun run (simulate|mutations|bench|model|chaos|cases)|npx bun|git ).*$/gm;
+  /^.*(kafka-[a-z-]+\.sh|bash setup\.sh|curl -s --retry|docker|COPY |kubectl create|buildah|pg_(dump|restore) |npm |node --test|bun build|bun test|bun run (simulate|mutations|bench|model|chaos|cases)|npx bun|git ).*$/gm;
 
 async function sourceText(): Promise<string> {
   const texts: string[] = [];
   for await (const file of new Glob("src/**/*.ts").scan(ROOT)) texts.push(await Bun.file(join(ROOT, file)).text());
   return texts.join("\n");
 }
+
+/** What an action refuses in these arguments. It contacts no node, because the added `--node` is no URL. */
+async function refusalsOf(command: Command, argv: readonly string[]): Promise<readonly string[]> {
+  const sources = { argv: ["--node", "http://[", ...argv], environment: {}, positionals: command.positionals };
+  const context = { load: (options: OptionTable) => loadOptions(options, sources), warn: () => undefined };
+  const error: unknown = await command.run(context as unknown as CommandContext).catch((thrown: unknown) => thrown);
+  if (!(error instanceof ConfigurationError)) throw error;
+  return error.violations.filter((violation) => !violation.startsWith("--node: "));
+}
+
+test("an action without a flag that it requires is found", async () => {
+  const pause = actionCommands.find(({ name }) => name === "pause")!;
+  expect(await refusalsOf(pause, ["payments"])).toEqual([expect.stringContaining("expected --why")]);
+});
 
 describe.each([...documents.keys()].sort())("%s", (file) => {
   const text = documents.get(file)!;
@@ -55,6 +72,16 @@ describe.each([...documents.keys()].sort())("%s", (file) => {
       const { violations } = loadOptions(options, { argv, environment: {}, positionals });
       const wrong = violations.filter((violation) => !/^the argument <.+> is missing$/.test(violation));
       expect({ name, argv, wrong }).toEqual({ name, argv, wrong: [] });
+    }
+  });
+
+  test("each action that names a topic has the flags and ids that it requires", async () => {
+    // The advice of an alarm has no backticks, and `xargs` adds the ids.
+    const advised = text.replace(/: (vouch [^.`\n]+)\./g, ": `$1`.").replace(/^.*\| xargs .*$/gm, "");
+    for (const [name, ...argv] of ownCommands(advised)) {
+      const command = actionCommands.find((candidate) => candidate.name === name);
+      if (command === undefined || !/^\w/.test(argv[0] ?? "") || argv.includes("…")) continue;
+      expect({ name, argv, refusals: await refusalsOf(command, argv) }).toEqual({ name, argv, refusals: [] });
     }
   });
 
