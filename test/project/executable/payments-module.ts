@@ -22,7 +22,7 @@ export default defineTasks({
   onUnknown: "park",
   async execute({ id, payload: { ms, gate } }) {
     await add("started", id);
-    if (id === "forgetful") void Promise.all([sleep(1).then(() => Promise.reject(new Error("no mail")))]);
+    if (id === "forgetful") void Promise.all([sleep(1), sleep(1).then(() => Promise.reject(new Error("no mail")))]);
     if (gate !== undefined) while (!(await has("opened", gate))) await sleep(200);
     await sleep(ms);
     await add("paid", id);
