@@ -119,6 +119,12 @@ export const WITHOUT_SERVERS: Record<string, Module> = {
     payload: payment,
     before: 'import { defineTasks } from "vouch"; import { url as provider } from "./receiver.ts";',
   },
+  retries: {
+    file: "docs/tasks/retries.md",
+    topic: "payments",
+    payload: payment,
+    files: { "bank.ts": `${CALLS} export const hasPaid = (reference) => has("/payments", reference);` },
+  },
   "follow-up": {
     file: `${RECIPES}/follow-up.ts`,
     topic: "payments",
