@@ -638,7 +638,7 @@ function describeSourceLocation(thrown) {
   const frames = typeof stack === "string" ? stack.split(`
 `).filter((line) => /^\s+at /.test(line)) : [];
   const own = frames.find((line) => !line.includes("node_modules")) ?? "";
-  const location = /(?:file:\/\/)?(\/[^()]+:\d+:\d+)\)?$/.exec(own)?.[1];
+  const location = /(?:file:\/\/)?(\.{0,2}\/[^()]+:\d+:\d+)\)?$/.exec(own)?.[1];
   return location === undefined ? "" : ` (at ${location})`;
 }
 function bunAdvice(thrown) {
@@ -1058,14 +1058,14 @@ __export(exports_outcome_errors, {
   classifyThrown: () => classifyThrown,
   findServiceFailure: () => findServiceFailure,
   flagAsReturned: () => flagAsReturned,
-  freeRepeat: () => freeRepeat,
+  flagAsUncounted: () => flagAsUncounted,
   isFailedForGood: () => isFailedForGood,
-  isFreeRepeat: () => isFreeRepeat,
   isNotStarted: () => isNotStarted,
   isNothingHappened: () => isNothingHappened,
   isReturned: () => isReturned,
   isShared: () => isShared,
   isTemporaryFailure: () => isTemporaryFailure,
+  isUncounted: () => isUncounted,
   judgeThrown: () => judgeThrown,
   judgedError: () => judgedError,
   notStarted: () => notStarted,
@@ -1086,8 +1086,8 @@ function sharedFailure(error) {
 function notStarted(error) {
   return Object.assign(error, { [NOT_STARTED]: true });
 }
-function freeRepeat(error) {
-  return Object.assign(error, { [FREE_REPEAT]: true });
+function flagAsUncounted(error) {
+  return Object.assign(error, { [UNCOUNTED]: true });
 }
 function snoozedInDoubt(error, ms) {
   return Object.assign(error, { [SNOOZE]: true, ms });
@@ -1109,7 +1109,7 @@ function judgeThrown(thrown, mayHaveActed) {
     isNothingHappened: isNothingHappened(thrown),
     isShared: isShared(thrown),
     isNotStarted: isNotStarted(thrown),
-    isFreeRepeat: isFreeRepeat(thrown),
+    isUncounted: isUncounted(thrown),
     isReturned: isReturned(thrown),
     hasRefusal: hasRefusal(thrown),
     snoozeMs: snoozeMsOf(thrown)
@@ -1157,8 +1157,8 @@ function isShared(thrown) {
 function isNotStarted(thrown) {
   return JUDGED.get(thrown)?.isNotStarted ?? orNull(() => NOT_STARTED in Object(thrown)) === true;
 }
-function isFreeRepeat(thrown) {
-  return JUDGED.get(thrown)?.isFreeRepeat ?? orNull(() => FREE_REPEAT in Object(thrown)) === true;
+function isUncounted(thrown) {
+  return JUDGED.get(thrown)?.isUncounted ?? orNull(() => UNCOUNTED in Object(thrown)) === true;
 }
 function isReturned(thrown) {
   return JUDGED.get(thrown)?.isReturned ?? orNull(() => RETURNED in Object(thrown)) === true;
@@ -1221,7 +1221,7 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, BATCH_FAILED = "its batch has failed, and some of its tasks may have had their effect";
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, UNCOUNTED, RETURNED, RETRY_AFTER, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, OUTAGE, BATCH_FAILED = "its batch has failed, and some of its tasks may have had their effect";
 var init_outcome_errors = __esm(() => {
   init_errors();
   init_ambiguous_errors();
@@ -1231,7 +1231,7 @@ var init_outcome_errors = __esm(() => {
   SNOOZE = Symbol.for("vouch.snooze");
   SHARED = Symbol.for("vouch.shared");
   NOT_STARTED = Symbol.for("vouch.not-started");
-  FREE_REPEAT = Symbol.for("vouch.free-repeat");
+  UNCOUNTED = Symbol.for("vouch.free-repeat");
   RETURNED = Symbol.for("vouch.returned");
   RETRY_AFTER = Symbol.for("vouch.retry-after");
   NothingHappened = class NothingHappened extends Error {
@@ -1407,7 +1407,7 @@ function rejectAll(runs, newError) {
     run.reject(run === runs[0] ? newError() : shared);
 }
 function rejectAsAborted({ reject, signal }) {
-  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
+  reject(flagAsUncounted(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
 }
 function settle(runs, returned, failingKeys) {
   const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
@@ -1715,48 +1715,78 @@ var init_settings = __esm(() => {
 
 // src/tasks/batches/refused-keys.ts
 class RefusedKeys {
+  #isolation = new Isolation;
+  #suspectedAtMs = -Infinity;
+  #longRefusal = { untilMs: -Infinity, isPartial: false };
+  callRefused(runs, thrown) {
+    const refusal = readRefusal(thrown);
+    if (this.#isolation.absorbs(runs, refusal))
+      return true;
+    this.#suspect(runs, refusal);
+    return isLong(refusal) && this.#replaceLongRefusal(refusal);
+  }
+  taskRefused(run, returned) {
+    const refusal = readRefusal(returned);
+    if (isLong(refusal) && readKey(run.task) !== null && !this.#isolation.has(run))
+      this.#suspect([run], refusal);
+  }
+  callReturned(runs, beganAtMs) {
+    if (beganAtMs > this.#suspectedAtMs) {
+      this.#longRefusal.isPartial = true;
+      this.#isolation.isolateSuspected();
+    }
+    this.#isolation.release(runs);
+  }
+  split(runs) {
+    return this.#isolation.split(runs);
+  }
+  #suspect(runs, refusal) {
+    this.#suspectedAtMs = performance.now();
+    this.#isolation.suspect(runs, refusal);
+  }
+  #replaceLongRefusal({ untilMs }) {
+    const previous = this.#longRefusal;
+    this.#longRefusal = { untilMs, isPartial: false };
+    return previous.isPartial && performance.now() < previous.untilMs;
+  }
+}
+
+class Isolation {
   #suspected = new Map;
   #isolated = new MarkedKeys;
   #refusedInARow = new Set;
-  #refusedAtMs = -Infinity;
-  #longRefusal = null;
-  callRefused(runs, thrown) {
-    const now = performance.now();
-    const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
-    const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
-    this.#isolated.keepUntil(untilMs);
-    if (runs.every(({ task }) => this.#isolated.find(task) !== null)) {
-      if (retryAfterMs === null || retryAfterMs > QUOTA_PAUSE_MS_MAX)
-        return true;
-      if (this.#refusedInARow.add(readKey(runs[0].task)).size < REFUSED_IN_A_ROW_MAX)
-        return true;
-      this.#isolated.clear();
-    }
-    this.#suspect(runs, retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1, untilMs);
-    if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS)
+  has({ task }) {
+    return this.#isolated.find(task) !== null;
+  }
+  absorbs(runs, refusal) {
+    if (!runs.every((run) => this.has(run)))
       return false;
-    const previous = this.#longRefusal;
-    this.#longRefusal = { untilMs, isPartial: false };
-    return previous !== null && previous.isPartial && now < previous.untilMs;
+    this.#isolated.keepUntil(refusal.untilMs);
+    if (mayBeQuota(refusal))
+      this.#refusedInARow.add(readKey(runs[0].task));
+    const isQuota = mayBeQuota(refusal) && this.#refusedInARow.size >= REFUSED_IN_A_ROW_MAX;
+    if (isQuota)
+      this.#isolated.clear();
+    return !isQuota;
   }
-  taskRefused(run, returned) {
-    const retryAfterMs = findServiceFailure(returned)?.retryAfterMs ?? 0;
-    if (retryAfterMs <= PROBE_INTERVAL_MS || readKey(run.task) === null || this.#isolated.find(run.task) !== null)
-      return;
-    const untilMs = performance.now() + retryAfterMs;
+  suspect(runs, { retryAfterMs, untilMs }) {
     this.#isolated.keepUntil(untilMs);
-    this.#suspect([run], 1, untilMs);
+    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
+    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
+        this.#suspected.set(key, untilMs);
+    }
   }
-  callReturned(runs, beganAtMs) {
+  isolateSuspected() {
+    if (this.#suspected.size === 0)
+      return;
+    const now = performance.now();
+    this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => now < untilMs ? key : []));
+    this.#suspected.clear();
+  }
+  release(runs) {
     if (this.#refusedInARow.size > 0)
       this.#refusedInARow.clear();
-    if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs)
-      this.#longRefusal.isPartial = true;
-    if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
-      const now = performance.now();
-      this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => now < untilMs ? key : []));
-      this.#suspected.clear();
-    }
     if (!this.#isolated.isEmpty)
       for (const { task } of runs)
         this.#isolated.delete(task);
@@ -1765,13 +1795,16 @@ class RefusedKeys {
     this.#isolated.clearIfExpired();
     return this.#isolated.isEmpty ? [runs] : [...Map.groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
   }
-  #suspect(runs, tasksMin, untilMs) {
-    this.#refusedAtMs = performance.now();
-    for (const [key, { length }] of Map.groupBy(runs, ({ task }) => readKey(task))) {
-      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
-        this.#suspected.set(key, untilMs);
-    }
-  }
+}
+function readRefusal(error) {
+  const retryAfterMs = findServiceFailure(error)?.retryAfterMs ?? null;
+  return { retryAfterMs, untilMs: performance.now() + (retryAfterMs ?? UNREACHABLE_MS) };
+}
+function isLong({ retryAfterMs }) {
+  return retryAfterMs !== null && retryAfterMs > PROBE_INTERVAL_MS;
+}
+function mayBeQuota({ retryAfterMs }) {
+  return retryAfterMs !== null && retryAfterMs <= QUOTA_PAUSE_MS_MAX;
 }
 var UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, REFUSED_IN_A_ROW_MAX = 20;
 var init_refused_keys = __esm(() => {
@@ -2023,7 +2056,7 @@ class Batcher {
     else {
       for (const { task } of runs)
         this.#suspects.set(task.id, true);
-      rejectAll(runs, () => freeRepeat(unknown()));
+      rejectAll(runs, () => flagAsUncounted(unknown()));
     }
   }
   #endWithoutCheck(runs, thrown, retryAfterMs) {
@@ -2039,7 +2072,7 @@ class Batcher {
       else if (snoozeMs !== null)
         return snoozedInDoubt(error, snoozeMs);
       if (retryAfterMs === null)
-        return freeRepeat(error);
+        return flagAsUncounted(error);
       return deniesEffect ? refusedInDoubt(error, retryAfterMs) : error;
     });
   }
@@ -2596,14 +2629,14 @@ function unknownOutcomeResponse(thrown, hasCheck) {
   return { status: 500, text, ...isReturned(thrown) && { headers: { [OUTCOME_HEADER]: RETURNED_ERROR } } };
 }
 function withAttemptHeader(response, thrown) {
-  const cost = isFreeRepeat(thrown) || isNotStarted(thrown) ? "free" : "used";
+  const cost = isUncounted(thrown) || isNotStarted(thrown) ? "free" : "used";
   return { ...response, headers: { ...response.headers, [ATTEMPT_HEADER]: cost } };
 }
 function responseToError(response, message) {
   const error = classifyResponse(response, message);
-  return isFree(response) ? freeRepeat(error) : error;
+  return usesNoAttempt(response) ? flagAsUncounted(error) : error;
 }
-function isFree({ status, headers }) {
+function usesNoAttempt({ status, headers }) {
   if (headers.has(ATTEMPT_HEADER))
     return headers.get(ATTEMPT_HEADER) === "free";
   return status === 409 || status === 503 && headers.has(CLOSING_HEADER);
@@ -2636,7 +2669,7 @@ function classifyFetchError(thrown, request) {
   const error = outer.cause instanceof Error ? outer.cause : outer;
   const code = typeof error.code === "string" ? error.code : error.name;
   if (neverConnected(error))
-    return freeRepeat(new NothingHappened(`${request} got no connection: ${code}`, { retryAfterMs: 0 }));
+    return flagAsUncounted(new NothingHappened(`${request} got no connection: ${code}`, { retryAfterMs: 0 }));
   return Object.assign(new OutcomeUnknown(`${request} got no answer: ${code}`), { code });
 }
 function neverConnected(error) {
@@ -2814,7 +2847,7 @@ class Service {
     if (await this.#closing.probe(send).catch(() => false))
       return;
     const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
-    throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
+    throw flagAsUncounted(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
   async #sendSecondCheck(url, task, context) {
     const limitMs = Math.min(SECOND_CHECK_MS, Math.ceil((this.#options.checkTimeoutMs ?? Infinity) / 4));
@@ -2853,7 +2886,7 @@ class Service {
     } catch (cause) {
       if (isFailedForGood(cause))
         throw cause;
-      throw freeRepeat(new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }));
+      throw flagAsUncounted(new NothingHappened("no request was sent, because `headers` threw", { cause, retryAfterMs: 0 }));
     }
     const violations = headerViolations("what `headers` returned", headers);
     if (violations.length > 0)
@@ -3685,21 +3718,22 @@ async function runAsWorker(tasks, options, loadRunner) {
   try {
     if (Object(tasks) !== tasks || tasks instanceof URL)
       throw new VouchError("usage", `runWorker: expected a function, as in ${EXAMPLE}, got ${shownField(tasks)}`);
-    const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
-    const isImported = typeof tasks !== "function" && !("then" in tasks);
-    const allWarnings = [
-      ...permissionWarnings(),
-      ...warnings,
-      ...changed.filter((name) => READ_AT_START.test(name)).map(startVariableWarning),
-      ...isImported && changed.length > 0 ? [lateVariablesWarning(changed)] : []
-    ];
+    const warnings = loadEnvironment(tasks);
+    const loadTasks = typeof tasks === "function" ? tasks : () => tasks;
     const run = await loadRunner();
-    exitSoon(await run(typeof tasks === "function" ? tasks : () => tasks, options, allWarnings));
+    exitSoon(await run(loadTasks, options, warnings));
   } catch (error) {
     process.stderr.write(`${failureText(error)}
 `);
     exitSoon(exitCodeOf(error));
   }
+}
+function loadEnvironment(tasks) {
+  const { changed, warnings } = loadEnvFiles(process.argv.slice(2));
+  const areImported = typeof tasks !== "function" && !("then" in tasks);
+  const forRuntime = changed.filter((name) => READ_AT_START.test(name)).map(startVariableWarning);
+  const forModules = areImported && changed.length > 0 ? [lateVariablesWarning(changed)] : [];
+  return [...permissionWarnings(), ...warnings, ...forRuntime, ...forModules];
 }
 function refuseSecondCall() {
   process.stderr.write(`runWorker: expected one call in a process, got a second; give the first a list of all definitions
@@ -8364,7 +8398,7 @@ async function buildTaskForHandler({ decode }, call, value) {
     return buildTask(call, { value: ownBytes(value), payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
-      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
+      throw flagAsUncounted(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
     throw new FailedForGood("its payload is not valid", { cause });
   }
 }
@@ -10386,7 +10420,7 @@ function mayComeFromStandby(thrown) {
 }
 function conflictError(cause) {
   const retryAfterMs = 1 + Math.random() * CONFLICT_PAUSE_MAX_MS;
-  return freeRepeat(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
+  return flagAsUncounted(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
 }
 function chooseRunError(thrown, queryError) {
   if (isFailedForGood(thrown) || snoozeMsOf(thrown) !== null)
@@ -10892,7 +10926,7 @@ function connect2(pool, signal, waitMs) {
 function fullPoolError(pool, waitedMs) {
   const before = connectionTimeoutMsOf(pool) === 0 ? `. It ${NO_CONNECTION_TIMEOUT}. If it is only busy,` : ":";
   const message = `the pool had no free connection for ${waitedMs} ms${before} lower concurrency, or raise the pool's max`;
-  return freeRepeat(new NothingHappened(message, { retryAfterMs: 0 }));
+  return flagAsUncounted(new NothingHappened(message, { retryAfterMs: 0 }));
 }
 function ignore() {}
 async function commitAfter(client, { signal, isolation, hooks }, work) {

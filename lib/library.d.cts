@@ -1111,7 +1111,7 @@ export declare interface NodeOptions {
     readonly startAt?: NodeConfig["startAt"];
     /** Part of every task's identity; raise it to run a topic again on purpose. Default: 0. */
     readonly dedupEpoch?: NodeConfig["dedupEpoch"];
-    /** A task that must wait longer than this moves from TOPIC to TOPIC.later. Default: 30000 ms. */
+    /** A task that must wait longer moves to TOPIC.later; so does any retry delay over 5 s. Default: 30000 ms. */
     readonly retryInPlaceMs?: NodeConfig["retryInPlaceMs"];
     /** A handler that runs longer is aborted; its end is then unknown. Default: 60000 ms. */
     readonly handlerTimeoutMs?: NodeConfig["handlerTimeoutMs"];
@@ -1127,7 +1127,7 @@ export declare interface NodeOptions {
     readonly checkAttemptsMax?: NodeConfig["checkAttemptsMax"];
     /** First wait before a check is asked again; it doubles. Default: 1000 ms. */
     readonly checkBackoffMs?: NodeConfig["checkBackoffMs"];
-    /** Runs of one task that ended unknown before it is parked as poison. Default: 3. */
+    /** Runs of one task that hung, crashed or were cut off before it is parked as poison. Default: 3. */
     readonly unknownMax?: NodeConfig["unknownMax"];
     /** Nodes that must have acknowledged a grant; with 1, a cell of two survives the loss of one. Default: 2, or 1 with singleNode. */
     readonly minInSync?: NodeConfig["minInSync"];
