@@ -20,12 +20,14 @@ function inbox(topic: string, payloads: unknown[]) {
   return { topic, ...PARKS, execute: ({ payload }: Task<unknown>): void => void payloads.push(payload) };
 }
 
-test("a dead order is refunded and closed, and a parked one is not", async () => {
+test("a dead order is refunded and closed, and a parked or invalid one is not", async () => {
   const refunds: unknown[] = [];
-  const tasks = [{ ...orders, ...(await keysOf(example("on-failed", 'send("refunds"'))) }, inbox("refunds", refunds)];
+  const tasks = [{ ...orders, ...(await keysOf(example("on-failed", "refunds"))) }, inbox("refunds", refunds)];
   await using cell = await startTestCell(tasks, { timeoutMs: 120_000 });
   expect(await cell.run("orders", "sold out", { id: "order-1" })).toMatchObject({ result: "dead", closed: true });
   expect(await cell.run("orders", "no answer", { id: "order-2" })).toMatchObject({ result: "parked" });
+  const invalid = await cell.run("orders", Buffer.from("{"), { id: "order-3" });
+  expect(invalid).toMatchObject({ result: "dead", reason: "invalid" });
   await cell.settle();
   expect(refunds).toEqual(["order-1"]);
 });

@@ -49,7 +49,7 @@ test.each([
   const execute = ({ payload }: Task<{ cents: number }>): void => {
     if (calls.push(payload.cents) === 1) throw error;
   };
-  await using client = await startCell("entries", { ...(await keysOf(example("ordering", 'order: "key"'))), execute });
+  await using client = await startCell("entries", { ...(await keysOf(example("ordering", "order:"))), execute });
   await run(example("ordering", "cents: -200"), { client, account: "ann" });
   await client.settle();
   expect(calls).toEqual(expected);

@@ -34,7 +34,7 @@ let polls = 0;
 const reports = { isReady: () => ++polls > 3, publish: (id: string) => void published.push(id) };
 const resend = { emails: { send: (statusCode?: number) => ({ error: statusCode && { statusCode } }) } };
 const defaultRetry = await keysOf(example("retries", "attempts: 30"));
-const retrying = await keysOf(example("retries", 'onError: "retry"'));
+const retrying = await keysOf(example("retries", "onError:"));
 const timed = await keysOf(example("retries", "handlerTimeoutMs"));
 const refuse = () => run(example("retries", "retryAfterMs"), { NothingHappened });
 const sendMail = ({ payload: mail }: { payload: unknown }) =>
