@@ -54,7 +54,7 @@ test("R35: the leader names a topic as wanted for a minute after its surplus, an
   expect(leader.wanted(IDLE)).toEqual([{ topic: 0, hasSurplus: false, hasOffers: false }]);
   leader.pass(1_000);
   expect(leader.wanted(IDLE)).toEqual([]);
-  expect(leader.messagesTo(OLD, "ack").filter((ack) => "wanted" in ack)).toEqual([]);
+  expect(leader.messagesTo(OLD, "ack").filter(({ wanted }) => wanted !== undefined)).toEqual([]);
 });
 
 test("R35: the leader matches a slot once, however often it is offered while its task is on the way", () => {
