@@ -49,6 +49,14 @@ export class CrashLoops {
       else if (table.openOffsets().some((offset) => lost.has(table.holderOf(offset))))
         interrupted.add(topicIndexOf(partitionId));
     this.#topics = [...interrupted.difference(succeeded)].slice(0, HELD_TOPICS_MAX);
-    this.#until = ctx.now + quarantineMs(ctx.settings);
+    const holdMs = quarantineMs(ctx.settings);
+    this.#until = ctx.now + holdMs;
+    if (this.#topics.length === 0) return;
+    const names = this.#topics.map((topic) => ctx.topics[topic]?.name ?? `topic ${topic}`).join(", ");
+    ctx.log(
+      "warn",
+      `crash loop: no task of ${names} starts until another node is in the in-sync set, for at most ${holdMs} ms; ` +
+        "none has succeeded since this node's own crash, and the lost node had some",
+    );
   }
 }

@@ -107,7 +107,7 @@ export class PartitionTable {
   lostEnd = 0;
   entries = 0;
   ledger = 0; // how many entries have the phase executed
-  hasSeenSuccess = false; // an entry has had that phase on this node
+  hasSeenSuccess = false; // this node has learned of a task with that phase
   meta = new Uint8Array(SLOTS_MIN); // per slot: `PRESENT`, the phase and its flags; 0 without an entry
   hashes = new Uint32Array(2 * SLOTS_MIN); // per slot: the halves of the task id's hash; zeros if it is not known
   readonly #holders: HolderNames;
@@ -246,6 +246,9 @@ export class PartitionTable {
   /** Creates or overwrites entries. Leaves out the offsets that do not fit. */
   write(range: EntryRange, epoch: number, firstGrantNumber: number): void {
     const { offset, unknownRuns, attempts, hashes, firstHash } = range;
+    const executed = (range.phaseByte & PHASE_MASK) === GrantPhase.executed ? 1 : 0;
+    // Also if no offset fits: a delta often has a quick task's success together with the watermark that passes it.
+    this.hasSeenSuccess ||= executed === 1;
     const keepsHashes = hashes.length === 0;
     const begin = Math.max(0, this.watermark - offset);
     const end = Math.min(range.count, (keepsHashes ? this.top : this.watermark + this.#slotsMax) - offset);
@@ -253,7 +256,6 @@ export class PartitionTable {
     this.#grow(offset + end - 1);
     const holder = this.#holders.indexOf(range.holder);
     const meta = PRESENT | (range.phaseByte & STORED_PHASE_BITS);
-    const executed = (meta & PHASE_MASK) === GrantPhase.executed ? 1 : 0;
     const firstSlot = offset & this.#mask;
     let added = 0;
     let ledger = this.ledger;
@@ -276,7 +278,6 @@ export class PartitionTable {
     }
     this.#addToCount(added);
     this.ledger = ledger;
-    this.hasSeenSuccess ||= executed === 1;
     this.top = Math.max(this.top, offset + end);
   }
 
