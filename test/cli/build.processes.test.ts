@@ -1,7 +1,9 @@
-/** What `vouch build` refuses before it compiles. test/project/executable/build.long.test.ts compiles. */
+/** What `vouch build` refuses or warns about. test/project/executable/build.long.test.ts compiles a whole node. */
 import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { compile } from "../../src/cli/build/compile.ts";
+import { warnings } from "../../src/cli/build/differences.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
 
@@ -45,4 +47,31 @@ test("settings for decorators that the compiler would not find are named", async
     code: 1,
     err: expect.stringContaining('"experimentalDecorators": true'),
   });
+});
+
+test("packages that load another file in the executable, or find files by __dirname, are named", async () => {
+  await using folder = await temporaryFolder("vouch-build");
+  const packages = {
+    "@two/entries": [{ main: "main.js", module: "module" }, "", 'import "@two/entries"'],
+    "only-required": [{ main: "main.js", module: "module.js" }, "", 'require("only-required")'],
+    exported: [{ main: "main.js", module: "module.js", exports: "./module.js" }, "", 'import "exported"'],
+    fonts: [{ main: "main.js" }, "exports.path = (name) => `${__dirname}/${name}`;", 'import "fonts"'],
+  } as const;
+  for (const [name, [manifest, code]] of Object.entries(packages)) {
+    const files = { "package.json": JSON.stringify(manifest), "main.js": code, "module.js": "export {};" };
+    for (const [file, text] of Object.entries(files))
+      await Bun.write(join(folder.path, "node_modules", name, file), text);
+  }
+  const entry = join(folder.path, "main.ts");
+  writeFileSync(
+    entry,
+    Object.values(packages)
+      .map(([, , load]) => `${load};`)
+      .join("\n"),
+  );
+  using compiled = await compile({ entry, outfile: join(folder.path, "worker"), isAot: false, modules: [] });
+  expect(warnings(compiled, { topics: [], hasTracing: false, hooksLoader: false, hasDirectHash: true })).toEqual([
+    expect.stringMatching(/^these packages use __dirname.*: fonts$/),
+    expect.stringMatching(/^these packages load their "module" file.*: @two\/entries$/),
+  ]);
 });
