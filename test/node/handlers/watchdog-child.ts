@@ -12,12 +12,16 @@ function block(ms: number): void {
 
 type Context = { readonly signal: AbortSignal };
 const FOREVER_MS = 60_000;
-const handlers: Record<string, (context: Context) => unknown> = {
+const blockForever = (): void => block(FOREVER_MS);
+const handlers: Record<string, (context: Context, offset: number) => unknown> = {
   "blocks-forever": () => block(FOREVER_MS),
   "blocks-past-lease": () => block(FOREVER_MS),
   "blocks-long-past-lease": () => block(20_000),
   "wake-together": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
   "wake-together-past-lease": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
+  "last-blocks-at-once-past-lease": (_, offset) => (offset === 11 ? block(FOREVER_MS) : Bun.sleep(FOREVER_MS)),
+  "last-blocks-after-await-past-lease": (_, offset) => Bun.sleep(offset === 11 ? 1 : FOREVER_MS).then(blockForever),
+  "alone-after-await-past-lease": () => Bun.sleep(1).then(blockForever),
   "ignores-isolation": () => Bun.sleep(FOREVER_MS),
   "obeys-abort": (context) =>
     new Promise((_, reject) => context.signal.addEventListener("abort", () => reject(new Error("stopped")))),
@@ -38,7 +42,7 @@ const types = resolveTasks([
       onError: "retry",
       handlerTimeoutMs: endless ? FOREVER_MS : 1_000,
       abortGraceMs: endless && mode !== "ignores-isolation" ? FOREVER_MS : 1_000,
-      execute: (_task: unknown, context: Context) => handlers[mode]?.(context),
+      execute: (task: { offset: number }, context: Context) => handlers[mode]?.(context, task.offset),
     },
   },
 ]);
@@ -64,15 +68,11 @@ const runner = new Runner({
 });
 
 watchdog.lease(
-  mode === "wake-together-past-lease" || mode === "blocks-long-past-lease"
-    ? 1_500
-    : mode === "blocks-past-lease" || mode === "lease-over-while-idle"
-      ? 200
-      : 30_000,
+  mode === "blocks-past-lease" || mode === "lease-over-while-idle" ? 200 : mode.endsWith("past-lease") ? 1_500 : 30_000,
 );
 console.log("running");
 // Each handler blocks for 200 ms. Twelve of them together block longer than the time limit of one handler.
-const count = mode === "blocks-in-turns" || mode.startsWith("wake-together") ? 12 : 1;
+const count = /^(blocks-in-turns|wake-together|last-blocks)/.test(mode) ? 12 : 1;
 runner.execute(executeEffect(Array.from({ length: count }, (_, i) => i)));
 if (mode === "ignores-isolation") runner.abortAll("isolated");
 if (mode === "lease-over-while-idle") await Bun.sleep(600);

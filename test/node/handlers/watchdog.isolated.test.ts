@@ -45,7 +45,23 @@ describe("R12: the watchdog kills a process", () => {
   test.each(["wake-together", "wake-together-past-lease"])("whose handlers %s, and names concurrency", async (mode) => {
     const { signal, err } = await run(mode);
     expect(signal).toBe("SIGKILL");
-    expect(err).toContain("To do: 12 handlers shared the event loop: lower concurrency in their definition");
+    expect(err).toMatch(/If each of the 12 handlers computes only briefly, .*lower concurrency in their definition/);
+  });
+
+  test("in which one of 12 handlers blocks after an await, and blames none of those that sleep", async () => {
+    const { signal, err } = await run("last-blocks-after-await-past-lease");
+    expect(signal).toBe("SIGKILL");
+    expect(err).not.toContain("the handler of");
+    expect(err).toMatch(/It is not known which task blocks.* To do: do not compute/);
+  });
+
+  test.each([
+    ["one of 12 handlers blocks before its first await", "last-blocks-at-once-past-lease", 11],
+    ["the only handler blocks after an await", "alone-after-await-past-lease", 0],
+  ])("in which %s, and names its task, not concurrency", async (_, mode, offset) => {
+    const { err } = await run(mode);
+    expect(err).toMatch(new RegExp(`\\(the handler of \\S+:${offset}\\).* has stood still`));
+    expect(err).not.toContain("concurrency");
   });
 
   needs(LINUX).test("whose standard error is on a full disk", async () => {

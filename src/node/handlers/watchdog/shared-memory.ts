@@ -18,16 +18,28 @@ export const Field = {
   partitionId: 8,
   offsetHigh: 9,
   offsetLow: 10,
-  isCheck: 11,
+  role: 11,
   awakeMs: 12, // for how long the process was able to run; wraps around after 24 days
 } as const;
 export const FIELDS = 13;
+
+/**
+ * Why the current task is the one that is stored. The runner sees each call of user code, but not when that code goes
+ * on after an await. For example, the handlers of 5 and 7 both await, and then that of 7 enters an endless loop. The
+ * stored task is 5, whose time ends first, so it must not be blamed for the blocked event loop.
+ */
+export const Role = {
+  handler: 0, // its handler is being called, or is the only one that runs
+  check: 1, // its check is being called
+  oneOfSeveral: 2, // its handler runs, but other user code may have the event loop
+} as const;
+export type Role = (typeof Role)[keyof typeof Role];
 
 /** Returns a text such as "the handler of payments:3:17". */
 export function describeCurrentTask(memory: Int32Array, topics: readonly string[]): string {
   const partitionId = Atomics.load(memory, Field.partitionId) >>> 0;
   const offset = Atomics.load(memory, Field.offsetHigh) * 2 ** 32 + (Atomics.load(memory, Field.offsetLow) >>> 0);
-  const what = Atomics.load(memory, Field.isCheck) === 1 ? "check" : "handler";
+  const what = Atomics.load(memory, Field.role) === Role.check ? "check" : "handler";
   return `the ${what} of ${formatPartition(topics[topicIndexOf(partitionId)] ?? "?", partitionOf(partitionId))}:${offset}`;
 }
 
