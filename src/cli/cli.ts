@@ -8,6 +8,7 @@ import { loadOptions, variableWarnings } from "../config/load.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { exitCodeOf, failureText } from "../node/process/ending.ts";
 import { escapeText } from "../util/escape.ts";
+import { builtInModules } from "./built-in.ts";
 import type { CliContext, Command } from "./command.ts";
 import { COMMAND_NAMES, loadCommand, loadCommandGroups } from "./commands.ts";
 import { withDevFolder } from "./dev-folder.ts";
@@ -103,17 +104,20 @@ function versionText(): string {
 }
 
 async function overviewText(): Promise<string> {
+  const isBuilt = builtInModules() !== null;
+  const hasSources = !isBuilt && !Bun.isStandaloneExecutable;
+  const isOffered = ({ name }: Command): boolean => (name === "build" ? hasSources : name !== "rehearse" || !isBuilt);
   const width = Math.max(...COMMAND_NAMES.map((name) => name.length));
   const lines = (await loadCommandGroups()).flatMap(({ heading, commands }) => [
     `${heading}:`,
-    ...commands.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
+    ...commands.filter(isOffered).map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
     "",
   ]);
   return [
     `vouch ${versionText()}: runs each task of a Kafka topic once`,
     "",
     "Usage: vouch <command> [options]",
-    "From the sources: bun run node.ts <command> [options]",
+    ...(hasSources ? ["From the sources: bun run node.ts <command> [options]"] : []),
     "",
     ...lines,
     '"vouch <command> --help" shows examples and the main options of a command.',

@@ -4,11 +4,15 @@
  */
 import { type Option, type OptionTable, environmentNames, flagName, formatDefault } from "../config/option.ts";
 import { TERMINAL_COLUMNS, wrap } from "../admin/text/layout.ts";
+import { builtInModules } from "./built-in.ts";
 import type { Command } from "./command.ts";
 import { EXAMPLES } from "./examples.ts";
 
 const FLAG_COLUMNS = 24;
 const INDENT = " ".repeat(FLAG_COLUMNS + 4);
+/** The task module in a usage line or an example. */
+const MODULE = / \[?tasks\.ts(…\])?/;
+const POST_FLAGS = " --topic payments --post http://localhost:8080/payments --on-unknown park";
 
 export function shortHelp(command: Command): string {
   const { name, options, mainOptions = Object.keys(options) } = command;
@@ -27,9 +31,15 @@ export function fullHelp(command: Command): string {
 
 /** Returns paragraphs. */
 function introduction({ name, summary, details = "", positionals }: Command): string[] {
-  const examples = EXAMPLES[name]!.flatMap(([purpose, commandLine]) => [`  # ${purpose}`, `  ${commandLine}`]);
+  // An executable from `vouch build` takes no module: it has its own, or is a node for `--post`.
+  const modules = builtInModules();
+  const fit = (line: string, flags = ""): string => (modules === null ? line : line.replace(MODULE, flags));
+  const examples = EXAMPLES[name]!.flatMap(([purpose, commandLine]) => [
+    `  # ${purpose}`,
+    `  ${fit(commandLine, modules?.length === 0 ? POST_FLAGS : "")}`,
+  ]);
   return [
-    ["Usage: vouch", name, ...positionals, "[options]"].join(" "),
+    fit(["Usage: vouch", name, ...positionals, "[options]"].join(" ")),
     wrap(`This command ${summary}. ${details}`.trim(), ""),
     ["Examples:", ...examples].join("\n"),
   ];
