@@ -119,7 +119,7 @@ async function build(
     };
   }
 
-  onStep(isAot ? "compiling to machine code, which takes about half a minute" : "bundling");
+  onStep(isAot ? "compiling to machine code, which takes a minute or so" : "bundling");
   using compiled = await compile(plan);
   if (compiled.path === null) {
     const errors = compiled.messages.filter(({ isError }) => isError).map(messageText);
