@@ -70,14 +70,18 @@ test.each(NODEJS_IS_LONG)(
     const STORY = /attempt 1: something that it did not await has\s+failed on .*\n.*the provider answered 402/;
     {
       await using node = await runModule(cell, files, undefined, runtime);
-      for (const topic of alarmed) await node.waitFor("log", `10 tasks of ${topic} ended as executed`);
+      for (const topic of alarmed) await node.waitFor("log", `of ${topic} ended as executed`);
+      const readStatus = async (): Promise<string> => (await fetch(`http://${node.address}/status`)).text();
+      for (const topic of alarmed) {
+        const hasAll = async () => (await readStatus()).includes(`10 tasks of ${topic} ended as executed`);
+        await waitUntil(`ten tasks in the alarm of ${topic}`, hasAll, 60_000);
+      }
       expect(await node.read("log")).toMatch(/"taskId":"order-2027-3".*nobody awaited it: the provider answered 402/);
       for (const topic of ["checked", "lingering", "batches", "failing"])
         expect(await storyOf(topic, "--node", node.address)).toMatch(STORY);
       expect(await storyOf("patient", "--node", node.address)).not.toContain("no mail");
       // The check is right about these tasks, so it must not count as blind.
-      const isBelieved = async () =>
-        !(await (await fetch(`http://${node.address}/status`)).text()).includes("check-misses");
+      const isBelieved = async () => !(await readStatus()).includes("check-misses");
       await waitUntil("the end of the doubt about the check", isBelieved, 60_000);
     }
     expect(await storyOf("unchecked", "--data-dir", cell.path)).toMatch(STORY);

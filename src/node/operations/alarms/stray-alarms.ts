@@ -4,6 +4,7 @@ import { idText } from "../../../util/escape.ts";
 import { commandText, shellWord } from "../../../util/shell.ts";
 import type { JournalStray, StrayRun } from "../../../core/protocol/runs.ts";
 import type { Condition } from "./alarms.ts";
+import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 
 /** With a check, more tasks than this are replayed by their period. */
 const NAMED_MAX = 20;
@@ -11,14 +12,23 @@ const NAMED_MAX = 20;
 const IDS_LENGTH_MAX = 6_000;
 /** The time of a task's row is by the clock of its node. */
 const CLOCK_MARGIN_MS = 5_000;
+/**
+ * The alarm is logged again by the clock, because its count can grow every second. Once would be too little: the first
+ * command names only the first tasks, and the log must have one for the others when the alarm has forgotten them.
+ */
+const LOG_EVERY_MS = EVENT_SHOWN_MS / 2;
 
 /** One condition for each topic, and one for the errors that could not be traced. `hasMissed`: the topic's check may be blind. */
-export function strayConditions(strays: readonly JournalStray[], hasMissed: (topic: string) => boolean): Condition[] {
+export function strayConditions(
+  strays: readonly JournalStray[],
+  hasMissed: (topic: string) => boolean,
+  nowMs: number,
+): Condition[] {
   const shown = strays.filter(({ run }) => run?.hasSucceeded !== false);
   return Array.from(
     Map.groupBy(shown, ({ run }) => run?.task[0] ?? ""),
     ([topic, some]) => {
-      const { error, node, atMs } = some.at(-1)!;
+      const { error, node } = some.at(-1)!;
       const runs = some.flatMap(({ run }) => run ?? []);
       return {
         alarm: "stray-errors",
@@ -29,7 +39,7 @@ export function strayConditions(strays: readonly JournalStray[], hasMissed: (top
               `The log of ${node} has the stack of the last one: ${JSON.stringify(error)}`
             : `${counted(runs.length, "task")} of ${topic} ended as executed, but left an error that nobody caught, ` +
               `the last one ${JSON.stringify(error)}. Await every promise in the handler. ${describeReplay(topic, runs, hasMissed(topic))}`,
-        occurrence: `${atMs} ${runs.at(-1)?.taskId}`,
+        occurrence: Math.floor(nowMs / LOG_EVERY_MS),
         over: () =>
           `no further stray error has come${topic && ` in ${topic}`}. That has not repaired the earlier tasks`,
       };

@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
 import { wrap } from "../../../../src/admin/text/layout.ts";
 import type { JournalStray } from "../../../../src/core/protocol/runs.ts";
+import { Alarms } from "../../../../src/node/operations/alarms/alarms.ts";
+import { EVENT_SHOWN_MS } from "../../../../src/node/operations/alarms/core-alarms.ts";
 import { strayConditions } from "../../../../src/node/operations/alarms/stray-alarms.ts";
 import { TEXT_LENGTH_MAX } from "../../../../src/util/log.ts";
 
@@ -20,7 +22,7 @@ function messageFor(count: number, hasCheck: boolean, isFailureCall = false): st
       isFailureCall,
     },
   }));
-  return strayConditions(strays, () => false)[0]!.message;
+  return strayConditions(strays, () => false, AT_MS)[0]!.message;
 }
 
 test("many tasks with a check are replayed by their period", () => {
@@ -44,9 +46,24 @@ test("a terminal gets the command on one line", () => {
 });
 
 test("a rejection of no known task raises the alarm, and offers no replay", () => {
-  const [{ subject, message }] = strayConditions([UNTRACED], () => false) as [
+  const [{ subject, message }] = strayConditions([UNTRACED], () => false, AT_MS) as [
     ReturnType<typeof strayConditions>[number],
   ];
   expect(subject).toBe("");
   expect(message).toMatch(/^nobody awaited 1 rejected promise of unknown tasks.*402"$/);
+});
+
+test("an error each second is logged as an alarm at once, and then every five minutes with the new count", () => {
+  const strays: JournalStray[] = [];
+  const lines: string[] = [];
+  let nowMs = AT_MS;
+  const alarms = new Alarms(
+    (_, message) => void lines.push(message),
+    () => strayConditions(strays, () => false, nowMs),
+  );
+  for (; nowMs < AT_MS + EVENT_SHOWN_MS; nowMs += 1_000) {
+    if (strays.length < 100) strays.push({ ...UNTRACED, atMs: nowMs });
+    alarms.logChanges();
+  }
+  expect(lines.map((line) => /\d+/.exec(line)![0])).toEqual(["1", "100", "100"]);
 });
