@@ -4,7 +4,7 @@
  */
 import { listMainRecords } from "../api/sends.ts";
 import type { TaskRecordReport } from "../api/task-answer.ts";
-import type { TaskEnd } from "../api/task-end.ts";
+import { positionText, type TaskEnd } from "../api/task-end.ts";
 import type { FirstWait, TaskStory } from "../api/task-story.ts";
 import { findScheduledTime, missingRunsText } from "../text/story-events.ts";
 
@@ -18,8 +18,11 @@ export function firstWaits(story: TaskStory, ends: readonly TaskEnd[], nowMs: nu
     const startMs = unread === undefined ? firstStartMs(story, records, nowMs) : null;
     if (Number.isNaN(startMs)) return [];
     const untilMs = startMs ?? nowMs;
-    // An id can be sent again, as after a cancel. Then the wait is that of the record that came last before the start.
-    const original = unread ?? main.find((each) => each.topic === topic && toMs(each.at) <= untilMs) ?? sent;
+    // An id can be sent again, as after a cancel. Then the wait is that of the record that came last before the start,
+    // unless another has run and failed.
+    const failed = new Set(ends.filter(({ runs }) => (runs?.count ?? 0) > 0).map(positionText));
+    const candidates = [...(story.sent ?? []).filter(({ place }) => failed.has(place)), ...main];
+    const original = unread ?? candidates.find((each) => each.topic === topic && toMs(each.at) <= untilMs) ?? sent;
     const sentMs = toMs(original?.at);
     const rows = ends.filter((end) => end.topic === topic && toMs(end.at) >= sentMs && toMs(end.at) <= untilMs);
     const tick = original === undefined ? findScheduledTime(story, topic) : undefined;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { Overview } from "../../../../src/admin/api/overview.ts";
 import type { TaskStory } from "../../../../src/admin/api/task-story.ts";
-import { FailedForGood, type TaskContext } from "../../../../src/index.ts";
+import { FailedForGood, NothingHappened, type TaskContext } from "../../../../src/index.ts";
 import type { RunningNode } from "../../../../src/node/lifecycle/node.ts";
 import { tickId } from "../../../../src/tasks/records/tick.ts";
 import { FOLLOW_UPS_MAX } from "../../../../src/admin/task-state/follow-up-states.ts";
@@ -98,6 +98,29 @@ test("a wait counts from when the task was sent, or from when it was due", async
   expect((await storyOf("moved", ({ open }) => open.length > 0)).waits).toEqual([]);
   await vouch("reschedule", "orders", "moved", "--now", "--by", "ann");
   expect(await hours("moved")).toEqual([["due", 0]]);
+});
+
+test("the wait is that of the send that ran first, also if a duplicate has succeeded in its place", async () => {
+  await using own = await EmbeddedCell.open();
+  const send = (hoursAgo: number) => ({
+    value: "{}",
+    timestampMs: Date.now() - hoursAgo * HOUR_MS,
+    headers: { "task-id": "twice" },
+  });
+  await own.produce("orders", [send(2)]);
+  let calls = 0;
+  const tasks = tasksOf({
+    retry: { attempts: 2, delaysMs: [HOUR_MS] },
+    execute() {
+      if (calls++ === 0) throw new NothingHappened("busy");
+    },
+  });
+  const asked = await own.start(tasks, { httpListen: LOCAL, startAt: "earliest" });
+  await storyOf("twice", ({ open }) => open.length > 0, asked);
+  await own.produce("orders", [send(1)]);
+  const hasBothRows = (story: TaskStory): boolean => story.records.filter(({ end }) => end !== null).length === 2;
+  const { waits } = await storyOf("twice", (story) => hasStarted(story) && hasBothRows(story), asked);
+  expect(waits!.map(({ ms }) => Math.round(ms / HOUR_MS))).toEqual([2]);
 });
 
 test("a tick's wait counts from its time, also if the cell keeps hashes of ids", async () => {
