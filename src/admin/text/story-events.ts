@@ -71,7 +71,7 @@ function beginsWithCheck(runs: readonly TaskRun[], run: TaskRun): boolean {
 }
 
 function doubtEvent({ at, topic }: TaskRun): StoryEvent {
-  return { at, topic, kind: "waiting", text: "in doubt: an earlier run may exist, as after the crash of a node" };
+  return { at, topic, kind: "waiting", text: "in doubt: an earlier run may exist, as after a crash or a rebalance" };
 }
 
 function strayEvent({ at, topic, attempt, node, error }: StrayError): StoryEvent {

@@ -15,7 +15,7 @@ function textsOf(...runs: TaskRun[]): string[] {
 
 test("a time line that begins with a check says why it was asked, once", () => {
   expect(textsOf(call(1, "check", "unknown"), call(2, "check", "executed"))).toEqual([
-    "in doubt: an earlier run may exist, as after the crash of a node",
+    "in doubt: an earlier run may exist, as after a crash or a rebalance",
     'check: answered "unknown" on n2',
     'check: answered "executed" on n2',
   ]);

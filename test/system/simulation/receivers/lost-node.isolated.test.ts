@@ -170,7 +170,7 @@ test("a moved task counts as retrying, not as delayed, and vouch task names the 
     const story = vouch(cell, "task", "pay-7").text;
     expect([topics[0]!.retrying, tasksDelayed(topics[0]!)]).toEqual([1, 0]);
     expect(story.replaceAll(/\s+/g, " ")).toContain(
-      "retrying, since an earlier run may exist, as after the crash of a node",
+      "retrying, since an earlier run may exist, as after a crash or a rebalance",
     );
   });
 });
