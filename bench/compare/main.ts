@@ -11,6 +11,7 @@
  *                        vouch-check@executable, as in the default image; vouch-check@compiled, as `vouch build`
  *                        makes it; default: all
  *     --targets          of these, only plain kafkajs, the latencies of all peers, and the samples that a target needs
+ *     --compiled         of these, only the samples that the compiled node's targets need
  *     --against COMMIT   each chosen cell also runs with the sources of that commit; can be repeated
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number
@@ -32,7 +33,7 @@ import { REDIS_PROGRAM } from "./redis.ts";
 import { type CompareSample, latencyOf, type Row, type WorkResult } from "./results.ts";
 import { sendPaced } from "./sender.ts";
 import { resultsText } from "./tables.ts";
-import { isNeeded, judge } from "./targets.ts";
+import { isNeeded, isNeededForCompiled, judge } from "./targets.ts";
 import { PROCESSES, SETTLED, type Work, WORKS } from "./works.ts";
 import { type Delays, delaysOf, delaysText, USUAL_DELAYS } from "../harness/network.ts";
 import { measure, takeSample } from "../harness/sample.ts";
@@ -58,6 +59,7 @@ const { values } = parseArgs({
     only: { type: "string", multiple: true },
     delays: { type: "string" },
     targets: { type: "boolean", default: false },
+    compiled: { type: "boolean", default: false },
     against: { type: "string", multiple: true, default: [] },
     rounds: { type: "string" },
     tasks: { type: "string" },
@@ -91,17 +93,20 @@ async function run(): Promise<Report> {
   const isQuick = values.quick;
   const delays = delaysOf(values.delays, USUAL_DELAYS);
   const contestants = await chosenContestants();
-  const results = works.map((work) => ({
-    work,
-    rows: contestants
-      .filter(({ name }) => !values.targets || isNeeded(work.name, name))
-      .map(({ name, title, isVouch }): Row => ({ name, title, isVouch, samples: [] })),
-  }));
+  const results = works
+    .map((work) => ({
+      work,
+      rows: contestants
+        .filter(({ name }) => !values.targets || isNeeded(work.name, name))
+        .filter(({ name }) => !values.compiled || isNeededForCompiled(work.name, name))
+        .map(({ name, title, isVouch }): Row => ({ name, title, isVouch, samples: [] })),
+    }))
+    .filter(({ rows }) => rows.length > 0);
 
   await using stage = await openStage(values.profile, undefined, delays);
   // Each sample reads its work's backlog with a new consumer group.
-  for (const { name, tasks, pace } of contestants.some(({ usesKafka }) => usesKafka) ? works : []) {
-    if (pace === undefined) await fillTopic(stage.log, tasks, "uuid", { topic: name });
+  for (const { work } of contestants.some(({ usesKafka }) => usesKafka) ? results : []) {
+    if (work.pace === undefined) await fillTopic(stage.log, work.tasks, "uuid", { topic: work.name });
   }
   for (let round = 1; round <= rounds; round++) {
     for (const { work, rows } of results) {

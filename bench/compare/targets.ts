@@ -3,12 +3,14 @@ import { median } from "../harness/report.ts";
 import { type Figure, figuresOf, type WorkResult } from "./results.ts";
 import { WORKS } from "./works.ts";
 
+const COMPILED = "vouch-check@compiled";
+
 export interface Target {
   readonly work: string;
   readonly what: string;
   readonly figure: Figure;
-  /** The target holds for this contestant, of any commit, and also compiled. */
-  readonly cell: "vouch-check" | "vouch";
+  /** The target holds for this contestant, of any commit, and also as the executable. The compiled node has its own. */
+  readonly cell: "vouch-check" | "vouch" | typeof COMPILED;
   readonly peer: string;
   readonly relation: "at least" | "at most";
   readonly ratio: number;
@@ -33,6 +35,19 @@ const WHOLE_RATE = {
   figure: "wholeTasksPerSecond",
 } as const;
 
+const ALL_CPU = { ...COST, what: "CPU with all servers", figure: "withServersUs", peer: "lock", ratio: 1 } as const;
+const MEDIAN = { ...COST, work: "20/s", what: "send to start, p50", figure: "p50Ms", peer: "plain" } as const;
+
+const COMPILED_TARGETS: readonly Target[] = (
+  [
+    { ...RATE, work: "no-op", peer: "lock", ratio: 1.8 },
+    { ...ALL_CPU, work: "5ms" },
+    { ...ALL_CPU, work: "20ms" },
+    { ...MEDIAN, ratio: 1.8 },
+    { ...COST, work: "2000/s", what: "send to start, cold p99", figure: "coldP99Ms", peer: "vouch-check", ratio: 0.33 },
+  ] as const
+).map((target) => ({ ...target, cell: COMPILED }));
+
 export const TARGETS: readonly Target[] = [
   { ...RATE, work: "no-op", peer: "lock", ratio: 2 },
   { ...UNCHECKED_RATE, work: "no-op", peer: "lock", ratio: 1.5 },
@@ -40,19 +55,25 @@ export const TARGETS: readonly Target[] = [
     { ...RATE, work, peer: "plain", ratio: 0.95 },
     { ...UNCHECKED_RATE, work, peer: "lock", ratio: 1 },
     { ...RATE, work, peer: "bullmq", ratio: 1 },
-    { ...COST, work, what: "CPU with all servers", figure: "withServersUs", peer: "lock", ratio: 1 },
+    { ...ALL_CPU, work },
   ]),
   { ...WHOLE_RATE, work: "net-20ms", peer: "plain", ratio: 0.9 },
   { ...CPU, work: "net-50ms", peer: "lock", ratio: 1 },
   { ...UNCHECKED_CPU, work: "net-50ms", peer: "lock", ratio: 1.3 },
   { ...CPU, work: "20/s", peer: "plain", ratio: 3 },
   { ...CPU, work: "2000/s", peer: "plain", ratio: 2 },
-  { ...COST, work: "20/s", what: "send to start, p50", figure: "p50Ms", peer: "plain", ratio: 2 },
+  { ...MEDIAN, ratio: 2 },
   { ...COST, work: "2000/s", what: "send to start, p99", figure: "p99Ms", peer: "plain", ratio: 3 },
+  ...COMPILED_TARGETS,
 ];
 
 function holdsFor({ cell }: Target, contestant: string): boolean {
-  return contestant.split("@")[0] === cell;
+  return cell === (contestant === COMPILED ? contestant : contestant.split("@")[0]);
+}
+
+/** Whether `--compiled` takes this sample. */
+export function isNeededForCompiled(work: string, contestant: string): boolean {
+  return COMPILED_TARGETS.some((target) => target.work === work && [target.cell, target.peer].includes(contestant));
 }
 
 /**

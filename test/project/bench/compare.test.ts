@@ -4,7 +4,7 @@ import { chartOf } from "../../../bench/compare/chart.ts";
 import type { Phase } from "../../../bench/compare/phases.ts";
 import { type CompareSample, latencyOf, type Row, type WorkResult } from "../../../bench/compare/results.ts";
 import { resultsText } from "../../../bench/compare/tables.ts";
-import { isNeeded, judge, TARGETS } from "../../../bench/compare/targets.ts";
+import { isNeeded, isNeededForCompiled, judge, TARGETS } from "../../../bench/compare/targets.ts";
 import { WORKS } from "../../../bench/compare/works.ts";
 import { tables } from "../docs/markdown.ts";
 
@@ -53,6 +53,15 @@ describe("the targets", () => {
       ["lock", "vouch-check", 1.2, false],
     ]);
     expect(resultsText([found])).toMatch(/1\.100: met \| +\|\n.*\| +\| 1\.200: missed/);
+  });
+
+  test("the compiled node has its own targets, and `--compiled` takes only their samples", () => {
+    const names = ["lock", "vouch-check", "vouch-check@compiled"];
+    expect(verdictsOf(result("no-op", ...names.map((name) => rates(name, name === "lock" ? 10 : 19))))).toEqual([
+      ["lock", "vouch-check", 1.9, false],
+      ["lock", "vouch-check@compiled", 1.9, true],
+    ]);
+    expect(names.filter((name) => isNeededForCompiled("no-op", name))).toEqual(["lock", "vouch-check@compiled"]);
   });
 
   test("with a network, a slow beginning misses the target although the warm rate would meet it", () => {
