@@ -136,13 +136,11 @@ const POSTED_FEATURES = new Set(["plain", "slow", "duplicate", "delayed", "answe
 const calls = new Map<string, () => Promise<void>>();
 
 /** The service runs in the node and respects the attempt's abort signal, so none of its effects happens late. */
-const service = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, async (request, response) => {
-  try {
-    await calls.get(String(request.resume().headers["chaos-call"]))!();
-    response.writeHead(204).end();
-  } catch (error) {
-    response.writeHead(500).end(String(error));
-  }
+const service = createServer({ keepAliveTimeout: 0, requestTimeout: 0 }, (request, response) => {
+  Promise.try(() => calls.get(String(request.resume().headers["chaos-call"]))!()).then(
+    () => response.writeHead(204).end(),
+    (error: unknown) => response.writeHead(500).end(String(error)),
+  );
 });
 await once(service.listen(0, "127.0.0.1"), "listening");
 const serviceUrl = `http://127.0.0.1:${(service.unref().address() as AddressInfo).port}/`;
