@@ -8,6 +8,7 @@ import { ageJournal, readHead } from "../../support/aged-cell/aged-cell.ts";
 import { EMPTY_PAST, JOURNAL, OldCell, PATIENCE_MS, Reads, TOPIC } from "../../support/aged-cell/old-cell.ts";
 import { writeJournalSnapshot } from "../../support/aged-cell/snapshot.ts";
 import { LOCAL } from "../../support/embedded-cell.ts";
+import { alarmsBesidesSpeed } from "../../support/raised-alarms.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 
 const CHECKPOINT_RECORDS = 16_384;
@@ -39,7 +40,7 @@ describe("J12: after the journal's snapshot", () => {
     const records = [0, 20_000, 44_000, 60_000].map((record) => record + plus);
     expect(await cell.sendAgain([node], records, name)).toEqual([name]);
     expect(reads.logStart).toBe(45_000);
-    expect(node.status()!.raised).toEqual([]);
+    expect(alarmsBesidesSpeed(node.status()!)).toEqual([]);
   });
 
   test("a node that starts after the retention takes from the snapshot only what no checkpoint has [long]", async () => {

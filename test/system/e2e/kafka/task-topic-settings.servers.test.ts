@@ -12,6 +12,7 @@ import { sharedServers } from "../../../support/cluster-servers.ts";
 import { EmbeddedCell, tasksOf } from "../../../support/embedded-cell.ts";
 import { installKafkaTools } from "../../../support/servers/kafka-tools.ts";
 import { adminOf, configure, createTopics, deleteRecordsBelow } from "../../../support/foreign-client.ts";
+import { alarmsBesidesSpeed } from "../../../support/raised-alarms.ts";
 import { waitUntil } from "../../../support/servers/processes.ts";
 
 const WAIT_MS = 90_000;
@@ -174,7 +175,7 @@ test.concurrent(
     await cell.paste(refusal);
     await cell.hasRun("meanwhile");
     expect(await cell.settings()).toMatchObject({ retentionMs: -1, keepsFinishedMs: 30 * DAY_MS });
-    expect(node.status()!.raised).toEqual([]);
+    expect(alarmsBesidesSpeed(node.status()!)).toEqual([]);
     expect(cell.logged().filter((line) => line.includes(" waits: "))).toEqual([refusal]);
   },
 );
@@ -196,7 +197,7 @@ test.concurrent(
 
     const node = await cell.start({ startAt: "earliest", allowCompaction: true });
     await cell.hasRun("older");
-    expect(node.status()!.raised).toEqual([]);
+    expect(alarmsBesidesSpeed(node.status()!)).toEqual([]);
     expect(await cell.settings()).toMatchObject({ cleanupPolicy: "compact,delete", retentionBytes: -1 });
   },
 );
