@@ -6,6 +6,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TaskCount } from "../../../src/admin/api/task-count.ts";
+import { DeadLetterHeader } from "../../../src/tasks/records/dead-letter.ts";
 import { dayOf, totalsOf } from "../../node/journal/throughput/deploys.ts";
 import { deleteRecordsBelow } from "../../support/foreign-client.ts";
 import { vouch } from "../../support/vouch-command.ts";
@@ -187,7 +188,12 @@ test("after Kafka has deleted the tasks' records, the counts stay, and a search 
   await expectCountsToAgree();
   expect(await dryRun()).toContain(`${sent.toLocaleString("en")} refused (first: its record is gone from the topic`);
   const found = await ask("list", cell.topic, "--key", "customer-7");
-  expect(found).toMatch(/\b12 tasks in .*an older task is found only if it was delayed, dead or parked/);
+  // Payments have a copy in `.later` if they were in doubt after the kill, or have moved to an idle node.
+  const moved = (await cell.readSideTopic("later"))
+    .filter(({ headers }) => /\bpay-(\d+0)?7$/.test(headers[DeadLetterHeader.taskId] ?? ""))
+    .map(({ headers }) => headers[DeadLetterHeader.origin]);
+  const copies = DEAD + DELAYED + new Set(moved).size;
+  expect(found).toMatch(new RegExp(`\\b${copies} tasks in .*an older task is found only by its copy in \\.later`));
   const finished = await ask("list", cell.topic, "--state", "finished", "--prefix", "pay-359");
   expect(finished.match(/ executed by /g)).toHaveLength(11);
   expect(await ask("task", "pay-3599")).toStartWith("pay-3599: executed");

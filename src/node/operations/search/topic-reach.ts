@@ -42,5 +42,5 @@ export function reachText(reaches: readonly TopicReach[]): string {
   });
   if (reaches.length > NAMED_MAX)
     texts.push(`old records are gone in ${counted(reaches.length - NAMED_MAX, "more topic")}`);
-  return `${texts.join(", ")}; an older task is found only if it was delayed, dead or parked`;
+  return `${texts.join(", ")}; an older task is found only by its copy in .later, .dead or .parked`;
 }
