@@ -41,7 +41,8 @@ export function findHeadline(story: ToldTask, topic: string): Headline | null {
   if (open !== undefined && (record === undefined || open.kind === (state === "later" ? "delayed" : state)))
     return ofUnresolved(open, record);
   if (record !== undefined) return ofEnded(story, record);
-  return sent?.isUnread ? { word: "waiting", rest: ` for a node to read it: ${BY_ITSELF}.`, tone: "busy" } : null;
+  // The story does not know whether a pause holds this record, so it cannot say that the task goes on by itself.
+  return sent?.isUnread ? { word: "waiting", rest: " for a node to read it.", tone: "busy" } : null;
 }
 
 function ofLive({ nodes }: ToldTask, record: TaskRecordReport): Headline {

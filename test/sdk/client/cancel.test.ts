@@ -163,7 +163,9 @@ test("a cancel takes the delayed record of an id, and the one in the middle of 3
   expect(await says("cancel", "orders", "undo")).toEndWith("2 cancelled\n");
   expect(await says("task", "undo")).toStartWith("undo: cancelled");
   await send();
-  expect(await says("task", "undo")).toStartWith("undo: sent again: no node has read its record at orders:0:320002");
+  expect(await says("task", "undo")).toStartWith(
+    "undo: waiting for a node to read it.\n\nsent again: no node has read its record at orders:0:320002",
+  );
   expect(await own.cancel("orders", "undo")).toMatchObject({ outcome: "cancelled" });
   await says("resume", "orders");
   await waitUntil("the end", async () => (await large.offsets("orders"))[0]!.committed === 320_003, 300_000, 500);
