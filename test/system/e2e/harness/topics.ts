@@ -20,6 +20,11 @@ const ANSWER_MS = 30_000;
 
 type SideTopic = "dead" | "parked" | "later";
 
+function isMove({ headers }: FoundRecord): boolean {
+  const awaitsCheck = headers[DeadLetterHeader.reason] === "later-unclear" && !headers[DeadLetterHeader.error];
+  return awaitsCheck || WAITING_SINCE_HEADER in headers;
+}
+
 /** Without `id` the task is recorded under its topic, partition and offset. */
 export interface NewTask extends Pick<OutgoingRecord, "key" | "headers" | "timestampMs"> {
   /** Without a partition, the producer chooses one by the key. */
@@ -248,7 +253,10 @@ export class CellTopics {
     };
   }
 
-  /** Whether tasks that have moved to idle nodes are not committed yet in `<topic>.later`. Their originals are (R35). */
+  /**
+   * Whether tasks are not committed yet in `<topic>.later` that are there through no failure or delay of their own: they
+   * have moved to an idle node (R35), or wait for their check after a crash. Their originals are committed.
+   */
   async hasOpenMoves(): Promise<boolean> {
     for (const topic of this.topics) {
       if ((await this.written("later", topic)) === 0) continue;
@@ -263,7 +271,7 @@ export class CellTopics {
         record.partition === WAITING_PARTITION
           ? !deleted.has(keyOf(record))
           : record.offset >= committed.get(record.partition)!;
-      if (records.some((record) => WAITING_SINCE_HEADER in record.headers && isOpen(record))) return true;
+      if (records.some((record) => isMove(record) && isOpen(record))) return true;
     }
     return false;
   }
