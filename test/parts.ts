@@ -191,7 +191,10 @@ export function firstSeedOf(date: Date): number {
 
 const seed = String(firstSeedOf(new Date()));
 
-/** Only the lanes of one stage can share two cores: the other parts judge speed, or compute on both. */
+/**
+ * One part runs at a time. Each judges speed, or fills both cores by itself: side by side, `long-tests` and
+ * `tagged-tests` starve each other's nodes until leases and timeouts run out.
+ */
 export const LONG: Suite = [
   [
     [
@@ -199,25 +202,18 @@ export const LONG: Suite = [
       { ...script("seeds", 60, "simulate", "--from", seed, "--seeds", "2000", "--json"), needsNoServers: true },
       { ...script("fuzz", 15, "fuzz", "--from", seed, "--minutes", "2"), needsNoServers: true },
       script("waiting-cases", 75, "cases", "--only", "waiting", "--at-once", "5"),
-    ],
-  ],
-  [
-    [{ name: "long-tests", argv: FEW_AT_ONCE, files: longTests, limitMinutes: 120 }, onKafka("kafka-3.9", "3.9.1")],
-    [
+      { name: "long-tests", argv: FEW_AT_ONCE, files: longTests, limitMinutes: 120 },
       {
         name: "tagged-tests",
         argv: FEW_AT_ONCE,
         files: having(TAG, "support/first-in-gate.ts"),
         titles: TAGGED,
         tuning: GATE_TUNING,
-        limitMinutes: 90,
+        limitMinutes: 120,
       },
+      onKafka("kafka-3.9", "3.9.1"),
       onKafka("kafka-4.4", "4.4.0"),
       script("images", 20, "test/project/image/main.ts"),
-    ],
-  ],
-  [
-    [
       {
         name: "speed",
         argv: TEST,
