@@ -376,6 +376,27 @@ test("in Node a task module loads by `import` and by `require`, and an older one
   );
 });
 
+/** What the fragments of the guides take for granted. */
+const GIVEN = `
+  type Fields = { account: string; cents: number; users: string[]; pages: number };
+  declare const assert: typeof import("node:assert/strict");
+  declare const client: import("vouch/client").Client;
+  declare const cell: import("vouch/test").TestCell;
+  declare const mails: import("vouch").TaskDefinition<Fields, string, { mailer: object }>;
+  declare const task: import("vouch").Task<Fields>;
+  declare const mailer: object;
+  declare const payment: Fields;
+  declare const users: { id: number; email: string }[];
+  declare const bank: { charge(reference: string, cents: number): Promise<void>; has(reference: string): Promise<boolean> };
+  declare function exportPage(page: number): Promise<void>;
+`;
+
+/** A fragment that begins with a handler has the keys of a definition. */
+function asModule(block: string): string {
+  if (!block.startsWith("async execute(")) return `${block}export {};`;
+  return `import { defineTasks } from "vouch"; defineTasks<Fields>({ topic: "t", onUnknown: "park", ${block} });`;
+}
+
 test("docs/start/getting-started.md works up to its Kafka, and the code of the guides type-checks", async () => {
   const read = (path: string): string => readFileSync(join(PROJECT, path), "utf8");
   const page = read("docs/start/getting-started.md");
@@ -416,7 +437,8 @@ test("docs/start/getting-started.md works up to its Kafka, and the code of the g
     for (const child of [provider, dev]) child!.kill();
   }
 
-  for (const [index, text] of others.entries()) writeFileSync(join(folder, `other-${index}.ts`), text);
+  writeFileSync(join(folder, "given.d.ts"), GIVEN);
+  for (const [index, text] of others.entries()) writeFileSync(join(folder, `other-${index}.ts`), asModule(text));
   const recipes = join(folder, "node_modules/vouch/examples/recipes");
   for (const name of new Bun.Glob("*.ts").scanSync(recipes))
     writeFileSync(join(folder, `recipe-${name}`), readFileSync(join(recipes, name)));
