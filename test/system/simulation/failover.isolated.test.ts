@@ -163,7 +163,8 @@ test.each([
     expect(cell.until(() => !cell.names.some((name) => cell.isAlive(name)), 60_000)).toBe(true);
     for (const name of cell.names) cell.start(name);
     loaded.finish();
-    expect(loaded.events("set-aside")).toEqual([]);
+    // The nodes that still run get more tasks than they have slots, so one may move some to another (R35).
+    expect(loaded.events("set-aside").filter(({ isMove }) => isMove !== true)).toEqual([]);
   });
 });
 

@@ -87,7 +87,7 @@ test("R14: a topic is compacted: the remaining tasks run, and the committed offs
       300,
     );
     // Stop the compaction, so that the nodes see the same records as the Java client.
-    await configure(servers, topic, { "cleanup.policy": "delete" });
+    await configure(servers, topic, { "cleanup.policy": "delete", "retention.ms": "-1" });
     const left = await client(["read", topic]);
     await cell.addNodes(2);
     await expectExactly(cell, left);

@@ -1,5 +1,6 @@
 /** From 1 to 7 nodes, with fewer partitions than nodes and with many more. */
 import { expect, test } from "bun:test";
+import { DeadLetterHeader } from "../../../../src/tasks/records/dead-letter.ts";
 import { withCell } from "../harness/cell.ts";
 
 const ALONE = { singleNode: true, minInSync: 1 };
@@ -15,7 +16,12 @@ for (const partitions of [1, 256]) {
         expect(cell.judgement()).toMatchObject({ tasks: TASKS, executed: TASKS, starts: TASKS, ...faults });
         expect(cell.checks()).toEqual([]);
         expect([cell.counter("parked"), cell.counter("dead")]).toEqual([0, 0]);
-        expect(new Set(cell.effects().map(({ node }) => node)).size).toBe(Math.min(nodes, partitions));
+        // A node without a partition runs only what a full node has moved to it (R35).
+        const moved = new Set(
+          (await cell.readSideTopic("later")).map(({ headers }) => headers[DeadLetterHeader.taskId]),
+        );
+        const owners = cell.effects().flatMap(({ node, taskId }) => (moved.has(taskId) ? [] : node));
+        expect(new Set(owners).size).toBe(Math.min(nodes, partitions));
       });
     });
   }

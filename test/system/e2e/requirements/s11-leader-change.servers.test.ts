@@ -123,7 +123,9 @@ test("S11: a leader dies before it sends its verdicts, and the next one grants t
     // node asked before that leader had read the journal (J4).
     const grantedAgain =
       cell.doubtsSettled("regranted") + cell.doubtsSettled("falsePositive") + cell.doubtsSettled("waitedForHolder");
-    expect(grantedAgain).toBeGreaterThanOrEqual((TASKS * 2) / 3);
+    // The rebalance follows within a second. It drops the doubts that are still open, and their tasks are claimed anew.
+    const claimedAgain = cell.counter("claimed") - TASKS;
+    expect(grantedAgain + claimedAgain).toBeGreaterThanOrEqual((TASKS * 2) / 3);
     const unchecked = ids.filter((_, index) => ofFollowers.has(index % 6));
     expect(unchecked).toHaveLength((TASKS * 2) / 3);
     const checked = cell.checks().map((line) => line.taskId);

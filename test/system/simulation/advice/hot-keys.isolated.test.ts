@@ -67,10 +67,13 @@ function problemOf(load: Load): Problem {
   });
 }
 
+/** The count begins after each slot's first task, because nothing moves in the first 2 s of a burst (R35). */
 function endedIn30Seconds(load: Load): number {
   return underLoad({ tasks: 120, ...load }, (cell) => {
-    cell.advance(33_000);
-    return overviewOf(cell).topics[0]!.perMinute;
+    cell.advance(9_500);
+    const before = overviewOf(cell).topics[0]!.perMinute;
+    cell.advance(30_000);
+    return overviewOf(cell).topics[0]!.perMinute - before;
   });
 }
 
