@@ -28,13 +28,23 @@ test.each(RUNTIMES)(
   },
 );
 
-test("payments: with a check that looks in the wrong place the same run pays twice", async () => {
+async function reportWithWrongCheck(FINDS: "nothing" | "own"): Promise<Record<string, number>> {
   const mutate = (script: string): string =>
     script.replace("examples/payments/tasks.ts", "test/project/examples/payments-wrong-check.ts");
-  await using run = await followReadme("payments", ["default 2000"], { mutate });
-  const report = lastReport(run.out, "payments");
+  await using run = await followReadme("payments", ["default 2000"], { mutate, environment: { FINDS } });
+  return lastReport(run.out, "payments");
+}
+
+test("payments: with a check that looks in the wrong place the same run pays twice", async () => {
+  const report = await reportWithWrongCheck("own");
   expect(report["payments"]).toBe(2_000);
   expect(report["paid twice"]).toBeGreaterThan(0);
+});
+
+test("payments: a check that finds nothing is not believed, so some payments wait and none is made twice", async () => {
+  const report = await reportWithWrongCheck("nothing");
+  expect(report["payments"]).toBeWithin(1_900, 2_000);
+  expect(report["paid twice"]).toBe(0);
 });
 
 test.each(RUNTIMES)(

@@ -7,6 +7,9 @@ const RECEIPTS = `${TOPIC}-receipts`;
 const BANK = `${LEDGER}.bank`;
 mkdirSync(BANK, { recursive: true });
 
+/** Without the bank's files, which would be too many for a large test. */
+const paidHere = new Set<string>();
+
 type Payment = Task<{ name: string }>;
 
 const fileOf = ({ reference }: Payment): string => `${BANK}/${encodeURIComponent(reference)}`;
@@ -22,11 +25,12 @@ export default [
       const { name } = task.payload;
       if (name.startsWith("bad") && existsSync(`${LEDGER}.broken`)) return;
       note(name, task.id);
-      if (HAS_BANK === "no") return;
+      if (HAS_BANK === "no") return void paidHere.add(task.reference);
       writeFileSync(fileOf(task), "");
       await send(RECEIPTS, { name: `receipt of ${name}` });
     },
     async check(task, { send }) {
+      if (paidHere.has(task.reference)) return "executed";
       if (!existsSync(fileOf(task))) return "not-executed";
       await send(RECEIPTS, { name: `receipt of ${task.payload.name}` });
       return "executed";
