@@ -23,6 +23,8 @@ test("webhooks: a receiver is down: its events wait, arrive once when it is back
       hostname: "127.0.0.1",
       port,
       async fetch(request) {
+        const asked = new URL(request.url).searchParams.get("id");
+        if (asked !== null) return Response.json(taken.has(asked) ? [{ id: asked }] : []);
         const id = request.headers.get("webhook-id") ?? "";
         const { sentAtMs } = (await request.json()) as Event;
         taken.set(id, (taken.get(id) ?? 0) + 1);
@@ -30,7 +32,7 @@ test("webhooks: a receiver is down: its events wait, arrive once when it is back
         return new Response("taken");
       },
     });
-  const others = receive(alive!);
+  using _others = receive(alive!);
   const { default: exported } = (await import("../../../examples/webhooks/tasks.ts")) as {
     readonly default: readonly TaskDefinition[];
   };
@@ -66,10 +68,9 @@ test("webhooks: a receiver is down: its events wait, arrive once when it is back
   expect(Math.max(...late)).toBeLessThan(LATE_MS_MAX);
   expect([...taken.keys()].filter((id) => id.startsWith("dead"))).toEqual([]);
 
-  const back = receive(dead!);
+  using _back = receive(dead!);
   const arrived = (): boolean =>
     taken.keys().reduce((sum, id) => sum + Number(id.startsWith("dead")), 0) === TO_THE_DEAD;
   await waitUntil("the events of the receiver that was down", arrived, 90_000);
   expect([...taken.values()].filter((times) => times !== 1)).toEqual([]);
-  await Promise.all([others.stop(true), back.stop(true)]);
 });
