@@ -6,7 +6,6 @@ import { sharedServers, TEST_TIMING } from "../../../../support/cluster-servers.
 import { badDeploy, openLedgerCell, paymentsOf, startNodes } from "./ledger-cell.ts";
 
 const TASKS = 200_000;
-const GOOD = 12;
 /** The resident memory varies by over 100 MiB between runs, with the garbage that waits. */
 const GROWTH_BYTES_MAX = 400 * 2 ** 20;
 const DEFAULT_TIMING = Object.fromEntries(Object.keys(TEST_TIMING).map((name) => [name, undefined]));
@@ -24,10 +23,12 @@ test("a replay of 200,000 tasks shows its progress, and its node keeps its lease
   const metric = async (name: string): Promise<number> =>
     Number(new RegExp(`^${name}\\S* (\\S+)`, "m").exec(await (await fetch(`${url}/metrics`)).text())![1]);
   // The check has found none of those tasks. So a replay is refused until it has found one that the fix has paid.
-  await cell.send(paymentsOf("good", GOOD));
+  let good = 0;
+  await cell.waitFor("the end of the alarm", async () => {
+    await cell.send(paymentsOf(`good-${good++}`, 1));
+    return !/check-misses".* 1$/m.test(await (await fetch(`${url}/metrics`)).text());
+  });
   await cell.settled();
-  const isTrusted = async () => !/check-misses".* 1$/m.test(await (await fetch(`${url}/metrics`)).text());
-  await cell.waitFor("the end of the alarm", isTrusted);
   const bytesBefore = await metric("process_resident_memory_bytes");
   console.log(`${bytesBefore >> 20} MiB before the replay`);
   const putBack = await metric("vouch_held_again_total");
@@ -55,5 +56,5 @@ test("a replay of 200,000 tasks shows its progress, and its node keeps its lease
   // A node that loses its lease puts its granted tasks back.
   expect(await metric("vouch_held_again_total")).toBe(putBack);
   const paid = readFileSync(cell.ledger, "utf8").trimEnd().split("\n");
-  expect([paid.length, new Set(paid).size]).toEqual([TASKS + GOOD, TASKS + GOOD]);
+  expect([paid.length, new Set(paid).size]).toEqual([TASKS + good, TASKS + good]);
 }, 1_800_000);
