@@ -168,7 +168,7 @@ test.each(RUNTIMES)(
 );
 
 test("G3: token-sink: a sink that compares no tokens makes the late moves twice", async () => {
-  const withoutComparison = `sed 's/token > .token/0/' examples/token-sink/service.ts > "$VOUCH_DATA_DIR/service.ts"`;
+  const withoutComparison = `sed 's/token > .token/& AND 0/' examples/token-sink/service.ts > "$VOUCH_DATA_DIR/service.ts"`;
   const mutate = (script: string): string =>
     script
       .replace("node examples/token-sink/service.ts", `${withoutComparison}\nbun run "$VOUCH_DATA_DIR/service.ts"`)

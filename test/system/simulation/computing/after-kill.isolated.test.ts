@@ -72,7 +72,8 @@ test.each<[number, string, Load]>([
   [3, "has its own topic [long]", OWN],
   [3, "has its own topic, for 17 minutes [long]", { ...OWN, minutes: 17 }],
   [3, "has its own topic, and comes every 30 s [long]", { ...OWN, ...OFTEN }],
-  [15, "shares their topic [long]", { ...OWN, hasOwnTopic: false, minutes: 17 }],
+  // With or without a kill, about one report in 17 finds few slots in use, and then costs half a minute's calls.
+  [15, "shares their topic [long]", { ...OWN, hasOwnTopic: false, minutes: 30 }],
   [15, "shares their topic, and comes every 30 s [long]", { ...OFTEN, hasOwnTopic: false, minutes: 17 }],
 ])("from minute %d after a kill, nine tenths of the calls end if the report %s", (minute, _, load) => {
   const unharmed = callsFromMinute(minute, load, false);
