@@ -23,8 +23,8 @@ jobs:
           - fuzz
           - waiting-cases
           - long-tests
-          - kafka-3.9
           - tagged-tests
+          - kafka-3.9
           - kafka-4.4
           - images
           - speed
