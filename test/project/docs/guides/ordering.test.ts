@@ -110,12 +110,17 @@ test("an urgent task overtakes those that wait", async () => {
   expect([calls.indexOf("urgent"), calls.length]).toEqual([started, 5]);
 });
 
-test("a promoted task runs now, and not again tomorrow", async () => {
-  await using client = await startCell("quotes", {});
-  const tomorrow = new Date(Date.now() + 24 * 60 * MINUTE_MS);
-  await run(example("ordering", "runAt: tomorrow"), { client, payload: 1, id: "quote-1", tomorrow });
-  expect((await client.skip(MINUTE_MS))[0]).toMatchObject({ result: "executed" });
-  expect(await client.settle()).toMatchObject([{ result: "executed" }, { result: "duplicate", attempts: 0 }]);
+test("a promoted task overtakes the backlog, and runs once", async () => {
+  const calls: unknown[] = [];
+  const execute = ({ payload }: Task<unknown>): void => void calls.push(payload);
+  await using client = await startCell("quotes", { limits: { perSecond: 1 / 600 }, execute });
+  await client.sendMany("quotes", tasks(4));
+  await client.skip(1_000);
+  const started = calls.length;
+  await run(example("ordering", "{ id, urgent: true }"), { client, payload: "promoted", id: "quote-1" });
+  const outcomes = await client.settle();
+  expect([calls.indexOf("promoted"), calls.length]).toEqual([started, 5]);
+  expect(outcomes.filter(({ result }) => result === "duplicate")).toMatchObject([{ id: "quote-1", attempts: 0 }]);
 });
 
 const sendProfile = (client: unknown) => run(example("ordering", "key: user"), { client, user: "ann" });
